@@ -1,14 +1,17 @@
 //! A device: its identity, its groups, and the entry points of an SDK.
 
 use std::{
-    collections::{HashMap, HashSet},
-    sync::Arc,
+    collections::HashMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use futures_util::lock::{Mutex as AsyncMutex, OwnedMutexGuard};
 use parking_lot::Mutex;
 use stentor_proto::{
-    method::encryption,
+    method::{conversations, encryption},
     reason::Reason,
     record,
     v1::{self, Relation, item::Item},
@@ -16,7 +19,7 @@ use stentor_proto::{
 
 use crate::{
     Error, Host, Result,
-    context::Context,
+    context::{Batch, Context},
     groups::Group,
     identity::Identity,
     pb,
@@ -24,6 +27,10 @@ use crate::{
     vault::{self, Renderer},
 };
 
+/// How long the answer stands that a conversation is plain. A device that follows its stream learns of a switch at once.
+const PLAIN_MS: u64 = 10_000;
+/// How often the device looks for conversations that were deleted while it did not follow them.
+const CHECK_MS: u64 = 24 * 60 * 60 * 1_000;
 /// The groups that stay in memory while they are not in use.
 const GROUPS: usize = 64;
 /// The conversations that are remembered as plain, and the views that are remembered.
@@ -34,8 +41,10 @@ pub struct Device {
     pub(crate) context: Context,
     pub(crate) identity: Identity,
     groups: Mutex<HashMap<String, Arc<AsyncMutex<Option<Group>>>>>,
-    /// What the server has reported as plain on this connection.
-    plain: Mutex<HashSet<String>>,
+    /// When the server has reported a conversation as plain, on this connection.
+    pub(crate) plain: Mutex<HashMap<String, u64>>,
+    /// As of the last `Maintain`. Without a connection, a search asks the server nothing.
+    pub(crate) is_online: AtomicBool,
     /// The latest views of encrypted conversations, for the notice of a changed draft.
     pub(crate) views: Mutex<HashMap<String, v1::ConversationView>>,
 }
@@ -65,7 +74,14 @@ impl Device {
         let context =
             Context { app: app.into(), user: user.into(), device: device.into(), host, crypto: <_>::default() };
         let identity = Identity::load(&context).await?;
-        Ok(Self { context, identity, groups: <_>::default(), plain: <_>::default(), views: <_>::default() })
+        Ok(Self {
+            context,
+            identity,
+            groups: <_>::default(),
+            plain: <_>::default(),
+            is_online: AtomicBool::new(true),
+            views: <_>::default(),
+        })
     }
 
     /// Returns the items of a conversation's stream in plain text. After an error, call it again with the same items.
@@ -144,12 +160,13 @@ impl Device {
         locked.release(result).map(drop)
     }
 
-    /// The conversation's row if it is encrypted. The server is asked once per connection about a plain one.
+    /// The conversation's row if it is encrypted. The server is asked again about a plain one after a while.
     pub(crate) async fn encrypted(&self, conversation: &str) -> Result<Option<EncryptedConversation>> {
         if let Some(row) = vault::find(&self.context, conversation).await? {
             return Ok(Some(row));
         }
-        if self.plain.lock().contains(conversation) {
+        let now_ms = self.context.host.now_ms();
+        if self.plain.lock().get(conversation).is_some_and(|&asked_ms| now_ms.abs_diff(asked_ms) < PLAIN_MS) {
             return Ok(None);
         }
         self.ask(conversation).await
@@ -170,7 +187,7 @@ impl Device {
         if plain.len() >= REMEMBERED {
             plain.clear();
         }
-        plain.insert(conversation.into());
+        plain.insert(conversation.into(), self.context.host.now_ms());
         Ok(None)
     }
 
@@ -200,7 +217,8 @@ impl Device {
     }
 
     pub(crate) async fn maintain(&self, request: pb::MaintainRequest) -> Result<pb::MaintainResponse> {
-        if request.connected {
+        self.is_online.store(request.online, Ordering::Relaxed);
+        if request.connected || !request.online {
             self.plain.lock().clear();
         }
         if let Some(retention_ms) = request.retention_ms {
@@ -214,11 +232,50 @@ impl Device {
                 let result = locked.group.settle(&self.context, &self.identity).await;
                 locked.release(result)?;
             }
+            self.forget_deleted().await?;
         }
         Ok(pb::MaintainResponse { due_ms: due_ms.min(self.context.host.now_ms().saturating_add(MAINTAIN_MS)) })
     }
+
+    async fn forget_deleted(&self) -> Result<()> {
+        let (context, mut batch) = (&self.context, Batch::default());
+        let (now_ms, checked_ms) = (context.host.now_ms(), context.get::<u64>(vault::CHECKED).await?);
+        if checked_ms.is_some_and(|checked_ms| now_ms.abs_diff(checked_ms) < CHECK_MS) {
+            return Ok(());
+        }
+        let (mut unlisted, mut request) = (vault::with_entries(context).await?, v1::ListRequest::default());
+        for _ in 0..LIST_PAGES {
+            if unlisted.is_empty() {
+                break;
+            }
+            let page = unless_final(context.call::<conversations::List>(request.clone()).await)?.unwrap_or_default();
+            page.conversations.iter().for_each(|listed| _ = unlisted.remove(&listed.conversation));
+            request.after = page.next;
+            if request.after.is_empty() {
+                break;
+            }
+        }
+        for conversation in unlisted {
+            let request = v1::ShowRequest { conversation: conversation.clone(), linearizable: true };
+            self.forget_if_unknown(&conversation, context.call::<conversations::Show>(request).await).await?;
+        }
+        batch.put(vault::CHECKED.into(), &now_ms);
+        batch.write(context).await
+    }
+
+    /// Erases a conversation that a request has found to be deleted. Returns whether the request has succeeded.
+    pub(crate) async fn forget_if_unknown<T>(&self, conversation: &str, result: Result<T>) -> Result<bool> {
+        if result.as_ref().is_err_and(|error| error.is(Reason::UnknownConversation)) {
+            let request =
+                pb::ForgetRequest { conversation: conversation.into(), before_seq: u64::MAX, seqs: Vec::new() };
+            vault::forget(&self.context, &request).await?;
+        }
+        Ok(unless_final(result)?.is_some())
+    }
 }
 
+/// The most pages of the user's list that one check reads.
+const LIST_PAGES: usize = 200;
 /// The longest time between two calls of `Maintain`.
 const MAINTAIN_MS: u64 = 60 * 60 * 1_000;
 
@@ -231,7 +288,7 @@ pub(crate) fn unless_final<T>(result: Result<T>) -> Result<Option<T>> {
     }
 }
 
-fn header(item: &v1::Item) -> Option<v1::EventHeader> {
+pub(crate) fn header(item: &v1::Item) -> Option<v1::EventHeader> {
     if let Some(Item::Record(bytes)) = &item.item { record::header(bytes).ok() } else { None }
 }
 

@@ -26,7 +26,19 @@ type Reply<'d> = BoxFuture<'d, Result<response::Result>>;
 
 impl Device {
     /// Makes one attempt of a request. The caller retries as the method's retry class allows, with the same client id.
-    pub fn call(&self, call: Call) -> BoxFuture<'_, Result<response::Result>> {
+    pub async fn call(&self, call: Call) -> Result<response::Result> {
+        let again = (!self.plain.lock().is_empty()).then(|| call.clone());
+        match (self.dispatch(call).await, again) {
+            // A conversation has become encrypted since the server reported it as plain.
+            (Err(error), Some(call)) if error.is(Reason::EncryptionRequired) => {
+                self.plain.lock().clear();
+                self.dispatch(call).await
+            }
+            (result, _) => result,
+        }
+    }
+
+    fn dispatch(&self, call: Call) -> Reply<'_> {
         if let Call::Rpc(rpc) = &call
             && let Some(name) = rpc.method.strip_prefix(LOCAL)
         {

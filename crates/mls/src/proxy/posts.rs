@@ -13,6 +13,7 @@ use super::not_encryptable;
 use crate::{
     Device, ENCRYPTED_TYPE, Error, Result,
     context::Batch,
+    device::unless_final,
     groups::Post,
     pb::{self, Payload, notice::Notice},
     rows::VaultEntry,
@@ -63,18 +64,17 @@ impl Device {
 
     pub(super) async fn send_any(&self, mut send: v1::Send) -> Result<v1::Sent> {
         if self.encrypted(&send.conversation).await?.is_none() {
-            match self.context.call::<messages::Send>(send.clone()).await {
-                Err(error) if error.is(Reason::EncryptionRequired) => {}
-                result => return result,
-            }
+            return self.context.call::<messages::Send>(send).await;
         }
         send.client_id = self.client_id(send.client_id)?;
         self.send(send).await
     }
 
     pub(super) async fn send_batch(&self, request: v1::SendBatchRequest) -> Result<v1::BatchResponse> {
-        for send in request.sends.iter().filter_map(|it| it.message.as_ref()) {
-            if vault::find(&self.context, &send.conversation).await?.is_some() {
+        let conversations =
+            Vec::from_iter(request.sends.iter().flat_map(|it| &it.message).map(|it| it.conversation.clone()));
+        for conversation in conversations {
+            if unless_final(self.encrypted(&conversation).await)?.flatten().is_some() {
                 return Err(not_encryptable("a batch cannot be encrypted"));
             }
         }
@@ -240,6 +240,9 @@ impl Device {
             payload.subject.clear();
         }
         vault::check(&payload)?;
+        if !annotations.has_room_for(user) {
+            return Err(Reason::TooManyReactions.with("a user can react to or vote on a message 100 times").into());
+        }
         let ends_anothers = payload.relation() == Relation::PollEnded && annotations.author != *user;
         let moderate = ends_anothers || !payload.subject.is_empty();
         let trial = VaultEntry {

@@ -1,14 +1,18 @@
 //! Search. An encrypted conversation is searched on the device, and its query is not sent. A search of all conversations
 //! returns the device's hits first, and then the server's.
 
-use std::{cmp::Reverse, collections::BTreeSet};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    sync::atomic::Ordering,
+};
 
 use stentor_proto::{method::search, reason::Reason, record, v1};
 
 use crate::{
     Device, Result,
     device::unless_final,
-    vault::{self, Rank},
+    vault::{self, Found, Rank},
 };
 
 /// Begins the `next` of a page of the device's hits.
@@ -28,7 +32,7 @@ impl Device {
             return self.context.call::<search::Messages>(request).await;
         }
         let after = rank_of(&std::mem::take(&mut request.after))?;
-        if !is_global && after.is_none() {
+        if !is_global && after.is_none() && self.is_online.load(Ordering::Relaxed) {
             unless_final(self.sync(&request.conversation).await)?;
         }
         let limit = if request.limit == 0 { DEFAULT_HITS } else { request.limit.min(MAX_HITS) } as usize;
@@ -38,9 +42,22 @@ impl Device {
         let last = found.last().filter(|_| has_more).map(|it| &it.rank);
         let next = last.map(|(time_ms, seq, conversation)| format!("{LOCAL_PAGE}{time_ms}:{seq}:{conversation}"));
         let mut page = v1::SearchResponse { next: next.unwrap_or_default(), ..<_>::default() };
-        for found in found {
-            if !found.is_imported || self.exists(&found.hit).await? {
-                page.hits.push(found.hit);
+        // By conversation: whether the device has seen all of its deletions. It has not after the user has left.
+        let mut current = BTreeMap::new();
+        for Found { hit, is_imported, .. } in found {
+            let conversation = hit.conversation.clone();
+            let is_current = match current.get(&conversation) {
+                Some(&is_current) => is_current,
+                None if !self.is_online.load(Ordering::Relaxed) => true,
+                None => self.forget_if_unknown(&conversation, self.sync(&conversation).await).await?,
+            };
+            current.insert(conversation, is_current);
+            let seq = hit.event.as_ref().map_or(0, |event| event.seq);
+            let is_kept =
+                vault::entry(&self.context, &hit.conversation, seq).await?.is_some_and(|it| it.payload.is_some());
+            let is_certain = is_current && !is_imported || !self.is_online.load(Ordering::Relaxed);
+            if is_kept && (is_certain || self.exists(&hit).await?) {
+                page.hits.push(hit);
             }
         }
         if is_global && !has_more {

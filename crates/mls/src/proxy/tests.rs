@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use prost::Message;
 use stentor_proto::{
-    method::{Method, conversations, messages, search, users},
+    method::{Method, conversations, encryption, messages, search, users},
     reason::Reason,
     record,
     v1::{self, EntityKind, Relation, item::Item, request::Call, response},
@@ -188,6 +188,36 @@ fn a_server_that_denies_the_encryption_gets_no_plain_text() {
     assert!(!has_reached(&server, "secret"));
     let shown = ann.call::<conversations::Show>(v1::ShowRequest { conversation: ROOM.into(), ..<_>::default() });
     assert!(shown.unwrap().encrypted);
+}
+
+#[test]
+fn a_device_without_a_stream_learns_of_the_switch() {
+    let (server, ann, bob) = pair();
+    let edit = |id: &str, seq, text: &str| {
+        let request = v1::EditRequest { conversation: id.into(), seq, text: text.into(), ..<_>::default() };
+        ann.call::<messages::Edit>(request).unwrap();
+    };
+    for id in ["refused", "offline", "later"] {
+        server.state().create(id, &["ann", "bob"], false);
+        let seq = ann.send(v1::Send { conversation: id.into(), ..text("plain") });
+        bob.call::<encryption::Enable>(v1::EnableEncryptionRequest { conversation: id.into(), ..<_>::default() })
+            .unwrap();
+        match id {
+            "refused" => edit(id, seq, "in the moment"),
+            "offline" => _ = ann.maintain(false),
+            _ => server.state().now_ms += 10_000,
+        }
+        edit(id, seq, "secret");
+        let request = v1::HistoryRequest {
+            conversation: id.into(),
+            seqs: vec![server.state().conversation(id).head],
+            ..<_>::default()
+        };
+        let Some(Item::Record(bytes)) = bob.call::<messages::History>(request).unwrap().items.remove(0).item else {
+            panic!("{id}")
+        };
+        assert!(bytes.ends_with(b"secret") && !has_reached(&server, "secret"), "{id}");
+    }
 }
 
 #[test]

@@ -16,6 +16,8 @@ use crate::{
 const POLL_TYPE: &str = "application/vnd.stentor.poll+json";
 /// Different reactions to one message.
 const REACTION_KINDS: usize = 50;
+/// Annotations of one user to one message. Each new one is counted by reading all earlier ones.
+const PER_USER: usize = 100;
 
 /// The rules of a poll.
 #[derive(Debug, Clone, Deserialize)]
@@ -54,6 +56,8 @@ pub(crate) struct Annotations {
     pub(crate) reactions_seq: u64,
     pub(crate) votes: BTreeMap<String, Vec<u32>>,
     pub(crate) has_ended: bool,
+    /// How many annotations each user has sent.
+    sent: BTreeMap<String, usize>,
 }
 
 impl Annotations {
@@ -76,7 +80,8 @@ impl Annotations {
 
     /// Returns whether the entry has changed anything.
     pub(crate) fn apply(&mut self, entry: &VaultEntry) -> bool {
-        let Some(payload) = &entry.payload else { return false };
+        let Some(payload) = entry.payload.as_ref().filter(|it| it.relation() != Relation::Edit) else { return false };
+        *self.sent.entry(entry.sender.clone()).or_default() += 1;
         let removes = payload.relation() == Relation::ReactionRemoved
             || payload.relation() == Relation::Voted && payload.choices.is_empty();
         let user = match payload.subject.as_str() {
@@ -105,6 +110,10 @@ impl Annotations {
 
     fn accepts(&self, choices: &[u32], time_ms: u64) -> bool {
         !self.has_ended && self.poll.as_ref().is_some_and(|poll| poll.allows(choices) && !poll.is_over_at(time_ms))
+    }
+
+    pub(crate) fn has_room_for(&self, user: &str) -> bool {
+        self.sent.get(user).is_none_or(|&count| count < PER_USER)
     }
 
     /// Whether a reaction of this kind would be one too many.

@@ -84,21 +84,20 @@ pub(super) async fn range(context: &Context, batch: &mut Batch, conversation: &s
     Ok(())
 }
 
-/// Erases everything before a seq.
+/// Erases everything before a seq. The highest seq stands for a conversation that is gone, and that a restore can bring back.
 pub(super) async fn before(context: &Context, batch: &mut Batch, conversation: &str, seq: u64) -> Result<()> {
     let bound = prefix("b", conversation);
-    let known = batch.get::<u64>(context, &bound).await?.unwrap_or(0);
-    if seq <= known {
+    if seq <= batch.get::<u64>(context, &bound).await?.unwrap_or(0) {
         return Ok(());
     }
-    let mut last = known.saturating_sub(1);
     for (key, value) in batch.range(context, entry_key(conversation, 0), entry_key(conversation, seq)).await? {
-        let entry: VaultEntry = decode(&key, value)?;
-        remove(context, batch, &entry).await?;
-        last = entry.seq;
+        remove(context, batch, &decode(&key, value)?).await?;
     }
-    // A conversation that is deleted and created again continues after its last seq.
-    batch.put(bound, &if seq == u64::MAX { last.saturating_add(1) } else { seq });
+    if seq == u64::MAX {
+        batch.remove(bound)
+    } else {
+        batch.put(bound, &seq)
+    }
     Ok(())
 }
 
@@ -117,9 +116,7 @@ pub(crate) async fn forget(context: &Context, request: &ForgetRequest) -> Result
 
 /// Erases a conversation whose log has begun again, as in another cluster at the same address. It stays encrypted.
 pub(crate) async fn restart(context: &Context, batch: &mut Batch, conversation: &str) -> Result<()> {
-    before(context, batch, conversation, u64::MAX).await?;
-    batch.remove(prefix("b", conversation));
-    Ok(())
+    before(context, batch, conversation, u64::MAX).await
 }
 
 /// Stores the retention of a conversation, or of the app; 0: none.

@@ -12,6 +12,7 @@
 //! | `b/CONVERSATION/` | the seq before which everything is erased |
 //! | `e/CONVERSATION/`, `e/` | the retention in ms of a conversation, and of the app |
 //! | `t/CONVERSATION/` | the draft |
+//! | `s/checked` | when the device has last looked for deleted conversations |
 
 mod annotations;
 mod erase;
@@ -20,21 +21,24 @@ mod render;
 mod search;
 mod sections;
 
+use std::collections::BTreeSet;
+
 pub(crate) use annotations::{Annotations, Poll};
 pub(crate) use erase::{forget, restart, set_retention, sweep};
 pub(crate) use record::{check, record, record_hidden};
 pub(crate) use render::{Renderer, mentions};
-pub(crate) use search::{Rank, search};
+pub(crate) use search::{Found, Rank, search};
 pub(crate) use sections::{changed, export, import, mark_all_changed, mark_archived};
 use stentor_proto::v1;
 
 use crate::{
-    Result,
-    context::{Batch, Context, decode, prefix},
+    Result, Scan,
+    context::{Batch, Context, decode, end_of, prefix},
     ids,
     rows::{EncryptedConversation, VaultEntry, VaultFile, VaultTimer},
 };
 
+pub(crate) const CHECKED: &str = "s/checked";
 /// The server drops an unsent upload long before this.
 const UPLOAD_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
 
@@ -72,6 +76,17 @@ pub(crate) async fn pin(context: &Context, conversation: &str, from_seq: u64) ->
 
 async fn conversations(context: &Context) -> Result<Vec<EncryptedConversation>> {
     context.list("c/").await?.into_iter().map(|(key, value)| decode(&key, value)).collect()
+}
+
+/// The conversations of which the vault has something.
+pub(crate) async fn with_entries(context: &Context) -> Result<BTreeSet<String>> {
+    let mut found = BTreeSet::new();
+    for row in conversations(context).await? {
+        let from = prefix("m", &row.conversation);
+        let scan = Scan { to: end_of(&from), from, limit: 1, reverse: false };
+        found.extend(context.host.scan(scan).await?.first().map(|_| row.conversation));
+    }
+    Ok(found)
 }
 
 pub(crate) async fn entry(context: &Context, conversation: &str, seq: u64) -> Result<Option<VaultEntry>> {

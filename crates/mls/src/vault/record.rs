@@ -4,6 +4,7 @@
 use prost::Message;
 use stentor_engine::{entities, fields};
 use stentor_proto::{
+    method::messages,
     reason::Reason,
     record::Event,
     v1::{self, EventHeader, EventKind, FileKind, HiddenReason, Refusal, Relation},
@@ -13,8 +14,9 @@ use super::{Annotations, entry_key, erase, put};
 use crate::{
     Cause, Result,
     context::{Batch, Context, decode, prefix},
+    device::{header, unless_final},
     pb::Payload,
-    rows::{EncryptedConversation, VaultEntry},
+    rows::VaultEntry,
 };
 
 /// The limits of plain messages.
@@ -108,26 +110,35 @@ async fn store(
 async fn relate(context: &Context, batch: &mut Batch, entry: &mut VaultEntry) -> Result<bool> {
     let conversation = entry.conversation.clone();
     let target = batch.get::<VaultEntry>(context, &entry_key(&conversation, entry.target())).await?;
-    if target.as_ref().is_some_and(VaultEntry::is_deleted) {
-        return Ok(false);
-    }
-    entry.vanishes_ms = target.as_ref().map_or(0, |target| target.vanishes_ms);
+    let (author, vanishes_ms) = match &target {
+        Some(target) if target.is_deleted() => return Ok(false),
+        Some(target) => (target.sender.clone(), target.vanishes_ms),
+        None => match read_header(context, &conversation, entry.target()).await? {
+            Some(header) => (String::from_utf8_lossy(&header.sender).into(), header.vanishes_ms),
+            None => return Ok(false),
+        },
+    };
+    entry.vanishes_ms = vanishes_ms;
     if entry.payload.as_ref().is_some_and(|it| it.relation() != Relation::Edit) {
         let mut annotations = Annotations::read(context, batch, &conversation, entry.target()).await?;
+        let is_kept = annotations.has_room_for(&entry.sender);
         entry.has_no_effect = !annotations.apply(entry);
-        return Ok(true);
+        return Ok(is_kept);
     }
-    let Some(target) = target else {
-        // Nothing would tell when the edit of an unknown encrypted message vanishes.
-        let row = batch.get::<EncryptedConversation>(context, &prefix("c", &conversation)).await?;
-        return Ok(row.is_some_and(|row| entry.target() < row.from_seq));
-    };
-    if target.sender == entry.sender && target.target() == 0 {
-        put(context, batch, &VaultEntry { edited_seq: entry.seq, ..target })?;
-    } else {
+    if author != entry.sender || target.as_ref().is_some_and(|target| target.target() > 0) {
         (entry.payload, entry.cause) = (None, Cause::Forged.code().into());
+    } else if let Some(target) = target {
+        put(context, batch, &VaultEntry { edited_seq: entry.seq, ..target })?;
     }
     Ok(true)
+}
+
+/// The header of a message that the vault lacks, such as one from before the encryption; `None` if it is hidden or deleted.
+async fn read_header(context: &Context, conversation: &str, seq: u64) -> Result<Option<EventHeader>> {
+    let (conversation, after_seq) = (conversation.into(), Some(seq.saturating_sub(1)));
+    let request = v1::HistoryRequest { conversation, after_seq, limit: 1, at_least_seq: seq, ..<_>::default() };
+    let page = unless_final(context.call::<messages::History>(request).await)?.unwrap_or_default();
+    Ok(page.items.first().and_then(header).filter(|header| header.seq == seq && !header.erased))
 }
 
 /// The messages of a range have been read, which starts their lifetime.

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use prost::Message;
 
-use super::{entry_key, erase, put};
+use super::{entry_key, erase, find, pin, put};
 use crate::{
     Result, Scan,
     context::{Batch, Context, decode, end_of, prefix},
@@ -61,11 +61,14 @@ pub(crate) async fn changed(context: &Context) -> Result<Vec<Section>> {
 }
 
 pub(crate) async fn export(context: &Context, section: &Section) -> Result<Vec<Bytes>> {
-    let mut rows = Vec::new();
+    let (mut rows, mut encrypted_from_seq) = (Vec::new(), 0);
     for (key, value) in context.list(&format!("m/{}", section.name)).await? {
         let entry: VaultEntry = decode(&key, value)?;
+        if encrypted_from_seq == 0 {
+            encrypted_from_seq = find(context, &entry.conversation).await?.map_or(1, |row| row.from_seq);
+        }
         if entry.vanishes_ms == 0 && entry.cause.is_empty() {
-            rows.push(VaultEntry { is_imported: false, ..entry }.encode_to_vec().into());
+            rows.push(VaultEntry { is_imported: false, encrypted_from_seq, ..entry }.encode_to_vec().into());
         }
     }
     Ok(rows)
@@ -93,6 +96,10 @@ pub(crate) async fn import(context: &Context, rows: Vec<Bytes>) -> Result<()> {
             Some(known) if entry.is_deleted() => erase::remove(context, &mut batch, &known).await?,
             Some(known) if known.cause.is_empty() && known.edited_seq >= entry.edited_seq => continue,
             _ => {}
+        }
+        let from_seq = std::mem::take(&mut entry.encrypted_from_seq).max(1);
+        if !changed.contains(&entry.conversation) {
+            pin(context, &entry.conversation, from_seq).await?;
         }
         put(context, &mut batch, &entry)?;
         changed.insert(entry.conversation);

@@ -86,3 +86,28 @@ fn the_erasure_of_a_user_removes_their_reaction() {
     server.state().conversation(ROOM).append(header, erasure.encode_to_vec().into());
     assert!(ann.related(seq).reactions.is_empty() && !ann.host.holds("hush"));
 }
+
+#[test]
+fn a_conversation_that_was_deleted_unseen_leaves_the_search_and_the_store() {
+    let (server, ann, bob) = pair();
+    discussed(&ann, &bob, text("hush"));
+    server.state().conversations.clear();
+    assert!(ann.search("hush", "", 0).hits.is_empty() && !ann.host.holds("hush"));
+    server.state().now_ms += 24 * 60 * 60 * 1_000;
+    bob.maintain(true);
+    assert!(!bob.host.holds("hush"));
+}
+
+#[test]
+fn the_edit_of_a_message_from_before_the_switch_vanishes_with_it() {
+    let (server, ann, bob) = pair();
+    server.state().conversation(ROOM).encrypted_seq = 0;
+    let seq = ann.send(v1::Send { vanish_after_ms: 5_000, ..text("plain") });
+    ann.call::<encryption::Enable>(v1::EnableEncryptionRequest { conversation: ROOM.into(), ..<_>::default() })
+        .unwrap();
+    let edit = ann.edit(seq, "hush").unwrap().seq;
+    assert_eq!(bob.event(edit).unwrap().body, "hush");
+    server.state().now_ms += 5_000;
+    bob.maintain(false);
+    assert!(!bob.host.holds("hush"));
+}
