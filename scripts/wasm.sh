@@ -25,17 +25,23 @@ hashes() {
 
 build() {
   local prefix=${STENTOR_WASM_RUST:-$cache/wasm-rust} flags
+  local crate=(--manifest-path crates/mls-wasm/Cargo.toml --target "$target")
   [ -d "$prefix/lib/rustlib/$target" ] ||
     micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge \
       "rust=$rust" "rust-std-$target=$rust"
   # Panics name their source files, which must not show this machine's folders. Of several rules, the last one wins.
   flags=(--cfg 'getrandom_backend="custom"' "--remap-path-prefix=$cache=" "--remap-path-prefix=$PWD/=")
   export PATH=$prefix/bin:$PATH CARGO_TARGET_DIR=$cache/wasm-target
-  cargo fetch --quiet --manifest-path crates/mls-wasm/Cargo.toml --target "$target"
+  cargo fetch --quiet "${crate[@]}"
   for registry in "${CARGO_HOME:-$HOME/.cargo}"/registry/src/*/; do flags+=("--remap-path-prefix=$registry="); done
   CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f' && echo "${flags[*]}") \
-    cargo build --release --manifest-path crates/mls-wasm/Cargo.toml --target "$target"
+    cargo rustc --release "${crate[@]}" -- -C link-arg=--strip-all
   install -m 644 "$CARGO_TARGET_DIR/$target/release/stentor_mls_wasm.wasm" "$module"
+  {
+    echo "stentor-mls.wasm is built from Stentor (Apache-2.0) and these crates. Each has its licence and its source at its address."
+    cargo tree "${crate[@]}" --edges normal,no-proc-macro --prefix none --format '{p}: {l}, {r}' |
+      grep -v ' (/\|(\*)$' | LC_ALL=C sort -u
+  } >"$(dirname "$module")/NOTICE.txt"
   hashes >"${module%.wasm}.sha256"
   echo "$module: $(wc -c <"$module") bytes, $(gzip -9 <"$module" | wc -c) with gzip"
 }

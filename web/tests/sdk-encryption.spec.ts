@@ -88,7 +88,8 @@ test("a browser and a Rust device exchange text, edits and files, and the server
     for (const conversation of ["secret", "open"]) await exchange(cluster, tap, page, conversation);
     const all = (of: string): string[] => [...wordsOf("browser", of), ...wordsOf("rust", of), `${of}xdraft`];
     const words = [...all("secret"), ...all("open")];
-    expect(found(tap.bytes, words)).toEqual(all("open"));
+    // The Rust device names its files in compressed HTTP/2 headers. The export has those names.
+    expect(found(tap.bytes, words)).toEqual(all("open").filter((word) => word !== "openxnamexrust"));
 
     const folder = join(cluster.dir, "export");
     mkdirSync(folder);

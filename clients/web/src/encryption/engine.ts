@@ -7,7 +7,7 @@ import { EncryptionMode, type Refusal } from "../gen/stentor/v1/event_pb.js";
 import type { EncryptionOptions, Identity } from "../options.js";
 import { joinParts, splitParts, textOf } from "./parts.js";
 import { ask, type Caller, Refused, refusalOf, refused } from "./requests.js";
-import type { RowStore, Rows } from "./rows.js";
+import { type RowStore, type Rows, SUPERSEDED } from "./rows.js";
 import { compile, Instance } from "./wasm.js";
 
 /** The row with the verified identity, which a start without a network needs. It sorts after all rows of the module. */
@@ -139,7 +139,8 @@ export class Engine {
   #failed(error: Refused): void {
     void this.#closeRows();
     if (this.#restart || this.#isClosed) return;
-    this.around.report(error.refusal);
+    // That happens once when the device moves to another tab.
+    if (this.#failures || error.message !== SUPERSEDED) this.around.report(error.refusal);
     this.#instance = Promise.reject(error);
     this.#instance.catch(() => {});
     const restart = (): void => {
