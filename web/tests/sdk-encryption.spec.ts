@@ -4,6 +4,7 @@ import { copyFileSync, mkdirSync, readdirSync, readFileSync, statSync, writeFile
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, type Page } from "@playwright/test";
+import Socket from "ws";
 import { Driver } from "../../clients/web/src/gen/stentor/device/v1/device_pb.js";
 import * as sdk from "../../clients/web/src/node.js";
 import { numbered } from "./support/chat.js";
@@ -208,6 +209,47 @@ test("without its module or its store, a device sends no plain text, and then re
     const texts = ["waitingxword", "storedxword", "while it was off"];
     expect(await textsOf(reader, "guarded")).toEqual(texts);
     expect(await textsOf(await device("unlucky", options), "guarded")).toEqual(texts);
+  } finally {
+    tap.close();
+  }
+});
+
+test("sends and a timeline survive cut connections, and an approved device reloads", async ({ cluster, device }) => {
+  await setPolicy(cluster, "allow");
+  const [tap, kim] = [await Tap.open(cluster), await device("kim")];
+  try {
+    const lou = await device("lou", {
+      url: tap.url,
+      // Also for the gateways that it learns of.
+      webSocket: (url) => new Socket(tap.url.replace("http", "ws") + new URL(url).pathname) as never,
+    });
+    await create(lou, "shaky", ["kim"]);
+    const timeline = new sdk.Timeline(kim, "shaky");
+    const shown = ({ events }: sdk.Timeline): unknown[] =>
+      events.flatMap((event) =>
+        sdk.isMessage(event)
+          ? (sdk.whyUndecryptable(event) ?? event.content.value)
+          : event.relation === sdk.Relation.COMMIT
+            ? "commit"
+            : [],
+      );
+    // Each cut comes when the next send is on its way.
+    let [answers, cuts] = [0, 0];
+    lou.on("answered", () => ++answers % 4 === 0 && tap.cutAfterNextBytes());
+    lou.on("status", ({ state }) => (cuts += Number(state === "offline")));
+    const texts = numbered("shaky", 15);
+    await Promise.all(texts.map((text) => lou.send("shaky", text)));
+    expect(cuts).toBeGreaterThanOrEqual(3);
+    await expect.poll(() => shown(timeline)).toEqual(texts);
+    expect(await textsOf(lou, "shaky")).toEqual(texts);
+
+    const second = await device("kim", { device: "second" });
+    const later = new sdk.Timeline(second, "shaky");
+    await expect.poll(() => shown(later)).toEqual(texts.map(() => "NOT_APPROVED"));
+    await expect(second.send("shaky", "early")).rejects.toMatchObject({ reason: "DEVICE_NOT_APPROVED" });
+    await sdk.keysOf(kim).approve({ code: (await sdk.keysOf(second).getStatus()).approvalCode });
+    await expect.poll(() => shown(later)).toEqual(texts);
+    for (const open of [timeline, later]) open.close();
   } finally {
     tap.close();
   }

@@ -11,6 +11,7 @@ export class Tap {
   readonly #streams: Buffer[][] = [];
   readonly #sockets = new Set<Socket>();
   readonly #servers: Server[] = [];
+  #cuts = false;
   /** For browsers and Node. */
   url = "";
   /** For `--server`. Nothing answers QUIC there, so WebSocket wins the race. */
@@ -34,6 +35,11 @@ export class Tap {
     return Buffer.concat(this.#streams.map((chunks) => unmasked(Buffer.concat(chunks))));
   }
 
+  /** The gateway gets the next bytes of a client, and that client gets no response. */
+  cutAfterNextBytes(): void {
+    this.#cuts = true;
+  }
+
   close(): void {
     for (const server of this.#servers) server.close();
     for (const socket of this.#sockets) socket.destroy();
@@ -48,7 +54,11 @@ export class Tap {
   #pass(client: Socket, gateway: Socket): void {
     const chunks: Buffer[] = [];
     this.#streams.push(chunks);
-    client.on("data", (chunk) => chunks.push(chunk));
+    client.on("data", (chunk) => {
+      chunks.push(chunk);
+      if (this.#cuts) queueMicrotask(() => client.destroy() && gateway.end());
+      this.#cuts = false;
+    });
     for (const [from, to] of [
       [client, gateway],
       [gateway, client],
