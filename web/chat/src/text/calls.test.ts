@@ -19,9 +19,7 @@ test.each([
     subject: "ann",
     call: { step: CallStep.ENDED, video: true, reason, durationMs },
   });
-  const words = ["ann", "bob"]
-    .map((user) => callRecord(event, user))
-    .map((of) => `${of?.title} ${of?.detail}`.trim());
+  const words = ["ann", "bob"].map((user) => callRecord(event, user)).map((of) => `${of?.title} ${of?.detail}`.trim());
   expect(words).toEqual([caller, callee]);
   const silent = create(EventSchema, { subject: "ann", call: { step: CallStep.ENDED, reason, silent: true } });
   expect(callRecord(silent, "bob")?.isMissed).toBe(false);
