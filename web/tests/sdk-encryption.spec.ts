@@ -196,14 +196,15 @@ test("without its module or its store, a device sends no plain text, and then re
     const errors: string[] = [];
     unlucky.on("error", ({ reason }) => errors.push(reason));
     const waiting = unlucky.send("guarded", "waitingxword");
+    const searched = unlucky.search({ conversation: "guarded", query: "searchedxword" });
     await unlucky.send("usual", "usualxword");
     expect(unlucky.pending.map(({ text }) => text)).toEqual(["waitingxword"]);
     copyFileSync(join(ROOT, "clients/web/wasm/stentor-mls.wasm"), module);
-    await waiting;
+    await Promise.all([waiting, searched]);
     failures = 1;
     await unlucky.send("guarded", "storedxword");
     expect(errors).toContain("STORAGE");
-    expect(found(tap.bytes, ["waitingxword", "usualxword", "storedxword"])).toEqual(["usualxword"]);
+    expect(found(tap.bytes, ["waitingxword", "searchedxword", "usualxword", "storedxword"])).toEqual(["usualxword"]);
     await unlucky.close();
     await reader.send("guarded", "while it was off");
     const texts = ["waitingxword", "storedxword", "while it was off"];
@@ -253,6 +254,16 @@ test("sends and a timeline survive cut connections, and an approved device reloa
   } finally {
     tap.close();
   }
+});
+
+test("a clock that is a year ahead erases no message early", async ({ cluster, device, newBrowser }) => {
+  await setPolicy(cluster, "allow");
+  const [context, sender] = [await newBrowser(), await device("punctual")];
+  await context.addInitScript("{ const { now } = Date; Date.now = () => now() + 365 * 86_400_000; }");
+  const page = await openPage(context, cluster.url(), await cluster.token("ahead"));
+  await create(sender, "timed", ["ahead"]);
+  await sender.send("timed", { text: "for an hour", vanishAfterMs: 3_600_000n });
+  await expect.poll(() => textsIn(page, "timed")).toEqual(["for an hour"]);
 });
 
 test("the chat shows, saves and forwards encrypted files", async ({ cluster, device, visit }) => {

@@ -12,6 +12,8 @@ import { compile, Instance } from "./wasm.js";
 
 /** The row with the verified identity, which a start without a network needs. It sorts after all rows of the module. */
 const IDENTITY = "~identity";
+/** The row with the last offset of the gateway's clock. */
+const CLOCK = "~clock";
 /** Longer than a tab needs to notice that it has lost the device, so that such a tab does not take the store back. */
 const RESTART_MS = { first: 2_000, longest: 30_000 };
 const MAINTAIN_AGAIN_MS = { first: 500, longest: 60_000 };
@@ -43,6 +45,10 @@ export class Engine {
   #maintaining: AbortController | undefined;
   #maintainFailures = 0;
   #dueMs = Infinity;
+  /** The gateway's clock minus this device's. A clock that is ahead would erase the only readable copies too early. */
+  #offsetMs = 0;
+  #savedOffsetMs = 0;
+  readonly #now = (): number => Date.now() + this.#offsetMs;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #isClosed = false;
 
@@ -59,6 +65,9 @@ export class Engine {
       const saved = await this.#rows.get(IDENTITY);
       if (!saved) return;
       const [app = "", user = "", device = ""] = splitParts(saved).map(textOf);
+      this.#savedOffsetMs = Number(textOf(await this.#rows.get(CLOCK))) || 0;
+      // The clock may have been corrected since, so the earlier of both times counts.
+      this.#offsetMs = Math.min(this.#savedOffsetMs, 0);
       this.#identity = { app, user, device };
       this.isWanted = this.#hasRun = true;
       void this.#maintain();
@@ -70,6 +79,7 @@ export class Engine {
 
   connected(welcome: Welcome): void {
     this.#welcome = welcome;
+    this.#offsetMs = Number(welcome.serverMs) - Date.now();
     this.#identity ??= { app: welcome.app, user: welcome.user, device: welcome.device };
     this.isWanted ||= welcome.encryption !== EncryptionMode.UNSPECIFIED;
     if (this.isWanted) void this.#maintain();
@@ -78,8 +88,8 @@ export class Engine {
   disconnected(): void {
     if (!this.#welcome) return;
     this.#welcome = undefined;
-    // It may wait for a connection, and vanished messages must not wait with it.
-    if (this.#maintaining) void this.#maintain();
+    // The instance forgets which conversations were plain, and vanished messages do not wait for a connection.
+    if (this.isWanted) void this.#maintain();
   }
 
   /** The instance, which starts if it must. */
@@ -129,7 +139,7 @@ export class Engine {
       this.#hasRun = true;
       const failed = (error: Refused): void => this.#failed(error);
       const notify = (notice: Notice): void => this.#notice(notice);
-      return await Instance.open(module, { rows, call: around.call, notify, failed }, identity);
+      return await Instance.open(module, { rows, call: around.call, now: this.#now, notify, failed }, identity);
     } catch (error) {
       throw error instanceof Refused ? error : refused("STORAGE", describe(error), true);
     }
@@ -148,6 +158,13 @@ export class Engine {
       void this.#maintain();
     };
     this.#restart = setTimeout(restart, Math.min(RESTART_MS.first * 2 ** this.#failures++, RESTART_MS.longest));
+  }
+
+  async #saveOffset(): Promise<void> {
+    const offsetMs = this.#offsetMs;
+    if (Math.abs(offsetMs - this.#savedOffsetMs) < 1_000) return;
+    await this.#rows?.write([[CLOCK, new TextEncoder().encode(String(offsetMs))]]);
+    this.#savedOffsetMs = offsetMs;
   }
 
   async #closeRows(): Promise<void> {
@@ -169,7 +186,7 @@ export class Engine {
     this.#dueMs = Math.min(this.#dueMs, dueMs);
     clearTimeout(this.#timer);
     if (this.#maintaining || this.#isClosed) return;
-    this.#timer = setTimeout(() => this.#maintain(), Math.min(Math.max(this.#dueMs - Date.now(), 0), LONGEST_WAIT_MS));
+    this.#timer = setTimeout(() => this.#maintain(), Math.min(Math.max(this.#dueMs - this.#now(), 0), LONGEST_WAIT_MS));
   }
 
   /** Replaces a run that has not ended. */
@@ -184,13 +201,15 @@ export class Engine {
       const connected = !!welcome && welcome !== this.#announced;
       const request = { online: !!welcome, connected, retentionMs: welcome?.retentionMs };
       dueMs = Number((await ask(await this.need(), Driver.method.maintain, request, run.signal)).dueMs) || Infinity;
+      if (welcome) await this.#saveOffset();
       this.#announced = welcome;
       this.#maintainFailures = 0;
-      if (dueMs > Date.now() + RESTART_MS.longest) this.#failures = 0;
+      if (dueMs > this.#now() + RESTART_MS.longest) this.#failures = 0;
     } catch (error) {
       if (run.signal.aborted) return;
       if (!refusalOf(error).retryable) this.around.report(refusalOf(error));
-      dueMs = Date.now() + Math.min(MAINTAIN_AGAIN_MS.first * 2 ** this.#maintainFailures++, MAINTAIN_AGAIN_MS.longest);
+      dueMs =
+        this.#now() + Math.min(MAINTAIN_AGAIN_MS.first * 2 ** this.#maintainFailures++, MAINTAIN_AGAIN_MS.longest);
     }
     if (this.#maintaining !== run) return;
     this.#maintaining = undefined;

@@ -16,7 +16,7 @@ import { ENCRYPTED, type Link } from "./link.js";
 import { Outgoing } from "./outgoing.js";
 import { ask, type Caller, Refused, refusalOf, refused, throwIfCancelled, UNKNOWN, Waiting } from "./requests.js";
 import type { RowStore } from "./rows.js";
-import { isOfEncryption, needsEncryption, showsEncryption } from "./signs.js";
+import { hidesContent, isOfEncryption, needsEncryption, showsEncryption } from "./signs.js";
 
 const IS_ENCRYPTED = "/stentor.device.v1.Driver/IsEncrypted";
 
@@ -182,7 +182,8 @@ export class EncryptionLayer implements Layer {
     // The instance is wanted and does not start, so content must not reach an encrypted conversation.
     const { conversation } = Object(call.value) as { conversation?: string };
     const isGuarded = engine.isWanted && conversation && call.case !== "create" && call.case !== "show";
-    if (!needsEncryption(call) && !(isGuarded && (await this.#isEncrypted(conversation, signal).catch(unlessFinal)))) {
+    const needs = needsEncryption(call) || (engine.isWanted && hidesContent(call));
+    if (!needs && !(isGuarded && (await this.#isEncrypted(conversation, signal).catch(unlessFinal)))) {
       try {
         const result = await this.#ask(call, signal);
         if (engine.isWanted || !showsEncryption(call, result, (of) => keyCrc(this.#link.app, of))) return result;

@@ -17,6 +17,12 @@ export function needsEncryption(call: Call): boolean {
   return call.case === "rpc" && /^\/stentor\.(device\.v1\.|v1\.Encryption\/Enable$)/.test(call.value.method);
 }
 
+/** Whether a request can have content, in a form whose conversation is not looked at here. */
+export function hidesContent(call: Call): boolean {
+  const methods = /^\/stentor\.v1\.(Search\/|Messages\/(Send|Signal|Edit|React|Vote|Schedule)$)/;
+  return call.case === "schedule" || (call.case === "rpc" && methods.test(call.value.method));
+}
+
 /** Whether the response to a read tells of an encrypted conversation. `key` is that of the conversation's records. */
 export function showsEncryption(call: Call, result: Result, key: (conversation: string) => number): boolean {
   const inPage = (conversation: string, { items }: HistoryResponse): boolean =>

@@ -27,6 +27,8 @@ interface Exports {
 
 export interface Host extends Caller {
   rows: Rows;
+  /** In ms since 1970. */
+  now(): number;
   notify(notice: Notice): void;
   /** The module has trapped or the store has failed. The instance has stopped; a new one continues from the last write. */
   failed(error: Refused): void;
@@ -101,7 +103,7 @@ export class Instance implements Caller {
     const bytes = (at: number, length: number): Uint8Array<ArrayBuffer> =>
       new Uint8Array((this.#exports as Exports).memory.buffer, at >>> 0, length >>> 0);
     return {
-      now_ms: Date.now,
+      now_ms: () => this.host.now(),
       random: (at: number, length: number) => {
         for (let done = 0; done < length; done += RANDOM_BYTES)
           crypto.getRandomValues(bytes(at + done, Math.min(length - done, RANDOM_BYTES)));
