@@ -49,6 +49,19 @@ async function got(service: Service, token: string, at: number): Promise<Attempt
   return { ...attempt, json: JSON.parse(attempt.payload) };
 }
 
+/** Without a stop, a ring ends at its time. */
+async function expectRingToExpire(browser: PushBrowser, pushed: string): Promise<void> {
+  await browser.deliver(JSON.stringify({ ...JSON.parse(pushed), ringUntilMs: Date.now() + 2_000 }));
+  expect(await browser.shown()).toMatchObject([{ body: "sam: Incoming voice call" }]);
+  await expect.poll(() => browser.shown(), SOON).toEqual([]);
+}
+
+async function answerOldNotification({ page }: Tab, { conversation, call }: Named): Promise<void> {
+  const data = { user: "nia", call: { conversation, call: Number(call), action: "answer" } };
+  await page.evaluate((data) => navigator.serviceWorker.dispatchEvent(new MessageEvent("message", { data })), data);
+  await page.getByText("This call has ended").first().waitFor();
+}
+
 test("each provider gets a ring, a stop and a missed call in its own form, and a webhook gets the steps", async () => {
   const { cluster, web, apns, fcm } = world;
   const receiver = await Receiver.start();
@@ -141,11 +154,7 @@ test("the service worker rings, stops, shows a missed call, and answers or decli
   await browser.deliver(JSON.stringify({ ...JSON.parse(pushed), ringUntilMs: Date.now() - 1 }));
   expect(await bodies()).toEqual(["sam: Missed voice call"]);
   await browser.click("desk");
-
-  // Without a stop, the ring ends at its time.
-  await browser.deliver(JSON.stringify({ ...JSON.parse(pushed), ringUntilMs: Date.now() + 2_000 }));
-  expect(await bodies()).toEqual(["sam: Incoming voice call"]);
-  await expect.poll(bodies, SOON).toEqual([]);
+  await expectRingToExpire(browser, pushed);
 
   const [elsewhere, late] = await ring();
   await world.call("Calls/Decline", elsewhere, await cluster.token("nia", "phone"));
@@ -182,10 +191,7 @@ test("the service worker rings, stops, shows a missed call, and answers or decli
   await answering;
   const inCall = async (): Promise<string[] | undefined> => (await state()).call?.devices.map(({ user }) => user);
   await expect.poll(inCall, SOON).toEqual(["sam", "nia"]);
-  // The button of an old notification does not end the present call.
-  const data = { user: "nia", call: { conversation: "desk", call: Number(unseen.call), action: "answer" } };
-  await nia.page.evaluate((data) => navigator.serviceWorker.dispatchEvent(new MessageEvent("message", { data })), data);
-  await nia.page.getByText("This call has ended").first().waitFor();
+  await answerOldNotification(nia, unseen);
   expect(await inCall()).toEqual(["sam", "nia"]);
   await browser.deliver(answered);
   await expect.poll(bodies, SOON).toEqual([]);
