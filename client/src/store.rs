@@ -27,10 +27,7 @@ mod sender;
 
 use std::{
     path::{Path, PathBuf},
-    sync::{
-        Arc,
-        atomic::{AtomicI64, Ordering},
-    },
+    sync::Arc,
     time::Duration,
 };
 
@@ -112,8 +109,6 @@ pub(crate) struct Store {
     cache_bytes: u64,
     cursors: Arc<Cursors>,
     outbox: Outbox,
-    /// The cluster's clock minus the device's, since the last connection.
-    skew_ms: AtomicI64,
     /// The cache has changed; one for each loop of the keeper.
     changed: [Notify; 2],
 }
@@ -146,8 +141,15 @@ impl Store {
         let told = Arc::clone(shared);
         db.on_error(move |error| told.deliver(&mut vec![(Incoming::StoreFailed(error), 0)]));
         let ((raw, received), (welcomes, welcome)) = (mpsc::unbounded_channel(), watch::channel(None));
-        let wire =
-            Wire { shared: Arc::clone(shared), commands: commands.downgrade(), raw, welcome, db, request_timeout };
+        let wire = Wire {
+            shared: Arc::clone(shared),
+            commands: commands.downgrade(),
+            raw,
+            welcome,
+            db,
+            request_timeout,
+            skew_ms: default(),
+        };
         let store = Arc::new(Self {
             layer: layer.map(|make| make(wire.clone())),
             wire,
@@ -155,7 +157,6 @@ impl Store {
             cache_bytes: options.cache_bytes.unwrap_or(CACHE_BYTES),
             cursors: Arc::new(cursors),
             outbox,
-            skew_ms: AtomicI64::new(0),
             changed: Default::default(),
         });
         Ok(Some((Arc::clone(&store), Tap::start(store, received, welcomes))))
@@ -173,7 +174,7 @@ impl Store {
 
     /// The cluster's time, as far as it is known.
     fn now_ms(&self) -> u64 {
-        self.wire.shared.host.wall_ms().saturating_add_signed(self.skew_ms.load(Ordering::Relaxed))
+        self.wire.now_ms()
     }
 
     /// `None` if there is no cache, or the store has no owner yet.

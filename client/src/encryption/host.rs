@@ -7,6 +7,7 @@ use std::sync::{
 
 use bytes::Bytes;
 use futures_util::{FutureExt, TryFutureExt, future::BoxFuture};
+use stentor_engine::limits::FRAME_OVERHEAD_BYTES;
 use stentor_mls::{Change, Error, Result, Scan, pb::notice};
 use stentor_proto::{
     reason::Reason,
@@ -17,10 +18,13 @@ use tokio::sync::Notify;
 use super::Notice;
 use crate::{ConversationId, Incoming, StoreError, shared::Reply, store::layer::Wire};
 
+/// What a frame adds to a request: its head and the id.
+const FRAME_SLACK_BYTES: usize = 32;
+
 /// When the device next needs `Maintain`.
 #[derive(Debug, Default)]
 pub(super) struct Alarm {
-    /// By the wall clock.
+    /// By the cluster's clock.
     due_ms: AtomicU64,
     pub(super) changed: Notify,
 }
@@ -46,6 +50,28 @@ pub(super) struct Host {
     pub(super) alarm: Arc<Alarm>,
 }
 
+impl Host {
+    /// A gateway closes the connection at a frame above its limit, so such a request would be retried for ever.
+    async fn check_size(&self, call: &Call) -> Result<()> {
+        let bytes = call.encoded_len() + FRAME_SLACK_BYTES;
+        // That service has a higher limit.
+        if bytes <= FRAME_OVERHEAD_BYTES
+            || matches!(call, Call::Rpc(rpc) if rpc.method.starts_with("/stentor.v1.Encryption/"))
+        {
+            return Ok(());
+        }
+        let mut welcomes = self.wire.welcome();
+        let limit =
+            welcomes.wait_for(Option::is_some).await.ok().and_then(|it| Some(it.as_ref()?.max_frame_bytes as usize));
+        match limit {
+            Some(limit) if limit > 0 && bytes > limit => {
+                Err(Reason::BodyTooLarge.with(format!("the request has {bytes} bytes; the limit is {limit}")).into())
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
 pub(super) fn storage(error: StoreError) -> Error {
     Error::Storage(error.to_string())
 }
@@ -61,7 +87,11 @@ pub(super) fn result_of(reply: Reply) -> Result<response::Result> {
 
 impl stentor_mls::Host for Host {
     fn call(&self, call: Call) -> BoxFuture<'_, Result<response::Result>> {
-        self.wire.call(call).map(result_of).boxed()
+        async move {
+            self.check_size(&call).await?;
+            result_of(self.wire.call(call).await)
+        }
+        .boxed()
     }
 
     fn get(&self, key: String) -> BoxFuture<'_, Result<Option<Bytes>>> {
@@ -77,7 +107,7 @@ impl stentor_mls::Host for Host {
     }
 
     fn now_ms(&self) -> u64 {
-        self.wire.shared.host.wall_ms()
+        self.wire.now_ms()
     }
 
     fn notify(&self, notice: notice::Notice) {

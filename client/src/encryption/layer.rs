@@ -14,7 +14,10 @@ use stentor_proto::{
     reason::Reason,
     v1::{self, request::Call},
 };
-use tokio::{sync::OnceCell, time::sleep};
+use tokio::{
+    sync::OnceCell,
+    time::{sleep, timeout},
+};
 
 use super::{
     erases::Erasing,
@@ -32,6 +35,8 @@ use crate::{
 const MAINTAIN_BACKOFF: Backoff = Backoff { first_ms: 200, max_ms: 60_000 };
 /// The bounds of a wait for the next `Maintain`. The upper one lets it notice a step of the wall clock, as after a suspend.
 const WAIT_MS: (u64, u64) = (20, 30_000);
+/// How long the first `Maintain` waits for a connection.
+const FIRST_CONNECTION: Duration = Duration::from_secs(5);
 
 pub(super) struct Encryption {
     wire: Wire,
@@ -93,33 +98,40 @@ impl Encryption {
 
     /// Calls `Maintain` after each change of the connection, and when it is due.
     async fn maintain(&self) {
-        let (host, mut welcomes) = (&self.wire.shared.host, self.wire.welcome());
-        let (mut draws, mut failures, mut maintained) = (Draws::new(host.random()), 0, None::<Arc<v1::Welcome>>);
+        let (mut welcomes, mut draws) = (self.wire.welcome(), Draws::new(self.wire.shared.host.random()));
+        // `Maintain` erases by the clock, which only a connection corrects.
+        let _ = timeout(FIRST_CONNECTION, self.welcome()).await;
         loop {
             let welcome = welcomes.borrow_and_update().clone();
-            let is_known = |now: &Arc<v1::Welcome>| maintained.as_ref().is_some_and(|last| Arc::ptr_eq(last, now));
-            let connected = welcome.as_ref().is_some_and(|now| !is_known(now));
-            if connected && failures == 0 || self.alarm.due_ms() <= host.wall_ms() {
+            self.alarm.set(0);
+            tokio::select! {
+                () = self.maintain_on(welcome.as_deref(), &mut draws) => {}
+                changed = welcomes.changed() => if changed.is_err() { return },
+            }
+        }
+    }
+
+    /// Runs as long as one connection, or its absence, lasts.
+    async fn maintain_on(&self, welcome: Option<&v1::Welcome>, draws: &mut Draws) {
+        let (mut failures, mut connected) = (0, welcome.is_some());
+        loop {
+            if self.alarm.due_ms() <= self.wire.now_ms() {
                 self.alarm.clear();
-                match self.maintain_once(welcome.as_deref(), connected).await {
+                match self.maintain_once(welcome, connected).await {
                     Ok(None) => {}
                     Ok(Some(due_ms)) => {
-                        (failures, maintained) = (0, welcome);
+                        (failures, connected) = (0, false);
                         self.alarm.set(due_ms);
                     }
                     Err(error) => {
                         tracing::debug!(%error, "the upkeep of the keys is retried");
-                        self.alarm.set(host.wall_ms() + MAINTAIN_BACKOFF.wait_ms(failures, &mut draws));
+                        self.alarm.set(self.wire.now_ms().saturating_add(MAINTAIN_BACKOFF.wait_ms(failures, draws)));
                         failures = failures.saturating_add(1);
                     }
                 }
             }
-            let wait_ms = self.alarm.due_ms().saturating_sub(host.wall_ms()).clamp(WAIT_MS.0, WAIT_MS.1);
+            let wait_ms = self.alarm.due_ms().saturating_sub(self.wire.now_ms()).clamp(WAIT_MS.0, WAIT_MS.1);
             tokio::select! {
-                changed = welcomes.changed() => match changed {
-                    Ok(()) => failures = 0,
-                    Err(_) => return,
-                },
                 () = self.alarm.changed.notified() => sleep(Duration::from_millis(WAIT_MS.0)).await,
                 () = sleep(Duration::from_millis(wait_ms)) => {}
             }

@@ -131,7 +131,7 @@ impl Sealed<'_> {
         let mut opaque = Upload::new("encrypted");
         (opaque.content_type, opaque.client_id) = (ENCRYPTED_TYPE.into(), upload.client_id.clone());
         let id = self.transfers.create_plain(self.conversation, &opaque, length).await?;
-        let now_ms = self.layer.wire().shared.host.wall_ms();
+        let now_ms = self.layer.wire().now_ms();
         self.sweep(now_ms).await?;
         // A repeat keeps the first key.
         if self.row(0, &id).await?.is_none() && !(upload.client_id.is_some() && self.is_finished(&id).await?) {

@@ -1,7 +1,13 @@
 //! The interface between the device store and the layer below it, which encrypts. The store caches whatever the layer returns.
 #![cfg_attr(not(feature = "encryption"), allow(dead_code, reason = "only encryption is a layer"))]
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicI64, Ordering},
+    },
+    time::Duration,
+};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -73,9 +79,16 @@ pub(crate) struct Wire {
     pub(super) welcome: watch::Receiver<Option<Arc<v1::Welcome>>>,
     pub(super) db: Db,
     pub(super) request_timeout: Duration,
+    /// The cluster's clock minus the device's, since the last connection.
+    pub(super) skew_ms: Arc<AtomicI64>,
 }
 
 impl Wire {
+    /// The cluster's time, as far as it is known.
+    pub(crate) fn now_ms(&self) -> u64 {
+        self.shared.host.wall_ms().saturating_add_signed(self.skew_ms.load(Ordering::Relaxed))
+    }
+
     /// One attempt of a request, past the cache and the layer. It waits for a connection, up to the request timeout.
     pub(crate) async fn call(&self, call: Call) -> Reply {
         let (reply, answer) = oneshot::channel();

@@ -104,7 +104,7 @@ impl Tap {
         let store = &self.store;
         if welcome.server_ms > 0 {
             let skew = welcome.server_ms.wrapping_sub(store.wire.shared.host.wall_ms()).cast_signed();
-            store.skew_ms.store(skew, Ordering::Relaxed);
+            store.wire.skew_ms.store(skew, Ordering::Relaxed);
         }
         let (sql, retention_ms) = ("UPDATE owner SET retention_ms = ?1 WHERE retention_ms != ?1", welcome.retention_ms);
         store.cache(move |tx, _| tx.change(sql, [retention_ms.min(MAX)]).map(drop));

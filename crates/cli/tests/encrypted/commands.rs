@@ -61,6 +61,7 @@ fn messages(setup: &Setup) {
             read[3]
         );
     }
+    assert_eq!(setup.refusal(&format!("send tea {}", "x".repeat(70_000))), "BODY_TOO_LARGE");
     setup.says(&format!("send tea {SECRET}-last"));
     let shown = setup.prints("history tea --user bob").stdout;
     assert!(shown.contains(&format!("{SECRET}-last")) && !shown.contains("renewed"), "{shown}");
