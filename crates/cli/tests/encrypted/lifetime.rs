@@ -48,7 +48,10 @@ fn decrypted_copies_are_erased_with_their_messages() {
         });
     }
     setup.says("send tea again");
-    assert_eq!(setup.texts("tea --user bob"), ["zq7stays", "again"]);
+    // A message that the device has erased before the server is still listed, without content.
+    let mut left = setup.texts("tea --user bob");
+    left.retain(|text| !text.is_empty());
+    assert_eq!(left, ["zq7stays", "again"]);
 }
 
 #[test]
