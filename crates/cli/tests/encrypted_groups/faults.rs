@@ -202,6 +202,16 @@ async fn recover(world: &World, key: &str, all: &[String]) {
     assert!(texts(&new).await == all, "the new device reads the old history");
 }
 
+/// A removed user cannot fetch a Welcome or fill a gap, so what its stream still holds is `NOT_A_MEMBER` until it is back.
+fn check_streams(unreadable: &[String], log: &[Event]) {
+    let removals = log.iter().filter(|event| event.kind == EventKind::ParticipantRemoved);
+    let stores = Vec::from_iter(removals.map(|event| format!("/stores/{}.", &*event.subject)));
+    for line in unreadable {
+        assert!(line.contains("!NOT_A_MEMBER") && stores.iter().any(|store| line.contains(store)), "{line}");
+    }
+    println!("{} messages in the streams of removed users became readable only later", unreadable.len());
+}
+
 fn check(size: &Size) {
     let (world, runtime, run, began) = (World::start(3, 2), Runtime::new().unwrap(), Run::default(), Instant::now());
     let (devices, key) = runtime.block_on(Box::pin(enroll(&world, size)));
@@ -233,7 +243,7 @@ fn check(size: &Size) {
         assert_eq!(run.ask(at, settings, &mut process, "warnings"), json!([]));
         read += texts.len();
     }
-    assert_eq!(*run.unreadable.lock().unwrap(), Vec::<String>::new(), "in streams");
+    check_streams(&run.unreadable.lock().unwrap(), &log);
     let commits = log.iter().filter(|event| matches!(event.about, Some(About::Commit { .. }))).count();
     let resets = log.iter().filter(|event| event.about == Some(About::Commit { reset: true })).count();
     let kills = run.device_kills.load(Ordering::Relaxed);
