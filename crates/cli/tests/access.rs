@@ -181,7 +181,7 @@ async fn devices_hear_of_it_and_are_told_why_not() {
     let client = async |name: &str| -> Client { cluster.client(name, "phone").connect().await.unwrap() };
     let (ann, bob, eve) = (client("ann").await, client("bob").await, client("eve").await);
     let club = ann.create_conversation(Create::group([user("bob")])).await.unwrap().conversation;
-    bob.subscribe(&club, From::Head).await.unwrap();
+    bob.subscribe(&club, From::Cursor).await.unwrap();
     let slow = Permissions { slow_mode_s: Some(3_600), ..Permissions::default() };
     assert!(built(|| ann.set_permissions(&club, slow, None)).await.is_some());
     bob.send(&club, Message::text("one")).await.unwrap();
@@ -225,6 +225,5 @@ async fn devices_hear_of_it_and_are_told_why_not() {
         of("eve", Restriction::Mute),
         of("bob", Restriction::Ban),
     ];
-    // Settings came perhaps before he followed.
     assert!(expected.ends_with(&restricted) && restricted.len() >= 3, "{restricted:?}");
 }
