@@ -9,7 +9,8 @@ pub(crate) type Id = [u8; 16];
 
 /// The first 16 bytes of the SHA-256 of the parts, with a zero byte after each.
 pub(crate) fn hash(parts: &[&[u8]]) -> Id {
-    let digest = parts.iter().fold(Sha256::new(), |digest, part| digest.chain_update(part).chain_update([0])).finalize();
+    let digest =
+        parts.iter().fold(Sha256::new(), |digest, part| digest.chain_update(part).chain_update([0])).finalize();
     std::array::from_fn(|at| digest[at])
 }
 
