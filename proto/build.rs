@@ -55,6 +55,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".stentor.v1.Event.details")
         .boxed(".stentor.v1.Event.erasure")
         .boxed(".stentor.v1.Event.call")
+        .boxed(".stentor.v1.Event.card")
         .boxed(".stentor.v1.Report.message")
         .boxed(".stentor.v1.Conversation.details")
         .boxed(".stentor.internal.v1.LookupDone.result.user_data")

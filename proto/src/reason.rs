@@ -195,6 +195,20 @@ reasons! {
     UnknownWelcome = 304, "UNKNOWN_WELCOME", false, "no Welcome of this epoch is stored for the device";
     WrongUserKey = 305, "WRONG_USER_KEY", false, "the user has another user key";
     ArchiveFull = 306, "ARCHIVE_FULL", false, "the history archive has its limit of 64 MiB or 20,000 parts";
+    UnknownBot = 310, "UNKNOWN_BOT", false, "no such bot, or it is not in the conversation";
+    NotABot = 311, "NOT_A_BOT", false, "the call needs a bot's token";
+    MissingScope = 312, "MISSING_SCOPE", false, "the bot's scopes do not allow this";
+    TooManyBots = 313, "TOO_MANY_BOTS", false, "the app has its limit of bots";
+    UnknownButton = 314, "UNKNOWN_BUTTON", false, "the message has no such button";
+    InboxFull = 315, "INBOX_FULL", false, "the bot has too many unconfirmed updates";
+    WebhookActive = 316, "WEBHOOK_ACTIVE", false, "a bot with a webhook cannot poll for updates";
+    OriginDenied = 317, "ORIGIN_DENIED", false, "the mini-app's origin is not allowed for this bot";
+    BadCard = 318, "BAD_CARD", false, "the task list, calendar event or invoice is not valid";
+    NoPaymentProvider = 319, "NO_PAYMENT_PROVIDER", false, "the app has no payment provider";
+    UnknownPayment = 320, "UNKNOWN_PAYMENT", false, "no such payment";
+    AlreadyPaid = 321, "ALREADY_PAID", false, "the invoice is paid";
+    CheckoutRefused = 322, "CHECKOUT_REFUSED", false, "the seller has refused the checkout, or has not answered";
+    PaymentMismatch = 323, "PAYMENT_MISMATCH", false, "the callback does not match the payment's amount, currency or status";
 }
 
 impl Reason {

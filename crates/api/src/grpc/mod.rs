@@ -42,7 +42,7 @@ use crate::{
 };
 
 /// The services that [`Api`] serves. Brokers implement `Admin` themselves, and gateways pass it on.
-pub(crate) const SERVICES: [&str; 12] = [
+pub(crate) const SERVICES: [&str; 15] = [
     "stentor.v1.Conversations",
     "stentor.v1.Messages",
     "stentor.v1.Users",
@@ -54,6 +54,9 @@ pub(crate) const SERVICES: [&str; 12] = [
     "stentor.v1.Moderation",
     "stentor.v1.Calls",
     "stentor.v1.Encryption",
+    "stentor.v1.Bots",
+    "stentor.v1.Cards",
+    "stentor.v1.Payments",
     "stentor.v1.Gateways",
 ];
 

@@ -142,6 +142,11 @@ fn code(reason: Reason) -> Code {
             Code::FailedPrecondition
         }
         UnknownWelcome => Code::NotFound,
+        UnknownBot | UnknownButton | UnknownPayment => Code::NotFound,
+        NotABot | MissingScope | OriginDenied => Code::PermissionDenied,
+        TooManyBots | InboxFull => Code::ResourceExhausted,
+        WebhookActive | NoPaymentProvider | AlreadyPaid | CheckoutRefused | PaymentMismatch => Code::FailedPrecondition,
+        BadCard => Code::InvalidArgument,
         MediaUnavailable => Code::Unavailable,
         TooManyConsumers | TooManyNotes => Code::ResourceExhausted,
         TooManyGroups => Code::ResourceExhausted,
