@@ -11,6 +11,7 @@ use stentor_proto::{ids::ConversationId, reason::Reason, v1::Refusal};
 use stentor_transport::{
     file_route::{self, RequestBody, ResponseBody},
     grpc::Routes,
+    prefix_route::{self, Prefix},
     status::to_refusal,
     token::Claims,
 };
@@ -75,7 +76,7 @@ impl Context {
 
 /// Adds `/files` to `routes`. Uploads outlive their requests until `cut` is cancelled.
 pub(crate) fn beside(routes: Routes, core: Arc<Core>, cut: CancellationToken) -> Routes {
-    file_route::beside(routes, move |request| Box::pin(respond(core.clone(), cut.clone(), request)))
+    prefix_route::beside(routes, Prefix::Files, move |request| Box::pin(respond(core.clone(), cut.clone(), request)))
 }
 
 async fn respond(core: Arc<Core>, cut: CancellationToken, request: Request<RequestBody>) -> Response {

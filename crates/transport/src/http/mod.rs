@@ -12,6 +12,7 @@ cfg_if::cfg_if! {
         mod connection;
         pub mod fetch;
         pub mod file_route;
+        pub mod prefix_route;
         pub mod hook;
         pub mod grpc;
         pub mod origins;

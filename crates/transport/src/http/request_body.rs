@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout_at};
 use tonic::{Status, service::Routes};
 use tower::Service;
 
-use crate::{file_route, status::from_refusal};
+use crate::{prefix_route, status::from_refusal};
 
 /// The longest request, also after decompression: the largest body as base64, with room.
 pub(crate) const MAX_REQUEST_BYTES: usize = 4 * 1024 * 1024;
@@ -70,12 +70,13 @@ pub(crate) fn gunzip(compressed: &[u8]) -> Result<Bytes, Status> {
 }
 
 /// Passes a request to the routes. With HTTP/1 its body is read first: a response to a request that was not read would
-/// end the connection without notice. The bodies of files are streamed.
+/// end the connection without notice. The bodies of [`prefix_route`] are streamed.
 pub(crate) async fn route(
     mut routes: Routes,
     request: Request<Incoming>,
 ) -> Result<Response<tonic::body::Body>, Infallible> {
-    if request.version() >= Version::HTTP_2 || request.body().is_end_stream() || file_route::has(request.uri().path()) {
+    if request.version() >= Version::HTTP_2 || request.body().is_end_stream() || prefix_route::has(request.uri().path())
+    {
         return routes.call(request).await;
     }
     let (parts, body) = request.into_parts();

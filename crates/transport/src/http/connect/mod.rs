@@ -179,7 +179,10 @@ struct Wanted {
 impl Wanted {
     fn of(methods: &HashMap<String, MethodDescriptor>, request: &Request<Body>) -> Result<Self, Refused> {
         let (path, headers) = (request.uri().path(), request.headers());
-        let unknown = || Refused::new(StatusCode::NOT_FOUND, Reason::NotBuilt.with(format!("there is no call {path}")));
+        let unknown = || {
+            let shown = if crate::prefix_route::may_hold_secret(path) { "at this path" } else { path };
+            Refused::new(StatusCode::NOT_FOUND, Reason::NotBuilt.with(format!("there is no call {shown}")))
+        };
         let method = methods.get(path).ok_or_else(unknown)?.clone();
         if request.method() != Verb::POST {
             let what = format!("a call is a POST, not a {}", request.method());
