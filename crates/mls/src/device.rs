@@ -1,7 +1,7 @@
 //! A device: its identity, its groups, and the entry points of an SDK.
 
 use std::{
-    collections::HashMap,
+    collections::{HashMap, HashSet},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -24,7 +24,7 @@ use crate::{
     identity::Identity,
     pb,
     rows::EncryptedConversation,
-    vault::{self, Renderer},
+    vault::{self, Renderer, Stalled},
 };
 
 /// How long the answer stands that a conversation is plain. A device that follows its stream learns of a switch at once.
@@ -41,6 +41,8 @@ pub struct Device {
     pub(crate) context: Context,
     pub(crate) identity: Identity,
     groups: Mutex<HashMap<String, Arc<AsyncMutex<Option<Group>>>>>,
+    /// The conversations whose log could not be read up to what a reader was shown.
+    stalled: Mutex<HashSet<String>>,
     /// When the server has reported a conversation as plain, on this connection.
     pub(crate) plain: Mutex<HashMap<String, u64>>,
     /// As of the last `Maintain`. Without a connection, a search asks the server nothing.
@@ -78,6 +80,7 @@ impl Device {
             context,
             identity,
             groups: <_>::default(),
+            stalled: <_>::default(),
             plain: <_>::default(),
             is_online: AtomicBool::new(true),
             views: <_>::default(),
@@ -88,8 +91,8 @@ impl Device {
     pub async fn receive(&self, conversation: &str, items: Vec<v1::Item>) -> Result<Vec<v1::Item>> {
         let Some(row) = self.recognize(conversation, &items).await? else { return Ok(items) };
         let upto = items.iter().filter_map(last_seq).max().unwrap_or(0);
-        self.advance(conversation, &items, upto).await?;
-        let (mut renderer, mut rendered) = (self.renderer(&row), Vec::with_capacity(items.len()));
+        let stalled = self.advance(conversation, &items, upto).await?;
+        let (mut renderer, mut rendered) = (self.renderer(&row, stalled), Vec::with_capacity(items.len()));
         for item in items {
             rendered.push(renderer.item(item).await?);
         }
@@ -126,8 +129,8 @@ impl Device {
         Ok(())
     }
 
-    pub(crate) fn renderer<'d>(&'d self, row: &'d EncryptedConversation) -> Renderer<'d> {
-        Renderer::new(&self.context, row, self.identity.is_approved())
+    pub(crate) fn renderer<'d>(&'d self, row: &'d EncryptedConversation, stalled: Option<Stalled>) -> Renderer<'d> {
+        Renderer::new(&self.context, row, self.identity.is_approved(), stalled)
     }
 
     pub(crate) async fn lock(&self, conversation: &str) -> Result<Locked> {
@@ -146,11 +149,28 @@ impl Device {
         Ok(Locked { slot, group })
     }
 
-    /// Decrypts the log up to a seq. A final refusal, as for a user who has left, does not keep the reader from what it has.
-    pub(crate) async fn advance(&self, conversation: &str, items: &[v1::Item], upto: u64) -> Result<()> {
+    /// Decrypts the log up to a seq. A final refusal, as for a user who has left, does not keep the reader from what it has:
+    /// the result then says where the device has stopped.
+    pub(crate) async fn advance(&self, conversation: &str, items: &[v1::Item], upto: u64) -> Result<Option<Stalled>> {
         let mut locked = self.lock(conversation).await?;
         let result = locked.group.advance(&self.context, &self.identity, items, upto).await;
-        unless_final(locked.release(result)).map(drop)
+        let error = match locked.release(result) {
+            Ok(()) => {
+                if self.stalled.lock().remove(conversation) {
+                    self.context.host.notify(pb::notice::Notice::Reload(conversation.into()));
+                }
+                return Ok(None);
+            }
+            Err(error) => error,
+        };
+        unless_final::<()>(Err(error.clone()))?;
+        let locked = self.lock(conversation).await?;
+        let position = locked.group.position();
+        let mut stalled = self.stalled.lock();
+        if stalled.len() < REMEMBERED {
+            stalled.insert(conversation.into());
+        }
+        locked.release(Ok(Some(Stalled { position, error })))
     }
 
     /// Decrypts the log up to its present head.
@@ -173,7 +193,7 @@ impl Device {
     }
 
     pub(crate) async fn ask(&self, conversation: &str) -> Result<Option<EncryptedConversation>> {
-        let request = v1::GetGroupRequest { conversation: conversation.into(), ..<_>::default() };
+        let request = v1::GetGroupRequest { conversation: conversation.into(), upto_removal: true, ..<_>::default() };
         let from_seq = match self.context.call::<encryption::GetGroup>(request).await {
             Ok(group) => group.encrypted_seq,
             // Older clusters have no encryption.

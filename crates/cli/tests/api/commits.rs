@@ -112,6 +112,25 @@ async fn converse(id: &str, ann: &Way, [bob, desk]: &[Way; 2]) {
     assert_eq!(page["events"][0]["seq"], "4", "who clears still gets the commits");
 }
 
+/// Bob is removed while a Welcome waits for his phone, and a later commit names the phone too.
+async fn removed_user_gets_earlier_welcome(id: &str, ann: &Way, bob: &Way) {
+    let call = async |way: &Way, call: &str, request: Value| within(id, way, call, request).await;
+    call(ann, "Conversations/RemoveParticipant", json!({ "user": "bob" })).await.unwrap();
+    let commit = json!({
+        "clientId": "late", "expectEpoch": 1, "expectChanges": 1, "welcome": "AAAA", "groupInfo": "AAAA",
+        "commit": { "message": "AAAA", "added": [member("bob", "phone")] },
+    });
+    assert_eq!(call(ann, "Encryption/Commit", commit).await, Ok(json!({ "seq": "9" })));
+    assert_eq!(call(bob, "Encryption/GetGroup", json!({})).await, refused("NOT_A_PARTICIPANT"));
+    let (request, group) = (
+        json!({ "uptoRemoval": true, "withGroupInfo": true }),
+        json!({ "encryptedSeq": "3", "head": "8", "welcomeSeq": "4", "welcomeEpoch": "1" }),
+    );
+    assert_eq!(call(bob, "Encryption/GetGroup", request).await, Ok(group));
+    assert!(call(bob, "Encryption/GetWelcome", json!({ "epoch": 1 })).await.unwrap()["welcome"] == part(2));
+    assert_eq!(call(bob, "Encryption/GetWelcome", json!({ "epoch": 2 })).await, refused("UNKNOWN_WELCOME"));
+}
+
 /// The SDK sends a large commit by WebSocket, a device gets it live, and the SDK reads it from the history.
 async fn large_commit_travels(cluster: &Processes, sdk: Client, id: &str) {
     let follower = Device::connect(cluster.quic("gateway-1"), &cluster.tls, "ann").await;
@@ -169,6 +188,9 @@ async fn every_transport_carries_an_encrypted_group() {
         ("websocket", frames(Device::connect_by_websocket(gateway, &cluster.tls, "ann").await, "websocket").await),
     ];
     join_all(ways.iter().map(|(id, way)| Box::pin(converse(id, way, &bob)))).await;
+    Box::pin(removed_user_gets_earlier_welcome(ways[1].0, &ways[1].1, &bob[0])).await;
+    let (stranger, request) = (http(cluster.token("eve", "phone")), json!({ "uptoRemoval": true }));
+    assert_eq!(within("grpc", &stranger, "Encryption/GetGroup", request).await, refused("NOT_A_PARTICIPANT"));
     let sdk = Client::builder().gateway(format!("wss://{gateway}")).tls(cluster.tls.clone());
     let sdk = sdk.token(cluster.token("ann", "sdk")).connect_timeout(DEADLINE).request_timeout(DEADLINE);
     Box::pin(large_commit_travels(&cluster, sdk.connect().await.unwrap(), "http")).await;

@@ -12,7 +12,7 @@ use stentor_proto::{
     v1::{self, EventKind, Relation, item::Item},
 };
 
-use super::{Env, Group, own_id, parse};
+use super::{Env, Group, is_shut_out, own_id, parse};
 use crate::{Cause, MLS_TYPE, Result, context::Context, identity::Identity, pb, rows::GroupAbsence, vault};
 
 /// The most items of one History request, and so of one write.
@@ -56,7 +56,9 @@ impl Group {
         let entries: Vec<Entry> = items.iter().filter_map(|item| decode(item, crc).ok()).collect();
         let rewritten = entries.iter().any(|entry| self.is_rewritten(entry));
         if !self.started || rewritten || entries.iter().any(|entry| self.is_of_past_epoch(entry)) {
-            let info = self.describe(context, false).await?;
+            // The stream of a user who has been removed can still bring the first Welcome's messages.
+            let request = v1::GetGroupRequest { upto_removal: !self.started, ..<_>::default() };
+            let info = self.get_group(context, request).await?;
             self.align(context, &info, rewritten).await?;
         }
         self.follow(env, entries, upto).await?;
@@ -66,6 +68,11 @@ impl Group {
             (self.memory.rejoin_ms, self.memory.review) = (context.host.now_ms().saturating_add(pause_ms), true);
         }
         Ok(())
+    }
+
+    /// The last seq that has been processed.
+    pub(crate) fn position(&self) -> u64 {
+        self.state.position
     }
 
     /// Processes the log up to its head, and returns the server's state of the group there.
@@ -90,7 +97,11 @@ impl Group {
     }
 
     pub(super) async fn describe(&self, context: &Context, with_group_info: bool) -> Result<v1::GetGroupResponse> {
-        let request = v1::GetGroupRequest { conversation: self.conversation.clone(), with_group_info };
+        self.get_group(context, v1::GetGroupRequest { with_group_info, ..<_>::default() }).await
+    }
+
+    async fn get_group(&self, context: &Context, request: v1::GetGroupRequest) -> Result<v1::GetGroupResponse> {
+        let request = v1::GetGroupRequest { conversation: self.conversation.clone(), ..request };
         let info = context.call::<encryption::GetGroup>(request).await?;
         if info.encrypted_seq == 0 { Err(Reason::NotEncrypted.refusal().into()) } else { Ok(info) }
     }
@@ -175,8 +186,14 @@ impl Group {
             if self.state.position == before {
                 // History has what this item leaves out.
                 let next = given.front().map_or(upto, |entry| entry.range().1.clamp(before + 1, upto));
-                for item in self.history(env.context, next).await? {
-                    let entry = decode(&item, crc)?;
+                let entries: Vec<Entry> = match self.history(env.context, next).await {
+                    // A former participant has only what its stream brings.
+                    Err(error) if is_shut_out(&error) && given.front().is_some_and(|it| it.range().0 <= before + 1) => {
+                        given.pop_front().into_iter().collect()
+                    }
+                    items => items?.iter().map(|item| decode(item, crc)).collect::<Result<_>>()?,
+                };
+                for entry in entries {
                     if entry.range().0 <= upto {
                         Box::pin(self.apply(env, entry)).await?;
                     }

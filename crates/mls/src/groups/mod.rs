@@ -219,6 +219,6 @@ fn contended() -> Error {
 }
 
 /// Whether the server has refused a read because the conversation is closed to this user, or gone.
-fn is_shut_out(error: &Error) -> bool {
+pub(crate) fn is_shut_out(error: &Error) -> bool {
     [Reason::NotAParticipant, Reason::UnknownConversation, Reason::Banned].into_iter().any(|reason| error.is(reason))
 }

@@ -36,8 +36,8 @@ impl Device {
         };
         let Some(row) = self.recognize(&conversation, &page.items).await? else { return Ok(page) };
         // Later events can be reactions to those of the page.
-        self.advance(&conversation, &[], page.head).await?;
-        let mut renderer = self.renderer(&row);
+        let stalled = self.advance(&conversation, &[], page.head).await?;
+        let mut renderer = self.renderer(&row, stalled);
         renderer.page(&mut page).await?;
         page.events.clear();
         renderer.finish().await.map(|()| page)
@@ -70,9 +70,12 @@ impl Device {
         let Some(conversation) = &mut entry.conversation else { return Ok(()) };
         let Some(row) = self.describe(conversation).await? else { return Ok(()) };
         let Some(message) = &mut entry.last_message else { return Ok(()) };
-        self.advance(&row.conversation, &[], conversation.head).await?;
-        let mut renderer = self.renderer(&row);
-        renderer.event(message).await?;
+        let stalled = self.advance(&row.conversation, &[], conversation.head).await?;
+        let mut renderer = self.renderer(&row, stalled);
+        // One conversation does not keep the reader from the others.
+        if unless_final(renderer.event(message).await)?.is_none() {
+            entry.last_message = None;
+        }
         if conversation.unread > 0 {
             conversation.mentions.extend(vault::mentions(&self.context, &row.conversation, conversation.read).await?);
             conversation.mentions.sort_unstable();

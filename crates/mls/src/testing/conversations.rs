@@ -174,6 +174,14 @@ impl State {
         if conversation.has(&caller.user) { Ok(conversation) } else { Err(Reason::NotAParticipant.into()) }
     }
 
+    /// Also for a user who was removed after the switch. Returns the last seq that the caller may know of.
+    fn received(&mut self, caller: &Caller, id: &str) -> Outcome<(&mut Conversation, u64)> {
+        let conversation = self.conversations.get_mut(id).ok_or(Reason::UnknownConversation)?;
+        let last = conversation.stays.get(&caller.user).and_then(|stays| stays.last()).map_or(0, |stay| *stay.end());
+        let is_allowed = last == u64::MAX || (1..=last).contains(&conversation.encrypted_seq);
+        if is_allowed { Ok((conversation, last)) } else { Err(Reason::NotAParticipant.into()) }
+    }
+
     pub(super) fn encrypted(&mut self, caller: &Caller, id: &str) -> Outcome<&mut Conversation> {
         let conversation = self.joined(caller, id)?;
         if conversation.encrypted_seq > 0 { Ok(conversation) } else { Err(Reason::NotEncrypted.into()) }
@@ -320,21 +328,28 @@ impl State {
     }
 
     pub(super) fn get_group(&mut self, caller: &Caller, request: v1::GetGroupRequest) -> Outcome<v1::GetGroupResponse> {
-        let conversation = self.joined(caller, &request.conversation)?;
+        let (conversation, last) = self.received(caller, &request.conversation)?;
         if conversation.encrypted_seq == 0 {
             return Ok(v1::GetGroupResponse { head: conversation.head, ..<_>::default() });
         }
         let welcome = conversation.welcomes.iter().find(|(_, (_, _, devices))| devices.contains(&member(caller)));
-        Ok(v1::GetGroupResponse {
+        let welcome = welcome.filter(|(_, (seq, ..))| *seq <= last);
+        let known = v1::GetGroupResponse {
             encrypted_seq: conversation.encrypted_seq,
-            head: conversation.head,
+            head: conversation.head.min(last),
+            welcome_seq: welcome.map_or(0, |(_, (seq, ..))| *seq),
+            welcome_epoch: welcome.map_or(0, |(epoch, _)| *epoch),
+            ..<_>::default()
+        };
+        if !conversation.has(&caller.user) {
+            return if request.upto_removal { Ok(known) } else { Err(Reason::NotAParticipant.into()) };
+        }
+        Ok(v1::GetGroupResponse {
             epoch: conversation.epoch,
             group_epoch: conversation.group_epoch,
             needs_commit: conversation.changes != conversation.committed_changes,
             group_info: if request.with_group_info { conversation.group_info.clone() } else { Bytes::new() },
-            welcome_seq: welcome.map_or(0, |(_, (seq, ..))| *seq),
-            welcome_epoch: welcome.map_or(0, |(epoch, _)| *epoch),
-            ..<_>::default()
+            ..known
         })
     }
 
@@ -343,7 +358,8 @@ impl State {
         caller: &Caller,
         request: v1::WelcomeRequest,
     ) -> Outcome<v1::GetWelcomeResponse> {
-        let welcome = self.encrypted(caller, &request.conversation)?.welcomes.get(&request.epoch);
+        let (conversation, last) = self.received(caller, &request.conversation)?;
+        let welcome = conversation.welcomes.get(&request.epoch).filter(|(seq, ..)| *seq <= last);
         let (_, welcome, _) =
             welcome.filter(|(.., devices)| devices.contains(&member(caller))).ok_or(Reason::UnknownWelcome)?;
         Ok(v1::GetWelcomeResponse { welcome: welcome.clone() })

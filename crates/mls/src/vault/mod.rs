@@ -26,7 +26,7 @@ use std::collections::BTreeSet;
 pub(crate) use annotations::{Annotations, Poll};
 pub(crate) use erase::{forget, restart, set_retention, sweep};
 pub(crate) use record::{check, record, record_hidden};
-pub(crate) use render::{Renderer, mentions};
+pub(crate) use render::{Renderer, Stalled, mentions};
 pub(crate) use search::{Found, Rank, search};
 pub(crate) use sections::{changed, export, import, mark_all_changed, mark_archived};
 use stentor_proto::v1;

@@ -12,8 +12,10 @@ use stentor_proto::{
 
 use super::{Annotations, entry, entry_key, erase, record_hidden, relation_key};
 use crate::{
-    Cause, MLS_TYPE, Result, Scan, UNDECRYPTABLE_TYPE,
+    Cause, Error, MLS_TYPE, Result, Scan, UNDECRYPTABLE_TYPE,
     context::{Batch, Context, decode},
+    device::header,
+    groups::is_shut_out,
     pb::Payload,
     rows::{EncryptedConversation, VaultEntry},
 };
@@ -31,24 +33,37 @@ enum Shown {
     Nothing,
 }
 
+/// Where a refusal has stopped the device in the log. Later events are not undecryptable: it has not tried them yet.
+pub(crate) struct Stalled {
+    pub(crate) position: u64,
+    pub(crate) error: Error,
+}
+
 /// Renders the events of one conversation. Call [`Self::finish`] afterwards.
 pub(crate) struct Renderer<'c> {
     context: &'c Context,
     row: &'c EncryptedConversation,
     is_approved: bool,
+    stalled: Option<Stalled>,
     /// Erases the copies of what the server reports as gone.
     batch: Batch,
 }
 
 impl<'c> Renderer<'c> {
-    pub(crate) fn new(context: &'c Context, row: &'c EncryptedConversation, is_approved: bool) -> Self {
-        Self { context, row, is_approved, batch: Batch::default() }
+    pub(crate) fn new(
+        context: &'c Context,
+        row: &'c EncryptedConversation,
+        is_approved: bool,
+        stalled: Option<Stalled>,
+    ) -> Self {
+        Self { context, row, is_approved, stalled, batch: Batch::default() }
     }
 
     pub(crate) async fn finish(mut self) -> Result<()> {
         self.batch.write(self.context).await
     }
 
+    /// Fails with the refusal that has kept the device from this event.
     async fn shown(&self, seq: u64, is_ciphertext: bool, vanishes_ms: u64) -> Result<Shown> {
         if !is_ciphertext {
             return Ok(Shown::Undecryptable(Cause::NotEncrypted));
@@ -58,7 +73,11 @@ impl<'c> Renderer<'c> {
             Some(VaultEntry { payload: Some(payload), .. }) => Shown::Content(Box::new(payload)),
             Some(entry) => Cause::from_code(entry.cause.as_bytes()).map_or(Shown::Deleted, Shown::Undecryptable),
             None if (1..=self.context.host.now_ms()).contains(&vanishes_ms) => Shown::Deleted,
-            None => Shown::Undecryptable(if self.is_approved { Cause::NotAMember } else { Cause::NotApproved }),
+            None if !self.is_approved => Shown::Undecryptable(Cause::NotApproved),
+            None => match &self.stalled {
+                Some(Stalled { position, error }) if seq > *position => return Err(error.clone()),
+                _ => Shown::Undecryptable(Cause::NotAMember),
+            },
         })
     }
 
@@ -73,8 +92,18 @@ impl<'c> Renderer<'c> {
         })
     }
 
-    /// A damaged record passes unchanged, for the SDK to report.
+    /// An event is hidden if it needs earlier ones that the user, as a former participant, cannot fetch.
     pub(crate) async fn item(&mut self, item: v1::Item) -> Result<v1::Item> {
+        match self.render(item.clone()).await {
+            Err(error) if is_shut_out(&error) => {
+                header(&item).map(|header| hidden(header.seq, HiddenReason::NotParticipant)).ok_or(error)
+            }
+            result => result,
+        }
+    }
+
+    /// A damaged record passes unchanged, for the SDK to report.
+    async fn render(&mut self, item: v1::Item) -> Result<v1::Item> {
         let (context, conversation) = (self.context, self.row.conversation.as_str());
         let event = match &item.item {
             Some(Item::Hidden(hidden)) => {
@@ -184,6 +213,9 @@ impl<'c> Renderer<'c> {
 
     /// The edit that the server names, or else the last valid one that the device has.
     async fn latest_edit(&self, seq: u64, named: u64, known: &Annotations) -> Result<Option<(u64, Payload)>> {
+        // The server can name one that the device has not reached.
+        let named =
+            Some(named).filter(|&named| self.stalled.as_ref().is_none_or(|it| named <= it.position)).unwrap_or(0);
         for edited_seq in [named.max(known.edited_seq), known.edited_seq].into_iter().filter(|&it| it > seq) {
             if let Some(payload) = self.edit(edited_seq, seq, true).await? {
                 return Ok(Some((edited_seq, payload)));
@@ -248,7 +280,11 @@ fn is_message(kind: EventKind) -> bool {
 }
 
 fn withheld(seq: u64) -> v1::Item {
-    v1::Item { item: Some(Item::Hidden(v1::Hidden { from: seq, to: seq, reason: HiddenReason::NotForYou.into() })) }
+    hidden(seq, HiddenReason::NotForYou)
+}
+
+fn hidden(seq: u64, reason: HiddenReason) -> v1::Item {
+    v1::Item { item: Some(Item::Hidden(v1::Hidden { from: seq, to: seq, reason: reason.into() })) }
 }
 
 fn undecryptable(cause: Cause) -> Payload {
