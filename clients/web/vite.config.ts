@@ -12,8 +12,8 @@ import {
 import { defineConfig, minifySync, type Plugin } from "vite";
 import { CREDIT, PAGES } from "../../web/shared/page.ts";
 
-/** Marks the copy of a module that /stentor-calls.js has for itself. */
-const FOR_CALLS = "?calls";
+/** The services that only one module exports, by the module's folder. */
+const OWN_SERVICES: Record<string, string[]> = { rtc: ["Calls"], bots: ["Bots", "Cards", "Payments"] };
 const WORKER = "stentor-livekit-worker.js";
 
 /**
@@ -49,25 +49,27 @@ function trimmed(encoded: string, isKept: (service: string) => boolean): string 
   return base64Encode(toBinary(FileDescriptorProtoSchema, file));
 }
 
-/** No module exports `Admin`, `Feed` or `Gateways`, and only /stentor-calls.js exports `Calls`. */
+/** No module exports `Admin`, `Feed` or `Gateways`. */
 const trimApi: Plugin = {
   name: "trim-api",
   enforce: "pre",
   transform(code, id) {
     if (!id.includes("/api_pb.ts")) return undefined;
-    const isKept = (service: string): boolean =>
-      id.endsWith(FOR_CALLS) ? service === "Calls" : !["Admin", "Feed", "Gateways", "Calls"].includes(service);
+    const own = OWN_SERVICES[id.split("?")[1] ?? ""];
+    const others = ["Admin", "Feed", "Gateways", ...Object.values(OWN_SERVICES).flat()];
+    const isKept = (service: string): boolean => (own ? own.includes(service) : !others.includes(service));
     return code.replace(/(?<=fileDesc\(")[^"]+/, (encoded) => trimmed(encoded, isKept));
   },
 };
 
-/** Calls have their own descriptor of the API, and share no chunk with the stores. */
-const copyForCalls: Plugin = {
-  name: "copy-for-calls",
+/** Calls and bots have their own descriptors of the API, and share no chunk with the stores. */
+const ownCopies: Plugin = {
+  name: "own-copies",
   enforce: "pre",
   async resolveId(source, importer) {
-    if (!importer?.includes("/src/rtc/") || !/\/(api_pb|stores\/store)\.js$/.test(source)) return undefined;
-    return `${(await this.resolve(source, importer))?.id}${FOR_CALLS}`;
+    const folder = Object.keys(OWN_SERVICES).find((name) => importer?.includes(`/src/${name}/`));
+    if (!folder || !/\/(api_pb|stores\/store)\.js$/.test(source)) return undefined;
+    return `${(await this.resolve(source, importer))?.id}?${folder}`;
   },
 };
 
@@ -96,7 +98,7 @@ const importBase: Plugin = {
   name: "import-base",
   transform(code, id) {
     if (id.endsWith("/src/encryption/runtime.ts")) return `export * from "../files/index.js";${code}`;
-    return /\/src\/(stores|files|rtc)\/index\.ts$/.test(id) ? `export * from "../base.js";${code}` : undefined;
+    return /\/src\/(stores|files|rtc|bots)\/index\.ts$/.test(id) ? `export * from "../base.js";${code}` : undefined;
   },
 };
 
@@ -136,10 +138,11 @@ const entry = {
   "stentor-files": "src/files/index.ts",
   "stentor-encryption": "src/encryption/runtime.ts",
   "stentor-calls": "src/rtc/index.ts",
+  "stentor-bots": "src/bots/index.ts",
 };
 
 export default defineConfig({
-  plugins: [beside, copyForCalls, trimApi, rawDescriptors, importBase, importStores],
+  plugins: [beside, ownCopies, trimApi, rawDescriptors, importBase, importStores],
   build: {
     outDir: PAGES,
     emptyOutDir: false,

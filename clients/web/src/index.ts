@@ -1,6 +1,7 @@
 // Stentor's client for browsers (docs/clients.md).
 
 export * from "./base.js";
+export * from "./bots/index.js";
 export * from "./encryption/index.js";
 export * from "./feed.js";
 export * from "./files/index.js";

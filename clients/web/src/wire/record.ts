@@ -6,6 +6,7 @@ import type { HistoryRequest, HistoryResponse } from "../gen/stentor/v1/client_p
 import {
   AccessChangeSchema,
   CallChangeSchema,
+  CardChangeSchema,
   CommitEventSchema,
   DetailsSchema,
   ErasureSchema,
@@ -93,6 +94,7 @@ function named({ $typeName, $unknown, erased, ...header }: EventHeader, body: Ui
     details: header.relation === Relation.DETAILS ? fromBinary(DetailsSchema, body) : undefined,
     erasure: header.relation === Relation.ERASED ? fromBinary(ErasureSchema, body) : undefined,
     call: header.relation === Relation.CALL ? fromBinary(CallChangeSchema, body) : undefined,
+    card: header.relation === Relation.CARD ? fromBinary(CardChangeSchema, body) : undefined,
     access: OF_ACCESS.includes(header.relation) ? fromBinary(AccessChangeSchema, body) : undefined,
   });
 }

@@ -2,7 +2,9 @@
 
 import {
   CallStep,
+  type Card,
   type Content,
+  cardOf,
   contentOf,
   EntityKind,
   type Event,
@@ -46,6 +48,8 @@ export function summary(event: Event, name: Name): string {
   if (!isMessage(event)) return happening(event, (user) => isolated(name(user)));
   if (event.deleted) return t.core.deleted;
   if (whyUndecryptable(event)) return t.encryption.undecryptable;
+  const card = cardOf(event);
+  if (card) return shortened(cardSummary(card)).replace(/\s+/g, " ");
   const content = contentOf(event);
   if (content) return shortened(contentSummary(content)).replace(/\s+/g, " ");
   if (event.content.case !== "text" && !event.files.length) return t.core.unknownContent(event.contentType);
@@ -71,6 +75,10 @@ function filesSummary({ files }: Event): string {
     [FileKind.STICKER]: t.core.sticker,
   };
   return (files.length === 1 && names[first]) || t.core.files(files.length);
+}
+
+function cardSummary({ type, title }: Card): string {
+  return type === "invoice" ? t.bots.invoice.summary(title) : title;
 }
 
 function contentSummary(content: Content): string {

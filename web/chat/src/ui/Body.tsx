@@ -3,6 +3,7 @@
 import { useSignal } from "@preact/signals";
 import {
   type Content,
+  cardOf,
   contentOf,
   EntityKind,
   type Event,
@@ -18,6 +19,7 @@ import type { Room } from "../model/room.js";
 import { addresses, type Entity, type Piece, pieces } from "../text/markup.js";
 import { summary } from "../text/words.js";
 import { t } from "../texts/index.js";
+import { CardBody } from "./CardBody.js";
 import { join } from "./dialogs.js";
 import { Undecryptable } from "./encryption/InRoom.js";
 import { Files } from "./media/Files.js";
@@ -57,6 +59,8 @@ export function Body({ room, event }: { room: Room; event: Event }): VNode {
 function Said({ room, event }: { room: Room; event: Event }): VNode {
   const { chat } = room;
   if (event.content.case === "text") return <Text room={room} event={event} />;
+  const card = cardOf(event);
+  if (card) return <CardBody room={room} event={event} card={card} />;
   const [content, words] = [contentOf(event), summary(event, chat.people.label)];
   switch (content?.type) {
     case "poll":
@@ -109,7 +113,7 @@ function Text({ room, event }: { room: Room; event: Event }): VNode {
   );
 }
 
-function Folded({ whole, entities = [] }: { whole: string; entities?: Entity[] }): VNode {
+export function Folded({ whole, entities = [] }: { whole: string; entities?: Entity[] }): VNode {
   const isUnfolded = useSignal(false);
   const start = FOLD.exec(whole)?.[0].split("\n", 25).join("\n");
   const shown = start === undefined || isUnfolded.value ? whole : start;
@@ -126,7 +130,7 @@ function Folded({ whole, entities = [] }: { whole: string; entities?: Entity[] }
 }
 
 /** For titles and labels, which are short unless somebody means harm. */
-function brief(words: string): string {
+export function brief(words: string): string {
   return words.length > 300 ? `${words.slice(0, 300)}…` : words;
 }
 

@@ -1,6 +1,7 @@
 // The English catalogue. Its type defines what every other language must provide.
 
 import { account } from "./account.js";
+import { bots } from "./bots.js";
 import { calls } from "./calls.js";
 import { composer } from "./composer.js";
 import { controls } from "./controls.js";
@@ -17,6 +18,7 @@ import { spaces } from "./spaces.js";
 
 export const en = {
   account,
+  bots,
   calls,
   composer,
   controls,

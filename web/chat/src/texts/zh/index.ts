@@ -2,6 +2,7 @@
 
 import type { Catalogue } from "../en/index.js";
 import { account } from "./account.js";
+import { bots } from "./bots.js";
 import { calls } from "./calls.js";
 import { composer } from "./composer.js";
 import { controls } from "./controls.js";
@@ -18,6 +19,7 @@ import { spaces } from "./spaces.js";
 
 export const zh: Catalogue = {
   account,
+  bots,
   calls,
   composer,
   controls,

@@ -1,0 +1,43 @@
+// Chinese texts: bots, their buttons and answers, and invoices.
+
+import type { Catalogue } from "../en/index.js";
+
+export const bots: Catalogue["bots"] = {
+  badge: "机器人",
+  readsAll: "可读取所有消息",
+  readsSome: "仅读取命令、提及和对它的回复",
+  readsNothing: "在加密会话中无法读取任何消息",
+  readers: (names) => `以下机器人可读取这里的所有消息：${names}`,
+  start: "开始",
+  startHint: (name) => `${name} 是机器人程序，不是真人。`,
+  commands: "命令",
+  privateCommand: "私密",
+  onlyYou: "仅你可见",
+  dismiss: "忽略",
+  waiting: "正在等待机器人",
+  noAnswer: "机器人没有回应。",
+  buttons: "按钮",
+  opensLink: (host) => `在新标签页中打开 ${host}`,
+  opensApp: "打开小程序",
+  open: (host) => `打开 ${host}`,
+  ok: "确定",
+  keyboard: "快捷回复键盘",
+  writing: "正在输入…",
+  notWhenEncrypted: "加密会话中无法使用卡片。",
+  invoice: {
+    summary: (title) => `账单：${title}`,
+    name: "账单",
+    total: "合计",
+    pay: (amount) => `支付 ${amount}`,
+    payAgain: (amount) => `再次支付 ${amount}`,
+    opening: "正在打开支付页面…",
+    open: "正在等待支付服务商确认。",
+    proceed: (host) => `前往 ${host} 继续`,
+    paid: "已支付",
+    paidTimes: (count) => `已支付 ${count} 次`,
+    refunded: "已退款",
+    closed: "此账单已不再接受付款。",
+    refused: (words) => `未能发起支付：${words}`,
+    badAddress: "支付服务商的地址无效。",
+  },
+};

@@ -1,0 +1,28 @@
+// Chooses the view of a task list, a calendar event or an invoice.
+
+import type { Card, Event } from "@stentor/client";
+import type { VNode } from "preact";
+import type { Room } from "../model/room.js";
+import { t } from "../texts/index.js";
+
+/** `event.seq` is 0 while the message is on its way. */
+export interface CardProps<Shown extends Card> {
+  room: Room;
+  event: Event;
+  card: Shown;
+}
+
+export function CardBody({ room, card }: CardProps<Card>): VNode {
+  // The server can neither check an encrypted card nor keep its state.
+  if (room.isEncrypted) return <p class="text quiet aside">{t.bots.notWhenEncrypted}</p>;
+  switch (card.type) {
+    case "tasks":
+      return <p class="text">{card.title}</p>;
+
+    case "event":
+      return <p class="text">{card.title}</p>;
+
+    case "invoice":
+      return <p class="text">{card.title}</p>;
+  }
+}
