@@ -20,6 +20,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "stentor/internal/v1/search.proto",
         "stentor/internal/v1/integrations.proto",
         "stentor/internal/v1/ledger.proto",
+        "stentor/internal/v1/payments.proto",
         "stentor/internal/v1/push.proto",
         "stentor/internal/v1/keys.proto",
         "stentor/internal/v1/rtc.proto",

@@ -23,12 +23,13 @@ pub mod key_queries;
 pub mod ledger_queries;
 pub mod method;
 #[cfg(feature = "server")]
+pub mod payment_queries;
+#[cfg(feature = "server")]
 pub mod push_queries;
 pub mod reason;
 pub mod record;
 #[cfg(feature = "server")]
 pub mod released_lookups;
-#[cfg(feature = "server")]
 pub mod rtc_queries;
 #[cfg(feature = "server")]
 pub mod search_queries;

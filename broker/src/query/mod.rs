@@ -27,6 +27,7 @@ mod lists;
 mod names;
 mod paging;
 mod participants;
+mod payments;
 mod permissions;
 mod pins;
 mod public;
@@ -115,6 +116,8 @@ public_queries! {
     stentor_proto::push_queries::Users,
     stentor_proto::method::calls::Get,
     stentor_proto::rtc_queries::Row,
+    stentor_proto::method::payments::List,
+    stentor_proto::payment_queries::Find,
     stentor_proto::method::encryption::GetGroup,
     stentor_proto::method::encryption::GetWelcome,
     messages::CountReceipts,

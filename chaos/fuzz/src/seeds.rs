@@ -282,6 +282,10 @@ fn calls() -> Vec<Op> {
         step("bob", Change::Renew(message!(RenewCall { call: 3, joined_seq: 4 }))),
         step("ann", Change::Leave(message!(LeaveCall { call: 3, user: "bob".into() }))),
         op!(CallDue { at_ms: 5, number: 6 }),
+        op!(ChangePayment {
+            actor: ann(),
+            step: Some(change_payment::Step::Begin(message!(BeginPayment { seq: 4, seller: "bob".into() })))
+        }),
         step("ann", Change::End(EndCall { call: 3 })),
     ]
 }

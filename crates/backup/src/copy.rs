@@ -231,14 +231,23 @@ impl<'a, T: Target> Copying<'a, T> {
                 self.files.insert(String::from_utf8_lossy(parts.sub).into_owned(), *row);
             }
             Row::Attached(row) if !row.deleted => self.attach(parts.sub, row),
+            // The copy of a paid invoice cannot be paid again.
+            Row::Invoice(_) if self.has(parts.sub) => {
+                self.attached.push((parts.kind, Bytes::copy_from_slice(parts.sub), row))
+            }
             _ => {}
         }
     }
 
+    /// Whether the copy has the event whose seq is this sub key.
+    fn has(&self, sub: &[u8]) -> bool {
+        let (seq, first) = (sub.try_into().map_or(0, u64::from_be_bytes), self.head.map_or(1, |head| head.first_seq));
+        (first..=self.upto()).contains(&seq)
+    }
+
     /// Keeps the files of a message that the copy has.
     fn attach(&mut self, sub: &[u8], row: AttachedRow) {
-        let (seq, first) = (sub.try_into().map_or(0, u64::from_be_bytes), self.head.map_or(1, |head| head.first_seq));
-        if (first..=self.upto()).contains(&seq) {
+        if self.has(sub) {
             for (id, file) in row.files.iter().filter_map(|file| self.files.remove_entry(&file.id)) {
                 self.attached.push((Kind::File, id.into(), file.into()));
             }

@@ -108,6 +108,9 @@ pub enum AdminVerb {
     /// Let a server of the app refuse or rewrite users' messages before they are stored
     #[command(subcommand)]
     Hook(crate::content_checks::HookVerb),
+    /// The provider at which an app's users pay invoices
+    #[command(subcommand)]
+    Payments(crate::payments::PaymentsVerb),
     /// Show, rebuild or switch off the app's message search
     #[command(subcommand)]
     Search(crate::search::SearchVerb),

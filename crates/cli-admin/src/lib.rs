@@ -15,6 +15,7 @@ mod file_store;
 mod hold;
 pub mod kubernetes;
 mod pages;
+mod payments;
 mod placement;
 mod push;
 mod push_providers;
@@ -99,6 +100,7 @@ async fn execute(AdminArgs { for_app, verb }: AdminArgs, drill: RunDrill, output
         AdminVerb::Push(verb) => Box::pin(push::run(verb, for_app, output)).await,
         AdminVerb::Filter(verb) => Box::pin(content_checks::filter(verb, for_app, output)).await,
         AdminVerb::Hook(verb) => Box::pin(content_checks::hook(verb, for_app, output)).await,
+        AdminVerb::Payments(verb) => Box::pin(payments::run(verb, for_app, output)).await,
         AdminVerb::Feed(verb) => Box::pin(feed::run(verb, for_app, output)).await,
         AdminVerb::Search(verb) => Box::pin(search::run(verb, for_app, output)).await,
         AdminVerb::Safeguards(args) => safeguards::run(args, output).await,

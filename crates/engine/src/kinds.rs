@@ -42,6 +42,8 @@ pub enum Sub {
     UserAnd,
     /// A `u64` seq.
     Seq,
+    /// `u64 seq │ u64 hash`.
+    SeqAnd,
     /// `u64 time │ u64 number`.
     Time,
     /// The id of a file.
@@ -59,7 +61,7 @@ impl Sub {
             Self::UserOrAll => sub.is_empty() || UserId::check(sub).is_ok(),
             Self::Scope | Self::UserAnd | Self::Id => !sub.is_empty(),
             Self::Seq => sub.len() == 8,
-            Self::Time => sub.len() == 16,
+            Self::SeqAnd | Self::Time => sub.len() == 16,
             Self::File => str::from_utf8(sub).is_ok_and(crate::conversation::files::is_id),
         }
     }
@@ -405,6 +407,10 @@ row_kinds! {
     0xa2 GroupInfo: GroupInfo(GroupInfoRow),                       5 Empty     NoName    Never   Local    Refused;
     /// A Welcome. Sub key: its `u64` epoch.
     0xa3 Welcome: Welcome(WelcomeRow),                             5 Id        NoName    Never   Local    Refused;
+    /// A user's payments of an invoice. Sub key: the invoice's seq, a hash of the user.
+    0xb6 Payments: Payments(PaymentsRow, Box),                     5 SeqAnd    Scan(2)   BySeq   Rows     Put;
+    /// An invoice that takes no further payment.
+    0xb7 Invoice: Invoice(InvoiceRow),                             5 Seq       NoName    BySeq   Rows     Put;
 }
 
 impl Kind {

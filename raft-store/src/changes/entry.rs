@@ -50,7 +50,7 @@ fn name_in(key: &[u8], parts: &Parts<'_>) -> Option<(Range<usize>, usize)> {
             let end = (sub + 1 + usize::from(*parts.sub.first()?)).min(key.len());
             Some((sub + 1..end, if parts.kind == Kind::ClientOrder { key.len() } else { end }))
         }
-        Sub::Empty | Sub::Seq | Sub::Time | Sub::File | Sub::Id => None,
+        Sub::Empty | Sub::Seq | Sub::SeqAnd | Sub::Time | Sub::File | Sub::Id => None,
     }
 }
 
@@ -68,7 +68,7 @@ fn of_row(key: &[u8]) -> Option<(&[u8], Vec<u8>)> {
         Sub::Id if parts.kind == Kind::Outbox => (PREFIX, key.len().min(kind + 1 + size_of::<u64>())),
         // Its id names nobody, and a backup should not read a whole archive for one part.
         Sub::Id if parts.kind == Kind::ArchiveData => (ROW, key.len()),
-        Sub::Empty | Sub::Seq | Sub::Time | Sub::File => (ROW, key.len()),
+        Sub::Empty | Sub::Seq | Sub::SeqAnd | Sub::Time | Sub::File => (ROW, key.len()),
         _ => (PREFIX, kind + 1),
     };
     Some((&key[..kind], [&[tag][..], &key[kind..end]].concat()))

@@ -161,6 +161,9 @@ admin_table! { |api, node, admin, metadata, request|
         super::content_checks::put_filter(api, &admin.app, request).await,
     set_send_hook(SetSendHook) for AppAdmin via other_meta_leader =>
         super::content_checks::set_hook(api, &admin.app, request).await,
+    get_payment_provider(GetPaymentProvider) for AppAdmin via other_meta_leader => super::payment_provider::get(api, &admin.app).await,
+    set_payment_provider(SetPaymentProvider) for AppAdmin via other_meta_leader =>
+        super::payment_provider::set(api, &admin.app, request).await,
     create_webhook(CreateWebhook) for AppAdmin via other_meta_leader => webhooks::create(api, &admin.app, request).await,
     list_webhooks(ListWebhooks) for AppAdmin via other_meta_leader => webhooks::list(api, &admin.app, request).await,
     update_webhook(UpdateWebhook) for AppAdmin via other_meta_leader => webhooks::update(api, &admin.app, request).await,

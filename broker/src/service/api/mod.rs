@@ -16,6 +16,7 @@ mod levels;
 mod list_users;
 mod meta;
 mod operator;
+mod payment_provider;
 mod placement;
 mod push;
 mod push_providers;

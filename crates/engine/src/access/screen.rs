@@ -1,5 +1,5 @@
 //! Withholds events that lie within a reader's stays but reveal more than the reader may read: changes to hidden
-//! messages, links, applicants and bans, and the subscribers of a channel. History pages and live pushes use the same
+//! messages, links, applicants, bans and payments, and the subscribers of a channel. History pages and live pushes use the same
 //! rule. Messages are never withheld, so that all sessions share their frame.
 
 use std::sync::OnceLock;
@@ -28,6 +28,8 @@ enum Audience {
     Managers,
     /// Those who may list links and applicants.
     Inviters,
+    /// Only admin tokens: it is about a payment.
+    Parties,
     /// Those who asked for erasures and may see some of these seqs.
     Erasure {
         from: u64,
@@ -96,6 +98,7 @@ impl Restricted {
         let audience = match relation {
             Relation::Erased => Audience::Erasure { from: header.from_seq },
             Relation::Call => Audience::Call,
+            Relation::Card if header.confidential => Audience::Parties,
             // Mutes, and events of earlier releases, which all participants have got.
             Relation::Link | Relation::AskedToJoin | Relation::Restricted if !header.confidential => Audience::Listers,
             Relation::Link | Relation::AskedToJoin => Audience::Inviters,
@@ -130,6 +133,9 @@ impl Restricted {
                 return Some(if screen.sight.covers(from) == Some(true) { Shown::Whole } else { Shown::Trimmed });
             }
             _ if is_own => true,
+            // A sight does not tell an admin token from an admin of the conversation.
+            Audience::Parties if screen.sight.manages() => return None,
+            Audience::Parties => false,
             _ if conceals => false,
             Audience::Listers => true,
             Audience::Managers => screen.sight.manages(),

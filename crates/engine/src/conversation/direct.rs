@@ -40,6 +40,7 @@ fn actor(op: &Op) -> Option<&Actor> {
         Op::Clear(op) => op.actor.as_ref(),
         Op::DeleteForMe(op) => op.actor.as_ref(),
         Op::ChangeCall(op) => op.actor.as_ref(),
+        Op::ChangePayment(op) => op.actor.as_ref(),
         Op::EnableEncryption(op) => op.actor.as_ref(),
         Op::CommitGroup(op) => op.actor.as_ref(),
         Op::Annotate(op) => op.actor.as_ref(),

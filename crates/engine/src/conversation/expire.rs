@@ -18,7 +18,7 @@ use crate::{
     command,
     effect::{Effect, Outcome},
     key::{Entity, Kind, RowKey},
-    kinds::Expiry,
+    kinds::{Expiry, Sub},
     operation::{Operation, Scope, Stop},
     rows::{Row, Rows},
     rules::{LEVEL_4, LEVEL_5},
@@ -56,8 +56,10 @@ pub fn kinds() -> Vec<Kind> {
 
 /// Whether a row speaks only of events before `first`.
 pub fn is_expired(row: &RowName, first: Seq) -> bool {
-    let Ok(seq) = row.sub[..].try_into().map(u64::from_be_bytes) else { return false };
-    match Kind::from_number(row.kind).map(|kind| kind.policy().expiry) {
+    let policy = Kind::from_number(row.kind).map(Kind::policy);
+    let sub = if policy.is_some_and(|it| it.sub == Sub::SeqAnd) { row.sub.get(..8) } else { Some(&row.sub[..]) };
+    let Some(seq) = sub.and_then(|sub| sub.try_into().ok()).map(u64::from_be_bytes) else { return false };
+    match policy.map(|it| it.expiry) {
         Some(Expiry::BySeq) => seq < first.0,
         Some(Expiry::ByRange) => seq < stretch_of(first).0,
         Some(Expiry::Never | Expiry::ByMessage | Expiry::Trimmed | Expiry::Stale) | None => false,

@@ -121,7 +121,7 @@ pub fn without(key: &RowKey, mut row: Row, user: &str) -> Option<Row> {
     let has_key = match kind.policy().sub {
         Sub::User | Sub::UserOrAll | Sub::Scope => sub == user,
         Sub::UserAnd => sub.split_first().is_some_and(|(&length, rest)| rest.get(..length.into()) == Some(user)),
-        Sub::Empty | Sub::Seq | Sub::Time | Sub::File | Sub::Id => false,
+        Sub::Empty | Sub::Seq | Sub::SeqAnd | Sub::Time | Sub::File | Sub::Id => false,
     };
     let unname = |name: &mut Bytes| {
         if name == user {
@@ -134,6 +134,12 @@ pub fn without(key: &RowKey, mut row: Row, user: &str) -> Option<Row> {
         _ if matches!(kind.policy().erasure, Erasure::ByKey(_)) => has_key,
         Row::File(row) => super::files::is_upload_of(row, user),
         Row::Outbox(row) => row.user == user,
+        Row::Payments(row) => {
+            if row.seller.as_bytes() == user {
+                row.seller.clear();
+            }
+            row.payer.as_bytes() == user
+        }
         Row::Due(row) => row.actor.as_ref().is_some_and(|actor| actor.user == user),
         Row::Ban(row) => {
             unname(&mut row.by);

@@ -26,6 +26,7 @@ mod mentions;
 pub(crate) mod message_request;
 mod opened;
 pub(crate) mod outbox_done;
+pub mod payment;
 pub mod public;
 pub mod purge;
 pub(crate) mod read_thread;

@@ -6,6 +6,7 @@ pub mod join_token;
 pub mod jwks;
 mod jwt;
 mod mint;
+pub mod payment;
 pub(crate) mod revoked;
 pub mod sign_in_code;
 pub mod sign_out;
