@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Everything that must hold: the source's checks and all tests, the demo on the bundled sample, the API as clients in other
 # languages see it, the programs of released versions, the pages in a browser, and the files in deploy/.
-# Ends with the seconds of each stage and one line `N passed, N failed, N skipped`. Must never hide a failure of an early step.
+# Ends with the seconds of each stage, what failed, and one line `N passed, N failed, N skipped`. Must never hide a failure of an early step.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . scripts/env.sh || exit 1
@@ -76,6 +76,9 @@ if stage build cargo_test --no-run; then
 fi
 
 printf '%s%6d s  in all\n' "$times" "$SECONDS"
+# The end of the output is often all that a reader of CI has.
+[ "$stages_ok" = 0 ] || grep -aE -A1 --no-group-separator "^thread '.*panicked at|^ +Error: " "$log" | cut -c-300 | tail -n 10
+[ "$stages_ok" = 0 ] || grep -aE '^(test|check) .* \.\.\. FAILED$|^.* --- FAILED$|^ +✘ |^ FAIL ' "$log" | cut -c-200 | tail -n 10
 read -r passed failed skipped < <(awk '
   /^test result:/ {
     for (i = 2; i <= NF; i++) {
