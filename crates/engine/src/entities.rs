@@ -9,9 +9,9 @@ use stentor_proto::{
 };
 
 /// Entities of one text. These are frozen: other values need a new apply level.
-const ENTITIES: usize = 100;
+pub(crate) const ENTITIES: usize = 100;
 /// Their bytes together: they stand in the event's header.
-const BYTES: usize = 2 * 1024;
+pub(crate) const BYTES: usize = 2 * 1024;
 /// Bytes of the name of a programming language.
 const LANGUAGE_BYTES: usize = 32;
 /// The most options of a poll.
@@ -38,7 +38,7 @@ pub(crate) fn check_size(entities: &[TextEntity]) -> Result<(), Refusal> {
 }
 
 /// A value is part of the message, so a refusal shows only its length.
-fn check_one(index: usize, entity: &TextEntity, text: &str) -> Result<(), Refusal> {
+pub(crate) fn check_one(index: usize, entity: &TextEntity, text: &str) -> Result<(), Refusal> {
     let TextEntity { kind, start, length, value } = entity;
     let invalid = |part: &str, is: String, expected: &str| {
         Err(Reason::BadEntity.invalid(&format!("entities[{index}]{part}"), is, expected))

@@ -56,6 +56,7 @@ cfg_if::cfg_if! {
         pub mod stamp;
         mod state;
         pub mod task;
+        pub mod text;
         pub mod upgrade;
         pub mod usage;
         pub mod user;

@@ -1,53 +1,7 @@
-//! A message's text with its entities, built piece by piece.
+//! Reads texts from the JSON of an export.
 
 use serde_json::Value;
-use stentor_proto::v1::{EntityKind, TextEntity};
-
-#[derive(Debug, Clone, Default)]
-pub(super) struct Text {
-    pub(super) body: String,
-    pub(super) entities: Vec<TextEntity>,
-}
-
-impl Text {
-    pub(super) fn push(&mut self, text: &str) {
-        self.body.push_str(text);
-    }
-
-    /// Appends text on a line of its own.
-    pub(super) fn push_line(&mut self, text: &str) {
-        if !self.body.is_empty() && !self.body.ends_with('\n') {
-            self.body.push('\n');
-        }
-        self.push(text);
-    }
-
-    /// Appends text that is one entity.
-    pub(super) fn push_marked(&mut self, text: &str, kind: EntityKind, value: &str) {
-        let start = self.body.len();
-        self.push(text);
-        self.mark(start, kind, value);
-    }
-
-    /// Makes the text from byte `start` on an entity.
-    pub(super) fn mark(&mut self, start: usize, kind: EntityKind, value: &str) {
-        let (start, length) = (start as u32, (self.body.len() - start) as u32);
-        if length > 0 {
-            self.entities.push(TextEntity { kind: kind.into(), start, length, value: value.to_owned() });
-        }
-    }
-
-    /// Appends a link. An address that a reader may not open stays visible as plain text.
-    pub(super) fn push_link(&mut self, label: &str, address: &str) {
-        if stentor_engine::entities::is_link(address) {
-            self.push_marked(label, EntityKind::Link, address);
-        } else if label == address {
-            self.push(label);
-        } else {
-            self.push(&format!("{label} ({address})"));
-        }
-    }
-}
+pub(super) use stentor_engine::text::Text;
 
 /// A field that is text; empty if it is missing or of another type.
 pub(super) fn field<'v>(object: &'v Value, key: &str) -> &'v str {
