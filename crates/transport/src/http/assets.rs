@@ -25,6 +25,10 @@ const POLICY: &str = "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; 
     img-src 'self' data: blob:; media-src 'self' blob:; worker-src 'self'; manifest-src 'self'; base-uri 'none'; \
     form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; connect-src 'self'";
 
+/// The chat alone has frames, for mini-apps. It is loaded before its app is known, so `Bots/LaunchMiniApp` checks their origins.
+const CHAT_PAGE: &str = "/chat/index.html";
+const FRAMES: &str = "; frame-src https: http://127.0.0.1:* http://localhost:*";
+
 /// Only the page itself may capture sound and pictures, and no frame in it.
 const PERMISSIONS: &str = "camera=(self), microphone=(self), display-capture=(self)";
 
@@ -84,9 +88,10 @@ impl Served {
     fn answer(&self, asked: &HeaderMap) -> Response {
         let File { path, bytes, is_for_anybody } = self.file;
         let tag = self.tag.get_or_init(|| format!("\"{:016x}\"", XxHash3_64::oneshot(bytes)));
+        let frames = if path == CHAT_PAGE { FRAMES } else { "" };
         // Also with "not modified": the policy changes with the cluster's gateways.
         let mut answer = Response::builder()
-            .header(header::CONTENT_SECURITY_POLICY, format!("{POLICY}{}", self.origins.destinations()))
+            .header(header::CONTENT_SECURITY_POLICY, format!("{POLICY}{}{frames}", self.origins.destinations()))
             .header("permissions-policy", PERMISSIONS)
             // Weak, since it stands for both encodings.
             .header(header::ETAG, format!("W/{tag}"))
@@ -170,7 +175,7 @@ mod tests {
         let (head, body) = ask("GET", "/chat/", &[]).await;
         assert_eq!((head.status, &body[..]), (StatusCode::OK, PAGE.bytes));
         for (name, value) in [
-            ("content-security-policy", &*format!("{POLICY} https://g2.example:7443 wss://g2.example:7443")),
+            ("content-security-policy", &*format!("{POLICY} https://g2.example:7443 wss://g2.example:7443{FRAMES}")),
             ("content-type", "text/html; charset=utf-8"),
             ("permissions-policy", PERMISSIONS),
             ("cache-control", "no-cache"),
@@ -180,7 +185,9 @@ mod tests {
             assert_eq!(head.headers[name], value);
         }
         assert!(!head.headers.contains_key("access-control-allow-origin"));
-        assert_eq!(ask("GET", "/sdk.js", &[]).await.0.headers["access-control-allow-origin"], "*");
+        let script = ask("GET", "/sdk.js", &[]).await.0;
+        assert_eq!(script.headers["access-control-allow-origin"], "*");
+        assert!(!script.headers["content-security-policy"].to_str().unwrap().contains("frame-src"));
         for path in ["/", "/chat"] {
             assert_eq!(ask("GET", path, &[]).await.0.headers["location"], "chat/");
         }

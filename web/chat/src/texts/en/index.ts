@@ -9,6 +9,7 @@ import { core } from "./core.js";
 import { encryption } from "./encryption.js";
 import { list } from "./list.js";
 import { media } from "./media.js";
+import { miniApps } from "./miniApps.js";
 import { notify } from "./notify.js";
 import { people } from "./people.js";
 import { pushed } from "./pushed.js";
@@ -26,6 +27,7 @@ export const en = {
   encryption,
   list,
   media,
+  miniApps,
   notify,
   people,
   pushed,

@@ -10,6 +10,7 @@ import { core } from "./core.js";
 import { encryption } from "./encryption.js";
 import { list } from "./list.js";
 import { media } from "./media.js";
+import { miniApps } from "./miniApps.js";
 import { notify } from "./notify.js";
 import { people } from "./people.js";
 import { pushed } from "./pushed.js";
@@ -27,6 +28,7 @@ export const zh: Catalogue = {
   encryption,
   list,
   media,
+  miniApps,
   notify,
   people,
   pushed,

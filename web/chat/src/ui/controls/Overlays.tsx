@@ -5,6 +5,7 @@ import { useLayoutEffect } from "preact/hooks";
 import type { Chat } from "../../model/chat.js";
 import { followClick, publicTarget, showMessage, target } from "../../model/links.js";
 import { t } from "../../texts/index.js";
+import { MiniAppLayer } from "../bots/MiniApp.js";
 import { Dialog, Form } from "../parts.js";
 import { chosenSpace } from "../spaces/Spaces.js";
 import { notice } from "./common.js";
@@ -35,6 +36,7 @@ export function Overlays({ chat }: { chat: Chat }): VNode {
         {notice.value && <p>{notice}</p>}
       </div>
       <LostMessages chat={chat} />
+      <MiniAppLayer />
       {wanted && (
         <Dialog title={t.controls.link.publicTitle} onClose={close}>
           <Form action={t.spaces.join} onSubmit={join}>
