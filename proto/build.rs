@@ -16,6 +16,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "stentor/internal/v1/gossip.proto",
         "stentor/internal/v1/bench.proto",
         "stentor/internal/v1/webhooks.proto",
+        "stentor/internal/v1/cards.proto",
         "stentor/internal/v1/feed.proto",
         "stentor/internal/v1/search.proto",
         "stentor/internal/v1/integrations.proto",
@@ -49,6 +50,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".stentor.internal.v1.RunItem.after")
         .boxed(".stentor.internal.v1.RunItem.screened")
         .boxed(".stentor.internal.v1.Relate.screened")
+        .boxed(".stentor.internal.v1.Relate.card")
+        .boxed(".stentor.internal.v1.RelatedRow.card")
         .boxed(".stentor.internal.v1.Schedule.screened")
         .boxed(".stentor.internal.v1.Due.rewritten")
         .boxed(".stentor.internal.v1.CreateFile.file")

@@ -12,7 +12,9 @@ use stentor_proto::{
 
 use crate::{
     AccessChange, ConversationKind, Details, Erasure, EventKind, Extras, HiddenReason, PollResult, Reaction, Role,
-    TextEntity, extras, released::list, rpc::CallChange,
+    TextEntity, extras,
+    released::list,
+    rpc::{CallChange, CardChange},
 };
 
 /// A message to send.
@@ -268,6 +270,8 @@ pub enum About {
     },
     /// A reaction to the event, a vote or the end of a poll, which this client cannot decrypt.
     Encrypted(Seq),
+    /// A task list, a calendar event or an invoice has changed. [`Event::subject`] is the assignee or the payer.
+    Card(Seq, Box<CardChange>),
 }
 
 impl About {
@@ -291,6 +295,9 @@ impl About {
             Relation::Erased => Erasure::decode(event.body.clone()).map(|erasure| Self::Erasure(Box::new(erasure))),
             Relation::Cleared => Some(Self::Cleared),
             Relation::Call => CallChange::decode(event.body.clone()).ok().map(|change| Self::Call(Box::new(change))),
+            Relation::Card => {
+                CardChange::decode(event.body.clone()).ok().map(|change| Self::Card(seq, Box::new(change)))
+            }
             Relation::EncryptionEnabled => Some(Self::EncryptionEnabled),
             Relation::Commit => {
                 // The first group begins epoch 1.

@@ -7,6 +7,7 @@
 mod access;
 mod app_data;
 mod avatars;
+mod cards;
 mod contacts;
 mod deleted;
 mod details;
@@ -115,6 +116,7 @@ public_queries! {
     stentor_proto::push_queries::Owners,
     stentor_proto::push_queries::Users,
     stentor_proto::method::calls::Get,
+    stentor_proto::method::cards::Get,
     stentor_proto::rtc_queries::Row,
     stentor_proto::method::payments::List,
     stentor_proto::payment_queries::Find,

@@ -10,6 +10,7 @@ mod key_changes;
 mod ledgers;
 mod outbox;
 mod purge;
+mod reminders;
 pub(crate) mod retention;
 mod rtc;
 pub(crate) mod runner;

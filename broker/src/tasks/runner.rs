@@ -14,7 +14,9 @@ use stentor_engine::{
 use stentor_proto::ids::AppId;
 use stentor_raft_store::{ReadError, ShardReader};
 
-use super::{batch::Batch, contacts, files, invitations, key_changes, outbox, purge, rtc, timers, user_blocks};
+use super::{
+    batch::Batch, contacts, files, invitations, key_changes, outbox, purge, reminders, rtc, timers, user_blocks,
+};
 use crate::{node::Node, replica::shard::HostedShard};
 
 /// Timers, and tasks written without `Effect::Tasks`, start up to this much late.
@@ -119,6 +121,7 @@ async fn attempt(node: &Node, hosted: &HostedShard, kind: TaskKind, tasks: Vec<T
             TaskKind::File => files::run(&batch).await,
             TaskKind::Purge => purge::run(&batch).await,
             TaskKind::Call => rtc::run(&batch).await,
+            TaskKind::Reminder => reminders::run(&batch).await,
             TaskKind::Contact => contacts::run(&batch).await,
             TaskKind::Invitation => invitations::run(&batch).await,
             TaskKind::KeyChange => key_changes::run(&batch).await,

@@ -28,6 +28,8 @@ macro_rules! op {
     };
 }
 
+mod cards;
+
 /// For each field of `M` that holds a message: an `M` in which that one is present and empty.
 pub fn each_field<M: Message + Default + PartialEq>() -> impl Iterator<Item = M> {
     // The key of a length-delimited field as a varint of two bytes, and the length 0.
@@ -147,6 +149,7 @@ pub fn commands() -> Vec<Command> {
         ("a", "lobby", public_group()),
         ("a", "f", files()),
         ("a", "v", calls()),
+        ("a", "cards", cards::commands()),
         ("a", "e", encrypted_group()),
         ("a", "posts", vec![op!(Create { actor: actor("ann"), kind: channel, setup: Some(Box::new(concealed)) })]),
         ("a", "ann", user()),

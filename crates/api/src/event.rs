@@ -6,8 +6,8 @@ use stentor_proto::{
     reason::Reason,
     record,
     v1::{
-        AccessChange, CallChange, Details, Erasure, Event, EventKind, Hidden, HistoryResponse, Item, Refusal, Related,
-        Relation, event::Content, item,
+        AccessChange, CallChange, CardChange, Details, Erasure, Event, EventKind, Hidden, HistoryResponse, Item,
+        Refusal, Related, Relation, event::Content, item,
     },
 };
 
@@ -80,6 +80,8 @@ fn event(record::Event { header, body }: record::Event) -> Event {
         (header.relation() == Relation::Erased).then(|| Erasure::decode(body.clone()).unwrap_or_default().into());
     let call =
         (header.relation() == Relation::Call).then(|| CallChange::decode(body.clone()).unwrap_or_default().into());
+    let card =
+        (header.relation() == Relation::Card).then(|| CardChange::decode(body.clone()).unwrap_or_default().into());
     let (device, mut client_id) = (text(&header.device), text(&header.client_id));
     if client_id.is_empty() && header.send_no > 0 {
         client_id = format!("{device}-{}", header.send_no);
@@ -114,6 +116,7 @@ fn event(record::Event { header, body }: record::Event) -> Event {
         access,
         erasure,
         call,
+        card,
         vanishes_ms: header.vanishes_ms,
         vanish_after_read_ms: header.vanish_after_read_ms,
         from_seq: header.from_seq,

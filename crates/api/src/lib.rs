@@ -7,6 +7,7 @@
 #![forbid(unsafe_code)]
 
 mod audit;
+pub mod card;
 mod cluster;
 pub mod cost;
 mod event;

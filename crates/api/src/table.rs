@@ -167,6 +167,10 @@ fn integration_handler(path: &str) -> Result<Handler, Refusal> {
         method::encryption::Commit => h.commit_group(claims, request),
         method::encryption::Annotate => h.annotate(claims, request),
         method::encryption::ConfirmWelcome => h.confirm_welcome(claims, request),
+        method::cards::Get => h.get_cards(claims, request),
+        method::cards::ChangeTask => h.change_task(claims, request),
+        method::cards::Respond => h.respond(claims, request),
+        method::cards::GetCalendarFile => h.calendar_file(claims, request),
         method::moderation::Report => h.report(claims, request),
         files::List => h.list_files((claims, Audience::Public), request, via.max_bytes_or(limits::PAGE_BYTES)),
     };

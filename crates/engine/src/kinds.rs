@@ -407,6 +407,8 @@ row_kinds! {
     0xa2 GroupInfo: GroupInfo(GroupInfoRow),                       5 Empty     NoName    Never   Local    Refused;
     /// A Welcome. Sub key: its `u64` epoch.
     0xa3 Welcome: Welcome(WelcomeRow),                             5 Id        NoName    Never   Local    Refused;
+    /// The reminder of a calendar event. That of an expired or erased one stays until it is due.
+    0xb1 Reminder: Reminder(ReminderRow),                          5 Time      NoName    Never   Rows     Put;
     /// A user's payments of an invoice. Sub key: the invoice's seq, a hash of the user.
     0xb6 Payments: Payments(PaymentsRow, Box),                     5 SeqAnd    Scan(2)   BySeq   Rows     Put;
     /// An invoice that takes no further payment.

@@ -201,6 +201,7 @@ operations! {
     CreateFile CompleteFile RemoveUpload ExpireUpload ReleaseFiles
     DeleteConversation Clear Purge DeleteForMe
     ChangeCall CallDue
+    Remind
     ChangePayment
     EnableEncryption CommitGroup Annotate ConfirmWelcome NoteKeyChange
     ReadThread Forget ForgetUser PutRetention

@@ -4,7 +4,7 @@
 
 use std::ops::{Range, RangeInclusive};
 
-use stentor_api::Cluster;
+use stentor_api::{Cluster, card};
 use stentor_engine::{command, conversation::extras, effect::Outcome, limits};
 use stentor_proto::{
     Bytes,
@@ -105,9 +105,10 @@ impl Session {
         let policy = config.as_ref().and_then(|config| config.policy.as_ref());
         // Other sends of an admin's device have the rights of its user.
         let as_admin = self.admin && items.iter().all(|item| item.system);
+        let level = self.core.level();
         let check = |(place, mut item): (usize, RunItem)| {
             item.needs_role = extras::needed_role(policy, &item.entities);
-            let (item, refusal) = command::try_item(item, largest);
+            let (item, refusal) = card::checked(command::try_item(item, largest), level);
             invalid.extend(refusal.map(|refusal| (place, refusal)));
             item
         };

@@ -91,7 +91,8 @@ impl Handlers {
 
     /// What a send carries, and the refusal if it is invalid.
     pub(crate) fn item(&self, send: Send, client_key: Option<ClientKey>) -> (RunItem, Option<Refusal>) {
-        command::try_item(command::item_of(send, client_key), self.cluster.max_body_bytes())
+        let checked = command::try_item(command::item_of(send, client_key), self.cluster.max_body_bytes());
+        crate::card::checked(checked, self.cluster.level())
     }
 
     /// The role that the app's policy requires of the caller for a text with these entities; 0: none.

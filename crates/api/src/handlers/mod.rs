@@ -3,6 +3,7 @@
 
 mod avatars;
 mod batches;
+mod cards;
 mod contacts;
 mod conversations;
 mod creation;

@@ -29,16 +29,24 @@ use crate::{Repeats, poll};
 /// What an event says that decides about what is done later.
 #[derive(Default)]
 pub(super) struct Earlier {
-    author: Bytes,
+    pub(super) author: Bytes,
     /// The event that it answers; 0: none.
     answers: u64,
     poll: Option<PollRules>,
     is_system: bool,
     has_files: bool,
     /// The current content, and the seq of the edit that has it; 0: the original.
-    content_type: Bytes,
-    body: Bytes,
-    edited_seq: u64,
+    pub(super) content_type: Bytes,
+    pub(super) body: Bytes,
+    pub(super) edited_seq: u64,
+    is_deleted: bool,
+}
+
+impl Earlier {
+    /// Whether the message is deleted, or the caller has left.
+    pub(super) fn is_gone(&self) -> bool {
+        self.is_deleted || self.author.is_empty()
+    }
 }
 
 impl Handlers {
@@ -66,7 +74,7 @@ impl Handlers {
         let (content_type, edited_seq) = (Bytes::from(request.content_type), self.version(earlier.edited_seq));
         let mut relate = Relate {
             actor: Some(actor(claims)),
-            author: earlier.author,
+            author: earlier.author.clone(),
             has_files: earlier.has_files && body.is_empty(),
             content_type,
             body,
@@ -77,6 +85,7 @@ impl Handlers {
             edited_seq,
             ..about(request.seq, Relation::Edit)
         };
+        crate::card::check(&relate.content_type, &relate.body, self.cluster.level())?;
         let mut refused = None;
         if let Some(checks) = self.checks(claims) {
             let conversation = conversation_id(&request.conversation)?;
@@ -85,6 +94,7 @@ impl Handlers {
         }
         let is_same =
             poll::is_same((&earlier.content_type[..], &earlier.body[..]), (&relate.content_type[..], &relate.body[..]));
+        relate.card = super::cards::edited_rules(&earlier, &relate)?;
         relate.keeps_poll = is_same && edited_seq.is_some();
         let result = self.relate(claims, &request.conversation, relate, &request.client_id).await;
         result.map_err(|refusal| explained(refusal, refused))
@@ -150,7 +160,7 @@ impl Handlers {
     }
 
     /// A call has a key also where the caller has none: what is proposed again must not undo what came between.
-    async fn relate(
+    pub(super) async fn relate(
         &self,
         claims: &Claims,
         conversation: &str,
@@ -167,7 +177,7 @@ impl Handlers {
 
     /// Reads a message or an action. Who was removed is told nothing of it: a repeat has its first answer all the same, and
     /// anything else is refused.
-    async fn earlier(&self, claims: &Claims, conversation: &str, seq: u64) -> Result<Earlier, Refusal> {
+    pub(super) async fn earlier(&self, claims: &Claims, conversation: &str, seq: u64) -> Result<Earlier, Refusal> {
         match self.read_earlier(claims, conversation, seq).await {
             Err(refusal) if refusal.reason == Reason::NotAParticipant.code() => Ok(Earlier::default()),
             earlier => earlier,
@@ -201,7 +211,8 @@ impl Handlers {
         };
         let poll = poll::rules(&content_type, &body);
         let (is_system, has_files) = (header.system, !header.files.is_empty());
-        Ok(Earlier { poll, author: header.sender, answers, is_system, has_files, content_type, body, edited_seq })
+        let (author, is_deleted) = (header.sender, header.erased);
+        Ok(Earlier { poll, author, is_deleted, answers, is_system, has_files, content_type, body, edited_seq })
     }
 }
 

@@ -41,7 +41,7 @@ const QUERIES_AT_ONCE: usize = 32;
 pub struct Searchable {
     /// As history returns it.
     pub event: Event,
-    /// A poll's question and the names of files, one per line.
+    /// A poll's question, a card's words and the names of files, one per line.
     pub label: String,
 }
 
@@ -52,7 +52,8 @@ impl Searchable {
             Some(Content::Body(body)) => poll::question(event.content_type.as_bytes(), body),
             _ => None,
         };
-        // Content that is neither text nor a poll may be encrypted, and then its files' names say nothing.
+        let question = question.or_else(|| crate::card::Card::of_event(&event).map(|card| card.words()));
+        // Content that is no text, poll or card may be encrypted, and then its files' names say nothing.
         let is_readable = question.is_some() || matches!(event.content, Some(Content::Text(_)));
         let names = attachments(&event).filter(|_| is_readable).filter_map(|file| names.get(&file.id).cloned());
         let mut label = question.into_iter().chain(names).collect::<Vec<_>>().join("\n");

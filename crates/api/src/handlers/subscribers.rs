@@ -1,6 +1,9 @@
 //! Concealed subscribers for writes and presence: their refusals would tell who is in a channel.
 
-use stentor_engine::access::sight::{self, Sight};
+use stentor_engine::{
+    access::sight::{self, Sight},
+    conversation::relate::card,
+};
 use stentor_proto::{
     ids::{AppId, ConversationId},
     internal::{Command, Heads, command::Op},
@@ -27,6 +30,7 @@ impl Handlers {
             Some(Op::Restrict(op)) => (&op.actor, &op.user),
             Some(Op::Join(op)) if !op.user.is_empty() => (&op.actor, &op.user),
             Some(Op::Relate(op)) if !op.user.is_empty() => (&op.actor, &op.user),
+            Some(Op::Relate(op)) if let Some(assignee) = card::assignee(op) => (&op.actor, assignee),
             Some(Op::Schedule(op)) if !op.user.is_empty() => (&op.actor, &op.user),
             _ => return Ok(()),
         };

@@ -49,6 +49,7 @@ impl Content {
     pub(super) fn check(&self, max_body_bytes: usize) -> Result<(), Refusal> {
         Reason::BodyTooLarge.at_most(BODY, self.body.len(), max_body_bytes, "bytes")?;
         entities::check(&self.entities, &self.body)?;
+        crate::card::Card::parse(&self.content_type, &self.body)?;
         fields::check(&self.fields, &self.entities)
     }
 

@@ -277,10 +277,15 @@ impl Conversation {
         if header.relation() == Relation::Commit {
             stentor_proto::v1::CommitEvent::decode(body.clone()).map_err(|_| Reason::Malformed)?;
         }
+        let is_card = header.relation() == Relation::Card;
+        if is_card {
+            stentor_proto::v1::CardChange::decode(body.clone()).map_err(|_| Reason::Malformed)?;
+        }
         let is_mls = matches!(header.relation(), Relation::Commit | Relation::Encrypted);
         if is_access
             || is_erasure
             || is_call
+            || is_card
             || is_mls
             || matches!(header.kind(), EventKind::Message | EventKind::Action)
         {

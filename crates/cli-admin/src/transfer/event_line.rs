@@ -133,7 +133,7 @@ impl EventLine {
             None
         };
         let is_binary = relation.tells_access()
-            || matches!(relation, Relation::Erased | Relation::Call | Relation::Commit)
+            || matches!(relation, Relation::Erased | Relation::Call | Relation::Commit | Relation::Card)
             || header.content_type == MESSAGE_TYPE;
         let text = std::str::from_utf8(&event.body).ok().filter(|_| details.is_none() && !is_binary);
         let name = |is_any: bool, name: &str, prefix: &str| if is_any { short(name, prefix) } else { String::new() };

@@ -58,6 +58,9 @@ fn named(event: Event) -> v1::Event {
         Some(About::Vote(_, choices)) => told.choices = choices.into(),
         Some(About::Details(details)) => told.details = Some(Box::new((*details).into())),
         Some(About::Access(change)) => told.access = Some(Box::new((*change).into())),
+        Some(About::Card(_, change)) => {
+            told.card = Some(Box::new(Message::decode(&change.encode_to_vec()[..]).unwrap()))
+        }
         Some(About::Opened { from, .. }) => told.from_seq = from.0,
         Some(About::Call(change)) => told.call = Some(Box::new(Message::decode(&change.encode_to_vec()[..]).unwrap())),
         _ => {}
@@ -93,6 +96,7 @@ fn relation(about: Option<&About>) -> (Relation, u64) {
         Some(About::Pin(seq)) => (Relation::Pinned, seq),
         Some(About::Unpin(seq)) => (Relation::Unpinned, seq),
         Some(About::Vote(seq, _)) => (Relation::Voted, seq),
+        Some(About::Card(seq, _)) => (Relation::Card, seq),
         Some(About::PollEnd(seq)) => (Relation::PollEnded, seq),
         Some(About::Opened { to, .. }) => (Relation::Opened, to),
         Some(other) => panic!("no relation for {other:?}"),

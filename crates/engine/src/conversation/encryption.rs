@@ -117,7 +117,7 @@ pub(super) fn check_relate(head: &ConversationRow, relate: &Relate) -> Result<()
             check_content(head, (&relate.content_type, &relate.entities), is_ciphertext)?;
             check_epoch(head, relate.expect_epoch)
         }
-        Relation::ReactionAdded | Relation::Voted | Relation::PollEnded => check_plain(head),
+        Relation::ReactionAdded | Relation::Voted | Relation::PollEnded | Relation::Card => check_plain(head),
         _ => Ok(()),
     }
 }

@@ -160,6 +160,7 @@ pub fn without(key: &RowKey, mut row: Row, user: &str) -> Option<Row> {
             row.votes.iter_mut().for_each(|votes| votes.users.retain(|name| name != user));
             while row.votes.pop_if(|votes| votes.users.is_empty()).is_some() {}
             row.readers.retain(|reader| reader.user != user);
+            row.card.iter_mut().for_each(|card| super::relate::card::forget(card, user));
             is_empty(row)
         }
         _ => false,

@@ -32,6 +32,7 @@ pub mod purge;
 pub(crate) mod read_thread;
 pub mod receive;
 pub mod relate;
+pub mod reminder;
 pub(crate) mod remove;
 pub(crate) mod restore;
 pub mod rtc;

@@ -9,14 +9,14 @@ use stentor_proto::{
     Message,
     ids::ApplyLevel,
     internal::{
-        ChangeCall, ChangeDetails, ChangeParticipant, Clear, Create, Relate, RequestHashes, RunItem, Schedule,
-        SetPermissions, change_call,
+        CardRules, ChangeCall, ChangeDetails, ChangeParticipant, Clear, Create, Relate, RequestHashes, RunItem,
+        Schedule, SetPermissions, change_call,
     },
 };
 use twox_hash::XxHash3_64;
 
 use super::{client_id as keys, send_no::hash_words};
-use crate::rules::LEVEL_5;
+use crate::{conversation::relate::card, rules::LEVEL_5};
 
 /// The hash of a request at each level. Both are stored in rows: frozen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -127,6 +127,7 @@ pub(crate) fn relate(relate: &Relate) -> RequestHash {
         poll: None,
         edited_seq: None,
         keeps_poll: false,
+        card: card::assignee(relate).map(|user| Box::new(CardRules { assignee: user.clone(), ..CardRules::default() })),
         has_files: false,
         needs_role: 0,
         ..relate.clone()

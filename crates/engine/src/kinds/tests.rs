@@ -129,6 +129,7 @@ fn sample_of_others(kind: Kind) -> Row {
         Kind::Group => internal::GroupRow { commits: vec![OLD], ..Default::default() }.into(),
         Kind::GroupInfo => internal::GroupInfoRow { group_info: "x".into() }.into(),
         Kind::Welcome => internal::WelcomeRow { welcome: "x".into() }.into(),
+        Kind::Reminder => internal::ReminderRow {}.into(),
         Kind::Cluster => ClusterRow::default().into(),
         Kind::Payments => internal::PaymentsRow { payer: USER.into(), seller: USER.into(), ..Default::default() }.into(),
         Kind::Invoice => internal::InvoiceRow { paid_seq: 1 }.into(),

@@ -121,17 +121,20 @@ impl Judge<'_> {
         let (reader, user, seq) = (self.reader, self.user, message.seq);
         // An open tab reads a call's start at once, and the phone must still ring.
         let is_call = matches!(message.kind, Kind::VoiceCall | Kind::VideoCall);
+        // A reminder has the seq of its calendar event, which its attendees have read or sent.
+        let is_reminder = message.kind == Kind::Reminder;
+        let joined_seq = if is_reminder { 0 } else { user.joined_seq };
         first([
-            (message.sender == user.user, Verdict::OwnMessage),
+            (!is_reminder && message.sender == user.user, Verdict::OwnMessage),
             // A late joiner who may read the whole history has a stay from its beginning.
-            (seq < reader.since_seq.max(user.joined_seq), Verdict::JoinedLater),
+            (seq < reader.since_seq.max(joined_seq), Verdict::JoinedLater),
             (self.now_ms.saturating_sub(message.time_ms) > MAX_AGE_MS, Verdict::TooOld),
             (self.is_suspended, Verdict::Suspended),
             (user.blocked.contains(&message.sender), Verdict::Blocked),
             (user.declined, Verdict::Declined),
             (is_call && reader.cannot_answer, Verdict::CannotAnswer),
             (reader.deleted.contains(&seq), Verdict::Deleted),
-            (!is_call && seq <= reader.read.max(user.read), Verdict::Read),
+            (!is_call && !is_reminder && seq <= reader.read.max(user.read), Verdict::Read),
             (user.muted_until_ms > self.now_ms, Verdict::Muted),
         ])
     }

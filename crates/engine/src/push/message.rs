@@ -15,6 +15,8 @@ const TEXT_BYTES: usize = 500;
 const NAME_BYTES: usize = 100;
 /// Stands for a spoiler of any length.
 const SPOILER: &str = "▒▒▒";
+/// The `kind` of the reminder of a calendar event.
+pub const REMINDER: &str = "reminder";
 
 /// The kind of content, as `PushPayload.kind` names it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -34,6 +36,10 @@ pub enum Kind {
     Contact,
     VoiceCall,
     VideoCall,
+    Tasks,
+    Event,
+    Invoice,
+    Reminder,
 }
 
 impl Kind {
@@ -51,6 +57,10 @@ impl Kind {
             Self::Poll => ("poll", "Poll"),
             Self::Location => ("location", "Location"),
             Self::Contact => ("contact", "Contact"),
+            Self::Tasks => ("tasks", "Task list"),
+            Self::Event => ("event", "Event"),
+            Self::Invoice => ("invoice", "Invoice"),
+            Self::Reminder => (REMINDER, "Reminder"),
             Self::VoiceCall | Self::VideoCall => (super::rtc::RING, ""),
         }
     }
@@ -132,6 +142,12 @@ impl Message {
         }
     }
 
+    /// The reminder of this calendar event, which counts as a mention of its attendees; `None` if the event is deleted.
+    pub fn into_reminder(self, time_ms: u64, attendees: &[String]) -> Option<Self> {
+        let (mentioned, kind) = (attendees.iter().cloned().collect(), Kind::Reminder);
+        (self.excluded != Some(Verdict::Deleted)).then_some(Self { time_ms, mentioned, kind, excluded: None, ..self })
+    }
+
     /// Whether it mentions this user, by name or with everybody.
     pub fn mentions(&self, user: &str) -> bool {
         self.mentions_all || self.mentioned.contains(user)
@@ -206,11 +222,16 @@ pub fn payload(
     let sender_name = name.unwrap_or_else(|| clip(&message.sender, NAME_BYTES));
     let is_direct = place.kind == ConversationKind::Direct;
     let conversation_title = if is_direct { String::new() } else { clip(place.title, NAME_BYTES) };
-    let (kind, text) = if preview { (message.kind, message.text.clone()) } else { (Kind::Hidden, String::new()) };
+    let is_reminder = message.kind == Kind::Reminder;
+    let kind = if preview || is_reminder { message.kind } else { Kind::Hidden };
+    let text = if preview { message.text.clone() } else { String::new() };
+    // A later message does not replace a reminder.
+    let topic = if is_reminder { format!("{}/{}", place.conversation, message.seq) } else { place.conversation.into() };
     let (kind, label) = kind.words();
     let summary = [label, text.as_str()].into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ");
     let (title, body) = match conversation_title.is_empty() {
         true => (sender_name.clone(), summary),
+        false if is_reminder => (conversation_title.clone(), summary),
         false => (conversation_title.clone(), format!("{sender_name}: {summary}")),
     };
     PushPayload {
@@ -228,7 +249,7 @@ pub fn payload(
         body,
         mention: message.mentions(user),
         badge: None,
-        tag: tag(place.app, user, place.conversation),
+        tag: tag(place.app, user, &topic),
         ..PushPayload::default()
     }
 }

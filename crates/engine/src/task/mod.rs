@@ -33,6 +33,8 @@ pub enum TaskKind {
     Call,
     /// Reports a change of a user's approved devices to the user's encrypted conversations.
     KeyChange,
+    /// Reminds those who have accepted a calendar event.
+    Reminder,
 }
 
 /// How the tasks of one kind are stored and retried.
@@ -50,7 +52,7 @@ pub struct Declaration {
 
 impl TaskKind {
     /// All kinds, in the order of the enum.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::Outbox,
         Self::Timer,
         Self::UserBlock,
@@ -60,6 +62,7 @@ impl TaskKind {
         Self::File,
         Self::Call,
         Self::KeyChange,
+        Self::Reminder,
     ];
 
     /// Its storage and retry rules.
@@ -71,6 +74,7 @@ impl TaskKind {
             Self::File => ("file", Kind::FileTimer, true, |_| true),
             Self::Call => ("call", Kind::CallTimer, true, |_| true),
             Self::KeyChange => ("keys", Kind::KeyChange, false, |_| true),
+            Self::Reminder => ("reminder", Kind::Reminder, true, |_| true),
             Self::Purge => ("purge", Kind::Purge, false, |_| true),
             Self::Contact => ("contact", Kind::Contact, false, |row| matches!(row, Row::Contact(it) if it.pending)),
             Self::Invitation => {

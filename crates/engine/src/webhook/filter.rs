@@ -3,7 +3,10 @@
 use stentor_proto::{
     reason::Reason,
     text::quoted,
-    v1::{CallStep, ConversationKind, DeliveryFilter, Event, EventKind, FeedEntry, FeedEntryKind, Refusal, Relation},
+    v1::{
+        CallStep, CardChange, ConversationKind, DeliveryFilter, Event, EventKind, FeedEntry, FeedEntryKind,
+        PaymentStatus, Refusal, Relation,
+    },
 };
 
 /// A user's first device has connected.
@@ -24,6 +27,11 @@ pub const TYPES: &[&str] = &[
     "reaction.removed",
     "poll.voted",
     "poll.ended",
+    "card.task_changed",
+    "card.responded",
+    "card.reminded",
+    "payment.paid",
+    "payment.refunded",
     "participant.added",
     "participant.removed",
     "participant.role_changed",
@@ -100,7 +108,19 @@ fn event_type(event: &Event) -> &'static str {
             CallStep::Ended => "call.ended",
             CallStep::Unspecified => "event.unknown",
         },
+        (_, Relation::Card) => event.card.as_deref().map_or("event.unknown", card_type),
         (_, Relation::Unspecified | Relation::Reply) => "event.unknown",
+    }
+}
+
+fn card_type(change: &CardChange) -> &'static str {
+    match change.status() {
+        PaymentStatus::Paid => "payment.paid",
+        PaymentStatus::Refunded => "payment.refunded",
+        _ if change.reminder => "card.reminded",
+        _ if change.attendance.is_some() => "card.responded",
+        _ if !change.task.is_empty() => "card.task_changed",
+        _ => "event.unknown",
     }
 }
 

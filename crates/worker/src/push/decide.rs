@@ -9,7 +9,7 @@ use futures_util::{StreamExt, stream};
 use stentor_engine::push::{
     SMALL_PARTICIPANTS,
     decide::{Judge, Pass, Verdict},
-    message::{Message, Place, payload},
+    message::{Message, Place, REMINDER, payload},
     rounds::Step,
     rtc::{News, Rung},
     schedule::Batch,
@@ -136,6 +136,9 @@ impl App {
     pub(super) async fn decide_again(&self, old: &Notice) -> Option<Notice> {
         if old.payload.call != 0 {
             return Box::pin(self.decide_call_again(old)).await;
+        }
+        if old.payload.kind == REMINDER {
+            return Box::pin(self.decide_reminder_again(old)).await;
         }
         let PushPayload { conversation, seq, user, .. } = old.payload.clone();
         let query = PushAudienceRequest {

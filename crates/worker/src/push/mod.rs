@@ -4,6 +4,7 @@
 mod app;
 mod decide;
 mod dispatch;
+mod reminders;
 mod rtc;
 mod shard;
 

@@ -27,7 +27,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{decide::Sink, dispatch::Dispatcher};
+use super::{decide::Sink, dispatch::Dispatcher, reminders};
 use crate::ShardFeed;
 
 const READ_ENTRIES: u32 = 1_024;
@@ -43,6 +43,7 @@ enum Done {
     Sent(Batch),
     Stepped(Step, String),
     Rang(Box<Task>),
+    Reminded(Batch),
 }
 
 pub(super) async fn run(dispatcher: Arc<Dispatcher>, feed: ShardFeed) -> Result<(), Refusal> {
@@ -50,6 +51,7 @@ pub(super) async fn run(dispatcher: Arc<Dispatcher>, feed: ShardFeed) -> Result<
     let notes = feed.own_notes(b"", |key| std::str::from_utf8(key).ok()).await?;
     let mut rounds = Rounds::new(notes.into_iter().filter_map(saved_round).collect());
     let (mut schedule, mut rings) = (Schedule::new(feed.position()), Rings::default());
+    let mut reminders = Schedule::new(feed.position());
     // As a stream, a read goes on while other branches complete.
     let mut reads = stream::unfold(feed, read).boxed();
     let mut jobs: FuturesUnordered<BoxFuture<'static, Done>> = FuturesUnordered::new();
@@ -61,6 +63,9 @@ pub(super) async fn run(dispatcher: Arc<Dispatcher>, feed: ShardFeed) -> Result<
         while let Some(batch) = schedule.poll(now_ms) {
             jobs.push(Box::pin(notify(dispatcher.clone(), batch)));
         }
+        while let Some(batch) = reminders.poll(now_ms) {
+            jobs.push(Box::pin(remind(dispatcher.clone(), batch)));
+        }
         while let Some(due) = rounds.poll(now_ms, round_ms(&integrations).into()) {
             jobs.push(Box::pin(step(dispatcher.clone(), due)));
         }
@@ -70,8 +75,9 @@ pub(super) async fn run(dispatcher: Arc<Dispatcher>, feed: ShardFeed) -> Result<
                 None => progress.remove_note(conversation),
             }
         }
-        progress.done(schedule.done().min(rings.hold().unwrap_or(u64::MAX)));
-        let due_ms = schedule.due_ms().into_iter().chain(rounds.due_ms()).chain(rings.due_ms()).min();
+        progress.done(schedule.done().min(reminders.done()).min(rings.hold().unwrap_or(u64::MAX)));
+        let due_ms =
+            [schedule.due_ms(), reminders.due_ms(), rounds.due_ms(), rings.due_ms()].into_iter().flatten().min();
         let wait = Duration::from_millis(due_ms.unwrap_or_default().saturating_sub(now_ms));
         tokio::select! {
             biased;
@@ -87,9 +93,15 @@ pub(super) async fn run(dispatcher: Arc<Dispatcher>, feed: ShardFeed) -> Result<
                 Done::Sent(batch) => schedule.release(batch.hold),
                 Done::Stepped(step, next) => rounds.stepped(&step.conversation, next),
                 Done::Rang(task) => rings.finish(*task),
+                Done::Reminded(batch) => {
+                    reminders.decided(&batch, app.now_ms(), 0);
+                    reminders.release(batch.hold);
+                }
             },
-            Some(items) = reads.next(), if schedule.has_room() && rings.has_room() => {
-                add(&mut schedule, &mut rings, items?, app.now_ms(), delay_ms(&app.integrations()).into());
+            Some(items) = reads.next(), if schedule.has_room() && rings.has_room() && reminders.has_room() => {
+                let items = items?;
+                add_reminders(&mut reminders, &items, app.now_ms());
+                add(&mut schedule, &mut rings, items, app.now_ms(), delay_ms(&app.integrations()).into());
             }
             () = sleep(wait), if due_ms.is_some() => {}
         }
@@ -129,6 +141,18 @@ fn add(schedule: &mut Schedule, rings: &mut Rings, items: Vec<FeedItem>, now_ms:
     }
 }
 
+/// Reminders do not wait for the delay.
+fn add_reminders(schedule: &mut Schedule, items: &[FeedItem], now_ms: u64) {
+    for FeedItem { position, entry } in items {
+        let is_new =
+            |it: &&FeedEntry| it.kind() == FeedEntryKind::Event && now_ms.saturating_sub(it.time_ms) <= MAX_AGE_MS;
+        match entry.as_ref().filter(is_new).and_then(|it| reminders::name(&it.conversation, it.event.as_ref()?)) {
+            Some(name) => schedule.add(*position, name, 0, now_ms),
+            None => schedule.skip(*position),
+        }
+    }
+}
+
 fn sink(dispatcher: &Dispatcher) -> (Sink, mpsc::Receiver<()>) {
     let (unsent, all_sent) = mpsc::channel(1);
     (Sink { queue: dispatcher.queue.clone(), unsent }, all_sent)
@@ -146,6 +170,13 @@ async fn ring(dispatcher: Arc<Dispatcher>, mut task: Task) -> Done {
     drop(sink);
     let _ = timeout(RING_TIMEOUT, unsent.recv()).await;
     Done::Rang(Box::new(task))
+}
+
+async fn remind(dispatcher: Arc<Dispatcher>, batch: Batch) -> Done {
+    let (sink, unsent) = sink(&dispatcher);
+    dispatcher.app.remind(&batch, &sink).await;
+    drop(sink);
+    sent(unsent, Done::Reminded(batch)).await
 }
 
 /// The wait for the attempts paces a channel.

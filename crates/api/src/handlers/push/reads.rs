@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 use stentor_engine::{
+    conversation::relate::card::ATTENDEES_AT_ONCE,
     limits,
     push::{
         CONSUMER,
@@ -21,7 +22,10 @@ use stentor_proto::{
     push_queries::{Attempts, Audience, SENDERS, Users},
     reason::Reason,
     rtc_queries,
-    v1::{Event, GetProfilesRequest, HistoryRequest, PushAttempt, Refusal, Relation, event::Content},
+    v1::{
+        Attendee, Event, GetCardsRequest, GetProfilesRequest, HistoryRequest, PushAttempt, Refusal, Relation,
+        event::Content,
+    },
 };
 use stentor_transport::token::Claims;
 
@@ -47,6 +51,9 @@ fn structured(event: &Event) -> Option<(Kind, String)> {
         "contact" => (Kind::Contact, "name"),
         "sticker" => (Kind::Sticker, "emoji"),
         "card" => (Kind::Text, "title"),
+        "tasks" => (Kind::Tasks, "title"),
+        "event" => (Kind::Event, "title"),
+        "invoice" => (Kind::Invoice, "title"),
         _ => return None,
     };
     let value: Value = serde_json::from_slice(body).ok()?;
@@ -118,6 +125,21 @@ impl Handlers {
         }
         state.row.take_if(|row| row.call != call);
         Ok(state)
+    }
+
+    /// All who have responded to a calendar event.
+    pub async fn push_attendees(&self, app: &AppId, conversation: &str, seq: u64) -> Result<Vec<Attendee>, Refusal> {
+        let (claims, mut all) = (reader(app)?, Vec::<Attendee>::new());
+        loop {
+            let attendees_after = all.last().map(|last| last.user.clone()).unwrap_or_default();
+            let request = GetCardsRequest { conversation: conversation.into(), seqs: vec![seq], attendees_after };
+            let page = self.get_cards(&claims, request).await?.cards.pop().unwrap_or_default().attendees;
+            let is_last = page.len() < ATTENDEES_AT_ONCE;
+            all.extend(page);
+            if is_last {
+                return Ok(all);
+            }
+        }
     }
 
     /// A page of a conversation's participants.

@@ -37,6 +37,9 @@ impl Kind for Edit {
         let bytes = relate.body.len() + entity_bytes + fields::header_bytes(&relate.fields);
         (row.edited_seq, row.edited_bytes) = (seq, bytes as u32);
         row.edits.push(seq);
+        if let Some((card, rules)) = row.card.as_deref_mut().zip(relate.card.as_deref()) {
+            super::card::keep_tasks(card, rules);
+        }
         let older = row.edits.len().saturating_sub(KEPT);
         Ok(Some(Also { erase: row.edits.drain(..older).collect(), ..Also::default() }))
     }

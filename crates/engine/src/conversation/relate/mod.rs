@@ -1,7 +1,8 @@
-//! Relations to earlier events: reactions, edits, deletions, pins and votes. Each appends an event and updates the
-//! earlier event's `RelatedRow`; a repeat is not counted twice. `kind` maps each relation to its file.
+//! Relations to earlier events: reactions, edits, deletions, pins, votes and changes of cards. Each appends an event and
+//! updates the earlier event's `RelatedRow`; a repeat is not counted twice. `kind` maps each relation to its file.
 
 pub(super) mod beside;
+pub mod card;
 pub(super) mod deletion;
 mod edit;
 mod moderate;
@@ -21,7 +22,7 @@ use stentor_proto::{
 use self::beside::{Also, Beside};
 use super::{
     accepted, client_id, encryption, erase, extras, files::removal::Removal, guard::rights_of, load,
-    mentions::Mentioned, next_header, prefetch_actor, send::crc_of,
+    mentions::Mentioned, next_header, prefetch_actor, reminder, send::crc_of,
 };
 use crate::{
     access::{self, View},
@@ -82,6 +83,7 @@ fn kind(relation: i32) -> Option<&'static dyn Kind> {
         Relation::Unpinned => Some(&pin::Unpin),
         Relation::Voted => Some(&poll::Vote),
         Relation::PollEnded => Some(&poll::End),
+        Relation::Card => Some(&card::Change),
         // A reply is a message, and the rest is about the conversation.
         _ => None,
     }
@@ -101,7 +103,12 @@ impl Operation for Relate {
         let has_extras = !self.fields.is_empty() || self.needs_role != 0 || self.has_files || self.screened.is_some();
         let is_bare = encryption::has_bare_entities(&self.content_type, &self.entities);
         let is_ciphertext = is_bare || self.expect_epoch.is_some();
-        if has_version || has_extras || is_ciphertext || !self.user.is_empty() { LEVEL_5 } else { Self::SINCE }
+        let is_card = self.card.is_some() || self.relation() == Relation::Card;
+        if has_version || has_extras || is_card || is_ciphertext || !self.user.is_empty() {
+            LEVEL_5
+        } else {
+            Self::SINCE
+        }
     }
 
     fn check(&self, _: &Command, rules: &Rules) -> Result<(), Refusal> {
@@ -111,6 +118,7 @@ impl Operation for Relate {
             return Err(Reason::Malformed.into());
         }
         moderate::check(self)?;
+        card::check_rules(self)?;
         let kind = kind(self.relation).ok_or(Reason::Malformed)?;
         match screened::final_reason(self.screened.as_ref().map_or(0, |screened| screened.refused))? {
             Some(_) => Ok(()),
@@ -153,6 +161,8 @@ impl Operation for Relate {
         let mut related =
             state::read::<RelatedRow>(txn.rows, &entity.related(Seq(self.seq)))?.cloned().unwrap_or_default();
         poll::check_version(self, &related, txn.ctx.level)?;
+        card::check_state(txn, &entity, self, &related)?;
+        let remind_ms = reminder::due_ms(&related);
         let mentioned = Mentioned::of_edit(txn, &entity, self)?;
         let also = kind.count(&mut related, self, head.next_seq)?.filter(|_| !is_erased);
         let seq = Seq(if also.is_some() { head.next_seq } else { 0 });
@@ -164,6 +174,10 @@ impl Operation for Relate {
         }
         let Some(beside) = beside else { return Ok(Outcome::Done) };
         files.write(txn, &entity);
+        if let Some((card, rules)) = related.card.as_deref_mut().zip(self.card.as_deref()) {
+            reminder::plan(card, rules, by.now.0);
+        }
+        reminder::move_timer(txn, &entity, self.seq, (remind_ms, reminder::due_ms(&related)));
         write(self, txn, &entity, &head, (related, beside))?;
         if mentioned.write(txn, &entity) {
             state::change::<ConversationRow>(txn.rows, &entity.head())?.mentions = true;
@@ -204,8 +218,8 @@ fn allowed(kind: &dyn Kind, relate: &Relate, by: &By, view: &View) -> Result<(),
             }
         }
     }
-    // Edits and votes are not counted, so they would let the sender of a message request write without limit.
-    if by.rights.awaits_acceptance() && matches!(relate.relation(), Relation::Edit | Relation::Voted) {
+    // These are not counted, so they would let the sender of a message request write without limit.
+    if by.rights.awaits_acceptance() && matches!(relate.relation(), Relation::Edit | Relation::Voted | Relation::Card) {
         return Err(Reason::MessageRequestPending.into());
     }
     // Who could not read a message names no author: such a command is there for the first answer to a repeat.
@@ -236,7 +250,7 @@ fn write<R: Rows>(
         content_type: relate.content_type.clone(),
         relation: relate.relation,
         about_seq: relate.seq,
-        subject: moderate::other_user(relate).cloned().unwrap_or_default(),
+        subject: moderate::other_user(relate).or(card::assignee(relate)).cloned().unwrap_or_default(),
         reaction: relate.reaction.clone(),
         choices: relate.choices.clone(),
         entities: relate.entities.clone(),
@@ -263,7 +277,8 @@ fn write<R: Rows>(
 /// Whether nothing is said of an event any more.
 pub fn is_empty(related: &RelatedRow) -> bool {
     let is_set = [related.edited_seq, related.pinned_seq, related.poll_ended_seq];
-    related.reactions.is_empty() && related.votes.is_empty() && related.replies.is_empty() && is_set == [0; 3]
+    let has_none = related.reactions.is_empty() && related.votes.is_empty() && related.replies.is_empty();
+    has_none && related.card.is_none() && is_set == [0; 3]
 }
 
 /// Counts what an event tells that was applied before. One without content tells nothing.
@@ -273,6 +288,9 @@ pub fn recount(related: &mut RelatedRow, event: &EventHeader, body: &Bytes) {
     }
     if event.relation() == Relation::Reply {
         return reply::count(related, &event.sender, event.seq, event.silent);
+    }
+    if event.relation() == Relation::Card {
+        return card::recount(related, event, body);
     }
     let Some(kind) = kind(event.relation) else { return };
     let actor = Actor { user: event.sender.clone(), ..Actor::default() };
