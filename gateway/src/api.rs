@@ -86,6 +86,14 @@ impl Cluster for Core {
         crate::consumer_groups::commit(self, change).await
     }
 
+    async fn commit_bot_webhook(&self, change: stentor_proto::internal::ChangeBotWebhook) -> Result<u64, Refusal> {
+        crate::consumer_groups::commit_bot_webhook(self, change).await
+    }
+
+    fn bot_by_number(&self, number: u64) -> Option<(AppId, stentor_proto::ids::UserId)> {
+        self.keys().bot_by_number(number)
+    }
+
     fn acks(&self) -> &Acks {
         &self.acks
     }

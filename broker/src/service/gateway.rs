@@ -98,6 +98,15 @@ impl Broker for GatewayService {
         api.commit_group(request.into_inner()).await.map(Response::new).map_err(|it| crate::status::from_refusal(&it))
     }
 
+    async fn commit_bot_webhook(
+        &self,
+        request: Request<stentor_proto::internal::ChangeBotWebhook>,
+    ) -> Result<Response<stentor_proto::internal::BotWebhookChanged>, Status> {
+        let committed = super::api::Api::new(self.node.clone()).commit_bot_webhook(request.into_inner()).await;
+        let version = committed.map_err(|it| crate::status::from_refusal(&it))?;
+        Ok(Response::new(stentor_proto::internal::BotWebhookChanged { version }))
+    }
+
     async fn enable_push(
         &self,
         request: Request<stentor_proto::internal::EnablePushRequest>,

@@ -57,6 +57,12 @@ pub trait Cluster: Send + Sync + 'static {
     /// Commits a change of a consumer group in the meta shard. It may be committed more than once.
     async fn commit_group(&self, change: ChangeGroup) -> Result<GroupChanged, Refusal>;
 
+    /// Commits a change of a bot's webhook in the meta shard, and returns the version of the app's integrations.
+    async fn commit_bot_webhook(&self, change: stentor_proto::internal::ChangeBotWebhook) -> Result<u64, Refusal>;
+
+    /// The app and the user id of the bot with this number, as this node last heard them.
+    fn bot_by_number(&self, number: u64) -> Option<(AppId, stentor_proto::ids::UserId)>;
+
     /// The acknowledgements of consumer groups that this node has saved lately.
     fn acks(&self) -> &Acks;
 

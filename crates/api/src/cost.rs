@@ -62,6 +62,9 @@ pub(crate) fn of(path: &str, call: &Call) -> Cost {
         "Encryption/ListGroupKeys" => Cost::of(Meter::Calls, WIDE_READ),
         // A user without sends left can still stay in a call, and hang up.
         "Calls/Decline" | "Calls/Leave" | "Calls/End" | "Calls/Renew" => read,
+        // A bot polls however much it sends. A webhook that changes is charged as a creation by its handler.
+        "Bots/GetUpdates" | "Bots/SetWebhook" => read,
+        "Bots/Answer" | "Bots/StreamText" => Cost::signal(bytes).and(Meter::Calls, 1),
         // Drafts are saved while the user types.
         "Users/SetView" => read.and(Meter::SendBytes, bytes),
         "Conversations/Inbox" => match count::<conversations::Inbox>(call, |request| request.conversations.len()) {
@@ -124,7 +127,11 @@ mod tests {
         method::visit_all(&mut check);
         check.0.sort_unstable();
         let calls = ["Calls/Decline", "Calls/End", "Calls/Leave", "Calls/Renew", "Encryption/ConfirmWelcome"];
-        let listed = calls.into_iter().chain(["Messages/ReadThread", "Users/MoveCursors", "Users/SetView"]);
+        let listed = ["Bots/GetUpdates", "Bots/SetWebhook"].into_iter().chain(calls).chain([
+            "Messages/ReadThread",
+            "Users/MoveCursors",
+            "Users/SetView",
+        ]);
         assert_eq!(check.0, listed.map(|name| format!("/stentor.v1.{name}")).collect::<Vec<_>>());
     }
 

@@ -105,7 +105,13 @@ impl<'a> Budget<'a> {
         if class == Class::Backend {
             budget.terms.node = budget.terms.node.without_sends();
         }
-        budget
+        if caller.bot.is_some() { budget.for_bot() } else { budget }
+    }
+
+    /// The same payer with the rates of a bot.
+    #[must_use]
+    pub fn for_bot(self) -> Self {
+        Self { terms: Terms::of_bot(self.terms.node, &self.cluster.app_config(self.payer.app)), ..self }
     }
 
     /// Charges requests in order; see [`Limiter::admit`].

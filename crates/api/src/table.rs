@@ -180,7 +180,7 @@ fn integration_handler(path: &str) -> Result<Handler, Refusal> {
 /// The handlers of users' keys and archives.
 fn keys_handler(path: &str) -> Result<Handler, Refusal> {
     use method::encryption::{GetArchivePart, ListArchiveParts};
-    let handler: Handler = table! { path or query_handler, |h, claims, request, via|
+    let handler: Handler = table! { path or bots_handler, |h, claims, request, via|
         method::encryption::GetKeys => h.get_keys(claims, request),
         method::encryption::PublishKeys => h.publish_keys(claims, request, via),
         method::encryption::ShareSecrets => h.share_secrets(claims, request),
@@ -189,6 +189,15 @@ fn keys_handler(path: &str) -> Result<Handler, Refusal> {
         method::encryption::PutArchivePart => h.put_archive_part(claims, request),
         ListArchiveParts => h.read_archive::<ListArchiveParts>(claims, request),
         GetArchivePart => h.read_archive::<GetArchivePart>(claims, request),
+    };
+    Ok(handler)
+}
+
+/// The handlers of bots.
+fn bots_handler(path: &str) -> Result<Handler, Refusal> {
+    let handler: Handler = table! { path or query_handler, |h, claims, request, via|
+        method::bots::GetMe => h.get_me(claims, request),
+        method::bots::SetWebhook => h.set_bot_webhook(claims, request),
     };
     Ok(handler)
 }

@@ -73,7 +73,7 @@ pub(crate) async fn search(args: DirectoryArgs, output: Output) -> Result<(), Fa
     let mut request = SearchUsersRequest { query: args.words.join(" "), after: String::new(), limit: args.limit };
     while request.limit > 0 {
         let page = api.call::<users::Search>(request.clone()).await?;
-        for FoundUser { user, name, picture } in &page.users {
+        for FoundUser { user, name, picture, .. } in &page.users {
             let value = json!({ "user": user, "name": name, "picture": picture });
             output.result(&value, one_line(&format!("{user}  {name}")).trim_end())?;
         }

@@ -20,6 +20,7 @@ cfg_if::cfg_if! {
         pub mod auto_split;
         pub mod avatar;
         pub mod batch;
+        pub mod bot;
         pub mod command;
         pub mod consumer_groups;
         pub mod conversation;

@@ -63,6 +63,9 @@ impl Context {
     pub(super) fn admit(&self, cost: Cost) -> Result<Claims, Refusal> {
         let caller = stentor_api::caller(&*self.core, &MetadataMap::from_headers(self.head.headers.clone()));
         let caller = caller.map_err(|status| to_refusal(&status).unwrap_or_else(|| Reason::Internal.refusal()))?;
+        if let Some(bot) = &caller.bot {
+            stentor_engine::bot::scope::require(bot, stentor_proto::v1::BotScope::Files)?;
+        }
         Budget::of_caller(&*self.core, &caller).admit(cost)?;
         Ok(caller.claims.clone())
     }

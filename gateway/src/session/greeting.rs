@@ -94,6 +94,9 @@ pub(super) async fn greet(core: &Arc<Core>, reader: &mut FrameReader) -> Result<
         return Err(Reason::Unavailable.with("no broker has told this gateway the cluster's placement"));
     }
     let mut caller = core.verify(&hello.token)?;
+    if caller.bot.is_some() {
+        return Err(Reason::MissingScope.with("a bot's token opens no device session; use gRPC or HTTP"));
+    }
     caller.name_device("device", hello.device.as_bytes())?;
     if caller.guest {
         let mut session = guests::open(core, caller, server)?;

@@ -24,7 +24,7 @@ use crate::status;
 /// The first of these fields that a request has is the record's target.
 const TARGETS: [&str; 9] = ["conversation", "shard", "broker", "app", "id", "name", "group", "webhook", "provider"];
 /// Other texts that are recorded.
-const NAMES: [&str; 3] = ["from", "to", "confirmLost"];
+const NAMES: [&str; 4] = ["from", "to", "confirmLost", "origins"];
 /// Fields that differ between the steps or attempts of one act, or that tell a reader nothing.
 const IGNORED: [&str; 6] = ["after", "at", "local", "minAgeMs", "clientId", "lineage"];
 /// Fields of one record, and how deep they are nested.
@@ -83,6 +83,10 @@ fn flatten(message: &DynamicMessage, prefix: &str, fields: &mut Vec<Field>) {
             (Value::List(texts), Kind::String) if is_name => {
                 Some(texts.iter().take(MAX_NAMES).filter_map(Value::as_str).collect::<Vec<_>>().join(","))
             }
+            (Value::List(numbers), Kind::Enum(values)) if name == "scopes" => {
+                let named = numbers.iter().take(MAX_NAMES).filter_map(|it| values.get_value(it.as_enum_number()?));
+                Some(named.map(|it| it.name().to_owned()).collect::<Vec<_>>().join(","))
+            }
             (Value::List(entries), _) => Some(format!("[{}]", entries.len())),
             _ => None,
         };
@@ -121,6 +125,8 @@ fn describe<T: Message + 'static>(method: &str, request: &T) -> Option<Descripti
     let request = DynamicMessage::decode(input, &request.encode_to_vec()[..]).ok()?;
     let (repeats, mut fields) = (repeats(method, &request)?, Vec::new());
     flatten(&request, "", &mut fields);
+    // A bot's display name is part of a profile, which an erasure must not leave behind.
+    fields.retain(|field| method != "CreateBot" || field.path != "name");
     let target = TARGETS.iter().find_map(|name| fields.iter().position(|it| it.name() == *name && it.value.is_some()));
     let target = target.and_then(|at| fields.remove(at).value).unwrap_or_default();
     if method == "RestoreSettings" {

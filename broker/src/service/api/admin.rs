@@ -127,6 +127,7 @@ admin_table! { |api, node, admin, metadata, request|
     },
     erase_user(EraseUser) for AppAdmin => {
         api.handlers().check_level(LEVEL_4).map_err(refused)?;
+        super::bots::forget(api, &admin.app, &request.user).await.map_err(refused)?;
         erase::user(node, &admin, request).await
     },
     find_conversations(FindConversations) for AppAdmin => inspect::find(api, &admin, request).await,
@@ -184,6 +185,12 @@ admin_table! { |api, node, admin, metadata, request|
     get_search_status(GetSearchStatus) for AppAdmin via other_meta_leader =>
         super::search::status(api, &admin, api.is_confined(&metadata)).await,
     change_search(ChangeSearch) for AppAdmin via other_meta_leader => super::search::change(api, &admin.app, &request).await,
+    create_bot(CreateBot) for AppAdmin via other_meta_leader => Box::pin(super::bots::create(api, &admin, request)).await,
+    list_bots(ListBots) for AppAdmin via other_meta_leader => super::bots::list(api, &admin.app, request).await,
+    update_bot(UpdateBot) for AppAdmin via other_meta_leader => super::bots::update(api, &admin.app, request).await,
+    replace_bot_token(ReplaceBotToken) for AppAdmin via other_meta_leader =>
+        super::bots::replace_token(api, &admin.app, request).await,
+    remove_bot(RemoveBot) for AppAdmin via other_meta_leader => super::bots::remove(api, &admin.app, &request.user).await,
     list_connected(ListConnected) for AppAdmin => Ok(inspect::connected(api, &admin).await),
 }
 

@@ -6,6 +6,7 @@ mod app_config;
 mod apps;
 mod auto_split;
 mod backup;
+mod bots;
 mod consumer_groups;
 mod content_checks;
 mod erase;
@@ -132,6 +133,14 @@ impl Cluster for Api {
 
     async fn commit_group(&self, change: ChangeGroup) -> Result<GroupChanged, Refusal> {
         Api::commit_group(self, change).await
+    }
+
+    async fn commit_bot_webhook(&self, change: stentor_proto::internal::ChangeBotWebhook) -> Result<u64, Refusal> {
+        Api::commit_bot_webhook(self, change).await
+    }
+
+    fn bot_by_number(&self, number: u64) -> Option<(AppId, stentor_proto::ids::UserId)> {
+        self.node.meta.view()?.keys.bot_by_number(number)
     }
 
     fn acks(&self) -> &Acks {

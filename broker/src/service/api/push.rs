@@ -107,6 +107,7 @@ pub(super) async fn set(api: &Api, app: &AppId, request: SetPushDeliveryRequest)
 
 /// Revokes access tokens, and then removes the push tokens and encryption keys that were registered with them.
 pub(super) async fn revoke(api: &Api, admin: &Claims, request: RevokeRequest) -> Result<RevokeResponse, Refusal> {
+    super::bots::check_revocable(api, &admin.app, &request.user, &request.token)?;
     let began_ms = api.node.wall_ms();
     let response = super::revoke::revoke(&api.node, admin, request.clone()).await?;
     let (handlers, now_ms) = (api.handlers(), api.node.wall_ms());

@@ -136,11 +136,14 @@ async fn unary(
     let via = if request.extensions().get::<ReadsJson>().is_some() { Via::Json } else { Via::Grpc };
     let call = v1::request::Call::Rpc(v1::Rpc { method: String::new(), request: request.into_inner() });
     rates::admit(handlers, &caller, cost::of(path, &call))?;
-    match handler(&handlers.for_call(path, &caller), &caller.claims, call, via).await {
-        Ok(v1::response::Result::Rpc(response)) => Ok(Response::new(response)),
-        Ok(_) => Err(from_refusal(&Reason::Internal.refusal())),
-        Err(refusal) => Err(from_refusal(&refusal)),
-    }
+    let served = handlers.serve_unary(&caller, (path, handler), call, via).await;
+    served.map(Response::new).map_err(|refusal| from_refusal(&refusal))
+}
+
+/// Refuses a stream that a bot's scopes do not allow.
+fn check_scope(caller: &Caller, path: &str) -> Result<(), Status> {
+    let admitted = caller.bot.as_deref().map_or(Ok(()), |bot| stentor_engine::bot::methods::admit(bot, path));
+    admitted.map_err(|refusal| from_refusal(&refusal))
 }
 
 async fn redeem(
@@ -155,6 +158,7 @@ fn send_stream(
     request: Request<Streaming<v1::Send>>,
 ) -> Result<Response<Answers<SendAnswer>>, Status> {
     let caller = caller(&*handlers.cluster, request.metadata())?;
+    check_scope(&caller, "/stentor.v1.Messages/SendStream")?;
     let sends = request.into_inner();
     rates::admit(handlers, &caller, Cost::of(Meter::Calls, 1))?;
     let sends = rates::paced(handlers.clone(), caller.clone(), sends);
@@ -168,6 +172,7 @@ async fn subscribe(
 ) -> Result<Response<Answers<SubscribeResponse>>, Status> {
     let caller = caller_or_guest(&*handlers.cluster, request.metadata())?;
     rates::admit(handlers, &caller, Cost::of(Meter::Calls, 1))?;
+    check_scope(&caller, "/stentor.v1.Messages/Subscribe")?;
     let events = handlers.cluster.clone().subscribe(&caller, request.get_ref()).map_err(|it| from_refusal(&it))?;
     Ok(Response::new(keep_alive::add(started(events).await?, request.get_ref().keep_alive)))
 }
@@ -177,6 +182,7 @@ async fn watch(
     request: Request<GetPresenceRequest>,
 ) -> Result<Response<Answers<GetPresenceResponse>>, Status> {
     let caller = caller(&*handlers.cluster, request.metadata())?;
+    check_scope(&caller, "/stentor.v1.Presence/Watch")?;
     let keep_alive = request.get_ref().keep_alive;
     rates::admit(handlers, &caller, Cost::of(Meter::Calls, cost::WIDE_READ))?;
     let changes = started(handlers.watch_presence(&caller, request.into_inner())).await?;

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use stentor_engine::{
+    bot::scope,
     rules::LEVEL_5,
     slots::{self, Slots},
 };
@@ -101,8 +102,9 @@ impl Handlers {
         }
         for NameMatch { user, .. } in matches {
             let profile = profiles.remove(user).unwrap_or_default();
+            let bot = profile.fields.contains_key(scope::PROFILE_FIELD);
             let (name, picture) = (profile.name.unwrap_or_default(), profile.picture.unwrap_or_default());
-            let user = FoundUser { user: user.clone(), name, picture };
+            let user = FoundUser { user: user.clone(), name, picture, bot };
             bytes += user.encoded_len() + ENTRY_OVERHEAD_BYTES;
             if bytes > max_bytes && !found.is_empty() {
                 break;

@@ -36,7 +36,9 @@ impl Handlers {
         let is_for_other = !std::ptr::eq(caller.owner(), caller);
         // A push token ends with the access token that has registered it.
         let is_push = matches!(path, "/stentor.v1.Push/Register" | "/stentor.v1.Users/SignOut");
-        if is_for_other || is_push || path.starts_with("/stentor.v1.Files/") {
+        // A token that has been replaced must not set a webhook.
+        let is_webhook = path == "/stentor.v1.Bots/SetWebhook";
+        if is_for_other || is_push || is_webhook || path.starts_with("/stentor.v1.Files/") {
             self.for_caller(caller)
         } else {
             self.clone()

@@ -220,7 +220,7 @@ impl Handlers {
 }
 
 /// Looks at this node's copy of the settings until `find` succeeds, for at most [`ECHO`].
-async fn once_heard<T>(find: impl Fn() -> Option<T>) -> Option<T> {
+pub(super) async fn once_heard<T>(find: impl Fn() -> Option<T>) -> Option<T> {
     let deadline = Instant::now() + ECHO;
     loop {
         let found = find();

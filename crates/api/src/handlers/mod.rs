@@ -3,6 +3,7 @@
 
 mod avatars;
 mod batches;
+mod bot_access;
 mod cards;
 mod contacts;
 mod conversations;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt, future::try_join, stream};
 use stentor_engine::{
+    bot::scope,
     command,
     effect::Outcome,
     slots,
@@ -127,6 +128,14 @@ impl Handlers {
                     take_fields(profile, &policy.backend_only_fields);
                     *profile == Profile::default()
                 });
+            }
+        }
+        let integrations = self.cluster.integrations(&claims.app);
+        for found in &mut profiles {
+            if scope::find(&integrations, &found.user).is_some() {
+                found.profile.get_or_insert_default().fields.insert(scope::PROFILE_FIELD.into(), "true".into());
+            } else if let Some(profile) = &mut found.profile {
+                profile.fields.remove(scope::PROFILE_FIELD);
             }
         }
         Ok(profiles)

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use stentor_engine::{
     apply::LEVEL,
+    bot::scope,
     rules::{LEVEL_5, Rules},
     slots::{self, Slots},
 };
@@ -80,8 +81,11 @@ impl Handlers {
         for (user, own) in self.relations_of_caller(claims, asked).await? {
             theirs.entry(user).or_default().contact = own.contact;
         }
+        let integrations = self.cluster.integrations(&claims.app);
         let admissions = theirs.into_iter().filter_map(|(user, relation)| {
-            let admission = admission(reach, relation.blocks, relation.contact() == ContactState::Contact);
+            // An admin has added a bot for all users, and it could answer no request.
+            let is_contact = relation.contact() == ContactState::Contact || scope::find(&integrations, &user).is_some();
+            let admission = admission(reach, relation.blocks, is_contact);
             (admission != Admission::Add).then_some((user, admission as i32))
         });
         Ok(admissions.collect())

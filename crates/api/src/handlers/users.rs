@@ -127,7 +127,7 @@ impl Handlers {
         self.devices(&on_behalf(claims, &request.user)?).await
     }
 
-    async fn devices(&self, claims: &Claims) -> Result<ListDevicesResponse, Refusal> {
+    pub(super) async fn devices(&self, claims: &Claims) -> Result<ListDevicesResponse, Refusal> {
         self.query::<ListDevices>(claims, claims.user.as_str(), &ListDevicesRequest::default()).await
     }
 

@@ -11,6 +11,7 @@ use stentor_proto::{
 use super::{app_key, integrations_key};
 use crate::{
     apply::Txn,
+    bot::registry,
     command,
     effect::Outcome,
     operation::{Operation, Scope, Stop, id},
@@ -43,7 +44,10 @@ impl Operation for PutIntegrations {
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         id(AppId::check(&self.app))?;
-        let bytes = self.integrations.as_ref().map_or(0, |it| it.encoded_len());
+        let Some(all) = self.integrations.as_deref() else { return Ok(()) };
+        registry::check(all)?;
+        // Bots have a limit of their own, so that their webhooks cannot use up the space of the admin's settings.
+        let bytes = all.encoded_len().saturating_sub(registry::bytes(all));
         Reason::Malformed.at_most("integrations", bytes, MAX_BYTES, "bytes")
     }
 

@@ -121,6 +121,20 @@ const PEOPLE: Rates = Rates {
     connections: Some(100),
 };
 
+/// The rates of a bot, in the same order. A bot serves many users, and streams its answers as signals.
+const BOTS: Rates = Rates {
+    meters: [
+        per_minute(1_800, 200),
+        per_minute(32 << 20, 8 << 20),
+        per_minute(6_000, 500),
+        per_minute(12_000, 2_000),
+        per_minute(60, 100),
+        per_minute(600, 500),
+        per_minute(60, 100),
+    ],
+    connections: Some(100),
+};
+
 impl Rates {
     /// Sets the rate of one meter.
     #[must_use]
@@ -200,6 +214,15 @@ impl Terms {
         Self { user, ..Self::of_backend(node, config) }
     }
 
+    /// The terms of a bot. They apply whatever the preset for users is.
+    pub fn of_bot(node: Rates, config: &AppConfig) -> Self {
+        let mut user = BOTS;
+        if let Some(rates) = config.limits.as_ref().and_then(|limits| limits.bot_rates.as_ref()) {
+            user.replace(&Rates::configured(rates));
+        }
+        Self { user, ..Self::of_backend(node, config) }
+    }
+
     /// Whether all callers of the app share some bucket.
     pub fn has_app_rates(&self) -> bool {
         !self.app.is_unlimited()
@@ -220,6 +243,7 @@ pub fn check_config(config: &AppConfig) -> Result<(), Refusal> {
     let sections = [
         ("limits.userRates", limits.and_then(|limits| limits.user_rates.as_ref())),
         ("limits.appRates", limits.and_then(|limits| limits.app_rates.as_ref())),
+        ("limits.botRates", limits.and_then(|limits| limits.bot_rates.as_ref())),
         ("policy.userRates", policy.and_then(|policy| policy.user_rates.as_ref())),
     ];
     for (section, rates) in sections {

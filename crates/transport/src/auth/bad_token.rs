@@ -59,6 +59,18 @@ pub enum BadToken {
     /// It was valid, and must be verified again under its app's new rules.
     #[error("the app's token rules have changed; connect again")]
     RulesChanged,
+    /// It has the form of a bot's token, and no bot has it.
+    #[error("no bot has this token; it may have been replaced")]
+    UnknownBot,
+    /// Its bot is disabled.
+    #[error("the bot is disabled")]
+    BotDisabled,
+    /// It was valid, and its bot has lost a scope since.
+    #[error("the bot has lost a scope since the call began or the address was signed")]
+    ScopeRemoved,
+    /// It is a JWT for the user id of a bot.
+    #[error("the token's user is a bot, which can use only its own token")]
+    UserIsBot,
     /// Its user is suspended until this time in ms; 0: until that is lifted.
     #[error("{}", Reason::UserSuspended.text())]
     Suspended(u64),
@@ -97,7 +109,8 @@ impl From<BadToken> for Refusal {
     fn from(bad: BadToken) -> Self {
         let reason = match bad {
             BadToken::Expired => Reason::TokenExpired,
-            BadToken::Revoked | BadToken::KeyRemoved => Reason::TokenRevoked,
+            BadToken::Revoked | BadToken::KeyRemoved | BadToken::BotDisabled => Reason::TokenRevoked,
+            BadToken::ScopeRemoved => Reason::MissingScope,
             BadToken::WrongApp => Reason::WrongApp,
             BadToken::Suspended(until_ms) => return Reason::UserSuspended.until(until_ms),
             BadToken::RulesChanged => Reason::Unavailable,

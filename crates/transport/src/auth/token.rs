@@ -1,6 +1,7 @@
 //! The JWTs with which an integrator's backend identifies a user and a device. A token is verified against the keys of its
 //! own app, and only with the algorithm of the key.
 
+pub mod bot;
 pub mod grant;
 
 use std::{
@@ -13,7 +14,7 @@ use jsonwebtoken::{Algorithm, DecodingKey};
 use stentor_proto::{
     ids::{AppId, DeviceId, UserId},
     internal::{AppInfo, Integrations, Revoke, SigningKey},
-    v1::{AppConfig, Refusal, TokenRules},
+    v1::{AppConfig, Bot, Refusal, TokenRules},
 };
 
 pub use super::{
@@ -70,6 +71,8 @@ pub struct Caller {
     pub device_kind: Option<String>,
     /// The admin who acts as this user, or on this app.
     pub backend: Option<Box<Caller>>,
+    /// Set for a bot's token, which is limited by the bot's scopes.
+    pub bot: Option<Arc<Bot>>,
     pub(crate) mark: Mark,
 }
 
@@ -106,9 +109,9 @@ impl Caller {
         &self.mark.token
     }
 
-    /// Takes the device that the client names in `field`, unless the token names one.
+    /// Takes the device that the client names in `field`, unless the token names one. A bot has no device.
     pub fn name_device(&mut self, field: &str, device: &[u8]) -> Result<(), Refusal> {
-        if self.claims.device.is_none() && !device.is_empty() {
+        if self.bot.is_none() && self.claims.device.is_none() && !device.is_empty() {
             if self.mark.may_be_revoked_device {
                 return Err(BadToken::Revoked.into());
             }
@@ -152,6 +155,7 @@ pub struct Keys {
     /// By app. An app without an entry has none.
     integrations: Arc<BTreeMap<String, Arc<Integrations>>>,
     no_integrations: Arc<Integrations>,
+    bots: Arc<bot::Bots>,
     rules: Arc<RulesByApp>,
     /// Devices come back with the token that they had, and to check it again was a tenth of what that costs a gateway.
     signed: Arc<Signed>,
@@ -195,7 +199,8 @@ impl Keys {
         let rules = Arc::new(RulesByApp::new(&apps));
         let integrations = apps.iter().filter_map(|app| Some((app.app.clone(), Arc::new(app.integrations.clone()?))));
         let (integrations, configs) = (Arc::new(integrations.collect()), Arc::new(configs));
-        Self { apps, keys: Arc::new(keys), configs, integrations, rules, development, ..Self::default() }
+        let bots = Arc::new(bot::Bots::new(&apps));
+        Self { apps, keys: Arc::new(keys), configs, integrations, bots, rules, development, ..Self::default() }
     }
 
     /// All apps.
@@ -244,6 +249,7 @@ impl Keys {
                 keys: self.keys.clone(),
                 configs: self.configs.clone(),
                 integrations: self.integrations.clone(),
+                bots: self.bots.clone(),
                 rules: self.rules.clone(),
                 signed: self.signed.clone(),
                 ..Self::default()
@@ -256,6 +262,9 @@ impl Keys {
 
     /// Who the token's bearer is. `now_s` is the wall clock in seconds since the Unix epoch.
     pub fn verify(&self, token: &str, now_s: u64) -> Result<Caller, BadToken> {
+        if let Some(number) = bot::number_of(token) {
+            return self.verify_bot(number, token, now_s);
+        }
         let jwt = Jwt::parse(token)?;
         let mut caller = self.read(&jwt, now_s)?;
         if caller.expires_s <= now_s {
@@ -266,6 +275,7 @@ impl Keys {
             return Err(BadToken::NotYet);
         }
         self.check_rules(&jwt, &caller)?;
+        self.check_not_bot(&caller)?;
         self.check_guest(&caller)?;
         if self.is_revoked(&caller, now_s) {
             return Err(BadToken::Revoked);
@@ -277,11 +287,17 @@ impl Keys {
 
     /// Whether a token that was good still is.
     pub fn check(&self, caller: &Caller, now_s: u64) -> Result<(), BadToken> {
+        if let Some(then) = &caller.bot {
+            let now = self.check_bot(caller, &caller.mark.token, now_s)?;
+            let has_scopes = then.scopes.iter().all(|scope| now.scopes.contains(scope));
+            return if has_scopes { Ok(()) } else { Err(BadToken::ScopeRemoved) };
+        }
         // The operator also reads for a suspended user, such as for an export.
         if caller.backend.as_ref().is_some_and(|admin| admin.app == caller.app) {
             self.check_suspension(caller, now_s)?;
         }
         let caller = caller.owner();
+        self.check_not_bot(caller)?;
         self.check_guest(caller)?;
         if caller.expires_s <= now_s {
             return Err(BadToken::Expired);
@@ -331,6 +347,11 @@ impl Keys {
     /// Whether the app lists any suspension, also one that has ended.
     pub fn has_suspensions(&self, app: &AppId) -> bool {
         self.apps.iter().any(|info| !info.suspended.is_empty() && info.app == app.as_str())
+    }
+
+    /// A person who gets a bot's id from the identity provider must not get its conversations and its inbox.
+    fn check_not_bot(&self, caller: &Caller) -> Result<(), BadToken> {
+        if self.bots.of(caller).is_some() { Err(BadToken::UserIsBot) } else { Ok(()) }
     }
 
     fn check_guest(&self, caller: &Caller) -> Result<(), BadToken> {
@@ -404,7 +425,7 @@ impl Keys {
         let guest = jwt.flag(name_or(&rules.guest_claim, "gst"), Claim::Guest)?;
         let device_kind = jwt.id(name_or(&rules.device_kind_claim, "dvk"), Claim::DeviceKind)?;
         let claims = Claims { admin: claims.admin && !guest, ..claims };
-        Ok(Caller { claims, guest, device_kind, backend: None, mark })
+        Ok(Caller { claims, guest, device_kind, backend: None, bot: None, mark })
     }
 
     /// Why none of `apps` has the token's key. A mix-up is named only if a key of some other app has signed the token.

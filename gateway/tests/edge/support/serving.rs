@@ -102,6 +102,13 @@ impl Service for Serving {
         Err(Status::unimplemented("this broker has no meta shard"))
     }
 
+    async fn commit_bot_webhook(
+        &self,
+        _: Request<stentor_proto::internal::ChangeBotWebhook>,
+    ) -> Result<Response<stentor_proto::internal::BotWebhookChanged>, Status> {
+        Err(Status::unimplemented("this broker has no meta shard"))
+    }
+
     async fn commit_group(
         &self,
         _: Request<stentor_proto::internal::ChangeGroup>,

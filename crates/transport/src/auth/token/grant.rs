@@ -15,7 +15,7 @@ use stentor_proto::{
     Bytes, Message,
     ids::{AppId, DeviceId, UserId},
     internal::{FileGrant, FileGrantUser},
-    v1::TokenRules,
+    v1::{BotScope, TokenRules},
 };
 
 use super::{BadToken, Caller, Claims, Keys, Mark};
@@ -121,6 +121,10 @@ impl Keys {
     /// As [`Self::check`], for the token from which a verified grant was made.
     pub fn check_grant(&self, signed: &SignedGrant, now_s: u64) -> Result<(), BadToken> {
         let (grant, claims) = (&signed.grant, signed.claims.clone());
+        if grant.backend.is_none() && self.bots.of(&claims).is_some() {
+            let has_scope = self.check_bot(&claims, &grant.token, now_s)?.scopes.contains(&BotScope::Files.into());
+            return if has_scope { Ok(()) } else { Err(BadToken::ScopeRemoved) };
+        }
         let admin = |user| claims_of(user, true, grant.expires_s).ok_or(BadToken::Unverified);
         let backend = grant.backend.as_ref().map(admin).transpose()?;
         let app = backend.as_ref().unwrap_or(&claims).app.to_string();
@@ -138,7 +142,7 @@ impl Keys {
             kid: kid.clone(),
             key: key.bytes.clone(),
         };
-        let caller = Caller { claims, guest: grant.guest, device_kind: None, backend: None, mark };
+        let caller = Caller { claims, guest: grant.guest, device_kind: None, backend: None, bot: None, mark };
         let backend = backend.map(|claims| Box::new(Caller { claims, ..caller.clone() }));
         self.check(&Caller { backend, ..caller }, now_s)
     }

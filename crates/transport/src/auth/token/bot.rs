@@ -1,0 +1,186 @@
+//! The tokens of bots: `NUMBER:SECRET`, with a secret of 35 characters. Every node has their hashes with the apps' keys.
+//! They do not expire, so revocations, which do, are not applied to them: a bot's token is replaced instead.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
+use ring::hmac;
+use stentor_proto::{
+    Bytes,
+    ids::{AppId, UserId},
+    internal::{AppInfo, StoredBot},
+    v1::Bot,
+};
+
+use super::{BadToken, Caller, Claims, Keys, Mark, Signed};
+
+const SECRET_CHARS: usize = 35;
+
+/// The number in a token that has the form of a bot's.
+pub fn number_of(token: &str) -> Option<u64> {
+    let (number, _) = token.split_once(':')?;
+    number.bytes().all(|byte| byte.is_ascii_digit()).then(|| number.parse().ok()).flatten()
+}
+
+fn mac(key: &[u8], message: &[u8]) -> hmac::Tag {
+    hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), message)
+}
+
+/// The token of a bot's number. `key` is the secret of the request, which is not stored.
+pub fn token(number: u64, salt: &[u8], key: &str) -> String {
+    let secret = BASE64_URL_SAFE_NO_PAD.encode(mac(salt, key.as_bytes()));
+    format!("{number}:{}", &secret[..SECRET_CHARS])
+}
+
+/// What is stored of [`token`]. `bot` is left unset.
+pub fn secrets(number: u64, salt: &[u8], key: &str) -> StoredBot {
+    let token = token(number, salt, key);
+    StoredBot {
+        token_hash: Bytes::copy_from_slice(&Signed::digest(&token)),
+        key_hash: Bytes::copy_from_slice(&Signed::digest(key)),
+        salt: Bytes::copy_from_slice(salt),
+        signing_key: Bytes::copy_from_slice(mac(b"WebAppData", token.as_bytes()).as_ref()),
+        ..StoredBot::default()
+    }
+}
+
+/// The bots of all apps, each as the caller that its token stands for.
+#[derive(Debug, Default)]
+pub(super) struct Bots {
+    by_user: BTreeMap<AppId, BTreeMap<UserId, Arc<Caller>>>,
+    by_number: BTreeMap<u64, Arc<Caller>>,
+}
+
+impl Bots {
+    pub(super) fn new(apps: &[AppInfo]) -> Self {
+        let mut bots = Self::default();
+        for info in apps {
+            let (Ok(app), Some(integrations)) = (AppId::new(&info.app), &info.integrations) else { continue };
+            for caller in integrations.bots.iter().filter_map(|stored| Caller::of_bot(&app, stored)).map(Arc::new) {
+                let number = caller.bot.as_ref().map_or(0, |bot| bot.number);
+                bots.by_number.entry(number).or_insert_with(|| caller.clone());
+                bots.by_user.entry(app.clone()).or_default().insert(caller.user.clone(), caller);
+            }
+        }
+        bots
+    }
+
+    /// The bot that has the user id of these claims. An admin token never stands for a bot.
+    pub(super) fn of(&self, claims: &Claims) -> Option<&Caller> {
+        self.by_user.get(&claims.app)?.get(&claims.user).filter(|_| !claims.admin).map(|caller| &**caller)
+    }
+}
+
+impl Caller {
+    /// The caller that a bot's token stands for. Nothing is checked: the bot may be disabled or suspended.
+    pub fn of_bot(app: &AppId, stored: &StoredBot) -> Option<Self> {
+        let bot = stored.bot.as_ref()?;
+        let user = UserId::new(&bot.user).ok()?;
+        let mark = Mark {
+            issued_ms: 0,
+            token: stored.token_hash[..].try_into().ok()?,
+            twin: None,
+            fits_any_device: false,
+            may_be_revoked_device: false,
+            rules: Arc::default(),
+            kid: String::new(),
+            key: Arc::default(),
+        };
+        let claims = Claims { app: app.clone(), user, device: None, admin: false, expires_s: u64::MAX };
+        Some(Self { claims, guest: false, device_kind: None, backend: None, bot: Some(Arc::new(bot.clone())), mark })
+    }
+}
+
+impl Keys {
+    /// The app and the user id of the bot with this number.
+    pub fn bot_by_number(&self, number: u64) -> Option<(AppId, UserId)> {
+        self.bots.by_number.get(&number).map(|caller| (caller.app.clone(), caller.user.clone()))
+    }
+
+    /// Only hashes are compared, so the time of the comparison reveals nothing about the token.
+    pub(super) fn verify_bot(&self, number: u64, token: &str, now_s: u64) -> Result<Caller, BadToken> {
+        let known = self.bots.by_number.get(&number).filter(|known| known.mark.token == Signed::digest(token));
+        let caller = known.ok_or(BadToken::UnknownBot)?;
+        self.check_bot(caller, &caller.mark.token, now_s).map(|_| Caller::clone(caller))
+    }
+
+    /// The bot as it is now, if the token with this hash is still accepted.
+    pub(super) fn check_bot(&self, claims: &Claims, token_hash: &[u8], now_s: u64) -> Result<&Bot, BadToken> {
+        let known = self.bots.of(claims).filter(|known| known.mark.token[..] == *token_hash);
+        let bot = known.and_then(|known| known.bot.as_deref()).ok_or(BadToken::Revoked)?;
+        if bot.disabled {
+            return Err(BadToken::BotDisabled);
+        }
+        self.check_suspension(claims, now_s).map(|()| bot)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use stentor_proto::{
+        internal::{Integrations, Revoke},
+        v1::{BotScope, Suspension},
+    };
+
+    use super::*;
+    use crate::token::grant::{self, SignedGrant};
+
+    const NUMBER: u64 = 1 << 45;
+
+    fn app(key: &str, change: impl FnOnce(&mut Bot)) -> AppInfo {
+        let scopes = vec![BotScope::Send.into(), BotScope::Files.into()];
+        let mut bot = Bot { user: "echo".into(), number: NUMBER, scopes, ..Bot::default() };
+        change(&mut bot);
+        let bots = vec![StoredBot { bot: Some(bot), ..secrets(NUMBER, b"salt", key) }];
+        AppInfo {
+            app: "shop".into(),
+            integrations: Some(Integrations { bots, ..Default::default() }),
+            ..Default::default()
+        }
+    }
+
+    fn keys(app: AppInfo) -> Keys {
+        Keys::new(vec![app], false)
+    }
+
+    #[test]
+    fn only_the_exact_token_is_accepted() {
+        let (token, keys) = (token(NUMBER, b"salt", "first"), keys(app("first", |_| {})));
+        assert_eq!((number_of(&token), token.split_once(':').unwrap().1.len()), (Some(NUMBER), 35));
+        let caller = keys.verify(&token, 1).unwrap();
+        assert_eq!((caller.app.as_str(), caller.user.as_str(), caller.admin), ("shop", "echo", false));
+        let wrong =
+            [format!("0{token}"), format!("{token}x"), token[..token.len() - 1].to_owned(), format!("{NUMBER}:")];
+        for wrong in wrong {
+            assert_eq!(keys.verify(&wrong, 1), Err(BadToken::UnknownBot), "{wrong}");
+        }
+        assert_eq!(["+1:a", ":a", "99999999999999999999999:a", "a.b.c"].map(number_of), [None; 4]);
+    }
+
+    #[test]
+    fn a_waiting_call_and_a_signed_address_end_with_the_token() {
+        let caller = keys(app("first", |_| {})).verify(&token(NUMBER, b"salt", "first"), 1).unwrap();
+        let signed = SignedGrant::parse(&grant::sign(&caller, (100, false), "c", "id", b"key")).unwrap();
+        let suspended = crate::auth::suspended::pack(&[Suspension { user: "echo".into(), ..Default::default() }]);
+        for (app, expected) in [
+            (app("first", |bot| bot.scopes.push(BotScope::Manage.into())), Ok(())),
+            (app("second", |_| {}), Err(BadToken::Revoked)),
+            (app("first", |bot| bot.disabled = true), Err(BadToken::BotDisabled)),
+            (app("first", |bot| bot.scopes.truncate(1)), Err(BadToken::ScopeRemoved)),
+            (AppInfo { suspended, ..app("first", |_| {}) }, Err(BadToken::Suspended(0))),
+        ] {
+            let keys = keys(app);
+            assert_eq!((keys.check(&caller, 2), keys.check_grant(&signed, 2)), (expected, expected));
+        }
+        let removed = Keys::default();
+        assert!(removed.check(&caller, 2).is_err() && removed.check_grant(&signed, 2).is_err());
+    }
+
+    #[test]
+    fn bots_survive_a_change_of_the_revocations() {
+        let apps = vec![app("first", |_| {})];
+        let revoked = vec![Revoke { app: "shop".into(), user: "ann".into(), until_ms: u64::MAX, ..Default::default() }];
+        let keys = Keys::new(apps.clone(), false).changed(apps, Some(revoked)).unwrap();
+        assert!(keys.verify(&token(NUMBER, b"salt", "first"), 1).is_ok());
+    }
+}
