@@ -12,7 +12,6 @@
 //! # Ok(()) }
 //! ```
 
-mod erases;
 mod host;
 mod layer;
 mod meets;

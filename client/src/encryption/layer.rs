@@ -20,7 +20,6 @@ use tokio::{
 };
 
 use super::{
-    erases::Erasing,
     host::{Alarm, Host, storage},
     meets,
     methods::{self, about},
@@ -155,12 +154,7 @@ impl Encryption {
                 reply => return Ok(reply),
             },
         };
-        let erasing = Erasing::of(&call);
-        let outcome = device.call(call).await;
-        if let Some(request) = erasing.and_then(|erasing| erasing.after(&outcome)) {
-            forget(device, request).await;
-        }
-        Ok(match outcome {
+        Ok(match device.call(call).await {
             Ok(result) => Reply::Answer(Ok(result)),
             Err(error) => reply_of(error, true),
         })
@@ -262,7 +256,9 @@ impl Layer for Encryption {
             let Ok(Some(device)) = self.device().await else { return };
             let mut request: pb::ForgetRequest = default();
             (request.conversation, request.before_seq) = (id.to_string(), before_seq);
-            forget(device, request).await;
+            if let Err(error) = ask::<methods::Forget>(device, request).await {
+                tracing::debug!(%error, "decrypted copies are not erased yet");
+            }
         }
         .boxed()
     }
@@ -272,12 +268,6 @@ impl Layer for Encryption {
 async fn ask<M: Method>(device: &Device, request: M::Request) -> Result<M::Response> {
     let response = M::from_result(device.call(M::into_call(request)).await?);
     response.ok_or_else(|| Reason::Damaged.with("the response belongs to another method").into())
-}
-
-async fn forget(device: &Device, request: pb::ForgetRequest) {
-    if let Err(error) = ask::<methods::Forget>(device, request).await {
-        tracing::debug!(%error, "decrypted copies are not erased yet");
-    }
 }
 
 fn refusal_of(error: Error) -> v1::Refusal {

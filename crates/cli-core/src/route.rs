@@ -24,7 +24,8 @@ impl<'a> Route<'a> {
         Self { api, session: None }
     }
 
-    /// For calls that carry content to a conversation.
+    /// For calls that carry content to a conversation. A device with keys may know it as encrypted whatever the server says, so
+    /// this fails if the key store cannot be read.
     pub async fn to(api: &'a Api, args: &ContextArgs, conversation: &str) -> Result<Self, Failure> {
         let id = ConversationId::new(conversation)?;
         let request = ShowRequest { conversation: conversation.into(), linearizable: true };
@@ -34,7 +35,7 @@ impl<'a> Route<'a> {
                 Ok(Self { api, session: Some(session) })
             }
             // The command's own call gets the refusal that belongs to it.
-            Ok(_) | Err(Failure::Refused(_)) => Ok(Self::about(api, args, Some(&id)).await),
+            Ok(_) | Err(Failure::Refused(_)) => Self::with_keys(api, args, Some(&id)).await,
             Err(failure) => Err(failure),
         }
     }
@@ -42,16 +43,19 @@ impl<'a> Route<'a> {
     /// For calls whose results the device decrypts, or that erase its copies: it takes part if it has keys and is free.
     /// With a conversation, only if that is encrypted.
     pub async fn about(api: &'a Api, args: &ContextArgs, conversation: Option<&ConversationId>) -> Self {
+        Self::with_keys(api, args, conversation).await.unwrap_or(Self::direct(api))
+    }
+
+    async fn with_keys(api: &'a Api, args: &ContextArgs, conversation: Option<&ConversationId>) -> Result<Self, Failure> {
         if !key_store::path(args, None).is_some_and(|path| path.exists()) {
-            return Self { api, session: None };
+            return Ok(Self::direct(api));
         }
-        match Box::pin(session::connect_with(args, 1, Need::Always(conversation))).await {
-            Ok(session) if conversation.is_some() && !session.is_encrypted => {
-                session.close().await;
-                Self { api, session: None }
-            }
-            connected => Self { api, session: connected.ok() },
+        let session = Box::pin(session::connect_with(args, 1, Need::Always(conversation))).await?;
+        if conversation.is_some() && !session.is_encrypted {
+            session.close().await;
+            return Ok(Self::direct(api));
         }
+        Ok(Self { api, session: Some(session) })
     }
 
     /// The API.

@@ -120,10 +120,11 @@ pub fn awaits_approval(device: &str, status: &Status) -> String {
     )
 }
 
-/// A conversation that cannot be read counts as plain. The command's own request gets the refusal that belongs to it.
+/// A conversation that cannot be read counts as plain. The command's own request gets the refusal that belongs to it. A
+/// failure of the key store is no such refusal.
 fn unless_refused(is_encrypted: Result<bool, ClientError>) -> Result<bool, Failure> {
     match is_encrypted {
-        Err(ClientError::Refused(refusal)) if !refusal.retryable => Ok(false),
+        Err(ClientError::Refused(refusal)) if !refusal.retryable && refusal.reason != "STORAGE" => Ok(false),
         other => other.map_err(failure),
     }
 }

@@ -244,7 +244,7 @@ impl Device {
         if let Some(retention_ms) = request.retention_ms {
             vault::set_retention(&self.context, None, retention_ms).await?;
         }
-        let mut due_ms = vault::sweep(&self.context).await?;
+        let mut due_ms = vault::sweep(&self.context).await?.min(self.sweep_unsettled().await?);
         if request.online {
             due_ms = due_ms.min(self.identity.maintain(&self.context, request.connected).await?);
             for conversation in Group::unsettled(&self.context).await? {
@@ -255,6 +255,22 @@ impl Device {
             self.forget_deleted().await?;
         }
         Ok(pb::MaintainResponse { due_ms: due_ms.min(self.context.host.now_ms().saturating_add(MAINTAIN_MS)) })
+    }
+
+    /// As [`Group::sweep`]. It does not wait for a group, whose holder may be waiting for a connection.
+    async fn sweep_unsettled(&self) -> Result<u64> {
+        let mut due_ms = u64::MAX;
+        for conversation in Group::unsettled(&self.context).await? {
+            let is_busy = self.groups.lock().get(&conversation).is_some_and(|slot| slot.try_lock().is_none());
+            due_ms = due_ms.min(if is_busy {
+                self.context.host.now_ms().saturating_add(BUSY_MS)
+            } else {
+                let mut locked = self.lock(&conversation).await?;
+                let result = locked.group.sweep(&self.context).await;
+                locked.release(result)?
+            });
+        }
+        Ok(due_ms)
     }
 
     async fn forget_deleted(&self) -> Result<()> {
@@ -296,6 +312,8 @@ impl Device {
 
 /// The most pages of the user's list that one check reads.
 const LIST_PAGES: usize = 200;
+/// When `Maintain` returns to a group that was in use.
+const BUSY_MS: u64 = 5_000;
 /// The longest time between two calls of `Maintain`.
 const MAINTAIN_MS: u64 = 60 * 60 * 1_000;
 

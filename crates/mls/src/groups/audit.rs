@@ -133,8 +133,17 @@ impl Group {
             Ok(false)
         } else if user.is_empty() {
             Ok(matches!(judge(), Verdict::Valid | Verdict::Unpinned))
+        } else if identity.check(context, user, &credential, &member.signature_key, sent_ms).await? {
+            Ok(true)
         } else {
-            identity.check(context, user, &credential, &member.signature_key, sent_ms).await
+            // The user may have replaced the key before this device saw it. Then no leaf has the new one yet.
+            let has_pinned = |leaf: &Member| {
+                Credential::parse(&leaf.credential).is_some_and(|it| it.user == credential.user && identity.is_pinned(&it))
+            };
+            let may_be_earlier =
+                credential.user == ids::user_id(&context.app, user) && !self.leaves().iter().any(has_pinned);
+            let Some(sent_ms) = sent_ms.filter(|_| may_be_earlier) else { return Ok(false) };
+            identity.accept_earlier_key(context, &credential, &member.signature_key, sent_ms).await
         }
     }
 

@@ -272,7 +272,10 @@ impl Group {
         if header.epoch > self.state.epoch {
             self.skip_to(env, header.epoch).await?;
         }
-        let plaintext = match own {
+        if header.vanishes_ms > 0 && own.as_ref().is_some_and(|row| row.payload.is_none()) {
+            return vault::record_vanished(env.context, &mut self.batch, &self.conversation, header).map(|()| None);
+        }
+        let plaintext = match own.and_then(|row| row.payload) {
             Some(payload) => Ok(payload),
             None if self.mls.is_some() => self.decrypt(env, event).await?,
             None => {

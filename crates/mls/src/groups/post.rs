@@ -15,7 +15,7 @@ use crate::{
     Error, MLS_TYPE, Result,
     context::{self, Context},
     identity::Identity,
-    ids, pb, rows,
+    ids, pb, rows, vault,
 };
 
 /// The most results that are kept for repeats.
@@ -80,15 +80,17 @@ fn fingerprint(payload: &pb::Payload) -> u32 {
 }
 
 impl Group {
-    /// Sends `payload`, after any commit that is due. A repeat of the client id returns the first result.
+    /// Sends `payload`, after any commit that is due. A repeat of the client id returns the first result. The device
+    /// erases its copy at `vanishes_ms`, unless that is 0.
     pub(crate) async fn post(
         &mut self,
         context: &Context,
         identity: &Identity,
         post: Post,
         payload: &pb::Payload,
+        vanishes_ms: u64,
     ) -> Result<v1::Sent> {
-        let result = self.deliver(Env { context, identity }, post, payload).await;
+        let result = self.deliver(Env { context, identity }, post, payload, vanishes_ms).await;
         if result.as_ref().is_err_and(|error| error.is(Reason::NotEncrypted)) {
             // A restore has lost the switch.
             let request = v1::EnableEncryptionRequest {
@@ -101,7 +103,7 @@ impl Group {
         result
     }
 
-    async fn deliver(&mut self, env: Env<'_>, post: Post, payload: &pb::Payload) -> Result<v1::Sent> {
+    async fn deliver(&mut self, env: Env<'_>, post: Post, payload: &pb::Payload, vanishes_ms: u64) -> Result<v1::Sent> {
         let (context, id) = (env.context, post.id()?);
         if self.unread_posts() >= UNREAD_POSTS {
             Box::pin(self.catch_up(env, false)).await?;
@@ -115,9 +117,14 @@ impl Group {
             if let Some(sent) = self.first_result(&id, payload)? {
                 return Ok(sent);
             }
-            let (row, first) = match self.outgoing.get(&id) {
-                Some(row) => (row.clone(), false),
-                None => (Box::pin(self.encrypt(env, &id, payload)).await?, true),
+            let (row, first) = match self.outgoing.get(&id).cloned() {
+                // This attempt can be the accepted one, so the text is needed for longer.
+                Some(row) if row.epoch == self.state.epoch && (row.vanishes_ms != vanishes_ms || row.payload.is_none()) => {
+                    let payload = Some(payload.encode_to_vec().into());
+                    (self.keep(context, &id, rows::GroupOutgoing { payload, vanishes_ms, ..row }).await?, false)
+                }
+                Some(row) => (row, false),
+                None => (Box::pin(self.encrypt(env, &id, payload, vanishes_ms)).await?, true),
             };
             match Box::pin(post.clone().transmit(context, &self.conversation, row.ciphertext, row.epoch)).await {
                 Err(error) if error.is(Reason::WrongEpoch) || error.is(Reason::CommitNeeded) => {
@@ -144,6 +151,27 @@ impl Group {
     pub(crate) async fn unsettled(context: &Context) -> Result<Vec<String>> {
         let rows = context.list(&format!("{UNSETTLED}/")).await?;
         rows.into_iter().map(|(key, value)| context::decode(&key, value)).collect()
+    }
+
+    /// Erases the text of own messages that have vanished or expired before the log has returned them. It makes no request, and
+    /// returns when the next one is due.
+    pub(crate) async fn sweep(&mut self, context: &Context) -> Result<u64> {
+        let retention_ms = vault::retention(context, &self.conversation).await?.unwrap_or(u64::MAX);
+        let (now_ms, mut next_ms, mut changed) = (context.host.now_ms(), u64::MAX, false);
+        for (id, row) in self.outgoing.iter_mut().filter(|(_, row)| row.payload.is_some()) {
+            let vanishes_ms = if row.vanishes_ms == 0 { u64::MAX } else { row.vanishes_ms };
+            let due_ms = vanishes_ms.min(row.created_ms.saturating_add(retention_ms));
+            if due_ms > now_ms {
+                next_ms = next_ms.min(due_ms);
+            } else {
+                (row.payload, changed) = (None, true);
+                self.batch.put(format!("{}o/{id}", self.prefix), &*row);
+            }
+        }
+        if changed {
+            self.save(context).await?;
+        }
+        Ok(next_ms)
     }
 
     /// Reads own messages back, so that their plaintext moves to the vault, where it vanishes and expires like any other.
@@ -189,7 +217,7 @@ impl Group {
     }
 
     /// Encrypts a message, and writes it with the state that has given up its key.
-    async fn encrypt(&mut self, env: Env<'_>, id: &str, payload: &pb::Payload) -> Result<rows::GroupOutgoing> {
+    async fn encrypt(&mut self, env: Env<'_>, id: &str, payload: &pb::Payload, vanishes_ms: u64) -> Result<rows::GroupOutgoing> {
         let context = env.context;
         self.ready_to_encrypt(env).await?;
         let own = env.identity.own(context).await?;
@@ -204,10 +232,18 @@ impl Group {
             number: self.state.encrypted,
             fingerprint: fingerprint(payload),
             created_ms: context.host.now_ms(),
+            vanishes_ms,
         };
+        self.keep(context, id, row).await
+    }
+
+    async fn keep(&mut self, context: &Context, id: &str, row: rows::GroupOutgoing) -> Result<rows::GroupOutgoing> {
         self.batch.put(self.key(&format!("o/{id}")), &row);
         self.outgoing.insert(id.into(), row.clone());
         self.save(context).await?;
+        if row.vanishes_ms > 0 {
+            context.host.notify(pb::notice::Notice::MaintainMs(row.vanishes_ms));
+        }
         Ok(row)
     }
 
@@ -222,8 +258,8 @@ impl Group {
         Some(row)
     }
 
-    /// If the event is an own message, notes its result and returns its encoded payload.
-    pub(super) fn take_own(&mut self, context: &Context, event: &record::Event) -> Option<Bytes> {
+    /// If the event is an own message, notes its result and returns its row.
+    pub(super) fn take_own(&mut self, context: &Context, event: &record::Event) -> Option<rows::GroupOutgoing> {
         let header = &event.header;
         if header.sender != context.user.as_bytes() || header.device != context.device.as_bytes() {
             return None;
@@ -238,7 +274,7 @@ impl Group {
         self.state.posted += 1;
         self.batch.put(self.key(&format!("p/{slot}")), &posted);
         self.posted.insert(slot, posted);
-        row.payload
+        Some(row)
     }
 
     /// At the end of an epoch, its messages can no longer appear in the log. Their ciphertext stays for a week, since a repeat

@@ -142,6 +142,29 @@ impl Identity {
         Ok(valid)
     }
 
+    /// Takes the key in a credential as one that the user had before the pinned one, if the event is older than the pin. The
+    /// directory no longer has such a key, so nothing confirms it: it counts as a change of the key, with that warning.
+    pub(crate) async fn accept_earlier_key(
+        &self,
+        context: &Context,
+        credential: &Credential,
+        device_key: &[u8],
+        sent_ms: u64,
+    ) -> Result<bool> {
+        let _turn = self.pinning.lock().await;
+        let (key, known) = (&credential.user_key[..], self.pins.lock().rows.get(&credential.user).cloned());
+        let Some(mut pin) = known.filter(|_| credential.user != self.user) else { return Ok(false) };
+        let is_new = pin.key != key && pin.former.iter().all(|former| former.key != key);
+        let is_earlier = sent_ms < pin.since_ms.saturating_add(CLOCK_SKEW_MS);
+        if !is_new || !is_earlier || !self.is_signed(context, credential, device_key) {
+            return Ok(false);
+        }
+        let until_ms = pin.since_ms;
+        retire(&mut pin, Bytes::copy_from_slice(key), until_ms);
+        let warning = warnings::new(context, WarningKind::KeyChanged, "", &pin.user, "");
+        self.store_and_warn(context, Batch::default(), vec![as_changed(pin)], vec![warning]).await.map(|()| true)
+    }
+
     /// Refuses with `KEY_CHANGED` while the new key of a verified user has not been accepted.
     pub(crate) fn check_sendable(&self, users: impl IntoIterator<Item = Id>) -> Result<()> {
         let pins = self.pins.lock();
@@ -155,6 +178,10 @@ impl Identity {
 
     pub(crate) fn is_verified(&self, user: &Id) -> bool {
         *user == self.user || self.pins.lock().rows.get(user).is_some_and(|pin| pin.verified)
+    }
+
+    pub(crate) fn is_pinned(&self, credential: &Credential) -> bool {
+        self.pins.lock().rows.get(&credential.user).is_some_and(|pin| pin.key == credential.user_key[..])
     }
 
     pub(crate) fn has_changed(&self, user: &Id) -> bool {
@@ -202,7 +229,7 @@ impl Identity {
             taken.extend(match known {
                 None => Some(pin),
                 Some(known) if pin.trusted_ms <= known.trusted_ms => None,
-                Some(known) if known.key == pin.key => Some(PinRow { former: known.former, ..pin }),
+                Some(known) if known.key == pin.key => Some(PinRow { former: known.former, since_ms: known.since_ms, ..pin }),
                 Some(known) => {
                     (pin.verified && !known.former.iter().any(|former| former.key == pin.key)).then_some(pin)
                 }
@@ -250,20 +277,19 @@ impl Identity {
     /// Pins the keys of users who have no pin. With `replace` it also moves pins, and warns of that.
     async fn pin(&self, context: &Context, keys: Vec<(&str, &[u8])>, replace: bool) -> Result<()> {
         let _turn = self.pinning.lock().await;
-        let (mut changed, mut raised) = (Vec::new(), Vec::new());
+        let (mut changed, mut raised, since_ms) = (Vec::new(), Vec::new(), context.host.now_ms());
         // A user who is listed twice counts once, so that no second key is pinned without a warning.
         for (user, key) in BTreeMap::from_iter(keys.into_iter().filter(|(_, key)| key.len() == 32)) {
             let (id, key) = (ids::user_id(&context.app, user), Bytes::copy_from_slice(key));
             let known = self.pins.lock().rows.get(&id).cloned();
             match known {
                 None => {
-                    changed.push(PinRow { user_id: id.to_vec().into(), user: user.into(), key, ..PinRow::default() })
+                    changed.push(PinRow { user_id: id.to_vec().into(), user: user.into(), key, since_ms, ..PinRow::default() })
                 }
                 Some(mut pin) if replace && pin.key != key => {
                     let old = std::mem::replace(&mut pin.key, key);
-                    retire(&mut pin, old, context.host.now_ms());
-                    let blocks_sends = pin.blocks_sends || pin.verified;
-                    changed.push(PinRow { verified: false, changed: true, blocks_sends, ..pin });
+                    retire(&mut pin, old, since_ms);
+                    changed.push(as_changed(PinRow { since_ms, ..pin }));
                     raised.push(warnings::new(context, WarningKind::KeyChanged, "", user, ""));
                 }
                 Some(_) => {}
@@ -314,6 +340,10 @@ impl Identity {
 
 fn id_of(pin: &PinRow) -> Option<Id> {
     pin.user_id[..].try_into().ok()
+}
+
+fn as_changed(pin: PinRow) -> PinRow {
+    PinRow { verified: false, changed: true, blocks_sends: pin.blocks_sends || pin.verified, ..pin }
 }
 
 fn retire(pin: &mut PinRow, key: Bytes, until_ms: u64) {

@@ -1,6 +1,7 @@
 //! Routes an application's requests. Those about encrypted conversations are rewritten, so that no content reaches the server,
 //! and those of `stentor.device.v1` are answered here. All others pass unchanged.
 
+mod erases;
 mod files;
 mod posts;
 mod reads;
@@ -18,6 +19,7 @@ use stentor_proto::{
     v1::{self, request::Call, response},
 };
 
+use self::erases::Erasing;
 use crate::{Device, Error, Result, pb, vault};
 
 const LOCAL: &str = "/stentor.device.v1.";
@@ -27,6 +29,23 @@ type Reply<'d> = BoxFuture<'d, Result<response::Result>>;
 impl Device {
     /// Makes one attempt of a request. The caller retries as the method's retry class allows, with the same client id.
     pub async fn call(&self, call: Call) -> Result<response::Result> {
+        let erasing = Erasing::of(&call);
+        let outcome = self.attempt(call).await;
+        if let Some(request) = erasing.and_then(|erasing| erasing.after(&outcome)) {
+            // The outcome stands if the store fails. The next read of the log erases the copies too.
+            let _ = self.forget(request).await;
+        }
+        outcome
+    }
+
+    async fn forget(&self, request: pb::ForgetRequest) -> Result<pb::Done> {
+        if vault::find(&self.context, &request.conversation).await?.is_some() {
+            vault::forget(&self.context, &request).await?;
+        }
+        Ok(pb::Done {})
+    }
+
+    async fn attempt(&self, call: Call) -> Result<response::Result> {
         let again = (!self.plain.lock().is_empty()).then(|| call.clone());
         match (self.dispatch(call).await, again) {
             // A conversation has become encrypted since the server reported it as plain.
@@ -101,12 +120,7 @@ impl Device {
         let (context, identity) = (&self.context, &self.identity);
         match name {
             "Driver/Maintain" => local(request, |it| self.maintain(it)),
-            "Driver/Forget" => local(request, |it: pb::ForgetRequest| async move {
-                if vault::find(context, &it.conversation).await?.is_some() {
-                    vault::forget(context, &it).await?;
-                }
-                Ok(pb::Done {})
-            }),
+            "Driver/Forget" => local(request, |it| self.forget(it)),
             "Driver/IsEncrypted" => local(request, |it: pb::ConversationRequest| async move {
                 Ok(pb::IsEncryptedResponse { encrypted: self.encrypted(&it.conversation).await?.is_some() })
             }),

@@ -16,7 +16,7 @@ use crate::{
     device::unless_final,
     groups::Post,
     pb::{self, Payload, notice::Notice},
-    rows::VaultEntry,
+    rows::{EncryptedConversation, VaultEntry},
     vault::{self, Annotations},
 };
 
@@ -28,7 +28,8 @@ impl Device {
     /// Makes one attempt of a send to an encrypted conversation. It needs a client id. Repeat it until it has a final result,
     /// before the conversation's next send.
     pub async fn send(&self, mut send: v1::Send) -> Result<v1::Sent> {
-        let conversation = self.required(&send.conversation).await?.conversation;
+        let row = self.required(&send.conversation).await?;
+        let conversation = row.conversation.clone();
         let mut payload = Payload {
             kind: if send.kind == 0 { v1::EventKind::Message.into() } else { send.kind },
             relation: if send.reply_to > 0 { Relation::Reply.into() } else { 0 },
@@ -52,13 +53,37 @@ impl Device {
             send.entities = mentions.map(|it| v1::TextEntity { start: 0, length: 0, ..it.clone() }).collect();
         }
         (send.send_no, send.done_no) = (0, 0);
-        self.post(&conversation, Post::Send(send), &payload).await
+        vault::check(&payload)?;
+        let vanishes_ms = self.vanishes_ms(row, &send).await?;
+        self.post(&conversation, Post::Send(send), &payload, vanishes_ms).await
     }
 
-    async fn post(&self, conversation: &str, post: Post, payload: &Payload) -> Result<v1::Sent> {
+    /// When a message that is sent now vanishes; 0 if it stays, or if that depends on a reader.
+    async fn vanishes_ms(&self, mut row: EncryptedConversation, send: &v1::Send) -> Result<u64> {
+        if send.vanish_after_ms == 0 && row.vanish_after_ms.is_none() {
+            let request = v1::ShowRequest { conversation: row.conversation.clone(), ..<_>::default() };
+            if let Some(shown) = unless_final(self.context.call::<conversations::Show>(request).await)? {
+                row = self.note_details(&row, &shown).await?;
+            }
+        }
+        let (after_ms, from_read) = match send.vanish_after_ms {
+            0 => (row.vanish_after_ms(), row.vanish_from_read),
+            after_ms => (after_ms, send.vanish_from_read),
+        };
+        Ok(if after_ms == 0 || from_read { 0 } else { self.context.host.now_ms().saturating_add(after_ms) })
+    }
+
+    /// Sends an edit or an annotation, which vanishes with its message.
+    async fn relate(&self, conversation: &str, post: Post, payload: &Payload) -> Result<v1::RelateResponse> {
         vault::check(payload)?;
+        let target = vault::entry(&self.context, conversation, payload.about_seq).await?;
+        let sent = self.post(conversation, post, payload, target.map_or(0, |target| target.vanishes_ms)).await?;
+        Ok(v1::RelateResponse { seq: sent.seq })
+    }
+
+    async fn post(&self, conversation: &str, post: Post, payload: &Payload, vanishes_ms: u64) -> Result<v1::Sent> {
         let mut locked = self.lock(conversation).await?;
-        let result = locked.group.post(&self.context, &self.identity, post, payload).await;
+        let result = locked.group.post(&self.context, &self.identity, post, payload, vanishes_ms).await;
         locked.release(result)
     }
 
@@ -178,7 +203,7 @@ impl Device {
             return Err(Error::Refused(Reason::EmptyBody.into()));
         }
         request.client_id = self.client_id(request.client_id)?;
-        Ok(v1::RelateResponse { seq: self.post(&conversation, Post::Edit(request), &payload).await?.seq })
+        self.relate(&conversation, Post::Edit(request), &payload).await
     }
 
     pub(super) async fn react(&self, request: v1::ReactRequest) -> Result<v1::RelateResponse> {
@@ -259,6 +284,6 @@ impl Device {
         let (seq, client_id) = (payload.about_seq, self.client_id(client_id)?);
         let request =
             v1::AnnotateRequest { conversation: conversation.into(), seq, moderate, client_id, ..<_>::default() };
-        Ok(v1::RelateResponse { seq: self.post(conversation, Post::Annotate(request), &payload).await?.seq })
+        self.relate(conversation, Post::Annotate(request), &payload).await
     }
 }

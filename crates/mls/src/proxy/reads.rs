@@ -92,13 +92,25 @@ impl Device {
             true => Some(self.pin(&id, 1).await?),
             false => vault::find(&self.context, &id).await?,
         };
-        if row.is_some() {
-            conversation.encrypted = true;
-            let retention_ms = conversation.details.as_ref().and_then(|details| details.retention_ms);
-            vault::set_retention(&self.context, Some(&id), retention_ms.unwrap_or(0)).await?;
-            self.complete_view(&id, &mut conversation.view).await?;
-        }
-        Ok(row)
+        let Some(row) = row else { return Ok(None) };
+        conversation.encrypted = true;
+        let row = self.note_details(&row, conversation).await?;
+        self.complete_view(&id, &mut conversation.view).await?;
+        Ok(Some(row))
+    }
+
+    /// Stores when the conversation's messages vanish and expire, and returns its row.
+    pub(super) async fn note_details(
+        &self,
+        row: &EncryptedConversation,
+        shown: &v1::Conversation,
+    ) -> Result<EncryptedConversation> {
+        let (mut details, mut batch) = (shown.details.clone().unwrap_or_default(), Batch::default());
+        vault::set_retention(&self.context, Some(&row.conversation), details.retention_ms()).await?;
+        (details.vanish_after_ms, details.vanish_from_read) =
+            (Some(details.vanish_after_ms()), Some(details.vanish_from_read()));
+        let row = vault::set_vanishing(&mut batch, row, &details);
+        batch.write(&self.context).await.map(|()| row)
     }
 
     pub(super) async fn list_reactions(&self, request: v1::ListReactionsRequest) -> Result<v1::ListReactionsResponse> {

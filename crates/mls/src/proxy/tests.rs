@@ -98,7 +98,7 @@ impl Person {
     /// Sends a payload without the sender's checks, as a modified client can.
     fn post_unchecked(&self, post: Post, payload: pb::Payload) -> u64 {
         let mut locked = block_on(self.device.lock(ROOM)).unwrap();
-        let result = block_on(locked.group.post(&self.device.context, &self.device.identity, post, &payload));
+        let result = block_on(locked.group.post(&self.device.context, &self.device.identity, post, &payload, 0));
         locked.release(result).unwrap().seq
     }
 

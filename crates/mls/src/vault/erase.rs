@@ -2,12 +2,14 @@
 
 use std::ops::Range;
 
+use stentor_proto::v1::Details;
+
 use super::{conversations, entry_key, file_key, relation_key, sections, timer_key};
 use crate::{
     Result, Scan,
     context::{Batch, Context, decode, end_of, prefix},
     pb::ForgetRequest,
-    rows::{VaultEntry, VaultFile, VaultTimer},
+    rows::{EncryptedConversation, VaultEntry, VaultFile, VaultTimer},
 };
 
 /// The entries that one read of a range returns.
@@ -128,6 +130,25 @@ pub(crate) async fn set_retention(context: &Context, conversation: Option<&str>,
     batch.write(context).await
 }
 
+/// The age at which a conversation's events expire, by its own retention or the app's.
+pub(crate) async fn retention(context: &Context, conversation: &str) -> Result<Option<u64>> {
+    let both = [context.get::<u64>("e/").await?, context.get::<u64>(&prefix("e", conversation)).await?];
+    Ok(both.into_iter().flatten().filter(|&ms| ms > 0).min())
+}
+
+/// Stores when a conversation's messages vanish, as far as `details` say it. Returns the conversation's row.
+pub(crate) fn set_vanishing(batch: &mut Batch, row: &EncryptedConversation, details: &Details) -> EncryptedConversation {
+    let next = EncryptedConversation {
+        vanish_after_ms: details.vanish_after_ms.or(row.vanish_after_ms),
+        vanish_from_read: details.vanish_from_read.unwrap_or(row.vanish_from_read),
+        ..row.clone()
+    };
+    if next != *row {
+        batch.put(prefix("c", &row.conversation), &next);
+    }
+    next
+}
+
 /// Erases what has vanished or expired, and returns when the next entry does.
 pub(crate) async fn sweep(context: &Context) -> Result<u64> {
     let (now_ms, mut batch) = (context.host.now_ms(), Batch::default());
@@ -146,10 +167,8 @@ pub(crate) async fn sweep(context: &Context) -> Result<u64> {
     let next = context.host.scan(Scan { from: later, to: end_of("v/"), limit: 1, reverse: false }).await?;
     let mut due_ms =
         next.first().and_then(|(key, _)| u64::from_str_radix(key.get(2..18)?, 16).ok()).unwrap_or(u64::MAX);
-    let of_app = context.get::<u64>("e/").await?.unwrap_or(0);
     for row in conversations(context).await? {
-        let own = context.get::<u64>(&prefix("e", &row.conversation)).await?.unwrap_or(0);
-        if let Some(retention_ms) = [of_app, own].into_iter().filter(|&ms| ms > 0).min() {
+        if let Some(retention_ms) = retention(context, &row.conversation).await? {
             due_ms = due_ms.min(expire(context, &row.conversation, retention_ms, now_ms).await?);
         }
     }

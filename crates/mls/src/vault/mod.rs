@@ -24,8 +24,8 @@ mod sections;
 use std::collections::BTreeSet;
 
 pub(crate) use annotations::{Annotations, Poll};
-pub(crate) use erase::{forget, restart, set_retention, sweep};
-pub(crate) use record::{check, record, record_hidden};
+pub(crate) use erase::{forget, restart, retention, set_retention, set_vanishing, sweep};
+pub(crate) use record::{check, record, record_hidden, record_vanished};
 pub(crate) use render::{Renderer, Stalled, mentions};
 pub(crate) use search::{Found, Rank, search};
 pub(crate) use sections::{changed, export, import, mark_all_changed, mark_archived};
@@ -68,7 +68,7 @@ pub(crate) async fn pin(context: &Context, conversation: &str, from_seq: u64) ->
     if let Some(row) = find(context, conversation).await? {
         return Ok(row);
     }
-    let (row, mut batch) = (EncryptedConversation { conversation: conversation.into(), from_seq }, Batch::default());
+    let (row, mut batch) = (EncryptedConversation { conversation: conversation.into(), from_seq, ..<_>::default() }, Batch::default());
     batch.put(prefix("c", conversation), &row);
     batch.write(context).await?;
     Ok(row)

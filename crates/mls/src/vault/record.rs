@@ -48,12 +48,21 @@ pub(crate) async fn record(
             Ok(())
         }
         (Relation::Details, _) => {
-            let retention_ms = v1::Details::decode(event.body.clone()).unwrap_or_default().retention_ms;
-            retention_ms.into_iter().for_each(|ms| batch.put(prefix("e", conversation), &ms));
+            let details = v1::Details::decode(event.body.clone()).unwrap_or_default();
+            details.retention_ms.into_iter().for_each(|ms| batch.put(prefix("e", conversation), &ms));
+            if let Some(row) = batch.get(context, &prefix("c", conversation)).await? {
+                erase::set_vanishing(batch, &row, &details);
+            }
             Ok(())
         }
         _ => Ok(()),
     }
+}
+
+/// Notes an own message whose text the device has erased before the server, which rounds the time up.
+pub(crate) fn record_vanished(context: &Context, batch: &mut Batch, conversation: &str, header: &EventHeader) -> Result<()> {
+    let (seq, time_ms, vanishes_ms) = (header.seq, header.shown_ms(), header.vanishes_ms);
+    put(context, batch, &VaultEntry { conversation: conversation.into(), seq, time_ms, vanishes_ms, ..<_>::default() })
 }
 
 /// Erases what the server has removed. Other hidden ranges can become visible again.

@@ -1,13 +1,14 @@
 //! Finds the decrypted copies that a request makes obsolete. A client that follows no stream would otherwise keep them until it
 //! next reads the conversation.
 
-use stentor_mls::{Result, pb::ForgetRequest};
 use stentor_proto::{
     Message,
     method::{self, Method, conversations, messages},
     reason::Reason,
     v1::{request::Call, response},
 };
+
+use crate::{Result, pb::ForgetRequest};
 
 /// A request whose outcome can mean that messages are gone.
 #[derive(Debug)]
