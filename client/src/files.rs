@@ -18,7 +18,7 @@ mod download;
 #[cfg(feature = "encryption")]
 mod forward;
 #[cfg(feature = "encryption")]
-mod sealed;
+pub(crate) mod sealed;
 pub(crate) mod transfers;
 mod upload;
 

@@ -140,6 +140,7 @@ impl Encryption {
     /// Returns when the next call is due, or `None` if the device has not started.
     async fn maintain_once(&self, welcome: Option<&v1::Welcome>, connected: bool) -> Result<Option<u64>> {
         let Some(device) = self.device().await? else { return Ok(None) };
+        crate::files::sealed::sweep_uploads(&self.wire).await.map_err(storage)?;
         let mut request = pb::MaintainRequest::default();
         (request.online, request.connected) = (welcome.is_some(), connected);
         request.retention_ms = welcome.map(|welcome| welcome.retention_ms);

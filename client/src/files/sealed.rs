@@ -34,7 +34,7 @@ use crate::{
     encryption::methods::{self, about},
     rpc::default,
     shared::Reply,
-    store::layer::Layer,
+    store::layer::{Layer, Wire},
 };
 
 type Result<T> = std::result::Result<T, TransferError>;
@@ -45,6 +45,19 @@ const ROWS: [&str; 2] = ["U/", "V/"];
 const ROW_LIFETIME_MS: u64 = 2 * 24 * 3_600_000;
 const MAX_THUMBNAIL_BYTES: usize = 1024 * 1024;
 const MAX_THUMBHASH_BYTES: usize = 64;
+
+/// Held between reading an upload's row and writing it, so that two calls cannot fix different keys or contents.
+static FIXING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+
+/// Removes the rows of uploads that were given up. Their `url_expires_ms` is when that happens.
+pub(crate) async fn sweep_uploads(wire: &Wire) -> std::result::Result<(), StoreError> {
+    for (key, row) in wire.scan(ROWS[0].into(), format!("{}~", ROWS[0]), 1_000, false).await? {
+        if !v1::File::decode(row).is_ok_and(|file| file.url_expires_ms > wire.now_ms()) {
+            wire.write(ROWS.map(|kind| (format!("{kind}{}", &key[ROWS[0].len()..]), None)).into()).await?;
+        }
+    }
+    Ok(())
+}
 
 /// Transfers with the keys of a client that has encryption.
 pub(super) struct Sealed<'a> {
@@ -106,15 +119,15 @@ impl Sealed<'_> {
         self.layer.wire().write(ROWS.map(|kind| (format!("{kind}{id}"), None)).into()).await.map_err(storage)
     }
 
-    /// Removes the rows of uploads that were given up. Their `url_expires_ms` is when that happens.
-    async fn sweep(&self, now_ms: u64) -> Result<()> {
-        let rows = self.layer.wire().scan(ROWS[0].into(), format!("{}~", ROWS[0]), 1_000, false).await;
-        for (key, row) in rows.map_err(storage)? {
-            if !v1::File::decode(row).is_ok_and(|file| file.url_expires_ms > now_ms) {
-                self.forget(&key[ROWS[0].len()..]).await?;
-            }
+    /// Stores the digest of an upload, unless a concurrent call has stored another.
+    async fn fix(&self, file: &v1::File) -> Result<()> {
+        let _turn = FIXING.lock().await;
+        let stored = self.row(0, &file.id).await?.and_then(|row| v1::File::decode(row).ok()?.key);
+        if !stored.is_some_and(|key| key.digest.is_empty() || Some(&key) == file.key.as_ref()) {
+            return Err(changed());
         }
-        Ok(())
+        let row = (format!("{}{}", ROWS[0], file.id), Some(file.encode_to_vec().into()));
+        self.layer.wire().write(vec![row]).await.map_err(storage)
     }
 
     /// Creates an upload that tells the server only its length, and stores the real description with a new key.
@@ -132,9 +145,11 @@ impl Sealed<'_> {
         (opaque.content_type, opaque.client_id) = (ENCRYPTED_TYPE.into(), upload.client_id.clone());
         let id = self.transfers.create_plain(self.conversation, &opaque, length).await?;
         let now_ms = self.layer.wire().now_ms();
-        self.sweep(now_ms).await?;
         // A repeat keeps the first key.
-        if self.row(0, &id).await?.is_none() && !(upload.client_id.is_some() && self.is_finished(&id).await?) {
+        let is_new =
+            self.row(0, &id).await?.is_none() && !(upload.client_id.is_some() && self.is_finished(&id).await?);
+        let _turn = FIXING.lock().await;
+        if is_new && self.row(0, &id).await?.is_none() {
             (file.id, file.key, file.url_expires_ms) = (id.clone(), Some(key), now_ms + ROW_LIFETIME_MS);
             let rows = ROWS.into_iter().zip([file.encode_to_vec(), thumbnail]);
             let rows = rows.map(|(kind, row)| (format!("{kind}{id}"), Some(row.into()))).collect();
@@ -174,8 +189,7 @@ impl Sealed<'_> {
         let length = cipher::encrypted_len(size) + key.thumbnail_bytes;
         key.digest = digest;
         file.key = Some(key);
-        let row = (format!("{}{id}", ROWS[0]), Some(file.encode_to_vec().into()));
-        self.layer.wire().write(vec![row]).await.map_err(storage)?;
+        self.fix(&file).await?;
         let scaled = |at: Progress| progress(scale(at, size));
         self.transfers.send(path(self.conversation, id)?, ciphertext, length, scaled).await?;
         let mut request = pb::AddFileRequest::default();

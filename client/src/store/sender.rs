@@ -252,12 +252,12 @@ impl Store {
 }
 
 /// The error for a final refusal. The server looks for the first result of a client id before it judges a send, but not if it
-/// has forgotten the id or the sender, or the send has become ciphertext since.
+/// has forgotten the id or the sender, or the send has become ciphertext since. A device forgets a file's key with its message.
 fn final_error(refusal: v1::Refusal, in_doubt: bool) -> ClientError {
-    use Reason::{ClientIdReused, DedupWindowPassed, NotAParticipant, UnknownConversation};
+    use Reason::{ClientIdReused, DedupWindowPassed, NotAParticipant, UnknownConversation, UnknownFile};
     match Reason::from_code(&refusal.reason) {
         Some(DedupWindowPassed) => ClientError::Unknown(refusal.message),
-        Some(ClientIdReused | NotAParticipant | UnknownConversation) if in_doubt => {
+        Some(ClientIdReused | NotAParticipant | UnknownConversation | UnknownFile) if in_doubt => {
             ClientError::Unknown(refusal.message)
         }
         _ => ClientError::Refused(refusal.into()),

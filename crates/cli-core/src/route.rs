@@ -46,7 +46,11 @@ impl<'a> Route<'a> {
         Self::with_keys(api, args, conversation).await.unwrap_or(Self::direct(api))
     }
 
-    async fn with_keys(api: &'a Api, args: &ContextArgs, conversation: Option<&ConversationId>) -> Result<Self, Failure> {
+    async fn with_keys(
+        api: &'a Api,
+        args: &ContextArgs,
+        conversation: Option<&ConversationId>,
+    ) -> Result<Self, Failure> {
         if !key_store::path(args, None).is_some_and(|path| path.exists()) {
             return Ok(Self::direct(api));
         }

@@ -231,7 +231,7 @@ impl Device {
         let is_encrypted =
             |header: &v1::EventHeader| header.epoch > 0 || header.relation() == Relation::EncryptionEnabled;
         match items.iter().filter_map(header).find(is_encrypted) {
-            Some(header) => self.pin(conversation, header.seq).await.map(Some),
+            Some(header) => vault::revive(&self.context, self.pin(conversation, header.seq).await?).await.map(Some),
             None => vault::find(&self.context, conversation).await,
         }
     }
@@ -246,13 +246,15 @@ impl Device {
         }
         let mut due_ms = vault::sweep(&self.context).await?.min(self.sweep_unsettled().await?);
         if request.online {
+            // Before the archive is written. Its failure does not hold the keys up.
+            let forgotten = self.forget_deleted().await;
             due_ms = due_ms.min(self.identity.maintain(&self.context, request.connected).await?);
             for conversation in Group::unsettled(&self.context).await? {
                 let mut locked = self.lock(&conversation).await?;
                 let result = locked.group.settle(&self.context, &self.identity).await;
                 locked.release(result)?;
             }
-            self.forget_deleted().await?;
+            forgotten?;
         }
         Ok(pb::MaintainResponse { due_ms: due_ms.min(self.context.host.now_ms().saturating_add(MAINTAIN_MS)) })
     }

@@ -3,7 +3,10 @@
 use std::collections::HashSet;
 
 use stentor_cli_core::event_line::encryption as words;
-use stentor_client::{Client, ClientError, ConversationId, UserId, encryption::Notice};
+use stentor_client::{
+    Client, ClientError, ConversationId, UserId,
+    encryption::{Notice, Warning, WarningKind},
+};
 
 use super::{
     model::{Effect, Input, Model},
@@ -25,7 +28,7 @@ pub(crate) struct Encryption {
 pub(crate) struct Keys {
     /// Set while this device awaits approval.
     pub(crate) approval_code: Option<String>,
-    /// Ready for display.
+    /// Ready for display, each with the command that deals with it.
     pub(crate) warnings: Vec<String>,
 }
 
@@ -67,10 +70,12 @@ impl Command {
                 Ok(format!("accepted the key of {user}"))
             }
             Self::Dismiss => {
-                for warning in keys.warnings().await? {
-                    keys.dismiss(warning).await?;
-                }
-                Ok("the warnings are dismissed".into())
+                // Only the first one is shown.
+                let Some(warning) = keys.warnings().await?.into_iter().next() else {
+                    return Ok("there is no warning".into());
+                };
+                keys.dismiss(warning).await?;
+                Ok("the warning is dismissed".into())
             }
         }
     }
@@ -80,10 +85,17 @@ impl Command {
 pub(crate) async fn read_keys(client: &Client) -> Option<Input> {
     let warnings = client.keys().warnings().await.ok()?;
     let status = client.keys().status().await.ok()?;
+    let me = client.identity()?.user.as_str();
     Some(Input::Keys(Keys {
         approval_code: (!status.approved).then_some(status.approval_code),
-        warnings: warnings.iter().map(|warning| text::one_line(&words::warning(warning))).collect(),
+        warnings: warnings.iter().map(|warning| with_remedy(warning, me)).collect(),
     }))
+}
+
+fn with_remedy(warning: &Warning, me: &str) -> String {
+    let is_of_peer = warning.kind() == WarningKind::KeyChanged && warning.user != me;
+    let remedy = if is_of_peer { format!("/accept {}", warning.user) } else { "/dismiss".into() };
+    text::one_line(&format!("{} · {remedy}", words::warning(warning)))
 }
 
 impl Model {
@@ -119,11 +131,11 @@ impl Model {
     pub(crate) fn alert(&self) -> Option<String> {
         self.open.as_ref().filter(|id| self.is_encrypted(id))?;
         let Keys { approval_code, warnings } = &self.encryption.keys;
-        match (approval_code, &warnings[..]) {
-            (Some(code), _) => Some(format!("approve this device on another one: {code}")),
-            (None, []) => None,
-            (None, [only]) => Some(format!("{only} · /dismiss")),
-            (None, [first, rest @ ..]) => Some(format!("{first}, and {} more · /dismiss", rest.len())),
+        // A warning can say why the device needs approval.
+        match &warnings[..] {
+            [] => approval_code.as_ref().map(|code| format!("approve this device on another one: {code}")),
+            [only] => Some(only.clone()),
+            [first, rest @ ..] => Some(format!("{first} · {} more", rest.len())),
         }
     }
 }

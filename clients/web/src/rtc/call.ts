@@ -236,6 +236,9 @@ export class ActiveCall implements Call {
     context.tracker.accept(conversation, access);
     const host = this.#host(self, lease);
     const livekit = state.mode === CallMode.LIVEKIT ? await import("./livekit.js") : undefined;
+    // The conversation can have become encrypted before the join. A later switch ends the call.
+    if (livekit && !this.#keyOf && (await this.#client.show({ conversation, linearizable: true })).encrypted)
+      await this.#secure();
     const keyOf = this.#keyOf;
     const keys = keyOf && (await livekit?.FrameKeys.open(this.#client, conversation, () => keyOf(state.call)));
     if (this.#isStopped) return keys?.close();

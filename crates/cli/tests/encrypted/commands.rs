@@ -181,12 +181,30 @@ fn devices_are_approved_and_recovered_and_a_changed_key_is_noticed() {
     chat(&setup);
 }
 
+#[test]
+fn no_content_leaves_on_the_servers_word_while_the_key_store_is_in_use() {
+    let setup = Setup::start();
+    let store = setup.dir().join("held.db");
+    let store = store.to_str().unwrap();
+    setup.says(&format!("encryption status --key-store {store}"));
+    setup.says("conversation create --id open --participant bob");
+    let seq = setup.seq("send open first");
+    let edit = format!("message edit open {seq} {SECRET} --key-store {store}");
+    let mut chat = Terminal::start(&["chat", "--dir", setup.dir().to_str().unwrap(), "--key-store", store], 110, 24);
+    chat.wait_for("first");
+    let ended = setup.run(&edit);
+    assert!(ended.code != 0 && setup.texts("open --user bob") == ["first"], "{}{}", ended.stdout, ended.stderr);
+    chat.press("\x03");
+    assert_eq!(chat.ended(), 0, "{}", chat.text());
+    setup.says(&edit);
+}
+
 /// Ann has a warning about bob, and may not send.
 fn chat(setup: &Setup) {
     let mut ann = Terminal::start(&["chat", "--dir", setup.dir().to_str().unwrap()], 110, 24);
     ann.wait_for("bob: mine");
     ann.press("\r");
-    ann.wait_for("the key of bob has changed");
+    ann.wait_for("the key of bob has changed · /accept bob");
     ann.press("/accept bob\r");
     ann.wait_for("accepted the key of bob");
     ann.press("/dismiss\r");

@@ -23,21 +23,21 @@ pub(super) struct Process {
 }
 
 impl Process {
-    /// Whatever its stream shows as undecryptable is added to `unreadable`.
-    pub(super) fn start(settings: &Value, unreadable: &Arc<Mutex<Vec<String>>>) -> Self {
+    /// Whatever its stream hides or shows as undecryptable is added to `unreadable`, with the device's store.
+    pub(super) fn start(settings: &Value, unreadable: &Arc<Mutex<Vec<(Value, Value)>>>) -> Self {
         let mut command = Command::new(std::env::current_exe().unwrap());
         command.args(["--exact", "encrypted_groups::device::process", "--ignored", "--nocapture"]);
         let mut child =
             command.env(SETTINGS, settings.to_string()).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let (input, output) = (child.stdin.take().unwrap(), child.stdout.take().unwrap());
         let ((sender, answers), unreadable) = (mpsc::channel(), Arc::clone(unreadable));
-        let store = settings["store"].to_string();
+        let store = settings["store"].clone();
         std::thread::spawn(move || {
             for line in BufReader::new(output).lines().map_while(Result::ok) {
                 // A kill can cut a line short.
                 match line.strip_prefix("> ").and_then(|json| serde_json::from_str::<Value>(json).ok()) {
                     Some(line) if line["unreadable"].is_string() => {
-                        unreadable.lock().unwrap().push(format!("{store} {line}"))
+                        unreadable.lock().unwrap().push((store.clone(), line))
                     }
                     Some(line) => drop(sender.send(line)),
                     None => {}
@@ -95,11 +95,17 @@ async fn process() {
     let reader = client.clone();
     tokio::spawn(async move {
         while let Some(incoming) = reader.next().await {
-            if let Incoming::Event { conversation, event } = incoming {
-                if let Some(text) = text(&event).filter(|text| text.starts_with('!')) {
-                    answer(&json!({ "unreadable": text, "seq": event.seq.0 }));
+            match incoming {
+                Incoming::Event { conversation, event } => {
+                    if let Some(text) = text(&event).filter(|text| text.starts_with('!')) {
+                        answer(&json!({ "unreadable": text, "from": event.seq.0, "to": event.seq.0 }));
+                    }
+                    reader.delivered(&conversation, event.seq);
                 }
-                reader.delivered(&conversation, event.seq);
+                Incoming::Hidden { hidden, .. } => {
+                    answer(&json!({ "unreadable": "hidden", "from": hidden.from.0, "to": hidden.to.0 }));
+                }
+                _ => {}
             }
         }
     });

@@ -39,7 +39,7 @@ struct Size {
 struct Run {
     /// The seq of each acknowledged text.
     acknowledged: Mutex<BTreeMap<String, u64>>,
-    unreadable: Arc<Mutex<Vec<String>>>,
+    unreadable: Arc<Mutex<Vec<(Value, Value)>>>,
     children: Mutex<BTreeMap<usize, Arc<Mutex<Child>>>>,
     /// No further message is begun while this many are acknowledged, so that the faults keep pace.
     allowed: AtomicUsize,
@@ -202,14 +202,12 @@ async fn recover(world: &World, key: &str, all: &[String]) {
     assert!(texts(&new).await == all, "the new device reads the old history");
 }
 
-/// A removed user cannot fetch a Welcome or fill a gap, so what its stream still holds is `NOT_A_MEMBER` until it is back.
-fn check_streams(unreadable: &[String], log: &[Event]) {
-    let removals = log.iter().filter(|event| event.kind == EventKind::ParticipantRemoved);
-    let stores = Vec::from_iter(removals.map(|event| format!("/stores/{}.", &*event.subject)));
-    for line in unreadable {
-        assert!(line.contains("!NOT_A_MEMBER") && stores.iter().any(|store| line.contains(store)), "{line}");
+/// No stream has shown a message as undecryptable, or has hidden one of `wanted`, the messages of its user's time.
+fn check_stream(run: &Run, store: &Value, wanted: &BTreeSet<u64>) {
+    for (_, line) in run.unreadable.lock().unwrap().iter().filter(|(of, _)| of == store) {
+        let seqs = line["from"].as_u64().unwrap()..=line["to"].as_u64().unwrap();
+        assert!(line["unreadable"] == "hidden" && wanted.range(seqs).next().is_none(), "{store}: {line}");
     }
-    println!("{} messages in the streams of removed users became readable only later", unreadable.len());
 }
 
 fn check(size: &Size) {
@@ -241,9 +239,9 @@ fn check(size: &Size) {
         let difference = texts.iter().zip(&wanted).find(|(text, wanted)| text != wanted);
         assert_eq!((difference, texts.len()), (None, wanted.len()), "{}", settings["store"]);
         assert_eq!(run.ask(at, settings, &mut process, "warnings"), json!([]));
+        check_stream(&run, &settings["store"], &wanted.iter().map(|text| seqs[text]).collect());
         read += texts.len();
     }
-    check_streams(&run.unreadable.lock().unwrap(), &log);
     let commits = log.iter().filter(|event| matches!(event.about, Some(About::Commit { .. }))).count();
     let resets = log.iter().filter(|event| event.about == Some(About::Commit { reset: true })).count();
     let kills = run.device_kills.load(Ordering::Relaxed);

@@ -5,6 +5,7 @@ mod device;
 mod faults;
 mod figures;
 mod intruders;
+mod lagging;
 
 use std::{
     path::PathBuf,

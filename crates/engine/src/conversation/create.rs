@@ -22,6 +22,7 @@ use super::{
     client_id,
     encryption::enable,
     head, next_header, outbox, prefetch_client_key,
+    rtc::Expulsion,
 };
 use crate::{
     apply::{ApplyError, Txn},
@@ -161,6 +162,7 @@ fn open_direct<R: Rows>(
     known: Known,
 ) -> Result<(), Stop> {
     let switches = known != Known::Reused && enable::at_opening(txn, entity, &head, (create, actor))?;
+    let expulsion = if switches { Expulsion::read(txn, entity, &head, actor)?.of_all() } else { Expulsion::default() };
     let current = |txn: &mut Txn<'_, R>| {
         crate::state::read::<ConversationRow>(txn.rows, &entity.head()).map(|row| row.copied().unwrap_or(head))
     };
@@ -178,7 +180,7 @@ fn open_direct<R: Rows>(
         enable::switch(txn, entity, (actor, Bytes::new()), &mut after);
         txn.rows.put(entity.head(), after.into());
     }
-    Ok(())
+    Ok(expulsion.write(txn, entity)?)
 }
 
 /// The id of an erased user was given again. Its new user sees nothing of the past.

@@ -9,7 +9,7 @@ use crate::{
         tests::{Phone, call, change, reason, stored},
     },
     ids,
-    pb::WarningKind,
+    pb::{self, WarningKind},
     testing::{APP, Server, block_on},
     vault,
 };
@@ -117,6 +117,32 @@ fn the_archive_follows_messages_and_deletions() {
         phone.sync();
     }
     assert_eq!(server.count("/PutArchivePart"), written, "the devices have come to rest");
+}
+
+#[test]
+fn a_deleted_conversation_leaves_the_archive_and_does_not_return_from_another_device() {
+    let (server, ann, bob) = start();
+    let (key, seq) = (ann.recovery_key(), bob.say("hush"));
+    ann.follow(&server);
+    ann.sync();
+    let tablet = Phone::recovered(&server, "tablet", &key);
+    let backup = server.state().conversations.remove("c").unwrap();
+    let forget = |phone: &Phone| {
+        let request = pb::ForgetRequest { conversation: "c".into(), before_seq: u64::MAX, seqs: Vec::new() };
+        block_on(vault::forget(&phone.device.context, &request)).unwrap();
+    };
+    forget(&ann);
+    // The tablet does not know yet, and replaces the part that is missing.
+    for phone in [&ann, &tablet, &ann] {
+        phone.sync();
+    }
+    assert!(!ann.host.holds("hush") && !Phone::recovered(&server, "third", &key).host.holds("hush"));
+
+    server.state().conversations.insert("c".into(), backup);
+    ann.follow(&server);
+    tablet.sync();
+    ann.sync();
+    assert_eq!(ann.text(seq).unwrap(), "hush", "after a restore");
 }
 
 #[test]

@@ -138,7 +138,8 @@ impl Group {
         } else {
             // The user may have replaced the key before this device saw it. Then no leaf has the new one yet.
             let has_pinned = |leaf: &Member| {
-                Credential::parse(&leaf.credential).is_some_and(|it| it.user == credential.user && identity.is_pinned(&it))
+                Credential::parse(&leaf.credential)
+                    .is_some_and(|it| it.user == credential.user && identity.is_pinned(&it))
             };
             let may_be_earlier =
                 credential.user == ids::user_id(&context.app, user) && !self.leaves().iter().any(has_pinned);

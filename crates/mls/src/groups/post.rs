@@ -119,7 +119,9 @@ impl Group {
             }
             let (row, first) = match self.outgoing.get(&id).cloned() {
                 // This attempt can be the accepted one, so the text is needed for longer.
-                Some(row) if row.epoch == self.state.epoch && (row.vanishes_ms != vanishes_ms || row.payload.is_none()) => {
+                Some(row)
+                    if row.epoch == self.state.epoch && (row.vanishes_ms != vanishes_ms || row.payload.is_none()) =>
+                {
                     let payload = Some(payload.encode_to_vec().into());
                     (self.keep(context, &id, rows::GroupOutgoing { payload, vanishes_ms, ..row }).await?, false)
                 }
@@ -217,7 +219,13 @@ impl Group {
     }
 
     /// Encrypts a message, and writes it with the state that has given up its key.
-    async fn encrypt(&mut self, env: Env<'_>, id: &str, payload: &pb::Payload, vanishes_ms: u64) -> Result<rows::GroupOutgoing> {
+    async fn encrypt(
+        &mut self,
+        env: Env<'_>,
+        id: &str,
+        payload: &pb::Payload,
+        vanishes_ms: u64,
+    ) -> Result<rows::GroupOutgoing> {
         let context = env.context;
         self.ready_to_encrypt(env).await?;
         let own = env.identity.own(context).await?;

@@ -2,10 +2,11 @@
 //! so it can neither read the secrets nor substitute a device or a user key.
 
 use bytes::Bytes;
+use openmls_traits::{crypto::OpenMlsCrypto, types::SignatureScheme};
 use prost::Message;
 use stentor_proto::{method::encryption, v1};
 
-use super::{Identity, get_keys, publish, secret, status};
+use super::{Identity, get_keys, secret, status};
 use crate::{
     Error, Result,
     context::{Batch, Context},
@@ -63,8 +64,10 @@ impl Identity {
         let stored_no = row.recovery.as_ref().map_or(0, |stored| stored.no);
         row.recovery_no = context.host.now_ms().max(row.recovery_no.max(stored_no).saturating_add(1));
         self.save(context, Batch::default(), &row).await?;
-        let sealed =
-            SealedSecrets { sealed: seal(context, &key, RECOVERY, &self.user, &secrets)?, no: row.recovery_no };
+        let sealed = seal(context, &key, RECOVERY, &self.user, &secrets)?;
+        let mut sealed = SealedSecrets { sealed, no: row.recovery_no, signature: Bytes::new() };
+        let signature = context.crypto.sign(SignatureScheme::ED25519, &statement(&sealed), &secrets.private_key);
+        sealed.signature = signature.map_err(Error::internal)?.into();
         share(context, &secrets.public_key, "", sealed.encode_to_vec().into()).await?;
         row.recovery = Some(sealed);
         self.save(context, Batch::default(), &row).await?;
@@ -78,8 +81,8 @@ impl Identity {
             secret::parse(&request.key).ok_or_else(|| refuse("a recovery key has 52 letters and digits"))?;
         let turn = self.changing.lock().await;
         let (keys, response) = get_keys(context, &context.user).await?;
-        let stored =
-            publish::sealed(response.recovery_secrets).ok_or_else(|| refuse("the user has no recovery key"))?;
+        let stored = signed(context, &keys.user_key, response.recovery_secrets)
+            .ok_or_else(|| refuse("the user has no recovery key"))?;
         let secrets = open(context, &key, RECOVERY, &self.user, &stored.sealed)?;
         let secrets = secrets.filter(|secrets| secrets.public_key == keys.user_key);
         let secrets = secrets.ok_or_else(|| refuse("this is not the user's present recovery key"))?;
@@ -96,6 +99,17 @@ impl Identity {
         self.archive.sync_what_fits(context, self).await?;
         Ok(status(&self.row()))
     }
+}
+
+/// The server's secrets for the recovery key, if the user key has signed them.
+pub(super) fn signed(context: &Context, user_key: &[u8], stored: Bytes) -> Option<SealedSecrets> {
+    SealedSecrets::decode(stored).ok().filter(|it| {
+        context.crypto.verify_signature(SignatureScheme::ED25519, &statement(it), user_key, &it.signature).is_ok()
+    })
+}
+
+fn statement(secrets: &SealedSecrets) -> Vec<u8> {
+    [&b"stentor recovery secrets\0"[..], &secrets.no.to_be_bytes(), &secrets.sealed].concat()
 }
 
 /// What a code vouches for: a device with its key, under a user key.

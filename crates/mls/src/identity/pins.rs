@@ -229,7 +229,9 @@ impl Identity {
             taken.extend(match known {
                 None => Some(pin),
                 Some(known) if pin.trusted_ms <= known.trusted_ms => None,
-                Some(known) if known.key == pin.key => Some(PinRow { former: known.former, since_ms: known.since_ms, ..pin }),
+                Some(known) if known.key == pin.key => {
+                    Some(PinRow { former: known.former, since_ms: known.since_ms, ..pin })
+                }
                 Some(known) => {
                     (pin.verified && !known.former.iter().any(|former| former.key == pin.key)).then_some(pin)
                 }
@@ -283,9 +285,13 @@ impl Identity {
             let (id, key) = (ids::user_id(&context.app, user), Bytes::copy_from_slice(key));
             let known = self.pins.lock().rows.get(&id).cloned();
             match known {
-                None => {
-                    changed.push(PinRow { user_id: id.to_vec().into(), user: user.into(), key, since_ms, ..PinRow::default() })
-                }
+                None => changed.push(PinRow {
+                    user_id: id.to_vec().into(),
+                    user: user.into(),
+                    key,
+                    since_ms,
+                    ..PinRow::default()
+                }),
                 Some(mut pin) if replace && pin.key != key => {
                     let old = std::mem::replace(&mut pin.key, key);
                     retire(&mut pin, old, since_ms);

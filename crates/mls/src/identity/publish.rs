@@ -11,7 +11,7 @@ use crate::{
     Error, Result,
     context::{Batch, Context},
     pb::{self, WarningKind, notice::Notice},
-    rows::{DeviceRow, SealedSecrets, UserSecrets},
+    rows::{DeviceRow, UserSecrets},
 };
 
 const RENEW_MS: u64 = 30 * DAY_MS;
@@ -100,7 +100,7 @@ impl Identity {
                 keep_recovery(context, &mut row, &keys.user_key, response.recovery_secrets).await?;
             }
             None => {
-                row.recovery = sealed(response.recovery_secrets);
+                row.recovery = approval::signed(context, &keys.user_key, response.recovery_secrets);
                 self.await_approval(context, &mut row, &keys.user_key, listed).await?;
             }
         }
@@ -260,7 +260,7 @@ async fn send(context: &Context, row: &DeviceRow, secrets: &UserSecrets, replace
 
 /// Keeps the newer of the server's and the device's secrets for the recovery key, in both places.
 async fn keep_recovery(context: &Context, row: &mut DeviceRow, user_key: &Bytes, stored: Bytes) -> Result<()> {
-    match (&row.recovery, sealed(stored)) {
+    match (&row.recovery, approval::signed(context, user_key, stored)) {
         (Some(own), stored) if stored.as_ref().is_none_or(|stored| stored.no < own.no) => {
             approval::share(context, user_key, "", own.encode_to_vec().into()).await
         }
@@ -269,10 +269,6 @@ async fn keep_recovery(context: &Context, row: &mut DeviceRow, user_key: &Bytes,
             Ok(())
         }
     }
-}
-
-pub(super) fn sealed(stored: Bytes) -> Option<SealedSecrets> {
-    SealedSecrets::decode(stored).ok().filter(|secrets| !secrets.sealed.is_empty())
 }
 
 fn new_secrets(context: &Context, present: &Bytes, known: Option<&UserSecrets>) -> Result<UserSecrets> {

@@ -94,7 +94,7 @@ impl Device {
         };
         let Some(row) = row else { return Ok(None) };
         conversation.encrypted = true;
-        let row = self.note_details(&row, conversation).await?;
+        let row = self.note_details(&vault::revive(&self.context, row).await?, conversation).await?;
         self.complete_view(&id, &mut conversation.view).await?;
         Ok(Some(row))
     }

@@ -112,8 +112,20 @@ pub(crate) async fn forget(context: &Context, request: &ForgetRequest) -> Result
     }
     if request.before_seq == u64::MAX {
         batch.remove(prefix("t", conversation));
+        if let Some(row) = super::find(context, conversation).await? {
+            batch.put(prefix("c", conversation), &EncryptedConversation { is_deleted: true, ..row });
+        }
     }
     batch.write(context).await
+}
+
+/// Notes that the server has shown the conversation. A restore can bring a deleted one back, and its id can be used again.
+pub(crate) async fn revive(context: &Context, mut row: EncryptedConversation) -> Result<EncryptedConversation> {
+    let mut batch = Batch::default();
+    if std::mem::take(&mut row.is_deleted) {
+        batch.put(prefix("c", &row.conversation), &row);
+    }
+    batch.write(context).await.map(|()| row)
 }
 
 /// Erases a conversation whose log has begun again, as in another cluster at the same address. It stays encrypted.
@@ -137,7 +149,11 @@ pub(crate) async fn retention(context: &Context, conversation: &str) -> Result<O
 }
 
 /// Stores when a conversation's messages vanish, as far as `details` say it. Returns the conversation's row.
-pub(crate) fn set_vanishing(batch: &mut Batch, row: &EncryptedConversation, details: &Details) -> EncryptedConversation {
+pub(crate) fn set_vanishing(
+    batch: &mut Batch,
+    row: &EncryptedConversation,
+    details: &Details,
+) -> EncryptedConversation {
     let next = EncryptedConversation {
         vanish_after_ms: details.vanish_after_ms.or(row.vanish_after_ms),
         vanish_from_read: details.vanish_from_read.unwrap_or(row.vanish_from_read),

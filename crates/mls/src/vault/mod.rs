@@ -24,7 +24,7 @@ mod sections;
 use std::collections::BTreeSet;
 
 pub(crate) use annotations::{Annotations, Poll};
-pub(crate) use erase::{forget, restart, retention, set_retention, set_vanishing, sweep};
+pub(crate) use erase::{forget, restart, retention, revive, set_retention, set_vanishing, sweep};
 pub(crate) use record::{check, record, record_hidden, record_vanished};
 pub(crate) use render::{Renderer, Stalled, mentions};
 pub(crate) use search::{Found, Rank, search};
@@ -68,7 +68,8 @@ pub(crate) async fn pin(context: &Context, conversation: &str, from_seq: u64) ->
     if let Some(row) = find(context, conversation).await? {
         return Ok(row);
     }
-    let (row, mut batch) = (EncryptedConversation { conversation: conversation.into(), from_seq, ..<_>::default() }, Batch::default());
+    let (row, mut batch) =
+        (EncryptedConversation { conversation: conversation.into(), from_seq, ..<_>::default() }, Batch::default());
     batch.put(prefix("c", conversation), &row);
     batch.write(context).await?;
     Ok(row)

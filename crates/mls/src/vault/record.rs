@@ -60,7 +60,12 @@ pub(crate) async fn record(
 }
 
 /// Notes an own message whose text the device has erased before the server, which rounds the time up.
-pub(crate) fn record_vanished(context: &Context, batch: &mut Batch, conversation: &str, header: &EventHeader) -> Result<()> {
+pub(crate) fn record_vanished(
+    context: &Context,
+    batch: &mut Batch,
+    conversation: &str,
+    header: &EventHeader,
+) -> Result<()> {
     let (seq, time_ms, vanishes_ms) = (header.seq, header.shown_ms(), header.vanishes_ms);
     put(context, batch, &VaultEntry { conversation: conversation.into(), seq, time_ms, vanishes_ms, ..<_>::default() })
 }

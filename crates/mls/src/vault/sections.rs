@@ -83,22 +83,31 @@ pub(crate) async fn mark_archived(context: &Context, section: &Section) -> Resul
     batch.write(context).await
 }
 
-/// Adds the entries that the device lacks, and applies the deletions among them.
+/// Adds the entries that the device lacks, and applies the deletions among them. A section is written again if it has
+/// entries that the device has erased.
 pub(crate) async fn import(context: &Context, rows: Vec<Bytes>) -> Result<()> {
     let (mut batch, mut changed) = (Batch::default(), BTreeSet::new());
     for mut entry in rows.into_iter().filter_map(|row| VaultEntry::decode(row).ok()) {
-        if entry.seq < batch.get::<u64>(context, &prefix("b", &entry.conversation)).await?.unwrap_or(0) {
+        let is_erased = entry.seq < batch.get::<u64>(context, &prefix("b", &entry.conversation)).await?.unwrap_or(0);
+        let is_taken = changed.contains(&entry.conversation);
+        if is_erased || (!is_taken && find(context, &entry.conversation).await?.is_some_and(|row| row.is_deleted)) {
+            mark_changed(context, &mut batch, &entry.conversation, entry.seq)?;
             continue;
         }
         entry.is_imported = true;
         match batch.get::<VaultEntry>(context, &entry_key(&entry.conversation, entry.seq)).await? {
-            Some(known) if known.is_deleted() => continue,
+            Some(known) if known.is_deleted() => {
+                if !entry.is_deleted() {
+                    mark_changed(context, &mut batch, &entry.conversation, entry.seq)?;
+                }
+                continue;
+            }
             Some(known) if entry.is_deleted() => erase::remove(context, &mut batch, &known).await?,
             Some(known) if known.cause.is_empty() && known.edited_seq >= entry.edited_seq => continue,
             _ => {}
         }
         let from_seq = std::mem::take(&mut entry.encrypted_from_seq).max(1);
-        if !changed.contains(&entry.conversation) {
+        if !is_taken {
             pin(context, &entry.conversation, from_seq).await?;
         }
         put(context, &mut batch, &entry)?;

@@ -46,10 +46,13 @@ fn a_warning_stays_until_it_is_dismissed_and_a_code_is_never_sent() {
     let mut chat = opened();
     chat.input(Input::Encrypted(vec![id("tea")]));
     assert!(chat.take_effects().contains(&Effect::ReadKeys));
-    chat.input(Input::Keys(Keys { approval_code: None, warnings: vec!["the key of bob has changed".into()] }));
+    chat.input(Input::Keys(Keys {
+        approval_code: Some("ABCD".into()),
+        warnings: vec!["the key of ann has changed".into()],
+    }));
     chat.now_ms += MINUTE;
     chat.online();
-    assert!(chat.screen()[0].contains("the key of bob has changed · /dismiss"), "{:#?}", chat.screen());
+    assert!(chat.screen()[0].contains("the key of ann has changed"), "{:#?}", chat.screen());
     chat.write("/approve ABCD EFGH");
     chat.press(KeyCode::Enter);
     let effects = chat.take_effects();

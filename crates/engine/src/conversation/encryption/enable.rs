@@ -18,6 +18,7 @@ use crate::{
     command,
     conversation::{
         accepted, client_id, create::setup, guard::rights_of, invitation, load, next_header, prefetch_actor, public,
+        rtc::Expulsion,
     },
     dedup::client_id::{self as keys, Known},
     effect::Outcome,
@@ -63,12 +64,14 @@ impl Operation for EnableEncryption {
             return Ok(Outcome::Done);
         }
         check_existing(txn, &entity, &head, self.mode())?;
+        let expulsion = Expulsion::read(txn, &entity, &head, actor)?.of_all();
         let insert = keys::admit(txn, &entity, actor, key, hash)??;
         let seq = switch(txn, &entity, (actor, client_id(self.client_key.as_ref())), &mut head);
         txn.rows.put(entity.head(), head.into());
         if let Some(insert) = insert {
             insert.write_change(txn, seq, head.version, None);
         }
+        expulsion.write(txn, &entity)?;
         Ok(accepted(txn, seq, head.version))
     }
 }
@@ -142,7 +145,7 @@ pub(in crate::conversation) fn at_opening<R: Rows>(
     check_existing(txn, entity, head, create.encryption_mode()).map(|()| true)
 }
 
-/// Appends the event from which on messages are encrypted. The caller writes the head.
+/// Appends the event from which on messages are encrypted. The caller writes the head, and ends a running call.
 pub(in crate::conversation) fn switch<R: Rows>(
     txn: &mut Txn<'_, R>,
     entity: &Entity,

@@ -21,6 +21,7 @@ pub(in crate::conversation) struct Expulsion {
     call: Option<Running>,
     users: Vec<String>,
     cause: Cause,
+    ends: bool,
 }
 
 /// What happens to the users in the conversation.
@@ -41,6 +42,11 @@ impl Expulsion {
         actor: &Actor,
     ) -> Result<Self, ApplyError> {
         Ok(Self { call: Running::read(txn, entity, head, actor)?, ..Self::default() })
+    }
+
+    /// Ends the call, whose devices have set it up without encryption.
+    pub(in crate::conversation) fn of_all(self) -> Self {
+        Self { ends: true, ..self }
     }
 
     /// For a user who remains a participant.
@@ -87,10 +93,13 @@ impl Expulsion {
         txn: &mut Txn<'_, R>,
         entity: &Entity,
     ) -> Result<(), ApplyError> {
-        let Self { call: Some(mut call), users, cause } = self else { return Ok(()) };
+        let Self { call: Some(mut call), users, cause, ends } = self else { return Ok(()) };
         call.head = *state::change::<ConversationRow>(txn.rows, &entity.head())?;
         if cause == Cause::Erased && users.contains(&call.row.started_by) {
             call.row.started_by.clear();
+        }
+        if ends {
+            call.end(txn, if call.is_answered() { CallReason::HungUp } else { CallReason::Cancelled });
         }
         if call.is_direct() && (call.head.blocked || call.head.participants < 2) {
             call.end(txn, CallReason::Removed);

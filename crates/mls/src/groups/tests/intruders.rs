@@ -103,6 +103,39 @@ fn a_device_that_is_slipped_in_is_flagged_not_believed_and_removed_before_the_ne
 }
 
 #[test]
+fn a_device_that_is_slipped_in_is_not_taken_for_one_with_an_earlier_key() {
+    let (server, [ann, bob]) = chat(["ann", "bob"]);
+    bob.send("one");
+    // Ann has not seen any key of bob, whose own device is in the group.
+    Intruder::join(&server, "bob", None).send(&server, "bob", "bug");
+    assert_eq!(ann.read(), ["one", "!FORGED"]);
+    assert_eq!(ann.warnings(), [(WarningKind::UnapprovedDevice, "bob".into())]);
+
+    // Cat has no device in the group yet, and the message is later than her pin.
+    let _cat = Peer::new(&server, "cat");
+    let number = pb::GetSafetyNumberRequest { user: "cat".into() };
+    block_on(ann.device.identity.get_safety_number(&ann.device.context, number)).unwrap();
+    ann.send("two");
+    server.state().conversation(CHAT).add("cat");
+    let mut intruder = Intruder::join(&server, "cat", None);
+    intruder.send(&server, "cat", "bug");
+    let (seq, now_ms) = {
+        let mut state = server.state();
+        state.now_ms += 3_600_000;
+        (state.conversation(CHAT).head, state.now_ms)
+    };
+    change(&server, seq, |event| event.header.stamp_ms = now_ms);
+    assert_eq!(ann.read().last().unwrap(), "!FORGED");
+    // A server that dates it back gets what a change of the key would get.
+    intruder.send(&server, "cat", "bug");
+    ann.read();
+    assert_eq!(
+        ann.warnings()[1..],
+        [WarningKind::UnapprovedDevice, WarningKind::KeyChanged].map(|it| (it, "cat".into()))
+    );
+}
+
+#[test]
 fn a_listed_device_that_its_user_has_not_signed_gets_no_welcome() {
     let (server, [ann, _bob]) = chat(["ann", "bob"]);
     let elsewhere = Server::new();

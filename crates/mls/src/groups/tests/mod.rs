@@ -2,6 +2,7 @@
 
 mod delivery;
 mod intruders;
+mod lagging;
 mod recovery;
 mod seeded;
 

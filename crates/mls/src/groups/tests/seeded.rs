@@ -9,7 +9,7 @@ use std::{
 
 use futures_util::{FutureExt, future::LocalBoxFuture};
 
-use super::{CHAT, Peer, chat, message};
+use super::{CHAT, Peer, chat, message, texts};
 use crate::{
     Device, Error,
     testing::{Random, Server},
@@ -59,7 +59,12 @@ impl Actor {
         if self.reading.is_none() {
             let (device, mut items) = (self.device.clone(), self.peer.stream());
             items.drain(..items.len().saturating_sub(skip));
-            self.reading = Some(async move { device.receive(CHAT, items).await.is_ok() }.boxed_local());
+            let read = async move {
+                let read = texts(&device.receive(CHAT, items).await.unwrap_or_default());
+                assert!(read.iter().all(|text| !text.starts_with('!')), "{device:?}: {read:?}");
+                true
+            };
+            self.reading = Some(read.boxed_local());
         }
         poll(&mut self.reading);
     }

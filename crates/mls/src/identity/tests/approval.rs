@@ -1,8 +1,11 @@
 //! Approval by code and by the recovery key, also against a server that lies.
 
+use prost::Message;
+
 use super::{Phone, call, change, reason, stored};
 use crate::{
     identity::secret,
+    rows::SealedSecrets,
     testing::{Fault, Server},
 };
 
@@ -63,6 +66,27 @@ fn the_server_cannot_redirect_an_approval() {
     change(&server, "ann", |user| user.devices[2].approval_secrets = user.devices[1].approval_secrets.clone());
     assert!(!planted.status().approved);
     assert!(second.status().approved);
+}
+
+#[test]
+fn recovery_secrets_that_the_user_key_has_not_signed_are_ignored_and_replaced() {
+    let server = Server::new();
+    let first = Phone::connected(&server, "ann", "a");
+    let plant = |secrets: SealedSecrets| {
+        change(&server, "ann", |user| {
+            user.recovery_secrets = SealedSecrets { no: u64::MAX, ..secrets }.encode_to_vec().into()
+        });
+    };
+    plant(SealedSecrets { sealed: "x".into(), ..<_>::default() });
+    assert!(!first.status().has_recovery_key);
+    let old = first.recovery_key();
+    let of_old = SealedSecrets::decode(stored(&server, "ann").recovery_secrets).unwrap();
+    let key = first.recovery_key();
+    plant(of_old);
+    let second = Phone::new(&server, "ann", "b");
+    assert_eq!(reason(second.recover(&old)), "BAD_RECOVERY_KEY");
+    first.connect();
+    assert!(second.recover(&key).unwrap().approved);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Whatever removes a message on the server also removes its decrypted copies.
 
 use super::*;
-use crate::vault;
+use crate::{testing::Fault, vault};
 
 /// A message with an edit and a reaction, which both devices have read.
 fn discussed(ann: &Person, bob: &Person, send: v1::Send) -> u64 {
@@ -54,6 +54,46 @@ fn a_message_vanishes_without_a_network_and_is_never_archived() {
     }
     assert_eq!(server.count(""), requests);
     assert!(bob.event(seq).unwrap().header.erased);
+}
+
+#[test]
+fn an_own_message_vanishes_without_a_network_before_the_log_has_returned_it() {
+    let (server, ann, bob) = pair();
+    let vanishes = |seq: u64| {
+        let (due_ms, requests) = (ann.maintain(false), server.count(""));
+        assert!(ann.host.holds("hush") && due_ms == server.state().now_ms + 5_000);
+        server.state().now_ms = due_ms;
+        ann.maintain(false);
+        assert!(!ann.host.holds("hush") && server.count("") == requests, "{seq}");
+    };
+    let seq = ann.send(v1::Send { vanish_after_ms: 5_000, ..text("hush") });
+    vanishes(seq);
+    assert!(ann.event(seq).unwrap().header.erased);
+    let seq = ann.send(v1::Send { vanish_after_ms: 5_000, ..text("first") });
+    vanishes(ann.edit(seq, "hush").unwrap().seq);
+
+    // A message that the server accepts only with a later attempt stays for its whole time.
+    let send = v1::Send { client_id: "late".into(), vanish_after_ms: 5_000, ..text("hush") };
+    server.state().faults.push(("/Send", Fault::LoseRequest));
+    ann.call::<messages::Send>(send.clone()).unwrap_err();
+    vanishes(0);
+    let seq = ann.send(send);
+    assert_eq!([ann.event(seq).unwrap().body, bob.event(seq).unwrap().body], ["hush"; 2]);
+    server.state().now_ms += 5_000;
+
+    let header = v1::EventHeader { relation: Relation::Details.into(), ..<_>::default() };
+    let details = v1::Details { vanish_after_ms: Some(5_000), ..<_>::default() };
+    let seq = server.state().conversation(ROOM).append(header, details.encode_to_vec().into());
+    ann.page(seq);
+    vanishes(ann.send(text("hush")));
+}
+
+#[test]
+fn an_own_deletion_erases_the_copy_at_once() {
+    let (_server, ann, bob) = pair();
+    let seq = discussed(&ann, &bob, text("hush"));
+    ann.call::<messages::Delete>(v1::DeleteRequest { conversation: ROOM.into(), seq, ..<_>::default() }).unwrap();
+    assert!(!ann.host.holds("hush"));
 }
 
 #[test]

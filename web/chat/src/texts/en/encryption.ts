@@ -94,6 +94,8 @@ export const encryption = {
   replaceKeysEffect:
     "Your other devices need approval again, and your recovery key stops working. Messages that none of your devices has are lost. The people you write with see a warning.",
   replaced: "Your keys are replaced.",
+  signOutUnarchived:
+    "This erases your encrypted messages from this device. The archive could not be updated, so your recovery key may not bring back the latest ones.",
   signOutEffect:
     "This erases your encrypted messages from this device. You have no recovery key, so they are lost unless another approved device has them.",
 

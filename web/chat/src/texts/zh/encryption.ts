@@ -89,6 +89,7 @@ export const encryption: Catalogue["encryption"] = {
   replaceKeys: "更换我的密钥",
   replaceKeysEffect: "你的其他设备需要重新批准，恢复密钥将失效。所有设备上都没有的消息将丢失。与你聊天的人会看到警告。",
   replaced: "密钥已更换。",
+  signOutUnarchived: "这会从此设备清除你的加密消息。存档未能更新，恢复密钥可能无法找回最新的消息。",
   signOutEffect: "这会从此设备清除你的加密消息。你没有恢复密钥，除非其他已批准的设备存有这些消息，否则它们将丢失。",
 
   refusals: {

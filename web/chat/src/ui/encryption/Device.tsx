@@ -194,20 +194,36 @@ function Replacing({ chat: { encryption }, title }: { chat: Chat; title: string 
   );
 }
 
-/** Without a recovery key it asks first, since a sign-out erases the only readable copy of the messages. */
+/** A sign-out erases the readable copy of the messages, so it asks first unless the archive has them all. */
 export function SignOut({ chat, label }: { chat: Chat; label: string }): VNode {
   const { keys, status } = chat.encryption;
-  const leave = async (): Promise<void> => {
-    if (status.value?.approved && chat.status.value.state === "online")
-      await Promise.race([keys.syncArchive().catch(() => {}), sleep(LAST_UPLOAD_MS)]);
-    await signOut();
+  const isAsking = useSignal(false);
+  const archive = async (): Promise<boolean> => {
+    if (!status.value?.approved || chat.status.value.state !== "online") return false;
+    const synced = keys.syncArchive().then(Boolean, () => false);
+    return Promise.race([synced, sleep(LAST_UPLOAD_MS).then(() => false)]);
   };
   const hasHistory = status.value?.approved !== false && chat.rooms.value.some((room) => room.isEncrypted);
   if (hasHistory && !status.value?.hasRecoveryKey)
-    return <Confirmed label={label} effect={words.signOutEffect} onConfirm={leave} />;
+    return <Confirmed label={label} effect={words.signOutEffect} onConfirm={() => archive().then(() => signOut())} />;
+  const leave = async (): Promise<void> => {
+    if ((await archive()) || !hasHistory) await signOut();
+    else isAsking.value = true;
+  };
   return (
-    <button type="button" class="danger" onClick={leave}>
-      {label}
-    </button>
+    <>
+      <button type="button" class="danger" onClick={leave}>
+        {label}
+      </button>
+      {isAsking.value && (
+        <Dialog title={label} onClose={() => (isAsking.value = false)}>
+          <div class="severe">
+            <Form action={t.controls.confirm} onSubmit={() => signOut()}>
+              <p>{words.signOutUnarchived}</p>
+            </Form>
+          </div>
+        </Dialog>
+      )}
+    </>
   );
 }

@@ -2,10 +2,10 @@
 
 use stentor_proto::{
     internal::{
-        Admission, Blocked, ChangeParticipant, DeleteConversation, Forget, ForgetParticipant, Purge, Restrict,
-        SetPermissions, change_participant, forget::Step,
+        Admission, Blocked, ChangeParticipant, DeleteConversation, EnableEncryption, Forget, ForgetParticipant, Purge,
+        Restrict, SetPermissions, change_participant, forget::Step,
     },
-    v1::{Item, Permissions, Restriction, Role, item},
+    v1::{EncryptionMode, Item, Permissions, Restriction, Role, item},
 };
 
 use super::*;
@@ -67,6 +67,21 @@ fn losing_the_right_to_send_removes_all_devices_and_moves_the_room() {
         assert_eq!((row.admitted, chat.rooms_to_delete()), (vec!["ann".into()], vec![old_room]));
         chat.wait(0);
         assert!(chat.rooms_to_delete().is_empty() && chat.row().is_some());
+    }
+}
+
+#[test]
+fn the_switch_to_encryption_ends_a_call_once() {
+    let (actor, mode) = (Some(actor("ann")), EncryptionMode::Allow as i32);
+    let enable = Op::EnableEncryption(EnableEncryption { actor: actor.clone(), client_key: None, mode });
+    let (kind, participants) = (ConversationKind::Direct as i32, vec!["bob".into()]);
+    let create = Create { actor, kind, participants, encrypted: true, encryption_mode: mode, ..Create::default() };
+    for (mut chat, op) in [(Chat::group(), enable), (Chat::direct(), Op::Create(create))] {
+        assert_eq!([chat.start("ann"), chat.join("bob"), chat.op(op.clone())], ["ok"; 3]);
+        assert!(chat.row().is_none() && chat.head().encrypted_seq > 0);
+        assert_eq!(chat.renew("bob"), "CALL_ENDED");
+        assert_eq!([chat.start("ann"), chat.op(op)], ["ok"; 2]);
+        assert!(chat.row().is_some());
     }
 }
 
