@@ -1,6 +1,7 @@
 //! Formats an event, or a range of hidden events, as a line of output. Control characters in user content never reach
 //! the terminal.
 
+pub mod bots;
 pub mod encryption;
 pub mod parts;
 pub mod rtc;

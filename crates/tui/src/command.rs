@@ -1,6 +1,7 @@
 //! Parses slash commands such as `/react 7 👍`. A mistyped command is never sent as a message.
 
-use stentor_client::{Client, ClientError, ConversationId, Message, Seq, View, content::Content};
+use stentor_cli_core::event_line::bots;
+use stentor_client::{Client, ClientError, ConversationId, History, Item, Message, Seq, View, content::Content, rpc};
 
 /// What is done.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,10 +65,25 @@ impl Command {
             Self::Unreact(reaction) => client.unreact(id, seq, &reaction).await.map(drop),
             Self::Pin(is_pinned) => client.pin(id, seq, is_pinned).await.map(drop),
             Self::Vote(choices) => client.vote(id, seq, &choices).await.map(drop),
-            Self::Press(button) => client.reply(id, seq, Content::Press { button }.message()?).await.map(drop),
+            Self::Press(button) => Box::pin(press(client, id, seq, button)).await,
             Self::Read => client.read_thread(id, seq, None).await,
             Self::Save => client.set_view(id, View { save: Some(seq), ..View::default() }).await,
             Self::Show => Ok(()),
         }
     }
+}
+
+/// A bot gets the press of its button alone. The press of a card's button is a reply.
+async fn press(client: &Client, id: &ConversationId, seq: Seq, button: String) -> Result<(), ClientError> {
+    let page = client.history(id, History::after(Seq(seq.0.saturating_sub(1))).limit(1)).await?;
+    let data = match page.items.first() {
+        Some(Item::Event(event)) => event.extras().fields.get(bots::BUTTONS).map(|json| bots::chosen(json, &button)),
+        _ => None,
+    };
+    let Some(data) = data else {
+        return client.reply(id, seq, Content::Press { button }.message()?).await.map(drop);
+    };
+    let mut request = rpc::PressButtonRequest::default();
+    (request.conversation, request.seq, request.data) = (id.to_string(), seq.0, data);
+    client.call::<rpc::bots::PressButton>(request).await.map(drop)
 }

@@ -169,6 +169,11 @@ impl Model {
             {
                 self.people.types(conversation, text::one_line(&signal.sender), self.now_ms);
             }
+            Incoming::AddressedSignal { signal, .. } => {
+                if let Some(answer) = stentor_cli_core::event_line::bots::answer(&signal) {
+                    self.say(text::one_line(&answer));
+                }
+            }
             Incoming::Encryption(notice) => self.key_notice(notice, effects),
             Incoming::UpToDate => self.is_behind = false,
             Incoming::Connected { .. } => self.is_behind = true,

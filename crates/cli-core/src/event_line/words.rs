@@ -53,7 +53,9 @@ pub fn notes(event: &Event) -> String {
     let extras = event.extras();
     notes += if extras.system { " (system)" } else { "" };
     notes += if extras.silent { " (silent)" } else { "" };
-    extras.fields.iter().for_each(|(name, value)| notes += &format!("  {name}={value}"));
+    for (name, value) in &extras.fields {
+        notes += &super::bots::field(name, value).unwrap_or_else(|| format!("  {name}={value}"));
+    }
     notes += if related.edited { " (edited)" } else { "" };
     notes += if related.pinned { " (pinned)" } else { "" };
     related.reactions.iter().for_each(|it| notes += &format!("  {} {}", it.reaction, it.count));

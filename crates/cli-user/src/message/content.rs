@@ -2,15 +2,16 @@
 
 pub(crate) mod args;
 
-use stentor_cli_core::{failure::Failure, output::Output, route::Route, session};
+use serde_json::json;
+use stentor_cli_core::{event_line, failure::Failure, output::Output, route::Route, session};
 use stentor_client::{
     ConversationId, History, Item, Message, Seq,
     content::{Button, Content},
 };
 use stentor_engine::conversation::entities::is_link;
 use stentor_proto::{
-    method::messages,
-    v1::{EditRequest, EntityKind, HistoryRequest, Send, TextEntity, event},
+    method::{bots, messages},
+    v1::{EditRequest, EntityKind, HistoryRequest, PressButtonRequest, Send, TextEntity, event},
 };
 
 use super::{checked, existing, from_now, tell};
@@ -27,8 +28,27 @@ pub(super) async fn send(api: &Route<'_>, verb: ContentVerb, output: Output) -> 
         let request = EditRequest { conversation, seq, content_type, body, ..EditRequest::default() };
         return tell(output, api.call::<messages::Edit>(request).await?.seq);
     }
+    if let ContentVerb::Press { seq, button, .. } = &verb
+        && let Some(buttons) = Box::pin(bot_buttons(api, &conversation, *seq)).await?
+    {
+        let data = event_line::bots::chosen(&buttons, button);
+        let request = PressButtonRequest { conversation, seq: *seq, data, ..PressButtonRequest::default() };
+        let update = api.call::<bots::PressButton>(request).await?.update;
+        return output.result(&json!({ "update": update }), "pressed");
+    }
     let request = Send { conversation, ..made(verb)? };
     tell(output, api.call::<messages::Send>(request).await?.seq)
+}
+
+/// The field with a bot's buttons, if the message has it. An encrypted conversation has no such buttons.
+async fn bot_buttons(api: &Route<'_>, conversation: &str, seq: u64) -> Result<Option<String>, Failure> {
+    if api.client().is_some() {
+        return Ok(None);
+    }
+    let (conversation, after_seq) = (conversation.to_owned(), Some(existing(seq)? - 1));
+    let request = HistoryRequest { conversation, after_seq, limit: 1, linearizable: true, ..HistoryRequest::default() };
+    let message = api.call::<messages::History>(request).await?.events.pop();
+    Ok(message.and_then(|mut message| message.fields.remove(event_line::bots::BUTTONS)))
 }
 
 /// The name of a location that was sent, and until when it is live.

@@ -90,3 +90,12 @@ fn a_command_is_never_sent_as_a_message_nor_lost() {
     chat.input(Input::NotDone { conversation: id("tea"), line, why: "no poll".into() });
     assert!(chat.shows("/vote 3 1 2") && chat.shows("not done: no poll"));
 }
+
+#[test]
+fn the_buttons_of_a_bot_are_shown_as_harmless_text() {
+    let mut chat = tea();
+    let rows = r#"{"rows":[[{"text":"Green\u001b","data":"g"}]]}"#;
+    let fields = [("stentor.buttons".to_owned(), rows.to_owned())].into();
+    chat.event(EventHeader { seq: 4, kind: EventKind::Message.into(), fields, ..EventHeader::default() }, "Which?");
+    assert!(chat.shows("Which?  [Green␛: g]"), "{:#?}", chat.screen());
+}

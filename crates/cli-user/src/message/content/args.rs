@@ -124,13 +124,13 @@ pub enum ContentVerb {
         #[arg(long = "button", value_name = "LABEL=ID|URL", value_parser = field)]
         buttons: Vec<(String, String)>,
     },
-    /// Press a button of a card
+    /// Press a button of a card or of a bot's message
     Press {
         #[command(flatten)]
         at: InArgs,
-        /// The card
+        /// The message
         seq: u64,
-        /// The button's id
+        /// The button's id; of a bot's button, its data or its text
         button: String,
     },
 }
