@@ -23,6 +23,29 @@ hashes() {
   echo "module $(sha256sum <"$module" | cut -c1-64)"
 }
 
+# Lists the crates on the standard input, and then each distinct licence text that they ship.
+notice() {
+  local crates name version file hash
+  local -A users texts
+  crates=$(grep -v ' (/\|(\*)$' | LC_ALL=C sort -u)
+  echo "stentor-mls.wasm is built from Stentor (Apache-2.0) and these crates. Each has its licence and its source at its address."
+  echo "$crates"
+  printf '\n%s\n' "The openmls crates (Copyright (c) 2020 OpenMLS Authors), hax-lib and the libcrux crates ship no text; theirs are below too."
+  printf '\n==== For the hpke-rs crates\n\n' && cat crates/mls-wasm/MPL-2.0.txt
+  while read -r name version _; do
+    version=${version#v}
+    for file in "${CARGO_HOME:-$HOME/.cargo}"/registry/src/*/"$name-${version%:}"/{LICEN[CS]E,COPYING,COPYRIGHT,NOTICE}*; do
+      [ -f "$file" ] || continue
+      hash=$(tr -d '[:space:]' <"$file" | sha256sum | cut -c1-64)
+      users[$hash]+=" $name" texts[$hash]=$file
+    done
+  done <<<"$crates"
+  for hash in $(printf '%s\n' "${!users[@]}" | LC_ALL=C sort); do
+    printf '\n==== Shipped by:%s\n\n' "${users[$hash]}"
+    tr -d '\r' <"${texts[$hash]}"
+  done
+}
+
 build() {
   local prefix=${STENTOR_WASM_RUST:-$cache/wasm-rust} flags
   local crate=(--manifest-path crates/mls-wasm/Cargo.toml --target "$target")
@@ -37,11 +60,8 @@ build() {
   CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f' && echo "${flags[*]}") \
     cargo rustc --release "${crate[@]}" -- -C link-arg=--strip-all
   install -m 644 "$CARGO_TARGET_DIR/$target/release/stentor_mls_wasm.wasm" "$module"
-  {
-    echo "stentor-mls.wasm is built from Stentor (Apache-2.0) and these crates. Each has its licence and its source at its address."
-    cargo tree "${crate[@]}" --edges normal,no-proc-macro --prefix none --format '{p}: {l}, {r}' |
-      grep -v ' (/\|(\*)$' | LC_ALL=C sort -u
-  } >"$(dirname "$module")/NOTICE.txt"
+  cargo tree "${crate[@]}" --edges normal,no-proc-macro --prefix none --format '{p}: {l}, {r}' |
+    notice >"$(dirname "$module")/NOTICE.txt"
   hashes >"${module%.wasm}.sha256"
   echo "$module: $(wc -c <"$module") bytes, $(gzip -9 <"$module" | wc -c) with gzip"
 }

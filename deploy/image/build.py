@@ -26,9 +26,10 @@ CERTIFICATES = "etc/ssl/certs/ca-certificates.crt"
 DATA = "var/lib/stentor"
 # Mount points whose new volumes the user may write to: the data, and a node's certificate.
 WRITABLE = (DATA, f"{DATA}-tls")
-# The binary embeds sample conversations, whose licence requires the credit.
+# The binary embeds sample conversations, whose licence requires the credit, and the WebAssembly module.
 NOTICES = {
     "LICENSE": "LICENSE",
+    "NOTICE-WASM.txt": "clients/web/wasm/NOTICE.txt",
     "SAMPLE-CREDITS.md": "crates/demo/sample/README.md",
     "LICENSE-CC-BY-4.0.txt": "crates/demo/sample/LICENSE-CC-BY-4.0.txt",
 }

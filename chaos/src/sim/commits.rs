@@ -1,7 +1,13 @@
 //! The workload for the server's part of encryption. During the faults, devices race to commit and annotate in one encrypted
-//! group while a user is added and removed. The bodies are labels, since the server parses no MLS.
+//! group while a user is added and removed, and a device replaces its key. The bodies are labels, since the server parses no MLS.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+mod keys;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use futures_util::future::{join_all, try_join_all};
 use parking_lot::Mutex;
@@ -52,6 +58,8 @@ pub(super) struct Commits {
     id: ConversationId,
     /// By label.
     attempts: Mutex<BTreeMap<Vec<u8>, Attempt>>,
+    /// What the first device's key can be.
+    keys: Mutex<BTreeSet<Option<u8>>>,
 }
 
 async fn allow_encryption(cluster: &Cluster) -> Option<()> {
@@ -77,7 +85,7 @@ impl Commits {
             allow_encryption(cluster).await;
             // The gateway learns the policy a moment later.
             match clients[0].call::<encryption::Enable>(request.clone()).await {
-                Ok(_) => return Ok(Self { clients, id, attempts: Mutex::default() }),
+                Ok(_) => return Ok(Self { clients, id, attempts: Mutex::default(), keys: Mutex::default() }),
                 Err(error) if began.elapsed() > READ_TIMEOUT => return Err(error),
                 Err(_) => sleep(Duration::from_millis(PAUSE_MS)).await,
             }
@@ -87,7 +95,9 @@ impl Commits {
     pub(super) async fn run(&self, seed: u64) {
         let mut dice = Dice::new(seed).fork("commits");
         let devices: Vec<_> = (0..USERS.len()).map(|n| Box::pin(self.device(n, dice.fork("device")))).collect();
-        tokio::join!(join_all(devices), Box::pin(self.visits(dice.fork("visits"))));
+        let (visits, keys) = (self.visits(dice.fork("visits")), keys::replace(&self.clients[0], dice.fork("keys")));
+        let (.., possible) = tokio::join!(join_all(devices), Box::pin(visits), Box::pin(keys));
+        *self.keys.lock() = possible;
     }
 
     async fn visits(&self, mut dice: Dice) {
@@ -142,8 +152,14 @@ impl Commits {
 
     /// After healing: the rules that the log breaks.
     pub(super) async fn settle(&self) -> Vec<String> {
+        let possible = self.keys.lock().clone();
+        let of_keys = match timeout(READ_TIMEOUT, Box::pin(keys::settle(&self.clients[0], &self.id, &possible))).await {
+            Ok(Ok(broken)) => broken,
+            Ok(Err(error)) => Some(format!("L: the keys of {} cannot be changed: {error}", self.id)),
+            Err(_) => Some(format!("L: a change of keys does not reach {}", self.id)),
+        };
         match timeout(READ_TIMEOUT, Box::pin(self.events())).await {
-            Ok(Ok(events)) => broken(&events, &self.attempts.lock()),
+            Ok(Ok(events)) => broken(&events, &self.attempts.lock()).into_iter().chain(of_keys).collect(),
             Ok(Err(error)) => vec![format!("L: {} cannot be read: {error}", self.id)],
             Err(_) => vec![format!("L: reading {} times out", self.id)],
         }
