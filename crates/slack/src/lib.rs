@@ -1,0 +1,21 @@
+//! Converts Slack's message formats to text with entities, for incoming webhooks (docs/slack.md) and for imports. There is no
+//! I/O here, and the time is linear in the size of the input.
+
+#![forbid(unsafe_code)]
+
+mod attachments;
+mod blocks;
+mod emoji;
+mod error;
+mod layout;
+pub mod mrkdwn;
+mod payload;
+mod rich_text;
+#[cfg(test)]
+mod tests;
+
+pub use self::{
+    emoji::emoji,
+    error::Error,
+    payload::{MAX_REQUEST_BYTES, message},
+};
