@@ -24,6 +24,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "stentor/internal/v1/payments.proto",
         "stentor/internal/v1/push.proto",
         "stentor/internal/v1/keys.proto",
+        "stentor/internal/v1/bot_inbox.proto",
         "stentor/internal/v1/rtc.proto",
     ];
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("no OUT_DIR")?);

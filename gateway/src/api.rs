@@ -234,7 +234,11 @@ impl Cluster for Core {
     }
 
     async fn feed_moved(&self, app: &AppId, shard: ShardId, after: u64) {
-        self.feed_hints.wait(app, shard, after, |wait| async move { self.register_feed_wait(&wait) }).await;
+        self.feed_hints.wait((app, ""), shard, after, |wait| async move { self.register_feed_wait(&wait) }).await;
+    }
+
+    async fn inbox_moved(&self, app: &AppId, shard: ShardId, bot: &str, after: u64) {
+        self.feed_hints.wait((app, bot), shard, after, |wait| async move { self.register_feed_wait(&wait) }).await;
     }
 
     async fn copy_file(&self, handlers: &Handlers, claims: &Claims, request: CopyFileRequest) -> Result<File, Refusal> {

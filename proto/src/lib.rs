@@ -3,6 +3,8 @@
 
 #![forbid(unsafe_code)]
 
+#[cfg(feature = "server")]
+pub mod bot_queries;
 pub mod bundle;
 mod content;
 #[cfg(feature = "server")]

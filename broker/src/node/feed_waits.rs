@@ -1,4 +1,4 @@
-//! Waits for a feed on behalf of this broker's own callers, as a gateway does.
+//! Waits for a feed or a bot's inbox on behalf of this broker's own callers, as a gateway does.
 
 use stentor_proto::{
     ids::{AppId, ShardId},
@@ -8,9 +8,9 @@ use stentor_proto::{
 use super::Node;
 use crate::{query::feed, replica::feeds::Waiter};
 
-/// Completes when the head of an app's feed may differ from `after`.
-pub(crate) async fn moved(node: &Node, app: &AppId, shard: ShardId, after: u64) {
-    node.links.feed_hints.wait(app, shard, after, |wait| register(node, app, wait)).await;
+/// Completes when the head of a bot's inbox, or without a bot of the app's feed, may differ from `after`.
+pub(crate) async fn moved(node: &Node, (app, inbox): (&AppId, &str), shard: ShardId, after: u64) {
+    node.links.feed_hints.wait((app, inbox), shard, after, |wait| register(node, app, wait)).await;
 }
 
 async fn register(node: &Node, app: &AppId, wait: FeedWait) {
@@ -22,8 +22,8 @@ async fn register(node: &Node, app: &AppId, wait: FeedWait) {
         }
     }
     if let Some(hosted) = node.replicas.get(shard) {
-        hosted.effects.feeds.wait(app, Waiter::Local(hints.clone()));
-        if let Some(moved) = feed::moved(&hosted, app, wait.after).await {
+        hosted.effects.feeds.wait((app, &wait.inbox), Waiter::Local(hints.clone()));
+        if let Some(moved) = feed::moved(&hosted, (app, &wait.inbox), wait.after).await {
             hints.moved(moved);
         }
     }

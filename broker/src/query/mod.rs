@@ -7,6 +7,7 @@
 mod access;
 mod app_data;
 mod avatars;
+mod bot_inbox;
 mod cards;
 mod contacts;
 mod deleted;
@@ -89,6 +90,10 @@ public_queries! {
     conversations::ListLinks,
     conversations::ListParticipants,
     conversations::ListPublic,
+    stentor_proto::bot_queries::Inbox,
+    stentor_proto::bot_queries::Members,
+    stentor_proto::bot_queries::Number,
+    stentor_proto::bot_queries::Rows,
     stentor_proto::feed::Consumers,
     stentor_proto::feed::Events,
     stentor_proto::feed::Notes,

@@ -1,4 +1,4 @@
-//! What a replica keeps in memory about its feeds: who waits for an entry, the leases of consumers, and their lag.
+//! What a replica keeps in memory about its feeds: who waits for an entry or for a bot's update, the leases of consumers, and their lag.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,7 +19,7 @@ use tokio::time::Instant;
 
 use super::interest::Attached;
 
-/// Apps with waiters in one shard. A wait beyond that is answered only when it is repeated.
+/// Feeds with waiters in one shard, and as many inboxes. A wait beyond that is answered only when it is repeated.
 const MAX_WAITING_APPS: usize = 100_000;
 
 /// A node that waits for a feed to move.
@@ -42,7 +42,7 @@ impl Waiter {
     fn hint(&self, moved: FeedMoved) {
         match self {
             Self::Remote(stream) => {
-                let bytes = moved.app.len();
+                let bytes = moved.app.len() + moved.inbox.len();
                 stream.answer(Frame::FeedMoved(moved), bytes);
             }
             Self::Local(hints) => hints.moved(moved),
@@ -76,10 +76,14 @@ impl Surveys {
     }
 }
 
+type Waiters = BTreeMap<u64, Waiter>;
+
 #[derive(Default)]
 struct State {
     /// By app, and by [`Waiter::id`]. A follower keeps them until it leads.
     waiters: BTreeMap<Vec<u8>, BTreeMap<u64, Waiter>>,
+    /// The same by app and bot.
+    inboxes: BTreeMap<(Vec<u8>, Vec<u8>), Waiters>,
     /// The apps whose feeds have changed since their survey.
     changed: BTreeSet<Vec<u8>>,
 }
@@ -97,20 +101,26 @@ impl ShardFeeds {
         Self { shard, state: Mutex::default(), leases: Mutex::default(), surveys: Mutex::default() }
     }
 
-    /// The waiter gets one hint: when this replica leads and the feed moves, or when its leadership changes.
-    pub(crate) fn wait(&self, app: &AppId, waiter: Waiter) {
-        let waiters = &mut self.state.lock().waiters;
-        if waiters.len() < MAX_WAITING_APPS {
-            waiters.entry(app.as_str().into()).or_default().insert(waiter.id(), waiter);
+    /// The waiter gets one hint: when this replica leads and the head moves, or when its leadership changes. The head is
+    /// that of a bot's inbox, or without a bot that of the feed.
+    pub(crate) fn wait(&self, (app, inbox): (&AppId, &str), waiter: Waiter) {
+        let state = &mut *self.state.lock();
+        if inbox.is_empty() && state.waiters.len() < MAX_WAITING_APPS {
+            state.waiters.entry(app.as_str().into()).or_default().insert(waiter.id(), waiter);
+        } else if !inbox.is_empty() && state.inboxes.len() < MAX_WAITING_APPS {
+            state.inboxes.entry((app.as_str().into(), inbox.into())).or_default().insert(waiter.id(), waiter);
         }
     }
 
     /// A stream has ended.
     pub(crate) fn forget(&self, stream: &Attached) {
-        self.state.lock().waiters.retain(|_, waiters| {
+        let state = &mut *self.state.lock();
+        let has_others = |waiters: &mut BTreeMap<u64, Waiter>| {
             waiters.remove(&stream.id);
             !waiters.is_empty()
-        });
+        };
+        state.waiters.retain(|_, waiters| has_others(waiters));
+        state.inboxes.retain(|_, waiters| has_others(waiters));
     }
 
     /// Takes the effects of an entry that this replica has applied as the leader.
@@ -118,6 +128,12 @@ impl ShardFeeds {
         let mut locked = None;
         // The last command has the newest head.
         for effect in effects.iter().rev() {
+            if let Effect::Queued { app, bot, last } = effect {
+                let state = locked.get_or_insert_with(|| self.state.lock());
+                if let Some(waiters) = state.inboxes.remove(&(app.to_vec(), bot.to_vec())) {
+                    self.hint((&app[..], &bot[..]), &waiters, Some(*last));
+                }
+            }
             let Effect::Feed { app, change } = effect else { continue };
             let state = locked.get_or_insert_with(|| self.state.lock());
             if !state.changed.contains(&app[..]) {
@@ -129,7 +145,7 @@ impl ShardFeeds {
                 Changed::Other => continue,
             };
             if let Some(waiters) = state.waiters.remove(&app[..]) {
-                self.hint(app, &waiters, head);
+                self.hint((&app[..], &[]), &waiters, head);
             }
         }
     }
@@ -137,11 +153,14 @@ impl ShardFeeds {
     /// This replica has begun or ceased to lead: entries may have been applied without a hint.
     pub(crate) fn leadership_changed(&self) {
         let waiters = std::mem::take(&mut self.state.lock().waiters);
-        waiters.iter().for_each(|(app, waiters)| self.hint(app, waiters, None));
+        waiters.iter().for_each(|(app, waiters)| self.hint((app, &[]), waiters, None));
+        let inboxes = std::mem::take(&mut self.state.lock().inboxes);
+        inboxes.iter().for_each(|((app, bot), waiters)| self.hint((app, bot), waiters, None));
     }
 
-    fn hint(&self, app: &[u8], waiters: &BTreeMap<u64, Waiter>, head: Option<u64>) {
-        let moved = || FeedMoved { shard: self.shard.0, app: String::from_utf8_lossy(app).into_owned(), head };
+    fn hint(&self, (app, inbox): (&[u8], &[u8]), waiters: &BTreeMap<u64, Waiter>, head: Option<u64>) {
+        let text = |id: &[u8]| String::from_utf8_lossy(id).into_owned();
+        let moved = || FeedMoved { shard: self.shard.0, app: text(app), head, inbox: text(inbox) };
         waiters.values().for_each(|waiter| waiter.hint(moved()));
     }
 

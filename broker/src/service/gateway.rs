@@ -317,10 +317,10 @@ impl GatewayStream {
         let (Some(hosted), Ok(app)) = (self.node.replicas.get(ShardId(wait.shard)), AppId::new(&wait.app)) else {
             return;
         };
-        hosted.effects.feeds.wait(&app, Waiter::Remote(self.stream.clone()));
+        hosted.effects.feeds.wait((&app, &wait.inbox), Waiter::Remote(self.stream.clone()));
         if hosted.ready() {
-            let after = wait.after;
-            work.push(Box::pin(async move { feed::moved(&hosted, &app, after).await.map(Out::FeedMoved) }));
+            let (inbox, after) = (wait.inbox.clone(), wait.after);
+            work.push(Box::pin(async move { feed::moved(&hosted, (&app, &inbox), after).await.map(Out::FeedMoved) }));
         }
     }
 

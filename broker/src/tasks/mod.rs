@@ -1,6 +1,7 @@
 //! Background work that a shard's leader does for that shard.
 
 mod batch;
+mod bot_inboxes;
 mod contacts;
 pub(crate) mod eviction;
 pub(crate) mod feeds;

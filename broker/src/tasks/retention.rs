@@ -36,6 +36,7 @@ pub(crate) async fn run(node: Arc<Node>) {
         crate::node::space::sleep_unless_low(&node, Duration::from_millis(every_ms - node.wall_ms() % every_ms)).await;
         for hosted in node.replicas.all().iter().filter(|hosted| hosted.ready() && !node.meta.is_restoring()) {
             shard(&node, hosted).await;
+            Box::pin(super::bot_inboxes::expire(&node, hosted)).await;
             Box::pin(super::ledgers::expire(&node, hosted)).await;
         }
     }

@@ -408,11 +408,18 @@ fn contacts() -> Vec<Op> {
         op!(NoteInvitation { conversation: "i".into(), inviter: "ann".into(), version: 1 }),
         op!(UserConversation { conversation: "direct/ann/cat".into(), seq: 2, request: true }),
         op!(DeclineRequest { conversation: "direct/ann/cat".into() }),
+        op!(ChangeBotInbox { bot: 7, step: Some(change_bot_inbox::Step::Events(BotEvents { updates: vec![bot_update()] })) }),
+        op!(ChangeBotInbox { bot: 7, step: Some(change_bot_inbox::Step::Request(BotRequest { update: Some(bot_update()), client_id: "k".into() })) }),
+        op!(ChangeBotInbox { step: Some(change_bot_inbox::Step::Confirm(1)) }),
         op!(PutSignInCode { hash: vec![1; 32].into(), sealed_token: "x".into(), lifetime_s: 600 }),
         op!(UseSignInCode { hash: vec![1; 32].into(), redeemer: vec![2; 32].into() }),
         op!(UpdateProfile { profile: Some(message!(v1::Profile { name: Some("Cat".into()) })), backend_fields: vec!["@name".into()] }),
         op!(UpdateProfile { profile: Some(message!(v1::Profile { picture: Some(avatar::picture(b"x")) })), avatar: "x".into() }),
     ]
+}
+
+fn bot_update() -> BotUpdateRow {
+    message!(BotUpdateRow { conversation: "i".into(), user: "ann".into(), seq: 2 })
 }
 
 fn key_publication() -> stentor_proto::internal::ChangeKeys {

@@ -163,6 +163,9 @@ pub trait Cluster: Send + Sync + 'static {
     /// Waits until the head of an app's feed in a shard may differ from `after`.
     async fn feed_moved(&self, app: &AppId, shard: ShardId, after: u64);
 
+    /// Waits until the number of a bot's newest update may differ from `after`.
+    async fn inbox_moved(&self, app: &AppId, shard: ShardId, bot: &str, after: u64);
+
     /// Serves `Files/Copy`, which needs the file store.
     async fn copy_file(&self, _: &Handlers, _: &Claims, _: CopyFileRequest) -> Result<File, Refusal> {
         Err(Reason::NoFileStore.with("only gateways serve `Files/Copy`"))

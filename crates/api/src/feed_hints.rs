@@ -1,4 +1,4 @@
-//! Lets a node's consumers wait for a feed's next entry without polling its shard.
+//! Lets a node wait for a feed's next entry, or for a bot's next update, without polling the shard.
 //!
 //! A wait is registered with all replicas of the shard. Only the leader answers: once, when the head moves or when the
 //! leadership changes. A new leader therefore has the waits already. Hints can be lost, so waits are registered again.
@@ -18,7 +18,7 @@ use tokio::{
 /// A registration is repeated after this time. That neither wakes the shard nor reads its disk.
 const RENEW: Duration = Duration::from_secs(15);
 
-/// What the waiters of one app and shard share.
+/// What the waiters of one feed or inbox share.
 #[derive(Clone, Copy, Default)]
 struct Topic {
     /// The head in the latest hint.
@@ -31,17 +31,23 @@ struct Topic {
 
 /// The waiting consumers of one node.
 #[derive(Default)]
-pub struct FeedHints(Mutex<BTreeMap<(u32, String), watch::Sender<Topic>>>);
+pub struct FeedHints(Mutex<BTreeMap<(u32, String, String), watch::Sender<Topic>>>);
 
 impl FeedHints {
-    /// Waits until the head may differ from `after`. `register` sends a wait to all replicas of the shard.
-    pub async fn wait<F>(&self, app: &AppId, shard: ShardId, after: u64, register: impl Fn(FeedWait) -> F)
-    where
+    /// Waits until the head may differ from `after`: that of the bot's inbox, or without a bot that of the feed. `register`
+    /// sends a wait to all replicas of the shard.
+    pub async fn wait<F>(
+        &self,
+        (app, inbox): (&AppId, &str),
+        shard: ShardId,
+        after: u64,
+        register: impl Fn(FeedWait) -> F,
+    ) where
         F: Future<Output = ()>,
     {
         let (topic, mut hints) = {
             let mut topics = self.0.lock();
-            let topic = topics.entry((shard.0, app.to_string())).or_default();
+            let topic = topics.entry((shard.0, app.to_string(), inbox.to_owned())).or_default();
             (topic.clone(), topic.subscribe())
         };
         let resets = hints.borrow().resets;
@@ -50,7 +56,7 @@ impl FeedHints {
             let shared = topic.borrow().registered.filter(|&(position, until)| position == after && until > now);
             let until = shared.map_or(now + RENEW, |(_, until)| until);
             if shared.is_none() {
-                register(FeedWait { shard: shard.0, app: app.to_string(), after }).await;
+                register(FeedWait { shard: shard.0, app: app.to_string(), after, inbox: inbox.to_owned() }).await;
                 // A hint that came meanwhile may have used the registration up.
                 topic.send_if_modified(|topic| {
                     topic.registered = Some((after, until)).filter(|_| hints.has_changed().is_ok_and(|it| !it));
@@ -67,8 +73,8 @@ impl FeedHints {
     }
 
     /// Takes a leader's hint.
-    pub fn moved(&self, FeedMoved { shard, app, head }: FeedMoved) {
-        if let Some(topic) = self.0.lock().get(&(shard, app)) {
+    pub fn moved(&self, FeedMoved { shard, app, head, inbox }: FeedMoved) {
+        if let Some(topic) = self.0.lock().get(&(shard, app, inbox)) {
             topic.send_modify(|topic| {
                 *topic = Topic { head, resets: topic.resets + u64::from(head.is_none()), registered: None };
             });
@@ -99,12 +105,13 @@ mod tests {
             registered.set(registered.get() + 1);
             ready(())
         };
-        let moved = |shard, head| hints.moved(FeedMoved { shard, app: "a".into(), head });
-        let wait = |after| hints.wait(&app, ShardId(1), after, register);
+        let moved = |shard, head| hints.moved(FeedMoved { shard, app: "a".into(), head, inbox: String::new() });
+        let wait = |after| hints.wait((&app, ""), ShardId(1), after, register);
         let (mut first, mut second, mut ahead) = (pin!(wait(5)), pin!(wait(5)), pin!(wait(7)));
         assert_eq!([first.as_mut().now_or_never(), second.as_mut().now_or_never()], [None; 2]);
         assert_eq!(registered.get(), 1);
         moved(2, Some(9));
+        hints.moved(FeedMoved { shard: 1, app: "a".into(), head: None, inbox: "bot".into() });
         hints.renew();
         assert_eq!([first.as_mut().now_or_never(), ahead.as_mut().now_or_never()], [None; 2]);
         assert_eq!(registered.get(), 3);

@@ -261,6 +261,15 @@ pub enum Effect {
         /// How.
         change: crate::feed::Changed,
     },
+    /// A bot's inbox has new updates.
+    Queued {
+        /// The app. This and the next field share the entry's memory.
+        app: Bytes,
+        /// The bot's user.
+        bot: Bytes,
+        /// The number of the newest update.
+        last: u64,
+    },
     /// A user is at or near a limit. `apply` cannot scan rows, so the leader should look for some to evict.
     Crowded {
         /// The tenant.

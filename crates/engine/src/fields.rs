@@ -16,12 +16,20 @@ use crate::entities::check_text;
 pub const PUSH_TEXT: &str = "stentor.push_text";
 /// The field that suppresses the message's push notification, unless its value is `false`.
 pub const PUSH_SILENT: &str = "stentor.push_silent";
+/// The field with the buttons under a bot's message.
+pub const BUTTONS: &str = "stentor.buttons";
+/// The field with a bot's reply keyboard.
+pub const KEYBOARD: &str = "stentor.keyboard";
 
-/// Fields of one message. This and the next two are frozen: other values need a new apply level.
+/// Fields of one message. This and the next three are frozen: other values need a new apply level.
 const FIELDS: usize = 32;
 const NAME_BYTES: usize = 64;
 /// Names, values and encoded entities together.
 const BYTES: usize = 2 * 1024;
+/// The same with buttons or a keyboard, including tags and lengths: all that the largest header leaves.
+const BYTES_WITH_BUTTONS: usize = 3_000;
+/// An upper bound of the tags and lengths around one entity.
+const ENTITY_OVERHEAD_BYTES: usize = 4;
 /// An upper bound of the tags and lengths around one field in a header.
 const FIELD_OVERHEAD_BYTES: usize = 9;
 
@@ -35,14 +43,27 @@ pub fn check(fields: &BTreeMap<String, String>, entities: &[TextEntity]) -> Resu
     }
     let reason = Reason::BadFields;
     reason.at_most("fields", fields.len(), FIELDS, "entries")?;
-    let bytes = text_bytes(fields) + entities.iter().map(Message::encoded_len).sum::<usize>();
-    reason.at_most("fields", bytes, BYTES, "bytes together with `entities`")?;
+    let entity_bytes = entities.iter().map(Message::encoded_len).sum::<usize>();
+    let buttons = [BUTTONS, KEYBOARD].into_iter().filter_map(|name| Some(name.len() + fields.get(name)?.len()));
+    let button_bytes: usize = buttons.sum();
+    reason.at_most(
+        "fields",
+        text_bytes(fields) - button_bytes + entity_bytes,
+        BYTES,
+        "bytes together with `entities`",
+    )?;
+    if button_bytes > 0 {
+        let bytes = header_bytes(fields) + entity_bytes + entities.len() * ENTITY_OVERHEAD_BYTES;
+        reason.at_most("fields", bytes, BYTES_WITH_BUTTONS, "bytes together with buttons and `entities`")?;
+    }
+    #[cfg(feature = "server")]
+    crate::bot::buttons::check(fields)?;
     fields.iter().try_for_each(|(name, value)| {
         if name.is_empty() || check_text(reason, "", name, NAME_BYTES, false).is_err() {
             let expected = format!("1 to {NAME_BYTES} bytes without control characters");
             return Err(reason.invalid("fields", format!("keyed by {}", quoted(name)), expected));
         }
-        check_text(reason, "fields", value, BYTES, true)
+        check_text(reason, "fields", value, BYTES_WITH_BUTTONS, true)
     })
 }
 
@@ -60,7 +81,7 @@ mod tests {
     use stentor_proto::{
         Bytes,
         record::MAX_HEADER_BYTES,
-        v1::{EntityKind, EventHeader},
+        v1::{Attachment, EntityKind, EventHeader},
     };
 
     use super::*;
@@ -83,6 +104,20 @@ mod tests {
         ] {
             assert_eq!(check(&fields, entities).map_err(Reason::from), Err(Reason::BadFields), "{fields:?}");
         }
+    }
+
+    #[test]
+    fn the_largest_header_with_buttons_fits_into_a_record() {
+        let padded = |bytes| BTreeMap::from([(BUTTONS.to_owned(), format!("{:bytes$}", r#"{"rows":[]}"#))]);
+        let most = BYTES_WITH_BUTTONS - BUTTONS.len() - FIELD_OVERHEAD_BYTES;
+        assert_eq!([most, most + 1].map(|bytes| check(&padded(bytes), &[]).is_ok()), [true, false]);
+        let long = |bytes| Bytes::from(vec![b'x'; bytes]);
+        let (sender, device, client_id, content_type) = (long(128), long(64), long(64), long(128));
+        let file = Attachment { id: "0".repeat(32), kind: 1, width: u32::MAX, height: u32::MAX };
+        let (fields, files) = (padded(most), vec![file; 10]);
+        let header = EventHeader { fields, files, sender, device, client_id, content_type, ..Default::default() };
+        // A message has 11 numbers and 4 flags or kinds.
+        assert!(header.encoded_len() + 11 * 12 + 4 * 3 <= MAX_HEADER_BYTES, "{}", header.encoded_len());
     }
 
     #[test]

@@ -351,6 +351,14 @@ row_kinds! {
     0x36 ArchiveEntry: ArchiveEntry(ArchiveEntryRow),              5 Id        Owned     Never   Rows     IfAbsent;
     /// The bytes of that part, under the same sub key.
     0x37 ArchiveData: ArchiveData(ArchiveDataRow),                 5 Id        Owned     Never   Rows     IfAbsent;
+    /// The counters of a bot's inbox.
+    0x38 BotInbox: BotInbox(BotInboxRow),                          5 Empty     Owned     Never   Rows     IfAbsent;
+    /// The commands that clients suggest for a bot.
+    0x39 BotCommands: BotCommands(BotCommandsRow),                 5 Empty     Owned     Never   Rows     IfAbsent;
+    /// An update that a bot has not confirmed. The erasure of a user whom it names removes it too. Sub key: its index.
+    0x3a BotUpdate: BotUpdate(BotUpdateRow, Box),                  5 Seq       Owned     Stale   Rows     IfAbsent;
+    /// The user or conversation behind a bot's number. It is erased like an update. Sub key: the `i64` number.
+    0x3b BotNumber: BotNumber(BotNumberRow, Box),                  5 Id        Owned     Stale   Rows     IfAbsent;
     /// Cluster id, apply level and gossip keys.
     0x41 Cluster: Cluster(ClusterRow, Box),                        1 Empty     NoName    Never   Local    Refused;
     /// An app's signing keys. Sub key: app.

@@ -208,6 +208,7 @@ operations! {
     PutAppConfig PutIntegrations PutSafeguards Suspend
     PutSignInCode UseSignInCode
     ChangePush ChangeKeys
+    ChangeBotInbox
     ChangeFeed TrimFeed
     FileReport ReviewReport AppendAudit ForgetInLedger ExpireLedger RestoreLedger RemoveLedger
 }

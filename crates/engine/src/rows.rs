@@ -127,6 +127,8 @@ impl Row {
             Self::UserConversation(row) => small(&[row.seq, row.user_seq]),
             Self::Blocked(row) => small(&[row.seq]),
             Self::Invitation(row) => small(&[row.version]),
+            Self::BotInbox(row) => row.confirmed <= row.last && small(&[row.last, row.dropped]),
+            Self::BotNumber(row) => row.keys.iter().all(|key| small(&[key.index])),
             Self::Social(row) => small(&[row.clock]),
             Self::Contact(row) => small(&[row.version]),
             Self::UserKeys(row) => small(&[row.clock, row.archive_bytes]) && row.archive_parts < u32::MAX / 2,

@@ -176,12 +176,20 @@ struct Pages {
 
 /// The hint for a wait that has just been registered, if this replica leads and the head is not `after`. It needs no lease,
 /// so a parked shard stays parked: a wrong hint costs one read.
-pub(crate) async fn moved(hosted: &HostedShard, app: &AppId, after: u64) -> Option<FeedMoved> {
+pub(crate) async fn moved(hosted: &HostedShard, (app, inbox): (&AppId, &str), after: u64) -> Option<FeedMoved> {
     if !hosted.ready() {
         return None;
     }
-    let head = Feed::open(hosted, app.as_str()).await.ok()?.head;
-    (head != after).then(|| FeedMoved { shard: hosted.shard.0, app: app.to_string(), head: Some(head) })
+    let head = match inbox {
+        "" => Feed::open(hosted, app.as_str()).await.ok()?.head,
+        bot => super::bot_inbox::last(hosted, app, bot).await?,
+    };
+    (head != after).then(|| FeedMoved {
+        shard: hosted.shard.0,
+        app: app.to_string(),
+        head: Some(head),
+        inbox: inbox.into(),
+    })
 }
 
 impl Query for FeedRead {

@@ -262,7 +262,11 @@ impl Cluster for Api {
     }
 
     async fn feed_moved(&self, app: &AppId, shard: ShardId, after: u64) {
-        crate::node::feed_waits::moved(&self.node, app, shard, after).await;
+        crate::node::feed_waits::moved(&self.node, (app, ""), shard, after).await;
+    }
+
+    async fn inbox_moved(&self, app: &AppId, shard: ShardId, bot: &str, after: u64) {
+        crate::node::feed_waits::moved(&self.node, (app, bot), shard, after).await;
     }
 
     /// Streams end where devices' connections do.

@@ -1,5 +1,9 @@
 //! Bots: their scopes, their inboxes and the buttons of their messages (docs/bots.md).
 
+pub mod audience;
+pub mod buttons;
+pub mod inbox;
 pub mod methods;
+pub mod numbers;
 pub mod registry;
 pub mod scope;

@@ -105,7 +105,7 @@ fn sample(kind: Kind) -> Option<Row> {
     })
 }
 
-/// The same for a user's push tokens and keys.
+/// The same for a user's push tokens and keys, and for a bot's inbox.
 #[rustfmt::skip]
 fn sample_of_devices(kind: Kind) -> Row {
     match kind {
@@ -117,6 +117,10 @@ fn sample_of_devices(kind: Kind) -> Row {
         Kind::KeyChange => internal::KeyChangeRow { version: 1, ..Default::default() }.into(),
         Kind::ArchiveEntry => internal::ArchiveEntryRow { version: 1, bytes: 1 }.into(),
         Kind::ArchiveData => internal::ArchiveDataRow { data: "x".into() }.into(),
+        Kind::BotInbox => internal::BotInboxRow { last: 1, ..Default::default() }.into(),
+        Kind::BotCommands => internal::BotCommandsRow { commands: vec![Default::default()] }.into(),
+        Kind::BotUpdate => internal::BotUpdateRow { seq: OLD, ..Default::default() }.into(),
+        Kind::BotNumber => internal::BotNumberRow { queued_seq: OLD, ..Default::default() }.into(),
         _ => panic!("{kind:?} has no sample"),
     }
 }

@@ -106,6 +106,7 @@ async fn open_consumers(api: &Api, view: &MetaView) -> Result<(), Refusal> {
         names.extend(settings.webhooks.iter().map(|it| webhook::consumer_name(&it.id)));
         names.extend(settings.kafka.is_some().then(|| webhook::kafka::CONSUMER.to_owned()));
         names.extend(push::is_active(settings).then(|| push::CONSUMER.to_owned()));
+        names.extend((!settings.bots.is_empty()).then(|| stentor_engine::bot::audience::CONSUMER.to_owned()));
         wanted.extend(names.into_iter().map(|name| (app.clone(), name)));
     }
     let opened: Vec<_> = wanted.iter().map(|(app, name)| handlers.open_consumer(app, name)).collect();

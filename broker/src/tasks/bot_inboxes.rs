@@ -1,0 +1,50 @@
+//! Expires the updates that bots have not confirmed in time. It reads the local replica, so a shard with nothing to expire
+//! stays parked.
+
+use stentor_engine::{
+    bot::inbox::{self, KEPT_MS},
+    command,
+    key::{Entity, Kind},
+    rows::Row,
+};
+use stentor_proto::{
+    ids::{AppId, UserId},
+    internal::change_bot_inbox::Step,
+};
+
+use crate::{
+    node::{Node, router},
+    query::reader::NotRead,
+    replica::shard::HostedShard,
+};
+
+/// Updates that one scan reads. Most scans end at the first.
+const PAGE: usize = 128;
+
+/// Visits the inboxes that lie in this shard.
+pub(super) async fn expire(node: &Node, hosted: &HostedShard) {
+    let Some(view) = node.meta.view() else { return };
+    for (app, settings) in &view.integrations {
+        for bot in settings.bots.iter().filter_map(|stored| stored.bot.as_ref()) {
+            let (Ok(app), Ok(user)) = (AppId::new(app), UserId::new(&bot.user)) else { continue };
+            if let Err(why) = expire_one(node, hosted, &app, &user).await {
+                tracing::warn!(event = "expiry_failed", shard = %hosted.shard, ?why, "old updates stay until the next round");
+            }
+        }
+    }
+}
+
+async fn expire_one(node: &Node, hosted: &HostedShard, app: &AppId, bot: &UserId) -> Result<(), NotRead> {
+    let (entity, cutoff_ms) = (Entity::user(app.as_str(), bot.as_str()), node.wall_ms().saturating_sub(KEPT_MS));
+    let (prefix, mut after) = (entity.key(Kind::BotUpdate, &[]), None);
+    while hosted.ready() && hosted.has(app.as_str(), bot.as_str()) {
+        let rows = hosted.reader.scan(prefix.as_bytes(), after.as_ref(), PAGE).await?;
+        let is_old = |row: &Row| matches!(row, Row::BotUpdate(update) if update.time_ms < cutoff_ms);
+        let Some((last, _)) = rows.into_iter().take_while(|(_, row)| is_old(row)).last() else { break };
+        let index = last.as_bytes().last_chunk().map_or(0, |index| u64::from_be_bytes(*index));
+        let made = inbox::change(app, (bot, 0), Step::Expire(index.saturating_add(hosted.reader.seq_floor())));
+        router::propose(node, hosted.shard, command::encode(&made)).await?.into_result()?;
+        after = Some(last);
+    }
+    Ok(())
+}

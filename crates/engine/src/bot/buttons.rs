@@ -1,0 +1,221 @@
+//! The message fields that hold buttons and reply keyboards (docs/bots.md, "Buttons"). `apply` checks them, so the rules are
+//! frozen: others need a new apply level.
+
+use std::{collections::BTreeMap, net::Ipv4Addr};
+
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use stentor_proto::{reason::Reason, v1::Refusal};
+
+use crate::entities::check_text;
+pub use crate::fields::{BUTTONS, KEYBOARD};
+
+/// The field with the id of the stream that a message ends.
+pub const STREAM: &str = "stentor.stream";
+/// Bytes of a stream's id.
+pub const STREAM_BYTES: usize = 64;
+
+const MAX_BUTTONS: usize = 100;
+const TEXT_BYTES: usize = 256;
+const DATA_BYTES: usize = 64;
+
+type Fields = BTreeMap<String, String>;
+
+/// One button. Under a message it has exactly one of `data`, `url` and `app`; in a keyboard at most `app`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Button {
+    /// Its label.
+    pub text: String,
+    /// What the bot gets when it is pressed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data: Option<String>,
+    /// The page that it opens.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub url: Option<String>,
+    /// The mini-app that it opens.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<String>,
+}
+
+/// The value of [`BUTTONS`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Buttons {
+    /// From top to bottom.
+    pub rows: Vec<Vec<Button>>,
+}
+
+/// The value of [`KEYBOARD`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Keyboard {
+    /// From top to bottom.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub rows: Vec<Vec<Button>>,
+    /// Clients hide it after one press.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub once: bool,
+    /// Shown in the empty composer.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub placeholder: String,
+    /// Removes the bot's earlier keyboard.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub remove: bool,
+}
+
+/// Whether the message has a button with this data.
+pub fn has_data(fields: &Fields, data: &str) -> bool {
+    let buttons = parse::<Buttons>(fields, BUTTONS).ok().flatten().unwrap_or_default();
+    buttons.rows.iter().flatten().any(|button| button.data.as_deref() == Some(data))
+}
+
+/// The label of the button that opens this mini-app, under the message or in its keyboard.
+pub fn app_text(fields: &Fields, url: &str) -> Option<String> {
+    let buttons = parse::<Buttons>(fields, BUTTONS).ok().flatten().unwrap_or_default();
+    let keyboard = parse::<Keyboard>(fields, KEYBOARD).ok().flatten().unwrap_or_default();
+    let mut all = buttons.rows.into_iter().chain(keyboard.rows).flatten();
+    all.find(|button| button.app.as_deref() == Some(url)).map(|button| button.text)
+}
+
+/// Validates the fields of this module. Their size is checked already.
+pub(crate) fn check(fields: &Fields) -> Result<(), Refusal> {
+    if let Some(Buttons { rows }) = parse(fields, BUTTONS)? {
+        check_rows(BUTTONS, &rows)?;
+    }
+    if let Some(Keyboard { rows, placeholder, remove, .. }) = parse(fields, KEYBOARD)? {
+        if remove != rows.is_empty() {
+            return Err(Reason::BadFields.with(format!("`{KEYBOARD}` needs either `rows` or `remove`")));
+        }
+        check_text(Reason::BadFields, &format!("{KEYBOARD}.placeholder"), &placeholder, TEXT_BYTES, false)?;
+        check_rows(KEYBOARD, &rows)?;
+    }
+    fields.get(STREAM).map_or(Ok(()), |id| check_text(Reason::BadFields, STREAM, id, STREAM_BYTES, false))
+}
+
+/// The value is part of the message, so a refusal shows only the place of the error.
+fn parse<T: DeserializeOwned>(fields: &Fields, name: &str) -> Result<Option<T>, Refusal> {
+    let Some(json) = fields.get(name) else { return Ok(None) };
+    let invalid = |column: usize| {
+        let expected = r#"JSON such as {"rows":[[{"text":"…"}]]}"#;
+        Reason::BadFields.invalid(name, format!("invalid at column {column}"), expected)
+    };
+    let value: serde_json::Value = serde_json::from_str(json).map_err(|error| invalid(error.column()))?;
+    // Serde also reads a struct from an array, which no client does.
+    let rows = value["rows"].as_array().into_iter().flatten();
+    let mut buttons = rows.filter_map(serde_json::Value::as_array).flatten();
+    if !value.is_object() || !buttons.all(serde_json::Value::is_object) {
+        return Err(invalid(1));
+    }
+    serde_json::from_str(json).map(Some).map_err(|error| invalid(error.column()))
+}
+
+fn check_rows(name: &str, rows: &[Vec<Button>]) -> Result<(), Refusal> {
+    Reason::BadFields.at_most(name, rows.iter().map(Vec::len).sum(), MAX_BUTTONS, "buttons")?;
+    Reason::BadFields.at_most(name, rows.len(), MAX_BUTTONS, "rows")?;
+    for (y, row) in rows.iter().enumerate() {
+        for (x, button) in row.iter().enumerate() {
+            if let Err(problem) = check_button(button, name == KEYBOARD) {
+                return Err(Reason::BadFields.with(format!("`{name}.rows[{y}][{x}]` needs {problem}")));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The error says what the button lacks.
+fn check_button(Button { text, data, url, app }: &Button, in_keyboard: bool) -> Result<(), &'static str> {
+    let is_label = !text.trim().is_empty() && check_text(Reason::BadFields, "", text, TEXT_BYTES, true).is_ok();
+    let (is_valid, problem) = match (data, url, app) {
+        _ if !is_label => (false, "a `text` of 1 to 256 bytes without control characters"),
+        (None, None, Some(app)) => (is_app_url(app), "an `app` with https, or with http on a loopback address"),
+        _ if in_keyboard => (data.is_none() && url.is_none(), "no `data` and no `url`"),
+        (Some(data), None, None) => ((1..=DATA_BYTES).contains(&data.len()), "`data` of 1 to 64 bytes"),
+        (None, Some(url), None) => (is_web_url(url), "a `url` with http or https, without spaces or a password"),
+        _ => (false, "exactly one of `data`, `url` and `app`"),
+    };
+    if is_valid { Ok(()) } else { Err(problem) }
+}
+
+/// Whether it is an http or https address that a client may open.
+pub fn is_web_url(url: &str) -> bool {
+    authority(url).is_some()
+}
+
+fn is_app_url(url: &str) -> bool {
+    authority(url).is_some_and(|(is_secure, authority)| {
+        let has_port = |(_, port): &(&str, &str)| port.bytes().all(|byte| byte.is_ascii_digit());
+        let host = authority.rsplit_once(':').filter(has_port).map_or(authority, |(host, _)| host);
+        let is_local = host == "[::1]" || host.eq_ignore_ascii_case("localhost");
+        is_secure || is_local || host.parse::<Ipv4Addr>().is_ok_and(|address| address.is_loopback())
+    })
+}
+
+/// Whether the scheme is https, and the host with its port. A user name or a backslash could disguise the host.
+fn authority(url: &str) -> Option<(bool, &str)> {
+    let (scheme, rest) = url.split_once("://")?;
+    let (is_secure, authority) = (scheme.eq_ignore_ascii_case("https"), rest.split(['/', '?', '#']).next()?);
+    let is_plain = !url.contains(|c: char| c.is_control() || c.is_whitespace()) && !authority.contains(['@', '\\']);
+    let is_web = is_secure || scheme.eq_ignore_ascii_case("http");
+    (is_web && is_plain && !authority.is_empty()).then_some((is_secure, authority))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn field(name: &str, json: &str) -> Fields {
+        [(name.to_owned(), json.to_owned())].into()
+    }
+
+    fn one(name: &str, members: &str) -> Fields {
+        field(name, &format!(r#"{{"rows":[[{{"text":"Go"{members}}}]]}}"#))
+    }
+
+    #[test]
+    fn valid_buttons_pass_and_are_found() {
+        for fields in [
+            one(BUTTONS, r#","data":"a\nb","style":"unknown members are ignored""#),
+            one(BUTTONS, r#","url":"HTTP://example.com/a@b""#),
+            one(BUTTONS, r#","app":"http://127.0.0.1:80/game""#),
+            one(BUTTONS, r#","app":"http://[::1]""#),
+            one(KEYBOARD, ""),
+            field(BUTTONS, r#"{"rows":[]}"#),
+            field(KEYBOARD, r#"{"remove":true}"#),
+        ] {
+            assert_eq!(crate::fields::check(&fields, &[]), Ok(()), "{fields:?}");
+        }
+        let (data, app) = (one(BUTTONS, r#","data":"1""#), one(KEYBOARD, r#","app":"https://a.example""#));
+        assert!(has_data(&data, "1") && !has_data(&data, "") && !has_data(&app, "1"));
+        assert_eq!(
+            [app_text(&app, "https://a.example"), app_text(&app, "https://b.example")],
+            [Some("Go".into()), None]
+        );
+    }
+
+    #[test]
+    fn invalid_buttons_are_refused_without_their_content() {
+        let many = format!(r#"{{"rows":[[{}]]}}"#, vec![r#"{"text":"x","data":"1"}"#; 101].join(","));
+        for fields in [
+            one(BUTTONS, ""),
+            one(BUTTONS, r#","data":"""#),
+            one(BUTTONS, &format!(r#","data":"{}""#, "é".repeat(33))),
+            one(BUTTONS, r#","data":"1","url":"https://example.com""#),
+            one(BUTTONS, r#","data":"1","data":"2""#),
+            one(BUTTONS, r#","url":"javascript://secret/%0Aalert(1)""#),
+            one(BUTTONS, r#","url":"https://bank.example@secret.example""#),
+            one(BUTTONS, r#","url":"https:///secret""#),
+            one(BUTTONS, r#","app":"http://secret.example""#),
+            one(BUTTONS, r#","app":"http://localhost.secret.example""#),
+            one(KEYBOARD, r#","data":"secret""#),
+            field(BUTTONS, r#"{"rows":"secret"}"#),
+            field(BUTTONS, r#"{"rows":[[["secret","1"]]]}"#),
+            field(BUTTONS, r#"{"rows":[[{"text":" ","data":"1"}]]}"#),
+            field(BUTTONS, "[[]]"),
+            field(BUTTONS, &"[".repeat(1_000)),
+            field(BUTTONS, &many),
+            field(KEYBOARD, "{}"),
+            field(STREAM, &"x".repeat(65)),
+        ] {
+            let refusal = crate::fields::check(&fields, &[]).unwrap_err();
+            assert!(refusal.reason == "BAD_FIELDS" && !refusal.message.contains("secret"), "{fields:?}: {refusal:?}");
+        }
+    }
+}

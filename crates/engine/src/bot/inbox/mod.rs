@@ -1,0 +1,211 @@
+//! A bot's inbox: numbered references to what has happened, in the rows of the bot's user.
+//!
+//! An update's number is its index plus the shard's seq floor. After a restore or a rescue, the number that a bot has last
+//! confirmed is therefore below all stored updates, and confirms none that the bot has not seen.
+
+mod queue;
+#[cfg(test)]
+mod tests;
+
+use stentor_proto::{
+    ids::{AppId, ApplyLevel, ClientId, ConversationId, Seq, UserId},
+    internal::{
+        BotCommandsRow, BotInboxRow, BotUpdateRow, ChangeBotInbox, Command, change_bot_inbox::Step, command::Op,
+    },
+    reason::Reason,
+    text::quoted,
+    v1::{BotCommand, BotInbox, Refusal},
+};
+
+use super::numbers::other_user;
+use crate::{
+    apply::Txn,
+    command,
+    effect::Outcome,
+    entities::check_text,
+    key::{Entity, Kind, RowKey},
+    operation::{Operation, Scope, Stop, id},
+    rows::{Row, Rows},
+    rules::{LEVEL_5, Rules},
+    state,
+};
+
+/// Unconfirmed updates of one bot. This and the other limits of `apply` are frozen: other values need a new apply level.
+pub const CAPACITY: u64 = 100_000;
+/// How long an unconfirmed update is kept.
+pub const KEPT_MS: u64 = 7 * 86_400_000;
+/// Updates that one command adds, and one read returns.
+pub const BATCH: usize = 100;
+/// Bytes of a private command, a mini-app's result or a private answer.
+pub const DATA_BYTES: usize = 4 * 1024;
+/// Bytes of a webhook's error, a button's label, a payment's id or a command's description.
+pub const LABEL_BYTES: usize = 256;
+/// Updates that one command removes.
+const REMOVED_AT_ONCE: u64 = 1_024;
+const MAX_COMMANDS: usize = 100;
+const NAME_BYTES: usize = 32;
+
+/// The kinds of an inbox's rows, ascending.
+pub const KINDS: [Kind; 4] = [Kind::BotInbox, Kind::BotCommands, Kind::BotUpdate, Kind::BotNumber];
+
+/// The inbox's counters.
+pub fn head_key(bot: &Entity) -> RowKey {
+    bot.key(Kind::BotInbox, &[])
+}
+
+/// The bot's commands.
+pub fn commands_key(bot: &Entity) -> RowKey {
+    bot.key(Kind::BotCommands, &[])
+}
+
+/// An update.
+pub fn update_key(bot: &Entity, index: u64) -> RowKey {
+    bot.key(Kind::BotUpdate, &[&index.to_be_bytes()])
+}
+
+/// What a user's or a conversation's number stands for.
+pub fn number_key(bot: &Entity, number: i64) -> RowKey {
+    bot.key(Kind::BotNumber, &[&number.to_be_bytes()])
+}
+
+/// Changes the inbox of the bot with this user id and number.
+pub fn change(app: &AppId, (user, bot): (&UserId, u64), step: Step) -> Command {
+    command::of(app, user.as_str(), Op::ChangeBotInbox(ChangeBotInbox { bot, step: Some(step) }))
+}
+
+/// The counters as the API shows them.
+pub fn state_of(head: &BotInboxRow) -> BotInbox {
+    BotInbox {
+        pending: head.last.saturating_sub(head.confirmed),
+        dropped: head.dropped,
+        last_error: head.last_error.clone(),
+        last_error_ms: head.last_error_ms,
+    }
+}
+
+/// The index up to which a bot's `after` confirms updates. A number that was never given out confirms nothing: the bot has
+/// it from another server or from an earlier bot, and would otherwise lose every update.
+pub fn confirmed_by(head: &BotInboxRow, floor: u64, after: u64) -> u64 {
+    after.checked_sub(floor).filter(|&index| index <= head.last).unwrap_or(0).max(head.confirmed)
+}
+
+/// Whether a row of an inbox names this user, and must go when the user is erased.
+pub fn names(row: &Row, user: &str) -> bool {
+    match row {
+        Row::BotUpdate(row) => row.user == user || row.subject == user || other_user(&row.conversation, user).is_some(),
+        Row::BotNumber(row) => row.user == user || other_user(&row.conversation, user).is_some(),
+        _ => false,
+    }
+}
+
+impl Operation for ChangeBotInbox {
+    const SCOPE: Scope = Scope::User;
+    const SINCE: ApplyLevel = LEVEL_5;
+
+    fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
+        match self.step.as_ref().ok_or(Reason::Malformed)? {
+            Step::Events(events) => {
+                Reason::Malformed.at_most("updates", events.updates.len(), BATCH, "entries")?;
+                events.updates.iter().try_for_each(check_update)
+            }
+            Step::Request(request) => {
+                let update = request.update.as_ref().ok_or(Reason::Malformed)?;
+                ClientId::check_field("clientId", request.client_id.as_bytes())?;
+                id(UserId::check(update.user.as_bytes()))?;
+                check_update(update)
+            }
+            Step::Remember(names) => {
+                Reason::Malformed.at_most("users", names.users.len(), BATCH, "entries")?;
+                check_names(&names.conversation, &names.users)
+            }
+            Step::Commands(row) => check_commands(&row.commands),
+            Step::Error(error) => Reason::Malformed.at_most("error", error.len(), LABEL_BYTES, "bytes"),
+            Step::Confirm(_) | Step::Expire(_) => Ok(()),
+        }
+    }
+
+    fn prefetch(&self, bot: &Entity, visit: &mut dyn FnMut(RowKey)) {
+        visit(head_key(bot));
+    }
+
+    fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        let entity = Entity::user(txn.app(), txn.target());
+        let mut head = state::read::<BotInboxRow>(txn.rows, &head_key(&entity))?.cloned().unwrap_or_default();
+        match self.step.as_ref().ok_or(Reason::Malformed)? {
+            Step::Events(events) => queue::events(txn, (self.bot, head), &events.updates),
+            Step::Request(request) => queue::request(txn, (self.bot, head), request),
+            Step::Remember(names) => queue::remember(txn, self.bot, names),
+            Step::Confirm(number) => Ok(confirm(txn, (&entity, head), *number, false)),
+            Step::Expire(number) => Ok(confirm(txn, (&entity, head), *number, true)),
+            Step::Commands(row) => {
+                txn.rows.put(commands_key(&entity), BotCommandsRow::clone(row).into());
+                Ok(Outcome::Done)
+            }
+            Step::Error(error) => {
+                head.last_error_ms = if error.is_empty() { 0 } else { txn.ctx.shown().0 };
+                head.last_error.clone_from(error);
+                txn.rows.put(head_key(&entity), head.into());
+                Ok(Outcome::Done)
+            }
+        }
+    }
+}
+
+/// The outcome's seq is the number up to which the inbox is empty now.
+fn confirm<R: Rows>(
+    txn: &mut Txn<'_, R>,
+    (entity, mut head): (&Entity, BotInboxRow),
+    number: u64,
+    is_expiry: bool,
+) -> Outcome {
+    let upto = confirmed_by(&head, txn.rows.seq_floor(), number).min(head.confirmed + REMOVED_AT_ONCE);
+    if upto > head.confirmed {
+        head.dropped += if is_expiry { upto - head.confirmed } else { 0 };
+        remove_upto(txn.rows, entity, &mut head, upto);
+        txn.rows.put(head_key(entity), head.into());
+    }
+    numbered(txn, upto, false)
+}
+
+fn remove_upto(rows: &mut impl Rows, entity: &Entity, head: &mut BotInboxRow, upto: u64) {
+    (head.confirmed + 1..=upto).for_each(|index| rows.remove(&update_key(entity, index)));
+    head.confirmed = upto;
+}
+
+/// An outcome whose seq is the number of this index.
+fn numbered<R: Rows>(txn: &Txn<'_, R>, index: u64, repeat: bool) -> Outcome {
+    Outcome::Accepted {
+        seq: Seq(index + txn.rows.seq_floor()),
+        stamp: txn.ctx.shown(),
+        repeat,
+        version: Default::default(),
+    }
+}
+
+fn check_update(update: &BotUpdateRow) -> Result<(), Refusal> {
+    check_names(&update.conversation, [&update.user, &update.subject])?;
+    Reason::BodyTooLarge.at_most("data", update.data.len(), DATA_BYTES, "bytes")?;
+    Reason::Malformed.at_most("button", update.button.len().max(update.payment.len()), LABEL_BYTES, "bytes")
+}
+
+fn check_names<'a>(conversation: &str, users: impl IntoIterator<Item = &'a String>) -> Result<(), Refusal> {
+    ConversationId::check_field("conversation", conversation.as_bytes())?;
+    let mut named = users.into_iter().filter(|user| !user.is_empty());
+    named.try_for_each(|user| UserId::check_field("user", user.as_bytes()).map(drop))
+}
+
+fn check_commands(commands: &[BotCommand]) -> Result<(), Refusal> {
+    Reason::Malformed.at_most("commands", commands.len(), MAX_COMMANDS, "entries")?;
+    for (index, BotCommand { name, description, .. }) in commands.iter().enumerate() {
+        let invalid = |expected| Reason::Malformed.invalid(&format!("commands[{index}].name"), quoted(name), expected);
+        let is_name = name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'));
+        if !is_name || !(1..=NAME_BYTES).contains(&name.len()) {
+            return Err(invalid("1 to 32 of a-z, 0-9 and \"_\""));
+        }
+        if commands[..index].iter().any(|earlier| earlier.name == *name) {
+            return Err(invalid("a name that no other command has"));
+        }
+        check_text(Reason::Malformed, &format!("commands[{index}].description"), description, LABEL_BYTES, false)?;
+    }
+    Ok(())
+}
