@@ -13,7 +13,7 @@ const FIELD = "stentor.forwarded_from";
 /** Stands for an erased author. No user id has a slash. */
 const NOBODY = "/";
 
-/** Not a deleted, vanishing or undecryptable message, an invitation or the press of a button. */
+/** Not a deleted, vanishing or undecryptable message, an invitation, an invoice or the press of a button. */
 export function canForward(event: Event): boolean {
   const type = contentOf(event)?.type;
   const vanishes = event.vanishesMs > 0n || event.vanishAfterReadMs > 0n;
@@ -23,6 +23,7 @@ export function canForward(event: Event): boolean {
     !vanishes &&
     type !== "invitation" &&
     type !== "press" &&
+    !event.contentType.endsWith(".invoice+json") &&
     event.contentType !== UNDECRYPTABLE
   );
 }

@@ -19,6 +19,7 @@ pub(crate) static ASSETS: &[File] = &[
     File { is_for_anybody: true, ..built!("/stentor-stores.js") },
     File { is_for_anybody: true, ..built!("/stentor-offline.js") },
     File { is_for_anybody: true, ..built!("/stentor-calls.js") },
+    File { is_for_anybody: true, ..built!("/stentor-bots.js") },
     File { is_for_anybody: true, ..built!("/stentor-livekit.js") },
     File { is_for_anybody: true, ..built!("/stentor-livekit-worker.js") },
     File { is_for_anybody: true, ..built!("/stentor-encryption.js") },

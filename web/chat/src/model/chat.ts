@@ -166,6 +166,7 @@ export class Chat {
     if (this.current.value === room) this.open(undefined);
     this.#opened = this.#opened.filter((other) => other !== room);
     room.shown.value = undefined;
+    room.bots.answers.clear();
     room.release();
   }
 
@@ -235,6 +236,7 @@ export class Chat {
       }
     });
     client.on("event", (event, conversation) => this.#rooms.get(conversation)?.onEvent(event));
+    client.on("signal", (signal) => this.#rooms.get(signal.conversation)?.bots.onSignal(signal));
     client.on("skipped", (conversation) => this.current.value?.id === conversation && this.current.value.refresh());
     client.on("ended", (conversation, why) => {
       if (GONE.includes(why.reason)) this.#drop(this.#rooms.get(conversation), why);

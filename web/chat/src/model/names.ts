@@ -23,6 +23,11 @@ export abstract class Names {
   /** A short form of the id if another user has a name that looks the same; otherwise empty. */
   readonly hint = (user: string): string => (this.name(user) === user ? "" : this.#namesakes.hint(user));
 
+  /** The server sets this field on the profiles of bots, and removes it from all others. */
+  isBot(user: string): boolean {
+    return !!user && this.profile(user)?.fields["stentor.bot"] === "true";
+  }
+
   /** The name with its hint. Use it wherever people are listed or named as senders. */
   readonly label = (user: string): string => {
     const [name, hint] = [this.name(user), this.hint(user)];

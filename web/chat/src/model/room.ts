@@ -19,6 +19,7 @@ import {
   type Timeline,
 } from "@stentor/client";
 import { isCallDetail } from "../text/calls.js";
+import { RoomBots } from "./bots.js";
 import type { Chat } from "./chat.js";
 import { coalesce } from "./coalesce.js";
 import { trimmed } from "./compose.js";
@@ -66,6 +67,7 @@ export class Room {
   readonly outcomes: Outcomes;
   readonly draft: Draft;
   readonly scheduled: Scheduled = new Scheduled(this);
+  readonly bots: RoomBots = new RoomBots(this);
   /** The other user of a direct conversation. */
   readonly partner: string | undefined;
   readonly #writings = new Map<bigint, Writing>();
@@ -212,6 +214,7 @@ export class Room {
   }
 
   onEvent(event: Event): void {
+    this.bots.onEvent(event);
     if (event.relation === Relation.COMMIT && this.isEncrypted) return;
     const changesShown = !isMessage(event) && !event.call && (!event.aboutSeq || OF_SHOWN.includes(event.relation));
     const isNeeded = this.chat.current.value === this || (event.details && this.shown.value);

@@ -6,6 +6,7 @@ import { useEffect, useLayoutEffect } from "preact/hooks";
 import type { Chat } from "../model/chat.js";
 import { summary } from "../text/words.js";
 import { t } from "../texts/index.js";
+import { BotAlert } from "./bots/Answers.js";
 import { Connection } from "./Connection.js";
 import { CallLayer } from "./calls/CallLayer.js";
 import { Overlays } from "./controls/Overlays.js";
@@ -36,6 +37,7 @@ export function App({ chat, invitation }: { chat: Chat; invitation: string | nul
       </main>
       <OpenCard chat={chat} />
       <EncryptionDialogs chat={chat} />
+      <BotAlert chat={chat} />
       <Problem chat={chat} />
       <Overlays chat={chat} />
       <Announcer chat={chat} />

@@ -4,6 +4,7 @@ import type { Card, Event } from "@stentor/client";
 import type { VNode } from "preact";
 import type { Room } from "../model/room.js";
 import { t } from "../texts/index.js";
+import { InvoiceCard } from "./bots/Invoice.js";
 
 /** `event.seq` is 0 while the message is on its way. */
 export interface CardProps<Shown extends Card> {
@@ -12,7 +13,7 @@ export interface CardProps<Shown extends Card> {
   card: Shown;
 }
 
-export function CardBody({ room, card }: CardProps<Card>): VNode {
+export function CardBody({ room, event, card }: CardProps<Card>): VNode {
   // The server can neither check an encrypted card nor keep its state.
   if (room.isEncrypted) return <p class="text quiet aside">{t.bots.notWhenEncrypted}</p>;
   switch (card.type) {
@@ -23,6 +24,6 @@ export function CardBody({ room, card }: CardProps<Card>): VNode {
       return <p class="text">{card.title}</p>;
 
     case "invoice":
-      return <p class="text">{card.title}</p>;
+      return <InvoiceCard room={room} event={event} card={card} />;
   }
 }

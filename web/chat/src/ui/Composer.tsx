@@ -18,6 +18,7 @@ import { isSame } from "../text/markup.js";
 import { summary } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { Body } from "./Body.js";
+import { Keyboard, KeysToggle, mayBePrivate, StartBar, sendCommand, useKeys } from "./bots/Composing.js";
 import { PollDialog } from "./dialogs.js";
 import { Entry } from "./Entry.js";
 import { type Pane, useTimeline } from "./pane.js";
@@ -27,6 +28,7 @@ export function Composer({ pane }: { pane: Pane }): VNode {
   const { room } = pane;
   const [task, isAsking] = [pane.task.value, useSignal(false)];
   useTimeline(pane.timeline);
+  const keys = useKeys(pane);
   const draft = task?.kind === "edit" ? task.draft : room.writing(pane.thread).draft;
   const about = task && pane.timeline.find(task.event.seq);
   // An edit is kept in memory only.
@@ -37,6 +39,7 @@ export function Composer({ pane }: { pane: Pane }): VNode {
     const message = compose(room, draft, task);
     const files = trayOf(pane).ids();
     if (!message.text && !files.length) throw new Error(t.controls.writeFirst);
+    if (mayBePrivate(room, draft.text.value.trim())) throw new Error(t.bots.onlyText);
     return { ...message, files, replyTo: task?.event.seq };
   };
   const clear = (): void => {
@@ -46,6 +49,7 @@ export function Composer({ pane }: { pane: Pane }): VNode {
   };
   return (
     <div class="composer">
+      <StartBar pane={pane} />
       {task && (
         <div class="strip">
           <span>
@@ -64,11 +68,18 @@ export function Composer({ pane }: { pane: Pane }): VNode {
       <div class="entry">
         <AttachButton pane={pane} onPoll={pane.thread ? undefined : () => (isAsking.value = true)} />
         {!pane.thread && <IconButton icon="poll" label={t.composer.newPoll} onClick={() => (isAsking.value = true)} />}
-        <Entry pane={pane} draft={draft} onSubmit={() => submit(pane, draft)}>
+        <Entry
+          pane={pane}
+          draft={draft}
+          hint={keys?.isOpen ? keys.keyboard.placeholder : ""}
+          onSubmit={() => submit(pane, draft)}
+        >
+          {keys && <KeysToggle room={room} keys={keys} />}
           {task?.kind !== "edit" && <QuickButtons pane={pane} isEmpty={!draft.text.value} />}
           {task?.kind !== "edit" && <SendOptions pane={pane} message={later} onScheduled={clear} />}
         </Entry>
       </div>
+      {keys?.isOpen && <Keyboard pane={pane} draft={draft} keys={keys} />}
       {isAsking.value && <PollDialog pane={pane} onClose={() => (isAsking.value = false)} />}
     </div>
   );
@@ -120,15 +131,21 @@ function submit(pane: Pane, draft: Draft): void {
   const hasFiles = (task?.kind === "edit" ? task.event.files : tray.items.value).length > 0;
   if ((!words.text && !hasFiles) || room.chat.status.value.state === "closed") return;
   const [bytes, most] = [new TextEncoder().encode(words.text).length, room.info.value?.maxBodyBytes || Infinity];
+  const typed = draft.text.value.trim();
+  const isForBot = task?.kind !== "edit" && mayBePrivate(room, typed);
   if (bytes > most) {
     room.chat.report(t.composer.tooLong(bytes, most));
+  } else if (isForBot && hasFiles) {
+    room.chat.report(t.bots.onlyText);
   } else if (task?.kind !== "edit") {
     const replyTo = task?.event.seq;
+    const message = pane.prepare({ ...words, kind, replyTo });
     if (hasFiles)
       tray.send((isFirst) => pane.prepare(isFirst ? { ...words, kind, replyTo } : { replyTo }), draft.text.value);
-    else pane.send({ ...words, kind, replyTo });
+    else if (!isForBot) room.send(message);
     pane.sent();
     draft.write("");
+    if (isForBot) void sendCommand(pane, draft, typed, () => room.send(message));
     pane.task.value = undefined;
     pane.scroller.toEnd();
   } else if (isSame(words, { text: text(task.event), entities: task.event.entities })) {

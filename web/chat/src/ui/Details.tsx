@@ -9,6 +9,7 @@ import { moment } from "../text/time.js";
 import { presenceLine, roleName, stateName } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { AvatarEditor } from "./AvatarEditor.js";
+import { readingLine } from "./bots/Badge.js";
 import { EncryptionSettings } from "./encryption/InRoom.js";
 import { Invite } from "./Invite.js";
 import { Gallery } from "./media/Gallery.js";
@@ -131,7 +132,7 @@ function Person({ room, participant }: { room: Room; participant: Participant })
     <li class="person">
       <button type="button" class="plain" aria-haspopup="dialog" onClick={() => (chat.social.card.value = user)}>
         <Identity chat={chat} user={user} state={stateName(presence)}>
-          {(isMutedNow(participant) ? muted : presenceLine(presence)) || undefined}
+          {(isMutedNow(participant) ? muted : readingLine(room, user) || presenceLine(presence)) || undefined}
         </Identity>
       </button>
       {isManaged && (

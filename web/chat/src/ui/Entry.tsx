@@ -1,14 +1,16 @@
-// The composer's text box: its keys, suggestions for mentions, and emoji.
+// The composer's text box: its keys, suggestions for mentions and commands, and emoji.
 
 import { useSignal } from "@preact/signals";
 import { isMessage, text } from "@stentor/client";
 import type { ComponentChildren, VNode } from "preact";
-import { useId, useLayoutEffect, useRef } from "preact/hooks";
+import { useEffect, useId, useLayoutEffect, useRef } from "preact/hooks";
 import { mentionable } from "../model/compose.js";
 import type { Draft } from "../model/draft.js";
 import type { Room } from "../model/room.js";
+import { isTyped, type Offer, offers } from "../text/commands.js";
 import { EVERYBODY, mentionAt, type Person, suggest } from "../text/mentions.js";
 import { t } from "../texts/index.js";
+import { Offers } from "./bots/Composing.js";
 import { EmojiButton } from "./EmojiPicker.js";
 import type { Pane } from "./pane.js";
 import { Avatar, IconButton } from "./parts.js";
@@ -20,19 +22,23 @@ const isTouch = (): boolean => matchMedia("(pointer: coarse)").matches;
 interface EntryProps {
   pane: Pane;
   draft: Draft;
+  /** A bot's placeholder. */
+  hint?: string;
   onSubmit: () => void;
   /** Stands before the button that sends. */
   children?: ComponentChildren;
 }
 
-export function Entry({ pane, draft, onSubmit, children }: EntryProps): VNode {
+export function Entry({ pane, draft, hint, onSubmit, children }: EntryProps): VNode {
   const { room } = pane;
   const [box, list] = [useRef<HTMLTextAreaElement>(null), useId()];
   const [place, caret] = [useSignal(0), useSignal(0)];
   const [typed, task] = [draft.text.value, pane.task.value];
   const mention = place.value < 0 ? undefined : mentionAt(typed, Math.min(caret.value, typed.length));
   const people = mention ? suggested(room, mention.query) : [];
-  const chosen = Math.min(place.value, people.length - 1);
+  const commands = useCommands(room, place.value < 0 || task?.kind === "edit" ? "" : typed);
+  const count = commands.length || people.length;
+  const chosen = Math.min(place.value, count - 1);
   useLayoutEffect(() => {
     // After a dialog has closed, and before the next key: later it would take the focus from where the user has gone.
     if (task || !isTouch()) queueMicrotask(() => box.current?.focus());
@@ -42,13 +48,17 @@ export function Entry({ pane, draft, onSubmit, children }: EntryProps): VNode {
     const end = caret.value + Number(typed[caret.value] === " ");
     if (person) insert(box.current, `@${person.handle} `, mention?.start, end);
   };
+  const fill = (offer: Offer): void => insert(box.current, `${offer.text} `, 0, typed.length);
   const onKey = (event: KeyboardEvent): void => {
     // Enter also ends the composition of a character; Safari tells that by the key code only.
     if (event.isComposing || event.keyCode === 229 || event.shiftKey || event.altKey) return;
-    const step = { ArrowDown: 1, ArrowUp: people.length - 1 }[event.key];
-    if (people.length && step !== undefined) place.value = (chosen + step) % people.length;
-    else if (people.length && ["Enter", "Tab"].includes(event.key)) complete(people[chosen]);
-    else if (people.length && event.key === "Escape") place.value = -1;
+    const step = { ArrowDown: 1, ArrowUp: count - 1 }[event.key];
+    const [offer, isChoice] = [commands[chosen], ["Enter", "Tab"].includes(event.key)];
+    if (count && step !== undefined) place.value = (chosen + step) % count;
+    else if (offer && event.key === "Enter" && !chosen && isTyped(offer, typed)) onSubmit();
+    else if (offer && isChoice) fill(offer);
+    else if (count && isChoice) complete(people[chosen]);
+    else if (count && event.key === "Escape") place.value = -1;
     else if (event.key === "Enter" && !isTouch()) onSubmit();
     else if (event.key === "Escape" && task) pane.task.value = undefined;
     else if (event.key === "ArrowUp" && !typed) editLast(pane);
@@ -67,26 +77,39 @@ export function Entry({ pane, draft, onSubmit, children }: EntryProps): VNode {
   const label = pane.thread ? t.composer.replyInThread : t.composer.message;
   return (
     <>
-      {people.length > 0 && <Suggestions id={list} people={people} place={chosen} onChoose={complete} />}
+      {commands.length > 0 && <Offers id={list} offers={commands} place={chosen} onChoose={fill} />}
+      {people.length > 0 && !commands.length && (
+        <Suggestions id={list} people={people} place={chosen} onChoose={complete} />
+      )}
       <textarea
         ref={box}
         rows={1}
         readOnly={task?.kind === "edit" && task.isSaving}
         dir="auto"
         aria-label={label}
-        placeholder={label}
-        {...(people.length ? { "aria-controls": list, "aria-activedescendant": `${list}-${chosen}` } : {})}
+        placeholder={hint || label}
+        {...(count ? { "aria-controls": list, "aria-activedescendant": `${list}-${chosen}` } : {})}
         value={typed}
         onInput={(event) => onInput(event.currentTarget.value)}
         onKeyDown={onKey}
         onKeyUp={onMove}
         onClick={onMove}
       />
+      {!typed && room.bots.all.some((bot) => bot.commands.length) && (
+        <IconButton icon="slash" label={t.bots.commands} onClick={() => insert(box.current, "/")} />
+      )}
       <EmojiButton onPick={(emoji) => insert(box.current, emoji)} />
       {children}
       <IconButton icon="send" label={t.composer.send} onClick={() => [onSubmit(), box.current?.focus()]} />
     </>
   );
+}
+
+/** A bot can change its commands at any time, so they are loaded again whenever one is begun. */
+function useCommands({ bots }: Room, typed: string): Offer[] {
+  const isBegun = typed.startsWith("/");
+  useEffect(() => void (isBegun && bots.all.length && bots.load()), [bots, isBegun]);
+  return offers(bots.all, typed);
 }
 
 interface SuggestionsProps {

@@ -18,6 +18,7 @@ import { clock } from "../text/time.js";
 import { sentence, summary } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { Body } from "./Body.js";
+import { BotButtons } from "./bots/Buttons.js";
 import { ThreadSummary } from "./controls/Threads.js";
 import { CardLink, SenderName } from "./Person.js";
 import type { Pane } from "./pane.js";
@@ -72,6 +73,7 @@ export function Message({ pane, event, quoted, continues }: MessageProps): VNode
           {clock(event.timeMs)}
           {isOwn && <Marks room={room} seq={event.seq} />}
         </small>
+        <BotButtons pane={pane} event={event} />
         <Responses pane={pane} event={event} />
       </div>
       {!event.deleted && (

@@ -7,6 +7,7 @@ import { callRecord } from "../text/calls.js";
 import { day, isSameDay } from "../text/time.js";
 import { sentence, summary } from "../text/words.js";
 import { t } from "../texts/index.js";
+import { privateRows, Streams } from "./bots/Answers.js";
 import { CallRow } from "./calls/InRoom.js";
 import { Menu } from "./Menu.js";
 import { Happening, Message, Outgoing } from "./Message.js";
@@ -56,7 +57,9 @@ export function Messages({ pane }: { pane: Pane }): VNode {
           )}
           {rows(pane, reading.newAfter.value)}
           {timeline.hasNewer && <p class="note">{t.core.loading}</p>}
+          {!timeline.hasNewer && privateRows(pane, timeline.events.at(-1)?.seq ?? 0n)}
           {outgoing(pane)}
+          {!timeline.hasNewer && !pane.thread && <Streams room={pane.room} />}
           <Parcels pane={pane} />
         </div>
       </section>
@@ -100,6 +103,7 @@ function rows(pane: Pane, newAfter: bigint | undefined): VNode[] {
     const [before, key] = [events[at - 1], String(event.seq)];
     const isNewDay = !event.hidden && (before ? !isSameDay(before.timeMs, event.timeMs) : !timeline.hasOlder);
     const marks = [
+      ...privateRows(pane, before?.seq ?? (timeline.hasOlder ? event.seq : 0n), event.seq),
       ...(isNewDay
         ? [
             <h3 key={`day ${key}`} class="note day">

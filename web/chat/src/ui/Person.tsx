@@ -9,6 +9,7 @@ import { shortId } from "../model/namesakes.js";
 import "../styles/people.css";
 import { presenceLine, sentence, stateName } from "../text/words.js";
 import { t } from "../texts/index.js";
+import { BotBadge, readingLine } from "./bots/Badge.js";
 import { Avatar, Dialog } from "./parts.js";
 
 interface PersonProps {
@@ -30,7 +31,10 @@ export function Identity({ chat, user, state, children }: IdentityProps): VNode 
     <>
       <Avatar id={user} name={name} state={state} />
       <span class="lines">
-        <span class="named">{children ? <SenderName chat={chat} user={user} /> : <bdi>{name}</bdi>}</span>
+        <span class="named">
+          {children ? <SenderName chat={chat} user={user} /> : <bdi>{name}</bdi>}
+          {!children && <BotBadge chat={chat} user={user} />}
+        </span>
         <small class="quiet">{children ?? <bdi>{id}</bdi>}</small>
       </span>
     </>
@@ -62,12 +66,13 @@ export function CardLink({ chat, user, class: classes, isAvatar, children }: Lin
 }
 
 /** The name of a sender. A long name is cut before its hint is. */
-export function SenderName({ chat: { people }, user }: PersonProps): VNode {
-  const [name, hint] = [people.name(user), people.hint(user)];
+export function SenderName({ chat, user }: PersonProps): VNode {
+  const [name, hint] = [chat.people.name(user), chat.people.hint(user)];
   return (
     <>
       <bdi>{name}</bdi>
       {hint && <bdi class="hint">{hint}</bdi>}
+      <BotBadge chat={chat} user={user} />
     </>
   );
 }
@@ -106,6 +111,7 @@ function Card({ chat, user }: PersonProps): VNode {
     for (const dialog of document.querySelectorAll("dialog")) dialog.close();
     chat.open(conversation);
   };
+  const line = people.isBot(user) ? readingLine(chat.current.value, user) : presenceLine(presence);
   const isBlocked = social.blocked.value.includes(user);
   return (
     <Dialog title={t.people.profile} onClose={close}>
@@ -113,7 +119,8 @@ function Card({ chat, user }: PersonProps): VNode {
         <Avatar id={user} name={name} state={stateName(presence)} />
         <h3 dir="auto">{name}</h3>
         <bdi class="quiet id">@{user}</bdi>
-        <p dir="auto">{isBlocked ? t.people.isBlocked : presenceLine(presence)}</p>
+        <BotBadge chat={chat} user={user} />
+        <p dir="auto">{isBlocked ? t.people.isBlocked : line}</p>
         {user !== chat.user && (
           <div class="actions">
             {!isBlocked && (
@@ -122,7 +129,7 @@ function Card({ chat, user }: PersonProps): VNode {
               </button>
             )}
             {!isBlocked && <ContactActions chat={chat} user={user} run={run} />}
-            {chat.encryption.isUsed.value && (
+            {chat.encryption.isUsed.value && !people.isBot(user) && (
               <button type="button" aria-haspopup="dialog" onClick={() => (chat.encryption.dialog.value = { user })}>
                 {t.encryption.safetyNumber}
               </button>

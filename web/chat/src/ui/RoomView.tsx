@@ -10,6 +10,8 @@ import { MessageSearch } from "../model/search.js";
 import { hasVanished } from "../model/threads.js";
 import { presenceLine, stateName, summary, typingLine } from "../text/words.js";
 import { t } from "../texts/index.js";
+import { BotBadge } from "./bots/Badge.js";
+import { BotNotes } from "./bots/Composing.js";
 import { Composer } from "./Composer.js";
 import { CallButtons, JoinBanner } from "./calls/InRoom.js";
 import { ScheduledList } from "./controls/ScheduledList.js";
@@ -41,6 +43,7 @@ export function RoomView({ room }: { room: Room }): VNode {
       <section class={`pane ${side ? "covered" : ""}`} aria-labelledby="title">
         <Header pane={pane} />
         <Warnings room={room} />
+        <BotNotes room={room} />
         <JoinBanner room={room} />
         <Pinned pane={pane} />
         {(room.info.value?.participants ?? 0) > LIVE_RECEIPTS && <AskingReceipts pane={pane} />}
@@ -109,7 +112,8 @@ async function findMentions({ room, arrival }: Pane): Promise<void> {
 
 function Header({ pane: { room, side } }: { pane: Pane }): VNode {
   const { people } = room.chat;
-  const presence = room.partner ? people.presence(room.partner) : undefined;
+  const isBot = people.isBot(room.partner ?? "");
+  const presence = room.partner && !isBot ? people.presence(room.partner) : undefined;
   const typing = typingLine(room.typing.value, people.label);
   const all = room.participants.value.map(({ user }) => people.presence(user)?.state);
   const online = all.includes(undefined) ? 0 : all.filter((state) => state === PresenceState.ONLINE).length;
@@ -127,11 +131,12 @@ function Header({ pane: { room, side } }: { pane: Pane }): VNode {
           <h2 id="title">
             <bdi>{room.title}</bdi>
           </h2>
+          <BotBadge chat={room.chat} user={room.partner} />
           <Lock room={room} />
         </div>
         <small class={typing ? "accent" : "quiet"}>{typing || (room.partner ? presenceLine(presence) : size)}</small>
       </div>
-      <CallButtons room={room} />
+      {!isBot && <CallButtons room={room} />}
       <IconButton icon="search" label={t.search.inConversation} onClick={toggle("search")} />
       <IconButton icon="thread" label={t.controls.threads} onClick={toggle("threads")} />
       <IconButton icon="info" label={t.controls.details} onClick={toggle("details")} />

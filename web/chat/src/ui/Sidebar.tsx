@@ -11,6 +11,7 @@ import { isStickerShelf } from "../model/stickers.js";
 import { brief } from "../text/time.js";
 import { sentence, stateLabel, stateName, summary, typingLine } from "../text/words.js";
 import { t } from "../texts/index.js";
+import { BotBadge } from "./bots/Badge.js";
 import { ContactsButton } from "./Contacts.js";
 import { callPreview } from "./calls/InRoom.js";
 import { More } from "./controls/More.js";
@@ -184,6 +185,7 @@ function Row({ room, isFirst, isOpen }: { room: Room; isFirst: boolean; isOpen: 
               <bdi>{room.title}</bdi>
             </strong>
             <span class="unseen">{stateLabel(presence)}</span>
+            <BotBadge chat={chat} user={room.partner} />
             <Lock room={room} />
             {!!room.view.value?.favourite && <Icon name="star" label={t.list.favourite} />}
             {room.isMuted && <Icon name="muted" label={t.list.muted} />}

@@ -58,6 +58,8 @@ const ICONS = {
   lock: "M6 11h12v9H6zM8.500 11V8a3.500 3.500 0 0 1 7 0v3",
   incoming: "M17 7L7 17M7 9v8h8",
   outgoing: "M7 17L17 7M9 7h8v8",
+  keys: "M4 5h7v6H4zM14 5h6v6h-6zM4 14h16v5H4z",
+  slash: "M15 5L9 19",
   tick: "M5 13l4 4L19 7",
   ticks: "M2 13l4 4L16 7M12 17L22 7",
 };

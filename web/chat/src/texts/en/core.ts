@@ -1,5 +1,6 @@
 // English texts: words that several parts use, and the summaries of events.
 
+import { bots } from "./bots.js";
 import { encryption } from "./encryption.js";
 
 export const core = {
@@ -70,6 +71,7 @@ export const core = {
   },
   /** By reason. For all others, the server's own message is shown. */
   refusals: {
+    ...bots.refusals,
     ...encryption.refusals,
     SLOW_MODE: "Slow mode is on. Wait before you send again",
     TOO_MANY_REPORTS: "No more reports can be accepted right now. Try again later",

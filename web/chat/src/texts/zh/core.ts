@@ -1,6 +1,7 @@
 // Chinese texts: words that several parts use, and the summaries of events.
 
 import type { Catalogue } from "../en/index.js";
+import { bots } from "./bots.js";
 import { encryption } from "./encryption.js";
 
 export const core: Catalogue["core"] = {
@@ -69,6 +70,7 @@ export const core: Catalogue["core"] = {
     unmuted: (who, whom) => `${who} 解除了对 ${whom} 的禁言`,
   },
   refusals: {
+    ...bots.refusals,
     ...encryption.refusals,
     INTERNAL: "服务器内部错误",
     UNAVAILABLE: "服务暂时不可用，请稍后重试",

@@ -134,7 +134,7 @@ export function EncryptionSettings({ room }: { room: Room }): VNode | null {
       </details>
     );
   const canBe = room.partner || (shown?.kind === ConversationKind.GROUP && room.may("changeDetails"));
-  if (!shown || !canBe || !chat.encryption.isOffered.value) return null;
+  if (!shown || !canBe || !chat.encryption.isOffered.value || chat.people.isBot(room.partner ?? "")) return null;
   const enable = (): Promise<void> =>
     client
       .enableEncryption({ conversation })
