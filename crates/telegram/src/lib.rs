@@ -1,5 +1,23 @@
 //! Telegram's Bot API as a translation to Stentor's own API (docs/telegram.md).
+//!
+//! It keeps no state, and leaves scopes, rates and permissions to [`stentor_api::Handlers`]. The gateway serves HTTP and
+//! stores the bytes of files.
 
 #![forbid(unsafe_code)]
 
+mod call;
+mod error;
+mod ids;
+mod keyboards;
 pub mod markup;
+mod methods;
+mod multipart;
+mod objects;
+mod params;
+mod updates;
+
+pub use call::{Call, FileStore, Upload, authenticate, call_from_webhook};
+pub use error::Error;
+pub use ids::native_file_path;
+pub use params::{MAX_PARAMETER_BYTES, Params, is_multipart};
+pub use updates::updates_json;

@@ -1,0 +1,209 @@
+//! One call of a bot, and the steps that its methods share: finding the chat, reading a message, and parsing a text.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use serde_json::Value;
+use stentor_api::{Budget, Handlers};
+use stentor_engine::{
+    bot::scope,
+    limits,
+    rate::{Cost, Meter},
+    text::Text,
+};
+use stentor_proto::{
+    ids::AppId,
+    internal::StoredBot,
+    method::{Method, bots},
+    reason::Reason,
+    v1::{Bot, BotScope, Conversation, Event, File, FileKind, HistoryRequest, Refusal, ResolveNumberRequest, ShowRequest},
+};
+use stentor_transport::token::{self, Caller};
+
+use crate::{
+    Error, Params, markup, methods,
+    objects::{self, Scene},
+};
+
+/// The content of a new file.
+#[derive(Debug)]
+pub enum Upload {
+    /// A part of the request.
+    Bytes(Bytes),
+    /// An address to download it from, and the most bytes that it can have.
+    Url(String, usize),
+}
+
+/// Stores the files that a bot sends.
+pub trait FileStore: Send + Sync {
+    /// Uploads a file with the name, type and media details of `file` as the calling bot, and returns it complete. Without a
+    /// kind, the content decides.
+    fn store<'a>(&'a self, conversation: &'a str, file: File, kind: Option<FileKind>, content: Upload) -> BoxFuture<'a, Result<File, Refusal>>;
+}
+
+/// The caller of a bot's token. Other tokens are not accepted in a path.
+pub fn authenticate(handlers: &Handlers, token: &str) -> Result<Caller, Error> {
+    token::bot::number_of(token).ok_or_else(Error::unauthorized)?;
+    Ok(handlers.cluster().caller(token)?)
+}
+
+/// Runs the method that a webhook's response names, if it names one.
+pub async fn call_from_webhook(
+    handlers: &Handlers,
+    app: &AppId,
+    stored: &StoredBot,
+    content_type: &str,
+    body: Bytes,
+) -> Result<(), Error> {
+    // Most responses are no call, but any text that a web framework returns.
+    let params = Params::parse("", content_type, &body).unwrap_or_default();
+    let method = params.text("method");
+    let Some(bot) = stored.bot.as_ref().filter(|_| !method.is_empty()) else { return Ok(()) };
+    // Nobody gets the result, and a long poll would hold up the delivery.
+    if method.to_ascii_lowercase().starts_with("get") {
+        return Ok(());
+    }
+    let caller = handlers.bot_caller(app, &bot.user)?;
+    Call::new(handlers, &caller, None, params)?.run(&method).await.map(drop)
+}
+
+/// One call of a method.
+pub struct Call<'a> {
+    pub(crate) handlers: &'a Handlers,
+    pub(crate) caller: &'a Caller,
+    pub(crate) bot: Arc<Bot>,
+    pub(crate) files: Option<&'a dyn FileStore>,
+    pub(crate) params: Params,
+}
+
+/// The conversation of a `chat_id`.
+pub(crate) struct Chat {
+    pub(crate) id: String,
+    pub(crate) is_direct: bool,
+}
+
+impl Chat {
+    /// Gives a refusal in a direct conversation the words by which bots notice that a user is out of reach.
+    pub(crate) fn explain(&self, error: Error) -> Error {
+        if !self.is_direct {
+            return error;
+        }
+        error
+            .or_if(Reason::UnknownConversation, 403, "bot can't initiate conversation with a user")
+            .or_if(Reason::PermissionDenied, 403, "bot was blocked by the user")
+    }
+}
+
+impl<'a> Call<'a> {
+    /// A call with these parameters. Without `files`, it can send only files that exist.
+    pub fn new(
+        handlers: &'a Handlers,
+        caller: &'a Caller,
+        files: Option<&'a dyn FileStore>,
+        params: Params,
+    ) -> Result<Self, Error> {
+        let bot = caller.bot.clone().ok_or_else(Error::unauthorized)?;
+        Ok(Self { handlers, caller, bot, files, params })
+    }
+
+    /// Runs a method, and returns its `result`.
+    pub async fn run(&self, method: &str) -> Result<Value, Error> {
+        methods::find(self, method)?.await
+    }
+
+    /// Calls Stentor's API as the bot.
+    pub(crate) async fn api<M: Method>(&self, request: M::Request) -> Result<M::Response, Error> {
+        Ok(Box::pin(self.handlers.call::<M>(self.caller, request)).await?)
+    }
+
+    pub(crate) fn now_ms(&self) -> u64 {
+        self.handlers.cluster().host().wall_ms()
+    }
+
+    pub(crate) fn scene<'s>(
+        &'s self,
+        chat: &'s Chat,
+        shown: &'s Conversation,
+        names: &'s BTreeMap<String, String>,
+        files: &'s [File],
+    ) -> Scene<'s> {
+        let title = shown.details.as_ref().map_or("", |details| details.title());
+        Scene { app: &self.caller.claims.app, bot: &self.bot, conversation: &chat.id, kind: shown.kind(), title, names, files }
+    }
+
+    pub(crate) async fn chat(&self) -> Result<Chat, Error> {
+        self.chat_in("chat_id").await
+    }
+
+    /// The chat in a parameter: a number, or `@` and a conversation's id.
+    pub(crate) async fn chat_in(&self, name: &str) -> Result<Chat, Error> {
+        let given = self.params.required(name)?;
+        let id = match given.strip_prefix('@') {
+            Some(id) => id.to_owned(),
+            None => {
+                let number = self.params.required_number(name).map_err(|_| Error::bad("chat not found"))?;
+                self.api::<bots::ResolveNumber>(ResolveNumberRequest { number }).await?.conversation
+            }
+        };
+        Ok(Chat { is_direct: objects::peer(&id, &self.bot.user).is_some(), id })
+    }
+
+    /// The user with a number, if the bot has met one.
+    pub(crate) async fn user_of(&self, number: i64) -> Result<Option<String>, Error> {
+        if u64::try_from(number) == Ok(self.bot.number) {
+            return Ok(Some(self.bot.user.clone()));
+        }
+        match self.api::<bots::ResolveNumber>(ResolveNumberRequest { number }).await {
+            Ok(resolved) => Ok(Some(resolved.user).filter(|user| !user.is_empty())),
+            Err(error) if error.is(Reason::UnknownConversation) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The kind and title of a chat, for the result of a call that succeeds without them too.
+    pub(crate) async fn outline(&self, chat: &Chat) -> Conversation {
+        if chat.is_direct {
+            return Conversation::default();
+        }
+        let request = ShowRequest { conversation: chat.id.clone(), linearizable: false };
+        Box::pin(self.handlers.describe(&self.caller.claims, request, None)).await.unwrap_or_default()
+    }
+
+    /// The message of `message_id`, whatever the bot's scopes. Its content must pass [`Self::may_read`] before the bot gets it.
+    pub(crate) async fn message(&self, chat: &Chat, verb: &str) -> Result<Event, Error> {
+        let seq = self.params.required_number("message_id")?;
+        Budget::of_caller(&**self.handlers.cluster(), self.caller).admit(Cost::of(Meter::Calls, 1))?;
+        let request =
+            HistoryRequest { conversation: chat.id.clone(), seqs: vec![seq], linearizable: true, ..HistoryRequest::default() };
+        let claims = &self.caller.claims;
+        let page = Box::pin(self.handlers.history(claims, request, limits::PAGE_BYTES)).await?;
+        let events = stentor_api::of_page(claims.app.as_str(), &chat.id, &page)?;
+        let found = events.into_iter().find(|event| event.seq == seq && event.hidden.is_none() && !event.deleted);
+        found.ok_or_else(|| Error::bad(format!("message to {verb} not found")))
+    }
+
+    /// Whether the bot's scopes show it this message.
+    pub(crate) fn may_read(&self, chat: &Chat, message: &Event) -> bool {
+        message.sender == self.bot.user
+            || scope::has(&self.bot, BotScope::ReadAll)
+            || chat.is_direct && scope::has(&self.bot, BotScope::Receive)
+    }
+
+    /// The parameter `text` or `caption` with its formatting.
+    pub(crate) async fn text(&self, params: &Params, name: &str) -> Result<Text, Error> {
+        let entities = params.json(if name == "caption" { "caption_entities" } else { "entities" })?;
+        let mode = params.text("parse_mode");
+        let mode = Some(mode.as_str()).filter(|mode| !mode.is_empty());
+        let parsed = markup::parse(&params.text(name), mode, Some(&entities).filter(|it| !it.is_null()))?;
+        let mut users = BTreeMap::new();
+        for number in parsed.user_numbers() {
+            users.extend(self.user_of(number).await?.map(|user| (number, user)));
+        }
+        let text = parsed.into_text(|number| users.get(&number).cloned());
+        if text.body.len() > self.handlers.cluster().max_body_bytes() {
+            return Err(Error::bad(if name == "caption" { "message caption is too long" } else { "message is too long" }));
+        }
+        Ok(text)
+    }
+}

@@ -1,0 +1,231 @@
+//! Translates the updates of a bot's inbox. One of them can be several of Telegram's, such as the pictures of an album.
+//!
+//! The last `update_id` of the inbox's update `n` is `10 n`, and the others count down from it. So an offset says which
+//! updates of the inbox are confirmed, and no gateway keeps state.
+
+use serde_json::{Value, json};
+use stentor_proto::{
+    ids::AppId,
+    internal::StoredBot,
+    v1::{Bot, BotUpdate, BotUpdateKind, ConversationKind, Event, EventKind, PaymentStatus, Relation, Role},
+};
+
+use crate::{
+    ids,
+    objects::{self, ANONYMOUS, INVOICE, Scene},
+};
+
+/// The ids that each update of the inbox has. A message has at most as many files.
+const STRIDE: u64 = 10;
+
+/// An update's type and content.
+type Typed = (&'static str, Value);
+
+/// The number up to which an offset confirms the inbox.
+pub(crate) fn confirmed_by(offset: u64) -> u64 {
+    offset.saturating_sub(1) / STRIDE
+}
+
+/// Telegram's updates for one of the inbox, as far as the bot's `allowed_updates` has their types.
+pub fn updates_json(app: &AppId, stored: &StoredBot, update: &BotUpdate) -> Vec<Value> {
+    stored.bot.as_ref().map_or_else(Vec::new, |bot| translate(app, bot, &stored.allowed_updates, update))
+}
+
+pub(crate) fn translate(app: &AppId, bot: &Bot, allowed: &[String], update: &BotUpdate) -> Vec<Value> {
+    let scene = Scene {
+        app,
+        bot,
+        conversation: &update.conversation,
+        kind: update.conversation_kind(),
+        title: &update.title,
+        names: &update.names,
+        files: &update.files,
+    };
+    let mut typed = typed(&scene, update).unwrap_or_default();
+    typed.truncate(STRIDE as usize);
+    let first = (update.number.saturating_mul(STRIDE).saturating_add(1)).saturating_sub(typed.len() as u64);
+    let is_allowed = |name: &str| match allowed {
+        [] => name != "chat_member",
+        _ => allowed.iter().any(|it| it == name),
+    };
+    let numbered = typed.into_iter().zip(first..=u64::MAX).filter(|((name, _), _)| is_allowed(name));
+    numbered.map(|((name, content), id)| json!({"update_id": id, name: content})).collect()
+}
+
+fn typed(scene: &Scene<'_>, update: &BotUpdate) -> Option<Vec<Typed>> {
+    let (event, about) = (update.event.as_ref(), update.about.as_ref());
+    let is_channel = scene.kind == ConversationKind::Channel;
+    // What only the bot gets has no place in the conversation, and so the message id 0.
+    let mut private = scene.envelope(0, &update.user, update.time_ms);
+    Some(match update.kind() {
+        BotUpdateKind::Unspecified => return None,
+        BotUpdateKind::Message => {
+            let name = if is_channel { "channel_post" } else { "message" };
+            scene.with_reply(event?, about).into_iter().map(|message| (name, message)).collect()
+        }
+        BotUpdateKind::Edit => {
+            let mut message = scene.message(about?);
+            message["edit_date"] = (update.time_ms / 1_000).into();
+            vec![(if is_channel { "edited_channel_post" } else { "edited_message" }, message)]
+        }
+        BotUpdateKind::Press => {
+            let query = json!({
+                "id": ids::pack(&[scene.conversation, &update.user, &update.number.to_string()]),
+                "from": scene.user(&update.user),
+                "message": scene.message(about?),
+                "chat_instance": scene.chat()["id"].to_string(),
+                "data": update.data,
+            });
+            vec![("callback_query", query)]
+        }
+        BotUpdateKind::Command => {
+            scene.add_text(&mut private, &update.data, &Event::default());
+            vec![("message", private)]
+        }
+        BotUpdateKind::MiniApp => {
+            private["web_app_data"] = json!({"data": update.data, "button_text": update.button});
+            vec![("message", private)]
+        }
+        BotUpdateKind::Participant => participant(scene, event?),
+        BotUpdateKind::Vote => vec![vote(scene, event?, about?)?],
+        BotUpdateKind::Card | BotUpdateKind::Checkout => vec![payment(scene, update)?],
+    })
+}
+
+/// An event does not have the earlier role, so that of `old_chat_member` is the most likely one.
+fn participant(scene: &Scene<'_>, event: &Event) -> Vec<Typed> {
+    let is_created = event.kind() == EventKind::Created;
+    let subject = if is_created { &scene.bot.user } else { &event.subject };
+    let role = if is_created { Role::Writer } else { event.role().max(Role::Reader) };
+    let mut message = scene.envelope(event.seq, &event.sender, event.time_ms);
+    let (old, new, notice) = match event.kind() {
+        EventKind::ParticipantAdded | EventKind::Created => {
+            (Role::Unspecified, role, Some(("new_chat_members", json!([scene.user(subject)]))))
+        }
+        EventKind::ParticipantRemoved => (Role::Writer, Role::Unspecified, Some(("left_chat_member", scene.user(subject)))),
+        EventKind::RoleChanged => (if role >= Role::Admin { Role::Writer } else { Role::Admin }, role, None),
+        _ => return Vec::new(),
+    };
+    if objects::peer(scene.conversation, &scene.bot.user).is_some() {
+        return Vec::new();
+    }
+    let change = json!({
+        "chat": message["chat"],
+        "from": message["from"],
+        "date": message["date"],
+        "old_chat_member": scene.member(subject, old),
+        "new_chat_member": scene.member(subject, new),
+    });
+    let mut typed = vec![(if *subject == scene.bot.user { "my_chat_member" } else { "chat_member" }, change)];
+    if let Some((key, users)) = notice.filter(|_| scene.kind != ConversationKind::Channel) {
+        message[key] = users;
+        typed.push(("message", message));
+    }
+    typed
+}
+
+fn vote(scene: &Scene<'_>, event: &Event, poll: &Event) -> Option<Typed> {
+    if event.relation() != Relation::Voted || poll.fields.contains_key(ANONYMOUS) {
+        return Some(("poll", scene.poll(poll)?));
+    }
+    // A moderator's removal of a vote names the voter as its subject.
+    let voter = if event.subject.is_empty() { &event.sender } else { &event.subject };
+    let answer = json!({
+        "poll_id": scene.poll_id(poll.seq),
+        "user": scene.user(voter),
+        "option_ids": event.choices,
+        "option_persistent_ids": event.choices.iter().map(u32::to_string).collect::<Vec<_>>(),
+    });
+    Some(("poll_answer", answer))
+}
+
+fn payment(scene: &Scene<'_>, update: &BotUpdate) -> Option<Typed> {
+    let payment = update.payment.as_ref()?;
+    let invoice = update.about.as_ref().map(|about| objects::body_of(about, INVOICE)).unwrap_or_default();
+    let mut content = json!({
+        "currency": payment.currency,
+        "total_amount": payment.amount,
+        "invoice_payload": objects::string(&invoice["payload"]),
+    });
+    if update.kind() == BotUpdateKind::Checkout {
+        content["id"] = ids::pack(&[scene.conversation, &payment.id]).into();
+        content["from"] = scene.user(&payment.payer);
+        return Some(("pre_checkout_query", content));
+    }
+    // The payment has its present status, and the event the one that this update is about.
+    let event = update.event.as_ref()?;
+    let key = match event.card.as_ref().map_or(payment.status(), |change| change.status()) {
+        PaymentStatus::Paid => "successful_payment",
+        PaymentStatus::Refunded => "refunded_payment",
+        _ => return None,
+    };
+    content["telegram_payment_charge_id"] = payment.id.as_str().into();
+    content["provider_payment_charge_id"] = payment.charge.as_str().into();
+    let mut message = scene.envelope(event.seq, &payment.payer, update.time_ms);
+    message[key] = content;
+    Some(("message", message))
+}
+
+#[cfg(test)]
+mod tests {
+    use stentor_proto::v1::{Attachment, CardChange, FileKind, Payment, event::Content};
+
+    use super::*;
+
+    fn translated(kind: BotUpdateKind, update: BotUpdate, allowed: &[&str]) -> Vec<Value> {
+        let bot = Bot { user: "shop".into(), number: 7, ..Bot::default() };
+        let update = BotUpdate { number: 3, kind: kind.into(), conversation: "tea".into(), user: "ann".into(), ..update };
+        let allowed: Vec<_> = allowed.iter().map(|it| (*it).to_owned()).collect();
+        translate(&AppId::new("app").unwrap(), &bot, &allowed, &update)
+    }
+
+    fn of(event: Event) -> BotUpdate {
+        BotUpdate { event: Some(Event { seq: 5, sender: "ann".into(), ..event }), ..BotUpdate::default() }
+    }
+
+    #[test]
+    fn an_album_is_confirmed_only_with_its_last_picture() {
+        let picture = Attachment { id: "0f".into(), kind: FileKind::Picture.into(), width: 2, height: 1 };
+        let album = Event { files: vec![picture; 10], content: Some(Content::Text("hi".into())), ..Event::default() };
+        let updates = translated(BotUpdateKind::Message, of(album), &[]);
+        let ids: Vec<_> = updates.iter().map(|it| it["update_id"].as_u64().unwrap()).collect();
+        assert_eq!(ids, (21..=30).collect::<Vec<_>>());
+        assert_eq!([0, 21, 30, 31].map(confirmed_by), [0, 2, 2, 3]);
+        assert_eq!((&updates[0]["message"]["caption"], &updates[1]["message"]["caption"]), (&json!("hi"), &Value::Null));
+        assert_eq!(updates[9]["message"]["photo"][0]["width"], 2);
+    }
+
+    #[test]
+    fn a_filter_changes_no_id() {
+        let joined = Event { kind: EventKind::ParticipantAdded.into(), subject: "bob".into(), ..Event::default() };
+        let default = translated(BotUpdateKind::Participant, of(joined.clone()), &[]);
+        assert_eq!((default.len(), &default[0]["update_id"]), (1, &json!(30)));
+        assert_eq!(default[0]["message"]["new_chat_members"][0]["username"], "bob");
+        let members = translated(BotUpdateKind::Participant, of(joined), &["chat_member"]);
+        assert_eq!((members.len(), &members[0]["update_id"]), (1, &json!(29)));
+        assert_eq!(members[0]["chat_member"]["new_chat_member"]["status"], "member");
+    }
+
+    #[test]
+    fn a_payment_that_was_refunded_meanwhile_is_still_reported_as_paid_first() {
+        let payment = Payment { payer: "bob".into(), amount: 9, status: PaymentStatus::Refunded.into(), ..Payment::default() };
+        for (status, key) in [(PaymentStatus::Paid, "successful_payment"), (PaymentStatus::Refunded, "refunded_payment")] {
+            let card = Some(CardChange { status: status.into(), ..CardChange::default() }.into());
+            let update = BotUpdate { payment: Some(payment.clone()), ..of(Event { card, ..Event::default() }) };
+            let message = &translated(BotUpdateKind::Card, update, &[])[0]["message"];
+            assert_eq!((&message[key]["total_amount"], &message["from"]["username"]), (&json!(9), &json!("bob")));
+        }
+    }
+
+    #[test]
+    fn a_malformed_body_of_a_user_gives_a_message_without_content() {
+        for content_type in [objects::POLL, objects::LOCATION, objects::CONTACT, INVOICE] {
+            for body in ["[", "[1]", r#"{"question":1,"options":[],"latitude":"x","name":{},"prices":3}"#] {
+                let content = Some(Content::Body(body.into()));
+                let event = Event { content_type: content_type.into(), content, ..Event::default() };
+                let updates = translated(BotUpdateKind::Message, of(event), &[]);
+                assert_eq!(updates[0]["message"].as_object().unwrap().len(), 4, "{content_type} {body}");
+            }
+        }
+    }
+}
