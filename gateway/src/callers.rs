@@ -11,7 +11,7 @@ use stentor_transport::{
 use tokio::task::JoinSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::{StartError, admin::Admin, assets, core::Core, files, session};
+use crate::{StartError, admin::Admin, assets, core::Core, files, session, telegram};
 
 /// The server; dropping it cuts everything at once.
 pub(crate) struct Callers {
@@ -36,6 +36,7 @@ impl Callers {
         let (stop, cut) = (CancellationToken::new(), CancellationToken::new());
         let sockets = cut.clone().drop_guard();
         let routes = files::beside(routes, core.clone(), cut.clone());
+        let routes = telegram::beside(routes, core.clone());
         let devices = core.clone();
         let serve = move |writer, reader| {
             let serving = session::serve_frames(devices.clone(), writer, reader);

@@ -79,6 +79,10 @@ metrics! {
     rtc_joins: Counter;
     /// Requests to LiveKit that have failed
     livekit_failures: Counter;
+    /// Requests to Telegram's Bot API
+    telegram_calls: Counter;
+    /// Those of them that have failed
+    telegram_errors: Counter;
     /// Calls that devices made
     calls: Counter;
     /// Times that a shard's leader was looked for elsewhere

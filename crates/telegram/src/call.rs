@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use serde_json::Value;
 use stentor_api::{Budget, Handlers};
 use stentor_engine::{
-    bot::scope,
+    bot::{audience, numbers::other_user, scope},
     limits,
     rate::{Cost, Meter},
     text::Text,
@@ -17,14 +17,14 @@ use stentor_proto::{
     internal::StoredBot,
     method::{Method, bots},
     reason::Reason,
-    v1::{Bot, BotScope, Conversation, Event, File, FileKind, HistoryRequest, Refusal, ResolveNumberRequest, ShowRequest},
+    v1::{
+        Bot, BotScope, Conversation, ConversationKind, Event, File, FileKind, HistoryRequest, Refusal,
+        ResolveNumberRequest, ShowRequest,
+    },
 };
 use stentor_transport::token::{self, Caller};
 
-use crate::{
-    Error, Params, markup, methods,
-    objects::{self, Scene},
-};
+use crate::{Error, Params, markup, methods, objects::Scene};
 
 /// The content of a new file.
 #[derive(Debug)]
@@ -39,7 +39,13 @@ pub enum Upload {
 pub trait FileStore: Send + Sync {
     /// Uploads a file with the name, type and media details of `file` as the calling bot, and returns it complete. Without a
     /// kind, the content decides.
-    fn store<'a>(&'a self, conversation: &'a str, file: File, kind: Option<FileKind>, content: Upload) -> BoxFuture<'a, Result<File, Refusal>>;
+    fn store<'a>(
+        &'a self,
+        conversation: &'a str,
+        file: File,
+        kind: Option<FileKind>,
+        content: Upload,
+    ) -> BoxFuture<'a, Result<File, Refusal>>;
 }
 
 /// The caller of a bot's token. Other tokens are not accepted in a path.
@@ -89,9 +95,11 @@ impl Chat {
         if !self.is_direct {
             return error;
         }
-        error
-            .or_if(Reason::UnknownConversation, 403, "bot can't initiate conversation with a user")
-            .or_if(Reason::PermissionDenied, 403, "bot was blocked by the user")
+        error.or_if(Reason::UnknownConversation, 403, "bot can't initiate conversation with a user").or_if(
+            Reason::PermissionDenied,
+            403,
+            "bot was blocked by the user",
+        )
     }
 }
 
@@ -129,7 +137,15 @@ impl<'a> Call<'a> {
         files: &'s [File],
     ) -> Scene<'s> {
         let title = shown.details.as_ref().map_or("", |details| details.title());
-        Scene { app: &self.caller.claims.app, bot: &self.bot, conversation: &chat.id, kind: shown.kind(), title, names, files }
+        Scene {
+            app: &self.caller.claims.app,
+            bot: &self.bot,
+            conversation: &chat.id,
+            kind: shown.kind(),
+            title,
+            names,
+            files,
+        }
     }
 
     pub(crate) async fn chat(&self) -> Result<Chat, Error> {
@@ -146,7 +162,7 @@ impl<'a> Call<'a> {
                 self.api::<bots::ResolveNumber>(ResolveNumberRequest { number }).await?.conversation
             }
         };
-        Ok(Chat { is_direct: objects::peer(&id, &self.bot.user).is_some(), id })
+        Ok(Chat { is_direct: other_user(&id, &self.bot.user).is_some(), id })
     }
 
     /// The user with a number, if the bot has met one.
@@ -174,8 +190,12 @@ impl<'a> Call<'a> {
     pub(crate) async fn message(&self, chat: &Chat, verb: &str) -> Result<Event, Error> {
         let seq = self.params.required_number("message_id")?;
         Budget::of_caller(&**self.handlers.cluster(), self.caller).admit(Cost::of(Meter::Calls, 1))?;
-        let request =
-            HistoryRequest { conversation: chat.id.clone(), seqs: vec![seq], linearizable: true, ..HistoryRequest::default() };
+        let request = HistoryRequest {
+            conversation: chat.id.clone(),
+            seqs: vec![seq],
+            linearizable: true,
+            ..HistoryRequest::default()
+        };
         let claims = &self.caller.claims;
         let page = Box::pin(self.handlers.history(claims, request, limits::PAGE_BYTES)).await?;
         let events = stentor_api::of_page(claims.app.as_str(), &chat.id, &page)?;
@@ -185,9 +205,9 @@ impl<'a> Call<'a> {
 
     /// Whether the bot's scopes show it this message.
     pub(crate) fn may_read(&self, chat: &Chat, message: &Event) -> bool {
-        message.sender == self.bot.user
-            || scope::has(&self.bot, BotScope::ReadAll)
-            || chat.is_direct && scope::has(&self.bot, BotScope::Receive)
+        let kind = if chat.is_direct { ConversationKind::Direct } else { ConversationKind::Group };
+        let reads = [BotScope::Receive, BotScope::ReadAll].into_iter().any(|it| scope::has(&self.bot, it));
+        message.sender == self.bot.user || reads && audience::may_see(&self.bot, kind, message, false)
     }
 
     /// The parameter `text` or `caption` with its formatting.
@@ -202,7 +222,11 @@ impl<'a> Call<'a> {
         }
         let text = parsed.into_text(|number| users.get(&number).cloned());
         if text.body.len() > self.handlers.cluster().max_body_bytes() {
-            return Err(Error::bad(if name == "caption" { "message caption is too long" } else { "message is too long" }));
+            return Err(Error::bad(if name == "caption" {
+                "message caption is too long"
+            } else {
+                "message is too long"
+            }));
         }
         Ok(text)
     }

@@ -101,9 +101,10 @@ impl From<Refusal> for Error {
             Reason::EmptyBody => (400, "message text is empty"),
             Reason::UnknownFile => (400, "wrong file identifier/HTTP URL specified"),
             Reason::BodyTooLarge | Reason::FileTooLarge => (413, refusal.message.as_str()),
-            Reason::WebhookActive => {
-                (409, "can't use getUpdates method while webhook is active; use deleteWebhook to delete the webhook first")
-            }
+            Reason::WebhookActive => (
+                409,
+                "can't use getUpdates method while webhook is active; use deleteWebhook to delete the webhook first",
+            ),
             Reason::MissingScope
             | Reason::UserSuspended
             | Reason::EncryptionRequired

@@ -2,10 +2,11 @@
 
 use serde_json::{Value, json};
 
+pub(crate) use stentor_engine::bot::buttons::BUTTONS;
+use stentor_engine::bot::buttons::KEYBOARD;
+
 use crate::Error;
 
-pub(crate) const BUTTONS: &str = "stentor.buttons";
-const KEYBOARD: &str = "stentor.keyboard";
 const MAX_DATA_BYTES: usize = 64;
 
 /// Translates the buttons of all rows, and drops the rows that end up empty.
@@ -30,7 +31,9 @@ fn text(value: &Value) -> Option<String> {
 }
 
 fn label(button: &Value) -> Result<String, Error> {
-    text(button).or_else(|| text(&button["text"])).ok_or_else(|| Error::bad("can't parse keyboard button: it has no text"))
+    text(button)
+        .or_else(|| text(&button["text"]))
+        .ok_or_else(|| Error::bad("can't parse keyboard button: it has no text"))
 }
 
 fn inline_button(button: &Value) -> Result<Option<Value>, Error> {

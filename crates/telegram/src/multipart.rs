@@ -69,7 +69,8 @@ pub(crate) fn parse(content_type: &str, body: &Bytes) -> Result<Vec<Part>, Error
     let boundary = parameter(content_type, "boundary").filter(|it| (1..=200).contains(&it.len()));
     let delimiter = format!("\r\n--{}", boundary.ok_or_else(|| bad("has no boundary"))?);
     let (finder, opening) = (memmem::Finder::new(&delimiter), &delimiter.as_bytes()[2..]);
-    let first = if body.starts_with(opening) { Some(opening.len()) } else { finder.find(body).map(|at| at + delimiter.len()) };
+    let first =
+        if body.starts_with(opening) { Some(opening.len()) } else { finder.find(body).map(|at| at + delimiter.len()) };
     let (mut at, mut parts) = (first.ok_or_else(|| bad("lacks its boundary"))?, Vec::new());
     while !body[at..].starts_with(b"--") {
         if parts.len() == MAX_PARTS {
@@ -96,7 +97,8 @@ mod tests {
     #[test]
     fn fields_and_files_are_found() {
         let parts = parse(TYPE, &Bytes::from(BODY)).unwrap();
-        let found: Vec<_> = parts.iter().map(|it| (it.name.as_str(), it.filename.as_deref(), &it.content[..])).collect();
+        let found: Vec<_> =
+            parts.iter().map(|it| (it.name.as_str(), it.filename.as_deref(), &it.content[..])).collect();
         assert_eq!(found, [("a", None, &b"1"[..]), ("b", Some("n;\"ame=.png"), b"\r\n-x"), ("c", None, b"")]);
     }
 

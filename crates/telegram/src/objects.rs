@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use stentor_engine::bot::numbers::{chat_number, user_number};
+use stentor_engine::bot::numbers::{chat_number, other_user, user_number};
 use stentor_proto::{
-    ids::{AppId, DIRECT_PREFIX},
+    ids::AppId,
     v1::{Attachment, Bot, ConversationKind, Event, File, FileKind, Relation, Role, event::Content},
 };
 
@@ -29,12 +29,6 @@ pub(crate) struct Scene<'a> {
     pub(crate) names: &'a BTreeMap<String, String>,
     /// The details of attachments.
     pub(crate) files: &'a [File],
-}
-
-/// The other user of a bot's direct conversation.
-pub(crate) fn peer<'a>(conversation: &'a str, bot: &str) -> Option<&'a str> {
-    let (first, second) = conversation.strip_prefix(DIRECT_PREFIX)?.split_once('/')?;
-    Some(if first == bot { second } else { first })
 }
 
 pub(crate) fn text_of(event: &Event) -> &str {
@@ -67,7 +61,7 @@ impl Scene<'_> {
     }
 
     pub(crate) fn chat(&self) -> Value {
-        if let Some(peer) = peer(self.conversation, &self.bot.user) {
+        if let Some(peer) = other_user(self.conversation, &self.bot.user) {
             let user = self.user(peer);
             return json!({"id": user["id"], "type": "private", "first_name": user["first_name"], "username": peer});
         }
@@ -107,7 +101,8 @@ impl Scene<'_> {
     /// Telegram has one file per message, so this returns a message for each file, or one if it has none.
     pub(crate) fn messages(&self, event: &Event) -> Vec<Value> {
         let count = event.files.len();
-        let mut messages: Vec<_> = (0..count.max(1)).map(|_| self.envelope(event.seq, &event.sender, event.time_ms)).collect();
+        let mut messages: Vec<_> =
+            (0..count.max(1)).map(|_| self.envelope(event.seq, &event.sender, event.time_ms)).collect();
         for (message, attachment) in messages.iter_mut().zip(&event.files) {
             self.add_file(message, attachment);
             if count > 1 {
@@ -136,7 +131,8 @@ impl Scene<'_> {
     }
 
     pub(crate) fn add_text(&self, message: &mut Value, text: &str, event: &Event) {
-        let (key, entities_key) = if event.files.is_empty() { ("text", "entities") } else { ("caption", "caption_entities") };
+        let (key, entities_key) =
+            if event.files.is_empty() { ("text", "entities") } else { ("caption", "caption_entities") };
         let entities = markup::entities_json(text, &event.entities, |user| self.user(user));
         message[key] = text.into();
         if !entities.is_empty() {
@@ -151,8 +147,12 @@ impl Scene<'_> {
         if let Some(markup) = event.fields.get(keyboards::BUTTONS).and_then(|buttons| keyboards::markup(buttons)) {
             message["reply_markup"] = markup;
         }
-        let contents =
-            [("poll", self.poll(event)), ("invoice", invoice(event)), ("location", location(event)), ("contact", contact(event))];
+        let contents = [
+            ("poll", self.poll(event)),
+            ("invoice", invoice(event)),
+            ("location", location(event)),
+            ("contact", contact(event)),
+        ];
         for (key, content) in contents {
             if let Some(content) = content {
                 message[key] = content;
@@ -162,7 +162,8 @@ impl Scene<'_> {
 
     fn add_file(&self, message: &mut Value, attachment: &Attachment) {
         let details = self.files.iter().find(|file| file.id == attachment.id);
-        let mut file = json!({"file_id": ids::pack(&[self.conversation, &attachment.id]), "file_unique_id": attachment.id});
+        let mut file =
+            json!({"file_id": ids::pack(&[self.conversation, &attachment.id]), "file_unique_id": attachment.id});
         let kind = attachment.kind();
         if let Some(details) = details {
             file["file_size"] = details.size.into();

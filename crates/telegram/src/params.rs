@@ -158,7 +158,9 @@ mod tests {
     #[test]
     fn every_encoding_gives_the_same_parameters() {
         let form = "chat_id=-5&text=a+%C3%A4&silent=True&list=%5B1%5D";
-        let part = |(name, value): (&str, &str)| format!("--x\r\nContent-Disposition: form-data; name={name}\r\n\r\n{value}\r\n");
+        let part = |(name, value): (&str, &str)| {
+            format!("--x\r\nContent-Disposition: form-data; name={name}\r\n\r\n{value}\r\n")
+        };
         let parts = [("chat_id", "-5"), ("text", "a ä"), ("silent", "1"), ("list", "[1]")].map(part).concat() + "--x--";
         for (query, content_type, body) in [
             (form, "", ""),

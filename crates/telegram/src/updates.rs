@@ -12,7 +12,7 @@ use stentor_proto::{
 
 use crate::{
     ids,
-    objects::{self, ANONYMOUS, INVOICE, Scene},
+    objects::{ANONYMOUS, Scene},
 };
 
 /// The ids that each update of the inbox has. A message has at most as many files.
@@ -94,21 +94,18 @@ fn typed(scene: &Scene<'_>, update: &BotUpdate) -> Option<Vec<Typed>> {
 
 /// An event does not have the earlier role, so that of `old_chat_member` is the most likely one.
 fn participant(scene: &Scene<'_>, event: &Event) -> Vec<Typed> {
-    let is_created = event.kind() == EventKind::Created;
-    let subject = if is_created { &scene.bot.user } else { &event.subject };
-    let role = if is_created { Role::Writer } else { event.role().max(Role::Reader) };
+    let (subject, role) = (&event.subject, event.role().max(Role::Reader));
     let mut message = scene.envelope(event.seq, &event.sender, event.time_ms);
     let (old, new, notice) = match event.kind() {
-        EventKind::ParticipantAdded | EventKind::Created => {
+        EventKind::ParticipantAdded => {
             (Role::Unspecified, role, Some(("new_chat_members", json!([scene.user(subject)]))))
         }
-        EventKind::ParticipantRemoved => (Role::Writer, Role::Unspecified, Some(("left_chat_member", scene.user(subject)))),
+        EventKind::ParticipantRemoved => {
+            (Role::Writer, Role::Unspecified, Some(("left_chat_member", scene.user(subject))))
+        }
         EventKind::RoleChanged => (if role >= Role::Admin { Role::Writer } else { Role::Admin }, role, None),
         _ => return Vec::new(),
     };
-    if objects::peer(scene.conversation, &scene.bot.user).is_some() {
-        return Vec::new();
-    }
     let change = json!({
         "chat": message["chat"],
         "from": message["from"],
@@ -141,11 +138,10 @@ fn vote(scene: &Scene<'_>, event: &Event, poll: &Event) -> Option<Typed> {
 
 fn payment(scene: &Scene<'_>, update: &BotUpdate) -> Option<Typed> {
     let payment = update.payment.as_ref()?;
-    let invoice = update.about.as_ref().map(|about| objects::body_of(about, INVOICE)).unwrap_or_default();
     let mut content = json!({
         "currency": payment.currency,
         "total_amount": payment.amount,
-        "invoice_payload": objects::string(&invoice["payload"]),
+        "invoice_payload": payment.payload,
     });
     if update.kind() == BotUpdateKind::Checkout {
         content["id"] = ids::pack(&[scene.conversation, &payment.id]).into();
@@ -171,10 +167,12 @@ mod tests {
     use stentor_proto::v1::{Attachment, CardChange, FileKind, Payment, event::Content};
 
     use super::*;
+    use crate::objects::{self, INVOICE};
 
     fn translated(kind: BotUpdateKind, update: BotUpdate, allowed: &[&str]) -> Vec<Value> {
         let bot = Bot { user: "shop".into(), number: 7, ..Bot::default() };
-        let update = BotUpdate { number: 3, kind: kind.into(), conversation: "tea".into(), user: "ann".into(), ..update };
+        let update =
+            BotUpdate { number: 3, kind: kind.into(), conversation: "tea".into(), user: "ann".into(), ..update };
         let allowed: Vec<_> = allowed.iter().map(|it| (*it).to_owned()).collect();
         translate(&AppId::new("app").unwrap(), &bot, &allowed, &update)
     }
@@ -191,7 +189,10 @@ mod tests {
         let ids: Vec<_> = updates.iter().map(|it| it["update_id"].as_u64().unwrap()).collect();
         assert_eq!(ids, (21..=30).collect::<Vec<_>>());
         assert_eq!([0, 21, 30, 31].map(confirmed_by), [0, 2, 2, 3]);
-        assert_eq!((&updates[0]["message"]["caption"], &updates[1]["message"]["caption"]), (&json!("hi"), &Value::Null));
+        assert_eq!(
+            (&updates[0]["message"]["caption"], &updates[1]["message"]["caption"]),
+            (&json!("hi"), &Value::Null)
+        );
         assert_eq!(updates[9]["message"]["photo"][0]["width"], 2);
     }
 
@@ -208,9 +209,12 @@ mod tests {
 
     #[test]
     fn a_payment_that_was_refunded_meanwhile_is_still_reported_as_paid_first() {
-        let payment = Payment { payer: "bob".into(), amount: 9, status: PaymentStatus::Refunded.into(), ..Payment::default() };
-        for (status, key) in [(PaymentStatus::Paid, "successful_payment"), (PaymentStatus::Refunded, "refunded_payment")] {
-            let card = Some(CardChange { status: status.into(), ..CardChange::default() }.into());
+        let payment =
+            Payment { payer: "bob".into(), amount: 9, status: PaymentStatus::Refunded.into(), ..Payment::default() };
+        for (status, key) in
+            [(PaymentStatus::Paid, "successful_payment"), (PaymentStatus::Refunded, "refunded_payment")]
+        {
+            let card = Some(Box::new(CardChange { status: status.into(), ..CardChange::default() }));
             let update = BotUpdate { payment: Some(payment.clone()), ..of(Event { card, ..Event::default() }) };
             let message = &translated(BotUpdateKind::Card, update, &[])[0]["message"];
             assert_eq!((&message[key]["total_amount"], &message["from"]["username"]), (&json!(9), &json!("bob")));

@@ -1,6 +1,7 @@
 //! The bytes of files at `/files`: uploads by tus, downloads and copies (docs/files.md). The API's handlers decide who may
 //! do what, and `stentor_files` stores the pieces. A gateway keeps nothing of an upload between two requests.
 
+mod bots;
 mod buffers;
 mod chunks;
 mod completion;
@@ -28,7 +29,10 @@ use stentor_worker::Worker;
 use tokio::{sync::Semaphore, time::Instant};
 
 pub use self::config::FilesConfig;
-pub(crate) use self::route::beside;
+pub(crate) use self::{
+    bots::{BotBuffers, BotFiles},
+    route::beside,
+};
 use self::{buffers::Buffers, completion::Completions};
 use crate::{ConfigError, core::Core, metrics::Metrics};
 

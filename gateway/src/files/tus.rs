@@ -36,7 +36,7 @@ fn read_cost() -> Cost {
     Cost::of(Meter::Calls, 1)
 }
 
-fn write_cost() -> Cost {
+pub(super) fn write_cost() -> Cost {
     read_cost().and(Meter::Sends, 1)
 }
 
@@ -102,7 +102,12 @@ pub(super) async fn create(context: &Context, body: RequestBody) -> Result<Respo
 }
 
 /// Stores what comes with a creation, and returns the offset. A repeat with a client id can find pieces already.
-async fn begin(context: &Context, claims: &Claims, record: &Record, body: Option<RequestBody>) -> Result<u64, Refusal> {
+pub(super) async fn begin(
+    context: &Context,
+    claims: &Claims,
+    record: &Record,
+    body: Option<RequestBody>,
+) -> Result<u64, Refusal> {
     if !record.is_complete {
         context.files.store.create(&record.name).await.map_err(|error| context.files.refusal(error))?;
     }

@@ -28,6 +28,7 @@ use crate::{
 };
 
 const MAX_URL_BYTES: usize = 1_024;
+const MAX_ALLOWED_BYTES: usize = 512;
 const MAX_SECRET_BYTES: usize = 256;
 
 impl Handlers {
@@ -136,12 +137,16 @@ impl Handlers {
     pub async fn set_bot_webhook(
         &self,
         claims: &Claims,
-        request: SetBotWebhookRequest,
+        mut request: SetBotWebhookRequest,
     ) -> Result<v1::SetBotWebhookResponse, Refusal> {
         self.bot_of(claims)?;
         let (app, stored) = (&claims.app, self.stored_bot(&claims.app, claims.user.as_str())?);
-        let webhook = Some(request).filter(|request| !request.url.is_empty());
-        if webhook == stored.webhook {
+        let allowed_updates = request.allowed_updates.take().filter(|it| it.types != stored.allowed_updates);
+        let bytes = allowed_updates.as_ref().map_or(0, stentor_proto::Message::encoded_len);
+        Reason::Malformed.at_most("allowed_updates", bytes, MAX_ALLOWED_BYTES, "bytes")?;
+        let keep_webhook = request.keep_url;
+        let webhook = Some(request).filter(|request| !request.url.is_empty() && !keep_webhook);
+        if (keep_webhook || webhook == stored.webhook) && allowed_updates.is_none() {
             return Ok(v1::SetBotWebhookResponse {});
         }
         if let Some(webhook) = &webhook {
@@ -153,7 +158,14 @@ impl Handlers {
         Budget::of_device(&*self.cluster, payer).for_bot().admit(Cost::of(Meter::Creations, 1))?;
         let token = self.caller.as_deref().filter(|caller| caller.bot.is_some()).map(Caller::token_digest);
         let token_hash = token.map_or(stored.token_hash, |hash| Bytes::copy_from_slice(hash));
-        let change = ChangeBotWebhook { app: app.to_string(), user: claims.user.to_string(), token_hash, webhook };
+        let change = ChangeBotWebhook {
+            app: app.to_string(),
+            user: claims.user.to_string(),
+            token_hash,
+            webhook,
+            allowed_updates,
+            keep_webhook,
+        };
         let version = self.cluster.commit_bot_webhook(change).await?;
         once_heard(|| (self.cluster.integrations(app).version >= version).then_some(())).await;
         Ok(v1::SetBotWebhookResponse {})

@@ -148,7 +148,12 @@ pub fn set_webhook(all: &mut Integrations, change: &ChangeBotWebhook) -> Result<
     if stored.token_hash != change.token_hash {
         return Err(Reason::TokenRevoked.refusal());
     }
-    stored.webhook.clone_from(&change.webhook);
+    if !change.keep_webhook {
+        stored.webhook.clone_from(&change.webhook);
+    }
+    if let Some(allowed) = &change.allowed_updates {
+        stored.allowed_updates.clone_from(&allowed.types);
+    }
     Ok(())
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
+use stentor_engine::bot::numbers::other_user;
 use stentor_proto::{
     method::{conversations, users},
     reason::Reason,
@@ -12,7 +13,7 @@ use stentor_proto::{
     },
 };
 
-use crate::{Call, Error, call::Chat, objects};
+use crate::{Call, Error, call::Chat};
 
 /// The pages of participants that one call reads, and the admins that it returns.
 const MAX_PAGES: usize = 100;
@@ -22,7 +23,8 @@ const RESTRICTION_S: std::ops::RangeInclusive<u64> = 30..=366 * 24 * 60 * 60;
 
 async fn show(call: &Call<'_>) -> Result<(Chat, Conversation), Error> {
     let chat = call.chat().await?;
-    let shown = call.api::<conversations::Show>(ShowRequest { conversation: chat.id.clone(), linearizable: true }).await?;
+    let shown =
+        call.api::<conversations::Show>(ShowRequest { conversation: chat.id.clone(), linearizable: true }).await?;
     Ok((chat, shown))
 }
 
@@ -63,7 +65,7 @@ async fn participants(
 
 pub(super) async fn get(call: &Call<'_>) -> Result<Value, Error> {
     let (chat, shown) = show(call).await?;
-    let names = names(call, objects::peer(&chat.id, &call.bot.user).map(str::to_owned).into_iter().collect()).await?;
+    let names = names(call, other_user(&chat.id, &call.bot.user).map(str::to_owned).into_iter().collect()).await?;
     let mut result = call.scene(&chat, &shown, &names, &[]).chat();
     if let Some(description) = shown.details.and_then(|details| details.description) {
         result["description"] = description.into();
@@ -97,7 +99,8 @@ pub(super) async fn administrators(call: &Call<'_>) -> Result<Value, Error> {
     }
     let mut admins = participants(call, &chat, None, |participant| participant.role() >= Role::Admin).await?;
     admins.truncate(MAX_ADMINS);
-    let (names, shown) = (names(call, admins.iter().map(|it| it.user.clone()).collect()).await?, Conversation::default());
+    let (names, shown) =
+        (names(call, admins.iter().map(|it| it.user.clone()).collect()).await?, Conversation::default());
     let scene = call.scene(&chat, &shown, &names, &[]);
     Ok(admins.iter().map(|admin| scene.member(&admin.user, admin.role())).collect())
 }
@@ -142,7 +145,9 @@ pub(super) async fn unban(call: &Call<'_>) -> Result<Value, Error> {
     if call.params.flag("only_if_banned") {
         return Ok(true.into());
     }
-    remove(call, &chat, user).await.or_else(|error| if error.is(Reason::NotAParticipant) { Ok(true.into()) } else { Err(error) })
+    remove(call, &chat, user)
+        .await
+        .or_else(|error| if error.is(Reason::NotAParticipant) { Ok(true.into()) } else { Err(error) })
 }
 
 pub(super) async fn restrict(call: &Call<'_>) -> Result<Value, Error> {
@@ -154,7 +159,8 @@ pub(super) async fn restrict(call: &Call<'_>) -> Result<Value, Error> {
 }
 
 async fn update(call: &Call<'_>, details: Details) -> Result<Value, Error> {
-    let request = UpdateRequest { conversation: call.chat().await?.id, details: Some(details), ..UpdateRequest::default() };
+    let request =
+        UpdateRequest { conversation: call.chat().await?.id, details: Some(details), ..UpdateRequest::default() };
     call.api::<conversations::Update>(request).await.map(|_| true.into())
 }
 

@@ -124,7 +124,8 @@ pub(super) async fn react(call: &Call<'_>) -> Result<Value, Error> {
     let removed = own.filter(|it| !wanted.contains(it)).map(|it| (it.to_owned(), true));
     let changes: Vec<_> = removed.chain(wanted.iter().map(|it| ((*it).to_owned(), false))).collect();
     for (reaction, remove) in changes {
-        let request = ReactRequest { conversation: chat.id.clone(), seq: message.seq, reaction, remove, ..Default::default() };
+        let request =
+            ReactRequest { conversation: chat.id.clone(), seq: message.seq, reaction, remove, ..Default::default() };
         call.api::<messages::React>(request).await?;
     }
     Ok(true.into())
@@ -134,7 +135,8 @@ pub(super) async fn react(call: &Call<'_>) -> Result<Value, Error> {
 pub(super) async fn pin(call: &Call<'_>, remove: bool) -> Result<Value, Error> {
     let chat = call.chat().await?;
     let seq = if remove && call.params.text("message_id").is_empty() {
-        let shown = call.api::<conversations::Show>(ShowRequest { conversation: chat.id.clone(), linearizable: true }).await?;
+        let shown =
+            call.api::<conversations::Show>(ShowRequest { conversation: chat.id.clone(), linearizable: true }).await?;
         *shown.pinned.last().ok_or_else(|| Error::bad("message to unpin not found"))?
     } else {
         call.params.required_number("message_id")?

@@ -15,7 +15,12 @@ const MAX_PHOTO_DOWNLOAD_BYTES: usize = 5 * 1024 * 1024;
 const MAX_DOWNLOAD_BYTES: usize = 20 * 1024 * 1024;
 
 /// The file in the parameter `name`: a part of the request, an address or a `file_id`.
-async fn file(call: &Call<'_>, chat: &Chat, (params, name): (&Params, &str), kind: Option<FileKind>) -> Result<File, Error> {
+async fn file(
+    call: &Call<'_>,
+    chat: &Chat,
+    (params, name): (&Params, &str),
+    kind: Option<FileKind>,
+) -> Result<File, Error> {
     let given = params.text(name);
     let mut file = File::default();
     let content = if let Some(part) = call.params.file(given.strip_prefix("attach://").unwrap_or(name)) {

@@ -14,7 +14,8 @@ const MAX_REFUSAL_BYTES: usize = 256;
 
 pub(super) async fn answer_press(call: &Call<'_>) -> Result<Value, Error> {
     let params = &call.params;
-    let [conversation, user, update] = ids::unpack(&params.text("callback_query_id")).ok_or_else(|| Error::bad(BAD_QUERY))?;
+    let [conversation, user, update] =
+        ids::unpack(&params.text("callback_query_id")).ok_or_else(|| Error::bad(BAD_QUERY))?;
     let update = update.parse().map_err(|_| Error::bad(BAD_QUERY))?;
     let (text, alert, url) = (params.text("text"), params.flag("show_alert"), params.text("url"));
     call.api::<bots::Answer>(BotAnswerRequest { conversation, user, update, text, alert, url }).await?;
@@ -23,7 +24,8 @@ pub(super) async fn answer_press(call: &Call<'_>) -> Result<Value, Error> {
 
 pub(super) async fn answer_checkout(call: &Call<'_>) -> Result<Value, Error> {
     let params = &call.params;
-    let [conversation, payment] = ids::unpack(&params.text("pre_checkout_query_id")).ok_or_else(|| Error::bad(BAD_QUERY))?;
+    let [conversation, payment] =
+        ids::unpack(&params.text("pre_checkout_query_id")).ok_or_else(|| Error::bad(BAD_QUERY))?;
     let mut refusal = if params.flag("ok") { String::new() } else { params.required("error_message")? };
     refusal.truncate((0..=MAX_REFUSAL_BYTES).rev().find(|end| refusal.is_char_boundary(*end)).unwrap_or_default());
     let confirmed = call.api::<payments::Confirm>(ConfirmCheckoutRequest { conversation, payment, refusal }).await;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use futures_util::future::join;
 use serde_json::{Value, json};
-use stentor_engine::{bot::scope, text::Text};
+use stentor_engine::{bot::scope, fields::PUSH_SILENT, text::Text};
 use stentor_proto::{
     method::{bots, messages},
     reason::Reason,
@@ -43,17 +43,21 @@ pub(super) async fn post(call: &Call<'_>, chat: &Chat, mut send: Send, files: &[
     send.files = files.iter().map(|file| file.id.clone()).collect();
     send.fields.extend(keyboards::field(&call.params.json("reply_markup")?)?);
     if call.params.flag("disable_notification") {
-        send.fields.insert("stentor.push_silent".into(), "true".into());
+        send.fields.insert(PUSH_SILENT.into(), "true".into());
     }
     let sending = async {
         match call.api::<messages::Send>(Send { reply_to, ..send.clone() }).await {
-            Err(error) if error.is(Reason::UnknownEvent) && is_optional => call.api::<messages::Send>(send.clone()).await,
+            Err(error) if error.is(Reason::UnknownEvent) && is_optional => {
+                call.api::<messages::Send>(send.clone()).await
+            }
             sent => sent,
         }
     };
     let (sent, shown) = join(Box::pin(sending), call.outline(chat)).await;
-    let sent = sent.map_err(|error| chat.explain(error).or_if(Reason::UnknownEvent, 400, "message to be replied not found"))?;
-    let attachment = |file: &File| Attachment { id: file.id.clone(), kind: file.kind, width: file.width, height: file.height };
+    let sent =
+        sent.map_err(|error| chat.explain(error).or_if(Reason::UnknownEvent, 400, "message to be replied not found"))?;
+    let attachment =
+        |file: &File| Attachment { id: file.id.clone(), kind: file.kind, width: file.width, height: file.height };
     let event = Event {
         seq: sent.seq,
         sender: call.bot.user.clone(),
@@ -109,7 +113,8 @@ pub(super) async fn poll(call: &Call<'_>) -> Result<Value, Error> {
     }
     let choices = if params.flag("allows_multiple_answers") { options.len() } else { 1 };
     let mut body = json!({"question": question, "options": options, "choices": choices});
-    let period = params.number::<u32>("open_period")?.filter(|it| *it > 0).map(|it| call.now_ms() + u64::from(it) * 1_000);
+    let period =
+        params.number::<u32>("open_period")?.filter(|it| *it > 0).map(|it| call.now_ms() + u64::from(it) * 1_000);
     let date = params.number::<u32>("close_date")?.filter(|it| *it > 0).map(|it| u64::from(it) * 1_000);
     if let Some(ends_ms) = period.or(date) {
         body["ends_ms"] = ends_ms.into();
@@ -162,7 +167,8 @@ pub(super) async fn location(call: &Call<'_>) -> Result<Value, Error> {
 pub(super) async fn contact(call: &Call<'_>) -> Result<Value, Error> {
     let params = &call.params;
     params.required("first_name")?;
-    let body = json!({"name": joined(params, ["first_name", "last_name"], " "), "phone": params.required("phone_number")?});
+    let body =
+        json!({"name": joined(params, ["first_name", "last_name"], " "), "phone": params.required("phone_number")?});
     post_one(call, &call.chat().await?, of_json(CONTACT, &body), &[]).await
 }
 
