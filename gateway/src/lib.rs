@@ -32,6 +32,7 @@ mod session;
 mod sessions;
 mod shard;
 mod sign_out;
+mod slack;
 mod telegram;
 mod worker_node;
 mod workers;

@@ -99,6 +99,10 @@ metrics! {
     passed_on: Counter;
     /// Connections that ended because the device broke the protocol or was not let in
     fatals: Counter;
+    /// Requests to Slack addresses
+    slack_posts: Counter;
+    /// Those of them that were refused
+    refused_slack_posts: Counter;
     /// Bytes of uploads that were stored
     uploaded_bytes: Counter;
     /// Bytes of files and thumbnails that were passed to connections

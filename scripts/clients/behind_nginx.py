@@ -75,7 +75,7 @@ class Setup:
         temporary = "".join(f"{kind}_temp_path {self.folder}/{kind};" for kind in kinds)
         return f"""load_module {root}/usr/lib/nginx/modules/ngx_stream_module.so;
             daemon off; master_process off; pid {self.folder}/nginx.pid; error_log stderr crit; events {{}}
-            http {{ access_log off; {temporary} {recipe} }}
+            http {{ access_log {self.folder}/access.log; {temporary} {recipe} }}
             stream {{ server {{ listen 127.0.0.1:{self.tcp_port}; proxy_pass {self.gateway}; proxy_protocol on; }} }}"""
 
     def is_logged(self, *words: str) -> bool:
@@ -116,6 +116,15 @@ def check_http_proxy(setup: Setup) -> None:
     until("the upgrade is logged", lambda: setup.is_logged("upgrade_refused", "a proxy must"))
 
 
+def check_secret_paths(setup: Setup) -> None:
+    for path, status in [("/bot1:secret/getMe", 401), ("/slack/1/secret/secret", 404)]:
+        assert setup.request(path, {}, b"").status == status, path
+    assert setup.request("/logged", {}).status == 404
+    log = setup.folder / "access.log"
+    until("other paths are logged", lambda: "/logged" in log.read_text())
+    assert "secret" not in log.read_text()
+
+
 def check_tcp_balancer(setup: Setup) -> None:
     held = [setup.connect_from("127.0.0.2") for _ in range(CONNECTIONS_PER_ADDRESS)]
     assert all(held) and not setup.connect_from("127.0.0.2"), "the client's address is limited"
@@ -139,6 +148,7 @@ def main(stentor: str, root: Path) -> None:
                 try:
                     until("nginx listens", lambda: setup.connect_from("127.0.0.1") is not None)
                     check_http_proxy(setup)
+                    check_secret_paths(setup)
                     check_tcp_balancer(setup)
                 finally:
                     nginx.terminate()

@@ -147,6 +147,7 @@ upgrades:
       - 'files.store = "s3://files/chat"'
       - 'envFrom: [{ secretRef: { name: files } }]'
       - 'proxy-body-size: "0"'
+      - 'enable-access-log: "false"'
       - 'proxy-request-buffering: "off"'
       - '{"name":"STENTOR_FILES","value":"s3://files/chat"}'
       - '[{"secretRef":{"name":"s3"}},{"prefix":"STENTOR_FILES_","secretRef":{"name":"files"}}]'

@@ -190,6 +190,8 @@ admin_table! { |api, node, admin, metadata, request|
     update_bot(UpdateBot) for AppAdmin via other_meta_leader => super::bots::update(api, &admin.app, request).await,
     replace_bot_token(ReplaceBotToken) for AppAdmin via other_meta_leader =>
         super::bots::replace_token(api, &admin.app, request).await,
+    get_bot_address(GetBotAddress) for AppAdmin via other_meta_leader =>
+        Box::pin(super::bots::address(api, &admin.app, request)).await,
     remove_bot(RemoveBot) for AppAdmin via other_meta_leader => super::bots::remove(api, &admin.app, &request.user).await,
     list_connected(ListConnected) for AppAdmin => Ok(inspect::connected(api, &admin).await),
 }

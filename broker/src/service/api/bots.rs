@@ -11,8 +11,8 @@ use stentor_proto::{
     internal::{ChangeBotWebhook, Integrations, StoredBot},
     reason::Reason,
     v1::{
-        Bot, BotWithToken, CreateBotRequest, ListBotsRequest, ListBotsResponse, Profile, Refusal, RemoveBotResponse,
-        ReplaceBotTokenRequest, UpdateBotRequest, UpdateProfileRequest,
+        Bot, BotAddress, BotWithToken, CreateBotRequest, GetBotAddressRequest, ListBotsRequest, ListBotsResponse,
+        Profile, Refusal, RemoveBotResponse, ReplaceBotTokenRequest, UpdateBotRequest, UpdateProfileRequest,
     },
 };
 use stentor_transport::token::{Claims, bot};
@@ -93,6 +93,12 @@ pub(super) async fn replace_token(
     let replace =
         |all: &mut Integrations| registry::replace_token(all, &request.user, |it| bot::secrets(it, &salt, &key));
     Ok(with_token(&integrations::change(api, app, replace).await?, &key))
+}
+
+pub(super) async fn address(api: &Api, app: &AppId, request: GetBotAddressRequest) -> Result<BotAddress, Refusal> {
+    let all = integrations::get(api, app).await?;
+    let stored = scope::find(&all, &request.user).ok_or_else(|| scope::unknown(&request.user))?;
+    api.handlers().bot_address(app, stored, request).await
 }
 
 pub(super) async fn remove(api: &Api, app: &AppId, user: &str) -> Result<RemoveBotResponse, Refusal> {

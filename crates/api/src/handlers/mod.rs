@@ -4,6 +4,7 @@
 mod avatars;
 mod batches;
 mod bot_access;
+mod bot_address;
 mod cards;
 mod contacts;
 mod conversations;

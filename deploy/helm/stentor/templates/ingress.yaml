@@ -5,6 +5,8 @@
 {{- /* Gateways speak TLS only, and a WebSocket lasts longer than ingress-nginx waits by default. */}}
 {{- $nginx := "nginx.ingress.kubernetes.io" }}
 {{- $defaults := dict (printf "%s/backend-protocol" $nginx) "HTTPS" (printf "%s/proxy-read-timeout" $nginx) "3600" (printf "%s/proxy-send-timeout" $nginx) "3600" }}
+{{- /* The paths of bots hold their tokens. */}}
+{{- $_ := set $defaults (printf "%s/enable-access-log" $nginx) "false" }}
 {{- /* Gateways bound the size of uploads, and no file may wait on the controller's disk. */}}
 {{- if or (include "stentor.files" . | fromJson) (dig "files" "store" "" (.Values.gateway.settings | default dict)) }}
 {{- range $key, $value := dict "proxy-body-size" "0" "proxy-request-buffering" "off" "proxy-max-temp-file-size" "0" }}
