@@ -13,6 +13,7 @@ test("an app's admin sees the app and nothing of the cluster", async ({ page }) 
       "Conversations",
       "Users",
       "Reports",
+      "Bots",
       "Webhooks",
       "Filters",
       "Feed",

@@ -7,13 +7,15 @@ use std::{
 };
 
 use stentor_engine::{
+    bot::{registry, scope},
     conversation::forget::note,
     key::{Class, Entity, Kind, Parts, RowKey, prefix_end},
     rows::{MemoryRows, Row},
 };
 use stentor_proto::{
+    Message,
     ids::{AppId, ConversationId, Slot, UserId, key_crc},
-    internal::{ErasedRow, ForgetEvents},
+    internal::{ErasedRow, ForgetEvents, Integrations},
     record,
 };
 use stentor_raft_store::{
@@ -77,7 +79,8 @@ pub async fn erase(place: &Place, subject: &Subject) -> Result<Erased, BackupErr
         // A backup from before the user's first message must not accept their tokens either.
         let is_revoked_now = subject.revoke(&mut manifest, had_rows);
         let was_suspended = subject.lift_suspension(&mut manifest);
-        if had_rows || is_revoked_now || was_suspended {
+        let was_bot = subject.remove_bot(&mut manifest);
+        if had_rows || is_revoked_now || was_suspended || was_bot {
             seen.insert(place.put_manifest(&manifest).await?);
             place.delete(&at).await?;
         }
@@ -102,6 +105,20 @@ impl Subject {
         let count = app.suspensions.len();
         app.suspensions.retain(|suspension| suspension.user != self.id);
         app.suspensions.len() < count
+    }
+
+    /// Takes a bot out of a manifest, since no revocation ends its token. Returns whether the user was one.
+    fn remove_bot(&self, manifest: &mut Manifest) -> bool {
+        let Some(app) = manifest.apps.iter_mut().find(|known| self.is_user && known.app == self.app) else {
+            return false;
+        };
+        let integrations = Integrations::decode(&app.integrations.0[..]).ok();
+        let Some(mut integrations) = integrations.filter(|all| scope::find(all, &self.id).is_some()) else {
+            return false;
+        };
+        registry::remove(&mut integrations, &self.id);
+        app.integrations = Hex(integrations.encode_to_vec());
+        true
     }
 
     /// Puts the revocation of the user's tokens into a manifest that has the app or `had_rows` of it, in place of an

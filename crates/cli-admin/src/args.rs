@@ -108,6 +108,9 @@ pub enum AdminVerb {
     /// Let a server of the app refuse or rewrite users' messages before they are stored
     #[command(subcommand)]
     Hook(crate::content_checks::HookVerb),
+    /// Create and manage the app's bots
+    #[command(subcommand)]
+    Bot(Box<crate::bots::BotVerb>),
     /// The provider at which an app's users pay invoices
     #[command(subcommand)]
     Payments(crate::payments::PaymentsVerb),

@@ -6,6 +6,7 @@ mod apps;
 mod args;
 mod audit;
 mod backup;
+mod bots;
 mod content_checks;
 mod downloads;
 mod erase;
@@ -98,6 +99,7 @@ async fn execute(AdminArgs { for_app, verb }: AdminArgs, drill: RunDrill, output
         AdminVerb::RemoveApp { context, removed } => apps::remove(&api(&context)?, removed, output).await,
         AdminVerb::Config(verb) => Box::pin(app_config::run(verb, for_app, output)).await,
         AdminVerb::Push(verb) => Box::pin(push::run(verb, for_app, output)).await,
+        AdminVerb::Bot(verb) => Box::pin(bots::run(*verb, for_app, output)).await,
         AdminVerb::Filter(verb) => Box::pin(content_checks::filter(verb, for_app, output)).await,
         AdminVerb::Hook(verb) => Box::pin(content_checks::hook(verb, for_app, output)).await,
         AdminVerb::Payments(verb) => Box::pin(payments::run(verb, for_app, output)).await,

@@ -73,9 +73,13 @@ pub(crate) async fn search(args: DirectoryArgs, output: Output) -> Result<(), Fa
     let mut request = SearchUsersRequest { query: args.words.join(" "), after: String::new(), limit: args.limit };
     while request.limit > 0 {
         let page = api.call::<users::Search>(request.clone()).await?;
-        for FoundUser { user, name, picture, .. } in &page.users {
-            let value = json!({ "user": user, "name": name, "picture": picture });
-            output.result(&value, one_line(&format!("{user}  {name}")).trim_end())?;
+        for FoundUser { user, name, picture, bot } in &page.users {
+            let mut value = json!({ "user": user, "name": name, "picture": picture });
+            if *bot {
+                value["bot"] = true.into();
+            }
+            let mark = if *bot { "  (bot)" } else { "" };
+            output.result(&value, one_line(&format!("{user}  {name}{mark}")).trim_end())?;
         }
         if page.exact_id_only && page.users.is_empty() {
             output.notice("this app's directory finds exact ids only");

@@ -13,6 +13,7 @@ import { ThemeChoice } from "./theme.js";
 import type { Identity } from "./token.js";
 import { Apps } from "./views/apps.js";
 import { Audit } from "./views/audit.js";
+import { Bots } from "./views/bots.js";
 import { Conversation, Conversations } from "./views/conversations.js";
 import { FeedView } from "./views/feed.js";
 import { Filters } from "./views/filters.js";
@@ -30,6 +31,7 @@ const SECTIONS = {
   conversations: "Conversations",
   users: "Users",
   reports: "Reports",
+  bots: "Bots",
   webhooks: "Webhooks",
   filters: "Filters",
   feed: "Feed",
@@ -49,6 +51,8 @@ function View({ path: [section, id = "", name] }: { path: string[] }): VNode {
       return id ? <Conversation conversation={id} /> : <Conversations />;
     case "users":
       return id ? <User user={id} /> : <Users />;
+    case "bots":
+      return <Bots />;
     case "webhooks":
       return id ? <DeadLetters webhook={id} /> : <Webhooks />;
     case "filters":

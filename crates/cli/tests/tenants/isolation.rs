@@ -29,6 +29,9 @@ fn of_app_admins(cluster: &Processes, method: &str) -> Option<(Value, Option<&'s
         "PutWordFilter" => (json!({ "filter": { "name": "rude", "words": ["darn"] } }), None),
         "SetPushDelivery" => (json!({ "delayMs": 1_000 }), None),
         "SetPushProviders" => (json!({ "vapid": { "subject": "ops@example.com" } }), None),
+        "CreateBot" | "RemoveBot" => (json!({ "user": "helper" }), None),
+        "ListBots" => (json!({ "withInboxes": true }), None),
+        "UpdateBot" | "ReplaceBotToken" => (json!({ "user": "nobody" }), Some("UNKNOWN_BOT")),
         "CreateWebhook" => (json!({}), Some("MALFORMED")),
         "RemoveWebhook" => (json!({ "webhook": "wh_1" }), None),
         "UpdateWebhook" | "RotateWebhookSecret" | "TestWebhook" | "ListDeadLetters" => {

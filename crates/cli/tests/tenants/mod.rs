@@ -1,6 +1,7 @@
 //! Tests the three levels of callers, the safeguards, and what an admin does to an app and its users.
 
 mod audit;
+mod bots;
 mod content_checks;
 mod isolation;
 mod outsiders;

@@ -17,7 +17,7 @@ const KINDS = {
 };
 
 /** One client id per dialog: a second click after a lost response gets the same secret. */
-function useClientId(): string {
+export function useClientId(): string {
   return useState(() => crypto.getRandomValues(new Uint32Array(4)).join("-"))[0];
 }
 
