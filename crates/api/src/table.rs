@@ -198,6 +198,8 @@ fn bots_handler(path: &str) -> Result<Handler, Refusal> {
     let handler: Handler = table! { path or query_handler, |h, claims, request, via|
         method::bots::GetMe => h.get_me(claims, request),
         method::bots::SetWebhook => h.set_bot_webhook(claims, request),
+        method::bots::LaunchMiniApp => h.launch_mini_app(claims, request),
+        method::bots::SendMiniAppResult => h.send_mini_app_result(claims, request),
     };
     Ok(handler)
 }

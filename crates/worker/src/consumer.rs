@@ -58,6 +58,17 @@ pub(crate) struct Lease {
 }
 
 impl Lease {
+    /// Whether a user of the app is in this shard.
+    pub(crate) fn has_user(&self, user: &str) -> bool {
+        is_own(&self.slots, self.app.as_str(), user.as_bytes())
+    }
+
+    /// Refuses with `FEED_TAKEN` if the shard's leader has granted the lease to another holder.
+    pub(crate) async fn confirm(&self) -> Result<(), Refusal> {
+        let read = FeedRead { consumer: self.name.clone(), holder: self.holder, ..FeedRead::default() };
+        retried(|| self.handlers.read_feed(&self.app, self.shard, read.clone())).await.map(drop)
+    }
+
     /// The end of the shard's slots, as its leader has it now.
     async fn end_slot(&self) -> Result<u16, Refusal> {
         let read = FeedRead { consumer: self.name.clone(), ..FeedRead::default() };
@@ -86,6 +97,11 @@ impl ShardFeed {
         let lease = Arc::new(lease);
         let progress = Progress::new(lease.clone(), saved);
         Self { lease, progress, position: saved, with_content: false, caught_up: None }
+    }
+
+    /// The lease, for work that only its holder may do.
+    pub(crate) fn lease(&self) -> Arc<Lease> {
+        self.lease.clone()
     }
 
     /// The app whose feed this is.

@@ -3,6 +3,7 @@
 
 #![forbid(unsafe_code)]
 
+mod bot_webhooks;
 mod config;
 mod consumer;
 mod export;
@@ -19,6 +20,7 @@ pub mod sweep;
 mod tests;
 mod webhooks;
 
+pub use bot_webhooks::BotWebhooks;
 pub use config::{BadWorkerConfig, ScannerConfig, WorkerConfig};
 pub use consumer::{Consumer, Progress, ShardFeed};
 pub use inspect::{BY_CONTENT, Content, Inspected, Worker};

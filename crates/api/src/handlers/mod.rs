@@ -20,6 +20,7 @@ mod inbox;
 mod invitations;
 mod keys;
 mod messages;
+mod mini_apps;
 mod presence;
 mod profile_watch;
 mod profiles;

@@ -2,6 +2,7 @@
 
 pub mod audience;
 pub mod buttons;
+pub mod delivery;
 pub mod inbox;
 pub mod methods;
 pub mod numbers;

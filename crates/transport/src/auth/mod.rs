@@ -5,6 +5,7 @@ pub mod for_app;
 pub mod join_token;
 pub mod jwks;
 mod jwt;
+pub mod launch;
 mod mint;
 pub mod payment;
 pub(crate) mod revoked;
