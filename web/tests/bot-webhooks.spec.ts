@@ -157,7 +157,8 @@ test("no update is lost or overtaken when the delivering gateway is killed", asy
   for (const [round, victim] of victims.entries()) {
     const before = await Promise.all(gateways.map(deliveredBy));
     await send(`probe ${round}`);
-    const grown = async () => (await Promise.all(gateways.map(deliveredBy))).findIndex((now, at) => now > (before[at] ?? 0));
+    const grown = async () =>
+      (await Promise.all(gateways.map(deliveredBy))).findIndex((now, at) => now > (before[at] ?? 0));
     await until(grown).not.toBe(-1);
     const holder = await grown();
     const node = victim === "holder" ? `${gateways[holder]}` : victim;

@@ -23,7 +23,8 @@ test.beforeEach(({ cluster }) => {
 });
 test.afterEach(() => world.stop());
 
-const servePage = () => world.serve((_, response) => response.writeHead(200, { "content-type": "text/html" }).end(PAGE));
+const servePage = () =>
+  world.serve((_, response) => response.writeHead(200, { "content-type": "text/html" }).end(PAGE));
 
 /** Sends a message with a button for each app, and returns its seq. */
 async function offer(bot: Caller, conversation: string, apps: Record<string, string>): Promise<string> {
@@ -128,7 +129,9 @@ test("a mini-app reaches neither the chat's storage nor another conversation", a
   // Launch data is no credential, and the app's bot is not in the other conversation.
   const data = await app.evaluate<string>("app.initData");
   for (const token of [data, `${new URLSearchParams(data).get("hash")}`]) {
-    expect(await world.caller(token)("Messages/History", { conversation: "closed" })).toEqual({ reason: "UNAUTHENTICATED" });
+    expect(await world.caller(token)("Messages/History", { conversation: "closed" })).toEqual({
+      reason: "UNAUTHENTICATED",
+    });
   }
   expect(await call("Messages/History", { conversation: "closed" })).toEqual({ reason: "MISSING_SCOPE" });
 
@@ -147,7 +150,9 @@ test("a mini-app reaches neither the chat's storage nor another conversation", a
   await world.update(call, { user: "nosy", origins: [cluster.url()] });
   await offer(call, "open", { Chat: `${cluster.url()}/chat/` });
   await tab.button("Chat").click();
-  await expect(tab.page.getByRole("alertdialog", { name: "This bot may not open apps from this address." })).toBeVisible();
+  await expect(
+    tab.page.getByRole("alertdialog", { name: "This bot may not open apps from this address." }),
+  ).toBeVisible();
   expect(tab.page.frames()).toHaveLength(1);
 });
 
@@ -169,7 +174,9 @@ test("a launch and a result need a button that the user sees, and an allowed ori
   expect(await both(dee, { url: gateway })).toEqual(["ORIGIN_DENIED"]);
   expect(await both(dee, { seq: await offer(dee, "rules", { url }) })).toEqual(["UNKNOWN_BOT"]);
   expect(await dee("Bots/LaunchMiniApp", { ...button, language: "en\nuser_id=eve" })).toEqual({ reason: "MALFORMED" });
-  expect(await dee("Bots/SendMiniAppResult", { ...button, data: "x".repeat(4097) })).toEqual({ reason: "BODY_TOO_LARGE" });
+  expect(await dee("Bots/SendMiniAppResult", { ...button, data: "x".repeat(4097) })).toEqual({
+    reason: "BODY_TOO_LARGE",
+  });
   expect(await both(eve, {})).toEqual(["NOT_A_PARTICIPANT"]);
   await dee("Conversations/AddParticipant", { conversation: "rules", user: "eve" });
   expect(await both(eve, {}), "a late joiner").toEqual(["UNKNOWN_EVENT"]);
@@ -186,7 +193,10 @@ test("the example bots serve a user", async ({ visit }) => {
   const [helper, game, fay] = await Promise.all([world.bot("helper"), world.bot("game"), world.user("fay")]);
   const [ready] = await Promise.all([world.example("game", game.token), world.example("commands", helper.token)]);
   const origin = ready.replace("ready at ", "");
-  await Promise.all([world.update(game.call, { user: "game", origins: [origin] }), world.group(fay, "fun", "game", "helper")]);
+  await Promise.all([
+    world.update(game.call, { user: "game", origins: [origin] }),
+    world.group(fay, "fun", "game", "helper"),
+  ]);
   const tab = await visit("fay", { more: "open=fun" });
 
   await tab.say("/tea@helper");
