@@ -167,8 +167,8 @@ test("no update is lost or overtaken when the delivering gateway is killed", asy
     // The node dies while the receiver has a request open, and with more updates waiting.
     let killed: Promise<unknown> | undefined;
     hook.respond = async (text) => {
-      if (text === `round ${round}: 10`) await (killed ??= world.cluster.run("cluster", "kill", node));
-      await sleep(2);
+      if (text === `round ${round}: 10`) killed ??= world.cluster.run("cluster", "kill", node);
+      await Promise.all([killed, sleep(2)]);
       return [204];
     };
     for (const text of numbered(`round ${round}:`, FIGURES ? 300 : 30)) await send(text);

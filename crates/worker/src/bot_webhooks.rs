@@ -183,7 +183,8 @@ impl Courier {
     async fn report(&mut self, bot: &Bot, error: &str) {
         let Lease { handlers, app, cluster, .. } = &*self.lease;
         let now_ms = cluster.host().wall_ms();
-        if self.delivery.is_news(error, now_ms) && Box::pin(handlers.set_webhook_error(app, &bot.user, error)).await.is_ok()
+        if self.delivery.is_news(error, now_ms)
+            && Box::pin(handlers.set_webhook_error(app, &bot.user, error)).await.is_ok()
         {
             self.delivery.reported(error, now_ms);
         }

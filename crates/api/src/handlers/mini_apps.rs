@@ -110,7 +110,8 @@ impl Handlers {
         if bot.disabled {
             return Err(Reason::UnknownBot.with("the bot is disabled"));
         }
-        let insecure = || Reason::OriginDenied.with("a mini-app needs https or loopback, and no credentials in its address");
+        let insecure =
+            || Reason::OriginDenied.with("a mini-app needs https or loopback, and no credentials in its address");
         let url = launch::parse(url).ok_or_else(insecure)?;
         let origin = url.origin().ascii_serialization();
         if !bot.origins.contains(&origin) {

@@ -74,7 +74,12 @@ mod tests {
 
     #[test]
     fn only_secure_addresses_are_framed() {
-        assert!(["https://app.example", "http://localhost:8080/a", "http://127.0.0.1"].map(parse).iter().all(Option::is_some));
+        assert!(
+            ["https://app.example", "http://localhost:8080/a", "http://127.0.0.1"]
+                .map(parse)
+                .iter()
+                .all(Option::is_some)
+        );
         for refused in ["http://app.example", "javascript:1", "data:,a", "/a", "https://chat.example@app.example"] {
             assert_eq!(parse(refused), None, "{refused}");
         }

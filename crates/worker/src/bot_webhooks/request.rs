@@ -45,7 +45,12 @@ impl Metrics {
 }
 
 /// Makes one attempt to deliver an update.
-pub(super) async fn send(lease: &Lease, metrics: &Metrics, stored: &StoredBot, update: &BotUpdate) -> Result<(), Failure> {
+pub(super) async fn send(
+    lease: &Lease,
+    metrics: &Metrics,
+    stored: &StoredBot,
+    update: &BotUpdate,
+) -> Result<(), Failure> {
     let (Some(bot), Some(target)) = (&stored.bot, webhook_of(stored)) else { return Err(failure("no webhook", 0)) };
     if !target.telegram {
         let key = target.secret.strip_prefix("whsec_").and_then(|key| STANDARD.decode(key).ok());
