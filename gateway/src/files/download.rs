@@ -71,8 +71,12 @@ async fn authorize(context: &Context, target: &Target) -> Result<(User, Record),
         (false, true) => Class::Guest,
         (false, false) => Class::User,
     };
-    Budget::of_device(&*context.core, Payer { app: &claims.app, user: &claims.user, class, device: None })
-        .admit(cost)?;
+    let mut budget =
+        Budget::of_device(&*context.core, Payer { app: &claims.app, user: &claims.user, class, device: None });
+    if class == Class::User && context.handlers.bot_of(claims).is_ok() {
+        budget = budget.for_bot();
+    }
+    budget.admit(cost)?;
     Ok((claims.into(), Record::new(claims, conversation, &row)?))
 }
 

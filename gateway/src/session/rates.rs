@@ -36,6 +36,7 @@ impl Rates {
     pub(super) fn open(core: &Arc<Core>, who: &Who, caller: &Caller) -> Result<Self, Refusal> {
         let class = Budget::class_of(caller);
         let budget = Budget::of_device(&**core, Payer { app: &who.app, user: &who.user, class, device: None });
+        let budget = if caller.bot.is_some() { budget.for_bot() } else { budget };
         budget.admit(Cost::of(Meter::Sessions, 1))?;
         let (connection, held_back) = (Some(budget.connect()?), HeldBack::default());
         Ok(Self {

@@ -143,7 +143,7 @@ impl Handlers {
         let (app, stored) = (&claims.app, self.stored_bot(&claims.app, claims.user.as_str())?);
         let allowed_updates = request.allowed_updates.take().filter(|it| it.types != stored.allowed_updates);
         let bytes = allowed_updates.as_ref().map_or(0, stentor_proto::Message::encoded_len);
-        Reason::Malformed.at_most("allowed_updates", bytes, MAX_ALLOWED_BYTES, "bytes")?;
+        Reason::Malformed.at_most("allowedUpdates", bytes, MAX_ALLOWED_BYTES, "bytes")?;
         let keep_webhook = request.keep_url;
         let webhook = Some(request).filter(|request| !request.url.is_empty() && !keep_webhook);
         if (keep_webhook || webhook == stored.webhook) && allowed_updates.is_none() {

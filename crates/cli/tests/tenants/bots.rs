@@ -3,6 +3,7 @@
 use std::net::{Ipv4Addr, TcpListener};
 
 use base64::{Engine, prelude::BASE64_STANDARD};
+use http_body_util::BodyExt;
 use serde_json::{Value, json};
 use stentor_transport::grpc;
 
@@ -11,6 +12,7 @@ use crate::{
     api::ways::{Answer, Way, pool, post},
     file_http::wire::Http,
     support::{
+        DEADLINE,
         brokers::eventually,
         device::{Device, hello},
         processes::Processes,
@@ -119,13 +121,14 @@ async fn only_read_all_reveals_other_messages(scene: &Scene) {
     }
     assert!(served > 10, "{served}");
     let channel = grpc::channel(scene.cluster.quic("gateway-1"), &scene.cluster.tls).unwrap();
-    let subscribe = async || post(&channel, &token, "Messages/Subscribe", &json!({})).await.unwrap().status();
-    assert_eq!(subscribe().await, 403);
+    let subscribe = async || post(&channel, &token, "Messages/Subscribe", &json!({})).await.unwrap();
+    assert_eq!(subscribe().await.status(), 403);
 
     scene.admin_command("bot update curious --scope read-all");
     let history = until(&bot, "Messages/History", json!({ "conversation": "tea" }), Result::is_ok).await.unwrap();
     assert!(history.to_string().contains("secret"));
-    assert_eq!(subscribe().await, 200);
+    let stream = subscribe().await;
+    assert_eq!(stream.status(), 200);
     // Its files are listed, but without the scope `files` neither the token nor the signed address opens one.
     let url = bot.in_tea("Files/List", json!({})).await["files"][0]["url"].clone();
     assert_eq!(scene.http(&token).get(&path, &[]).outcome(), (403, "MISSING_SCOPE"));
@@ -134,6 +137,10 @@ async fn only_read_all_reveals_other_messages(scene: &Scene) {
         bot.call("Messages/Send", &json!({ "conversation": "tea", "text": "x" })).await,
         refused("MISSING_SCOPE")
     );
+
+    scene.admin_command("bot update curious --disable");
+    let ended = tokio::time::timeout(DEADLINE, stream.into_body().collect()).await.unwrap().unwrap().to_bytes();
+    assert!(String::from_utf8_lossy(&ended).contains("TOKEN_REVOKED"), "{ended:?}");
 }
 
 async fn a_role_is_used_only_with_manage(scene: &Scene) {
@@ -202,9 +209,15 @@ async fn a_new_token_ends_calls_addresses_and_the_webhook(scene: &Scene) {
         scene.admin_command(undo);
         until(&bot, "Bots/GetMe", json!({}), Result::is_ok).await.unwrap();
     }
+    bot.ok("Bots/SetCommands", json!({ "commands": [{ "name": "old", "description": "old" }] })).await;
     scene.admin_command("bot remove rotated");
     until(&bot, "Bots/GetMe", json!({}), is("UNAUTHENTICATED")).await.unwrap_err();
     assert_eq!(run(&scene.cluster, "admin bot remove rotated --json").error()["reason"], "UNKNOWN_BOT");
+    // The next bot of this id inherits nothing of its inbox.
+    let next = scene.admin_command("bot create rotated").remove(0);
+    let me = scene.accepted(next["token"].as_str().unwrap()).await.ok("Bots/GetMe", json!({})).await;
+    assert_eq!(me["commands"], Value::Null);
+    assert_eq!(bot.call("Bots/GetMe", &json!({})).await, refused("UNAUTHENTICATED"));
 }
 
 async fn policies_and_rates_bind_bots(scene: &Scene) {

@@ -3,6 +3,7 @@
 mod access;
 mod backends;
 mod basics;
+mod bot_tokens;
 mod clearing;
 mod commits;
 mod contacts;
@@ -109,6 +110,7 @@ fn groups(is_sdk: bool) -> Vec<Vec<Case>> {
         files::groups(),
         keys::groups(),
         reports::groups(),
+        bot_tokens::groups(),
         rtc::groups(),
         commits::groups(),
     ] {
