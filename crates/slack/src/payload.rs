@@ -22,7 +22,7 @@ const MAX_PUSH_TEXT_BYTES: usize = 240;
 /// # Errors
 /// A body that is no payload, or that has nothing to show.
 pub fn message(body: &[u8], max_bytes: usize) -> Result<Send, Error> {
-    let payload = payload(&String::from_utf8_lossy(body)).filter(Value::is_object).ok_or(Error::INVALID_PAYLOAD)?;
+    let payload = payload(&String::from_utf8_lossy(body)).and_then(normalized).ok_or(Error::INVALID_PAYLOAD)?;
     let links_names = matches!(&*field(&payload, "link_names"), "true" | "1") || payload["parse"] == "full";
     let level = if field(&payload, "mrkdwn") == "false" { Level::Emoji } else { Level::Styles };
     let [mut out, mut summary] = [(); 2].map(|()| Layout { text: Text::default(), links_names, max_bytes });
@@ -56,7 +56,7 @@ pub fn message(body: &[u8], max_bytes: usize) -> Result<Send, Error> {
 /// Senders often name the wrong content type, so the body decides: JSON, or a form of either kind with the field `payload`.
 fn payload(body: &str) -> Option<Value> {
     let body = body.trim_start_matches('\u{feff}').trim_start();
-    if body.starts_with('{') {
+    if body.starts_with(['{', '[']) {
         return json(body);
     }
     if body.starts_with("--") {
@@ -69,11 +69,24 @@ fn payload(body: &str) -> Option<Value> {
     json(&encoded?.1).or_else(|| json(body.strip_prefix("payload=")?))
 }
 
+/// Slack also accepts a message inside an array, and an attachment in the place of a message.
+fn normalized(mut payload: Value) -> Option<Value> {
+    if let Some([only]) = payload.as_array_mut().map(Vec::as_mut_slice) {
+        payload = only.take();
+    }
+    let object = payload.as_object()?;
+    let has = |keys: &[&str]| keys.iter().any(|key| object.get(*key).is_some_and(|value| !value.is_null()));
+    if has(&["pretext", "fields", "color", "fallback"]) && !has(&["attachments", "blocks"]) {
+        payload = serde_json::json!({ "link_names": payload["link_names"], "attachments": [payload] });
+    }
+    Some(payload)
+}
+
 fn json(source: &str) -> Option<Value> {
     serde_json::from_str(source).or_else(|_| serde_json::from_str(&repaired(source))).ok()
 }
 
-/// Repairs two mistakes of scripts in JSON strings: raw control characters, and a surrogate pair that was cut in half.
+/// Repairs the usual mistakes of scripts: raw control characters, half a surrogate pair, and a comma before a closing bracket.
 fn repaired(mut source: &str) -> String {
     let unit = |escape: &str| u16::from_str_radix(escape.strip_prefix("\\u")?.get(..4)?, 16).ok();
     let (mut json, mut is_in_string) = (String::new(), false);
@@ -86,6 +99,9 @@ fn repaired(mut source: &str) -> String {
             _ => (c.len_utf8(), None),
         };
         is_in_string ^= c == '"';
+        if !is_in_string && matches!(c, ']' | '}') {
+            json.truncate(json.trim_end().strip_suffix(',').map_or(json.len(), str::len));
+        }
         match replacement {
             Some(unit) => json.push_str(&format!("\\u{unit:04x}")),
             None => json.push_str(&source[..length]),

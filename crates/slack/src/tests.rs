@@ -127,6 +127,8 @@ fn every_form_of_request_is_read() {
         ("--x\r\nContent-Disposition: form-data; name=\"payload\"\r\n\r\n{\"text\":\"a\"}\r\n--x--\r\n", "a"),
         ("{\n\"text\":\"a\\\"\n\tb\\\\\"\n}", "a\"\n\tb\\"),
         (r#"{"text":"\ud83d\ude00\ud83d"}"#, "😀\u{fffd}"),
+        (r#"[{"attachments":[{"text":"a, ]",} , ],}]"#, "a, ]"),
+        (r#"{"color":"good","text":"a","fields":[{"title":"b","value":"c"}]}"#, "🟢 a\nb: c"),
         (r#"{"text":5,"blocks":"","attachments":"[{\"text\":\"a\"}]"}"#, "5\n\na"),
     ] {
         assert_eq!(raw(body).as_deref(), Ok(expected), "{body}");

@@ -24,6 +24,10 @@ pub(super) fn parse(source: &str) -> Result<Text, Error> {
             let closed = open.pop().ok_or_else(|| Error::at("Unexpected end tag", offset))?;
             rest = end_tag(tag, &closed.name, offset)?;
             close(&mut text, closed, open.last_mut());
+        } else if !tag.starts_with(|c: char| c.is_ascii_alphabetic()) {
+            // Telegram refuses this, and so loses every alert with `< 10%`.
+            text.push("<");
+            rest = tag;
         } else if open.len() == MAX_DEPTH {
             return Err(Error::at("Too many nested tags", offset));
         } else {

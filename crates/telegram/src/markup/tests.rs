@@ -74,7 +74,6 @@ fn legacy_markdown_does_not_nest_and_reserves_nothing() {
 fn errors_have_the_descriptions_that_bots_match() {
     let cases = [
         ("HTML", "ä<script>", "Unsupported start tag \"script\" at byte offset 2"),
-        ("HTML", "1 < 2", "Unsupported start tag \"\" at byte offset 2"),
         ("HTML", "<a href=\"x>y", "Unclosed start tag at byte offset 0"),
         ("HTML", "<b>x", "Can't find end tag corresponding to start tag \"b\""),
         ("HTML", "x</b>", "Unexpected end tag at byte offset 1"),
@@ -92,6 +91,7 @@ fn errors_have_the_descriptions_that_bots_match() {
     for (mode, source, expected) in cases {
         assert_eq!(error(mode, source), expected, "{source}");
     }
+    assert_eq!(text("HTML", "<b>(< 10% left)</b> <3 <").body, "(< 10% left) <3 <");
     assert_eq!(parse("x", Some("bbcode"), None).unwrap_err().to_string(), "unsupported parse_mode");
     assert_eq!(parse(&"x".repeat(MAX_SOURCE_BYTES + 1), None, None).unwrap_err().to_string(), "message is too long");
 }

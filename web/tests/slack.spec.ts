@@ -1,0 +1,220 @@
+// Slack's incoming webhooks, as `@slack/webhook` and Debian's Alertmanager use them. Everything stays on loopback.
+
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
+import { join } from "node:path";
+import { expect } from "@playwright/test";
+import { IncomingWebhook } from "@slack/webhook";
+import { group, stored, test } from "./support/chat.js";
+import type { Cluster } from "./support/cluster.js";
+import { documented, ROOT } from "./support/docs.js";
+import { screenshot } from "./support/pages.js";
+
+interface Address {
+  token: string;
+  path: string;
+  url: string;
+  chatId: number;
+}
+
+const until = <T>(value: () => T | Promise<T>) => expect.poll(value, { intervals: [100] });
+
+/** The status and the body of a post, and Stentor's reason if it has one. */
+async function post(url: string, body: string | URLSearchParams | FormData = '{"text":"x"}'): Promise<string> {
+  const response = await fetch(url, { method: "POST", body });
+  return [response.status, await response.text(), response.headers.get("stentor-reason")].join(" ").trim();
+}
+
+async function address(cluster: Cluster, bot: string, conversation: string): Promise<Omit<Address, "token">> {
+  const found = JSON.parse(await cluster.run("admin", "bot", "address", bot, conversation, "--json"));
+  const url = cluster.url() + found.slack_path;
+  // An empty post shows that the gateway knows the address.
+  await until(() => post(url, "{}")).toBe("400 no_text");
+  return { path: found.slack_path, url, chatId: found.telegram_chat_id };
+}
+
+/** A bot in a group of Ann's that has the bot's id. */
+async function setUp(cluster: Cluster, id: string): Promise<Address> {
+  const { token } = JSON.parse(await cluster.run("admin", "bot", "create", id, "--scope=send", "--json"));
+  await group(cluster, id, "ann", id);
+  return { token, ...(await address(cluster, id, id)) };
+}
+
+async function call(cluster: Cluster, method: string, request: object): Promise<void> {
+  const headers = { "content-type": "application/json", authorization: `Bearer ${cluster.file.admin_token}` };
+  const options = { method: "POST", headers, body: JSON.stringify(request) };
+  const response = await fetch(`${cluster.url()}/stentor.v1.${method}`, options);
+  expect(response.status, await response.text()).toBe(200);
+}
+
+test("Slack's client posts text, blocks and attachments that the chat shows", async ({ cluster, visit }) => {
+  const { url } = await setUp(cluster, "ci");
+  const [hook, ann] = [new IncomingWebhook(url, { username: "ignored" }), await visit("ann")];
+  await ann.room("ci").click();
+
+  const script = "<javascript:alert(1)|run> <img src=x onerror=alert(1)>";
+  expect(await hook.send(`*Deployed* <https://example.org/42|build 42> :rocket: <@ann> ${script}`)).toEqual({
+    text: "ok",
+  });
+  const first = ann.message("Deployed").locator(".text");
+  await expect(first).toHaveText("Deployed build 42 🚀 @ann run (javascript:alert(1)) <img src=x onerror=alert(1)>");
+  await expect(first.locator("strong")).toHaveText("Deployed");
+  await expect(first.locator("mark")).toHaveText("@ann");
+  await expect(first.locator("a, img")).toHaveAttribute("href", "https://example.org/42");
+
+  const open = { type: "button", text: { type: "plain_text", text: "Open" }, url: "https://example.org/log" } as const;
+  await hook.send({
+    text: "only for notifications",
+    blocks: [
+      { type: "header", text: { type: "plain_text", text: "Tests failed" } },
+      { type: "section", text: { type: "mrkdwn", text: "```a != b```" }, accessory: open },
+    ],
+    attachments: [{ color: "danger", title: "main", fields: [{ title: "Took", value: "3 min" }] }],
+  });
+  await expect(ann.message("Tests failed").getByRole("link", { name: "Open" })).toHaveAttribute("href", open.url);
+
+  const multipart = new FormData();
+  multipart.set("payload", '{"text":"multipart"}');
+  const other = url.replace(cluster.url(), cluster.url("gateway-2"));
+  await until(() => post(other, "{}")).toBe("400 no_text");
+  expect(await post(other, new URLSearchParams({ payload: '{"text":"form & ä"}' }))).toBe("200 ok");
+  expect(await post(url, multipart)).toBe("200 ok");
+  await hook.send("long ".repeat(100_000));
+  expect((await stored(cluster, "ann", "ci")).slice(1)).toEqual([
+    "Tests failed\na != b\nOpen\n\n🔴 main\nTook: 3 min",
+    "form & ä",
+    "multipart",
+    expect.stringMatching(/^[long ]{61437}…$/),
+  ]);
+  await expect(hook.send({})).rejects.toMatchObject({ statusCode: 400, body: "no_text" });
+});
+
+test("an address posts only to its conversation, and only while its bot may", async ({ cluster }) => {
+  const [{ url, path, token }, other] = await Promise.all([setUp(cluster, "guarded"), setUp(cluster, "other")]);
+  const [, , number, conversation, mac] = path.split("/");
+  const [, , otherNumber, otherConversation] = other.path.split("/");
+  const at = (...parts: unknown[]) => post(`${cluster.url()}/slack/${parts.join("/")}`);
+  const bot = (...words: string[]) => cluster.run("admin", "bot", ...words);
+  const target = { conversation: "guarded", user: "guarded" };
+
+  await expect(bot("address", "guarded", "other")).rejects.toThrow("NOT_A_PARTICIPANT");
+  await expect(bot("address", "ann", "other")).rejects.toThrow("UNKNOWN_BOT");
+  await call(cluster, "Conversations/AddParticipant", { ...target, conversation: "other" });
+  expect(await at(number, otherConversation, mac)).toBe("403 invalid_token UNAUTHENTICATED");
+  expect(await at(otherNumber, conversation, mac)).toBe("403 invalid_token UNAUTHENTICATED");
+  expect(await at(number, conversation, "")).toBe("404 no_service UNKNOWN_BOT");
+  expect(await at(1, conversation, mac)).toBe("404 no_service UNKNOWN_BOT");
+  expect((await fetch(url)).status).toBe(405);
+  expect(await post(url, "x".repeat(1024 * 1024 + 1))).toBe("413 payload_too_large BODY_TOO_LARGE");
+  expect(await post(url, "{")).toBe("400 invalid_payload");
+  expect(await post(`${cluster.url()}/prefix${path}`)).not.toContain(mac);
+
+  await call(cluster, "Admin/SetAppConfig", { config: { policy: { mentionEverybody: "ROLE_OWNER" } } });
+  const asBot = { "content-type": "application/json", authorization: `Bearer ${other.token}` };
+  const everybody = { conversation: "other", text: "@all", entities: [{ kind: "ENTITY_KIND_MENTION_ALL", length: 4 }] };
+  const send = { method: "POST", headers: asBot, body: JSON.stringify(everybody) };
+  await until(async () => (await fetch(`${cluster.url()}/stentor.v1.Messages/Send`, send)).status).toBe(403);
+  expect(await post(url, '{"text":"<!channel> fire"}')).toBe("200 ok");
+
+  await call(cluster, "Conversations/Restrict", { ...target, restriction: "RESTRICTION_MUTE" });
+  expect(await post(url)).toBe("403 action_prohibited MUTED");
+  await call(cluster, "Conversations/Restrict", { ...target, restriction: "RESTRICTION_MUTE", lift: true });
+  await call(cluster, "Conversations/SetPermissions", {
+    conversation: "guarded",
+    permissions: { slowModeS: 600 },
+  });
+  await post(url, '{"text":"slow"}');
+  const limited = await fetch(url, { method: "POST", body: '{"text":"x"}' });
+  expect([limited.status, await limited.text()]).toEqual([429, "rate_limited"]);
+  expect(Number(limited.headers.get("retry-after"))).toBeGreaterThan(300);
+  await call(cluster, "Conversations/RemoveParticipant", target);
+  expect(await post(url)).toBe("404 channel_not_found NOT_A_PARTICIPANT");
+  await expect(bot("address", "guarded", "guarded")).rejects.toThrow("NOT_A_PARTICIPANT");
+  expect((await stored(cluster, "ann", "guarded")).filter((text) => text !== "slow")).toEqual(["@channel fire"]);
+
+  await bot("update", "guarded", "--disable");
+  await until(() => post(url)).toBe("404 no_service TOKEN_REVOKED");
+  await bot("update", "guarded", "--enable");
+  await bot("token", "guarded");
+  await until(() => post(url)).toBe("403 invalid_token UNAUTHENTICATED");
+  expect(await post((await address(cluster, "guarded", "other")).url)).toBe("200 ok");
+
+  const logs = readdirSync(cluster.dir, { recursive: true, encoding: "utf8" }).filter((name) =>
+    /gateway.*\.log$/.test(name),
+  );
+  const logged = logs.map((name) => readFileSync(join(cluster.dir, name), "utf8")).join();
+  expect(logged).toContain("started");
+  for (const secret of [mac, token]) expect(logged).not.toContain(secret);
+});
+
+async function freeAddress(): Promise<string> {
+  const server = createServer().listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  await once(server.close(), "close");
+  return `127.0.0.1:${port}`;
+}
+
+/** Runs Alertmanager with the manual's configuration, on loopback and without clustering. */
+async function alertmanager(cluster: Cluster, { token, path, chatId }: Address) {
+  const root = execFileSync(join(ROOT, "scripts/alertmanager.sh"), { encoding: "utf8" }).trim();
+  const gateway = cluster.url().replace("http:", "https:");
+  const config = documented("Alertmanager", "yaml", "slack")
+    .replaceAll("https://GATEWAY", gateway)
+    .replace("/SLACK_PATH", path)
+    .replace("BOT_TOKEN", token)
+    .replace("CHAT_ID", `${chatId}`)
+    .replaceAll("/etc/stentor/ca.pem", cluster.file.ca)
+    .replace("route:\n", "route:\n  group_wait: 0s\n  group_interval: 200ms\n");
+  // A receiver without `api_url` would call the public service.
+  expect(config.match(/_configs:\n +- api_url: https:\/\/127\.0\.0\.1:/g)).toHaveLength(2);
+  expect(config.match(/_configs:/g)).toHaveLength(2);
+  const [file, listen] = [join(cluster.dir, "alertmanager.yml"), await freeAddress()];
+  writeFileSync(file, config);
+  const child = spawn(
+    join(root, "usr/bin/prometheus-alertmanager"),
+    [
+      `--config.file=${file}`,
+      `--storage.path=${join(cluster.dir, "alertmanager")}`,
+      `--web.listen-address=${listen}`,
+      `--web.external-url=http://${listen}`,
+      "--cluster.listen-address=",
+      "--log.level=warn",
+    ],
+    { env: {}, stdio: ["ignore", "inherit", "inherit"] },
+  );
+  const alert = async (alert: object) => {
+    const options = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify([alert]) };
+    await until(async () => (await fetch(`http://${listen}/api/v2/alerts`, options).catch(() => {}))?.status).toBe(200);
+  };
+  return { listen, alert, stop: () => child.kill("SIGKILL") };
+}
+
+test("Alertmanager posts an alert and its end through both receivers", async ({ cluster, visit }) => {
+  const [bot, ann] = await Promise.all([setUp(cluster, "alerts"), visit("ann")]);
+  await ann.room("alerts").click();
+  const { listen, alert, stop } = await alertmanager(cluster, bot);
+  try {
+    const summary = "disk_free < 10% & falling";
+    const firing = { labels: { alertname: "DiskFull", instance: "db_1" }, annotations: { summary } };
+    await alert(firing);
+    const slack = ann.message("[FIRING:1]");
+    await expect(slack.locator(".text")).toHaveText(`🔴 [FIRING:1] DiskFull (db_1) db_1: ${summary}`);
+    await expect(slack.getByRole("link", { name: "DiskFull" })).toHaveAttribute(
+      "href",
+      new RegExp(`^http://${listen}/`),
+    );
+    await expect(ann.message("Alerts Firing:")).toContainText(
+      `- alertname = DiskFull - instance = db_1 Annotations: - summary = ${summary}`,
+    );
+
+    await alert({ ...firing, endsAt: new Date(Date.now() - 1).toISOString() });
+    await expect(ann.message("🟢 [RESOLVED] DiskFull")).toBeVisible();
+    await expect(ann.message("Alerts Resolved:")).toContainText(summary);
+    await screenshot(ann.page, "alertmanager");
+  } finally {
+    stop();
+  }
+});
