@@ -85,13 +85,14 @@ impl Query for BotRowsRead {
 
     async fn run(&self, cx: Context<'_>, Caller(bot): Caller) -> Result<BotRows, NotRead> {
         let is_inbox = |key: &RowKey| key.kind().is_some_and(|kind| KINDS.contains(&kind));
-        let after = match Some(RowKey::from_bytes(&self.after)).filter(|key| key.as_bytes().starts_with(bot.as_bytes()))
-        {
-            Some(after) => after,
-            // The highest key before the inbox.
-            None => RowKey::from_bytes(&[bot.as_bytes(), &[Kind::BotInbox as u8 - 1], &[0xff; 16][..]].concat()),
+        let updates = bot.key(Kind::BotUpdate, &[]);
+        let (prefix, start) = match self.user.is_empty() {
+            // Just below the first kind of an inbox.
+            true => (bot.as_bytes(), [bot.as_bytes(), &[Kind::BotInbox as u8 - 1, 0xff][..]].concat()),
+            false => (updates.as_bytes(), updates.as_bytes().to_vec()),
         };
-        let rows = cx.hosted.reader.scan(bot.as_bytes(), Some(&after), AT_ONCE).await?;
+        let after = RowKey::from_bytes(if self.after.starts_with(prefix) { &self.after[..] } else { &start[..] });
+        let rows = cx.hosted.reader.scan(prefix, Some(&after), AT_ONCE).await?;
         let bytes = |key: &RowKey| Bytes::copy_from_slice(key.as_bytes());
         let next = rows.last().filter(|_| rows.len() == AT_ONCE).map(|(key, _)| bytes(key)).unwrap_or_default();
         let found =

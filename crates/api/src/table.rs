@@ -196,6 +196,14 @@ fn keys_handler(path: &str) -> Result<Handler, Refusal> {
 /// The handlers of bots.
 fn bots_handler(path: &str) -> Result<Handler, Refusal> {
     let handler: Handler = table! { path or query_handler, |h, claims, request, via|
+        method::bots::ListInConversation => h.list_conversation_bots(claims, request),
+        method::bots::PressButton => h.press_button(claims, request),
+        method::bots::Invoke => h.invoke(claims, request),
+        method::bots::GetUpdates => h.get_updates(claims, request),
+        method::bots::SetCommands => h.set_commands(claims, request),
+        method::bots::Answer => h.answer_privately(claims, request),
+        method::bots::StreamText => h.stream_text(claims, request),
+        method::bots::ResolveNumber => h.resolve_number(claims, request),
         method::bots::GetMe => h.get_me(claims, request),
         method::bots::SetWebhook => h.set_bot_webhook(claims, request),
         method::bots::LaunchMiniApp => h.launch_mini_app(claims, request),

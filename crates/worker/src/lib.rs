@@ -3,6 +3,7 @@
 
 #![forbid(unsafe_code)]
 
+mod bot_inboxes;
 mod bot_webhooks;
 mod config;
 mod consumer;
@@ -20,6 +21,7 @@ pub mod sweep;
 mod tests;
 mod webhooks;
 
+pub use bot_inboxes::BotInboxes;
 pub use bot_webhooks::BotWebhooks;
 pub use config::{BadWorkerConfig, ScannerConfig, WorkerConfig};
 pub use consumer::{Consumer, Progress, ShardFeed};

@@ -128,7 +128,7 @@ admin_table! { |api, node, admin, metadata, request|
     erase_user(EraseUser) for AppAdmin => {
         api.handlers().check_level(LEVEL_4).map_err(refused)?;
         super::bots::forget(api, &admin.app, &request.user).await.map_err(refused)?;
-        erase::user(node, &admin, request).await
+        erase::user_and_updates(api, &admin, request).await
     },
     find_conversations(FindConversations) for AppAdmin => inspect::find(api, &admin, request).await,
     inspect_conversation(InspectConversation) for Operator => inspect::conversation(api, &admin, &metadata, &request).await,

@@ -20,7 +20,7 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 use tokio::time::{Instant, timeout};
 
-use super::{ledgers, revoke, suspend};
+use super::{Api, ledgers, revoke, suspend};
 use crate::node::{Node, meta_view::MetaView, redirect, router};
 
 /// One call begins no further step after this time.
@@ -30,8 +30,21 @@ const WORK: Duration = Duration::from_secs(1);
 /// finds data is followed by another.
 const PASSES: u32 = 4;
 
-/// Goes on with an erasure for a while.
-pub(super) async fn user(node: &Node, admin: &Claims, asked: EraseUserRequest) -> Result<EraseUserResponse, Refusal> {
+/// Goes on with an erasure for a while. The inboxes of bots come last, when no event names the user any more.
+pub(super) async fn user_and_updates(
+    api: &Api,
+    admin: &Claims,
+    asked: EraseUserRequest,
+) -> Result<EraseUserResponse, Refusal> {
+    let erased = UserId::from_field("user", &asked.user)?;
+    let report = Box::pin(user(&api.node, admin, asked)).await?;
+    if report.next.is_empty() {
+        Box::pin(api.handlers().forget_in_inboxes(&admin.app, &erased)).await?;
+    }
+    Ok(report)
+}
+
+async fn user(node: &Node, admin: &Claims, asked: EraseUserRequest) -> Result<EraseUserResponse, Refusal> {
     let user = UserId::from_field("user", &asked.user)?;
     if user == admin.user {
         return Err(Reason::Malformed.with("`user` cannot be the caller: the erasure would revoke this token"));

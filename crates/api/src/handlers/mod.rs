@@ -5,6 +5,7 @@ mod avatars;
 mod batches;
 mod bot_access;
 mod bot_address;
+mod bot_inbox;
 mod cards;
 mod contacts;
 mod conversations;

@@ -1,6 +1,8 @@
 //! Decides which events a bot gets (docs/bots.md, "Inbox"). The feed's consumer asks before it queues an event, and a read
 //! asks again, since scopes and messages change meanwhile.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use stentor_proto::{
     internal::{BotMember, BotUpdateRow},
     v1::{
@@ -9,11 +11,13 @@ use stentor_proto::{
     },
 };
 
+use super::scope::has;
+
 /// The name of the feed's consumer that fills the inboxes.
 pub const CONSUMER: &str = "bots";
 
 /// The kind of update that an event can become.
-pub fn kind_of(event: &Event) -> Option<BotUpdateKind> {
+fn kind_of(event: &Event) -> Option<BotUpdateKind> {
     match (event.kind(), event.relation()) {
         (EventKind::Message | EventKind::Action, _) => Some(BotUpdateKind::Message),
         (EventKind::ParticipantAdded | EventKind::ParticipantRemoved | EventKind::RoleChanged, _) => {
@@ -24,6 +28,35 @@ pub fn kind_of(event: &Event) -> Option<BotUpdateKind> {
         (_, Relation::Card) => Some(BotUpdateKind::Card),
         _ => None,
     }
+}
+
+/// Whether an event can be an update for any bot. It needs no content.
+pub fn may_matter(event: &Event, is_bot: impl Fn(&str) -> bool) -> bool {
+    match kind_of(event) {
+        Some(BotUpdateKind::Message | BotUpdateKind::Edit) => !event.deleted && !is_bot(&event.sender),
+        kind => kind.is_some(),
+    }
+}
+
+/// Whether an event can change which bots a conversation has. One that is gone may have done so.
+pub fn changes_members(event: &Event, is_bot: impl Fn(&str) -> bool) -> bool {
+    let is_gone = event.deleted && event.time_ms == 0;
+    is_gone
+        || is_bot(&event.subject)
+        || event.kind() == EventKind::Created
+        || event.relation() == Relation::EncryptionEnabled
+}
+
+/// Whether an event is about a message of the bot, or edits a reply to one. `known` has the earlier events by seq.
+pub fn answers_bot(bot: &Bot, event: &Event, known: &BTreeMap<u64, Event>) -> bool {
+    let about = |event: &Event| known.get(&event.about_seq);
+    let answered = if event.relation() == Relation::Edit { about(event).and_then(about) } else { about(event) };
+    answered.is_some_and(|message| message.sender == bot.user)
+}
+
+/// The earlier events that [`answers_bot`] needs for these, and that are not among them.
+pub fn missing(known: &BTreeMap<u64, Event>) -> BTreeSet<u64> {
+    known.values().map(|event| event.about_seq).filter(|seq| *seq > 0 && !known.contains_key(seq)).collect()
 }
 
 /// Whether the bot may see a message or an edit. `answers_bot`: the message is a reply to one of the bot's.
@@ -84,10 +117,6 @@ pub fn was_present(member: &BotMember, seq: u64, events: &[Event]) -> bool {
     let joins_later =
         events.iter().find(moves).is_some_and(|it| it.kind() == EventKind::ParticipantAdded && it.seq > seq);
     !joins_later && member.stays.iter().any(|stay| stay.from <= seq && (stay.to == 0 || seq <= stay.to))
-}
-
-fn has(bot: &Bot, scope: BotScope) -> bool {
-    bot.scopes.contains(&(scope as i32))
 }
 
 /// Whether a text begins with `/name` or `/name@bot`, or has the word `@bot`.
@@ -187,6 +216,22 @@ mod tests {
             }
         };
         assert!(gets(GROUP, &payment(PaymentStatus::Paid), true) && !gets(GROUP, &payment(PaymentStatus::Open), true));
+    }
+
+    #[test]
+    fn a_reply_and_its_edit_answer_the_bot() {
+        let about = |seq, relation: Relation, about_seq| Event {
+            seq,
+            relation: relation as i32,
+            about_seq,
+            ..said("ann", "x")
+        };
+        let events = [about(2, Relation::Reply, 1), about(3, Relation::Edit, 2), about(4, Relation::Reply, 2)];
+        let mut known: BTreeMap<u64, Event> = events.iter().map(|event| (event.seq, event.clone())).collect();
+        assert_eq!(missing(&known), BTreeSet::from([1]));
+        known.insert(1, said("echo", "x"));
+        let bot = Bot { user: "echo".into(), ..Bot::default() };
+        assert_eq!(events.map(|event| answers_bot(&bot, &event, &known)), [true, true, false]);
     }
 
     #[test]

@@ -8,3 +8,4 @@ pub mod methods;
 pub mod numbers;
 pub mod registry;
 pub mod scope;
+pub mod trail;

@@ -17,7 +17,7 @@ use stentor_proto::{
     v1::{BotCommand, BotInbox, Refusal},
 };
 
-use super::numbers::other_user;
+use super::numbers;
 use crate::{
     apply::Txn,
     command,
@@ -89,13 +89,17 @@ pub fn confirmed_by(head: &BotInboxRow, floor: u64, after: u64) -> u64 {
     after.checked_sub(floor).filter(|&index| index <= head.last).unwrap_or(0).max(head.confirmed)
 }
 
-/// Whether a row of an inbox names this user, and must go when the user is erased.
+/// Whether a row is an update that names this user, and must go when the user is erased.
 pub fn names(row: &Row, user: &str) -> bool {
-    match row {
-        Row::BotUpdate(row) => row.user == user || row.subject == user || other_user(&row.conversation, user).is_some(),
-        Row::BotNumber(row) => row.user == user || other_user(&row.conversation, user).is_some(),
-        _ => false,
-    }
+    let Row::BotUpdate(row) = row else { return false };
+    row.user == user || row.subject == user || numbers::other_user(&row.conversation, user).is_some()
+}
+
+/// The other rows that can name a user: the numbers of the direct conversation with the bot, and of the user.
+pub fn number_keys(app: &AppId, (bot, number): (&UserId, u64), user: &UserId) -> [RowKey; 2] {
+    let (app, direct) = (app.as_str(), ConversationId::direct(bot, user));
+    let both = [numbers::of_conversation(app, number, direct.as_str()), numbers::of_user(app, number, user.as_str())];
+    both.map(|number| number_key(&Entity::user(app, bot.as_str()), number))
 }
 
 impl Operation for ChangeBotInbox {

@@ -12,7 +12,6 @@ use stentor_proto::{
 use super::*;
 use crate::{
     apply::{Context, LEVEL, apply_command},
-    bot::numbers,
     effect::{Applied, Effect},
     rows::MemoryRows,
     rules::LEVEL_4,
@@ -132,8 +131,11 @@ fn erasure_finds_every_row_that_names_a_user() {
     let updates =
         vec![update("tea", "zelda", 1), update("tea", "ann", 2), added, update("direct/echo/zelda", "admin", 1)];
     inbox.step(Step::Events(BotEvents { updates })).unwrap();
-    for row in inbox.0.rows.values() {
-        assert_eq!(names(row, "zelda"), row.message().windows(5).any(|it| it == b"zelda"), "{row:?}");
+    let [bot, user] = ["echo", "zelda"].map(|id| UserId::new(id).unwrap());
+    let keys = number_keys(&AppId::new("app").unwrap(), (&bot, NUMBER), &user);
+    for (key, row) in &inbox.0.rows {
+        let is_found = names(row, "zelda") || keys.contains(key);
+        assert_eq!(is_found, row.message().windows(5).any(|it| it == b"zelda"), "{row:?}");
     }
 }
 
