@@ -2,6 +2,7 @@
 //! the terminal.
 
 pub mod bots;
+pub mod cards;
 pub mod encryption;
 pub mod parts;
 pub mod rtc;
@@ -108,6 +109,7 @@ fn about(about: &About) -> BTreeMap<&'static str, Value> {
         About::Details(changed) => [("details", details(&(**changed).clone().into()))].into(),
         About::Access(changed) => access(changed),
         About::Call(change) => [("call", rtc::value(change))].into(),
+        About::Card(seq, change) => [("card", cards::value(*seq, change))].into(),
         About::EncryptionEnabled => [("enables_encryption", json!(true))].into(),
         About::Commit { reset } => [("commit", json!({ "reset": reset }))].into(),
         About::Encrypted(seq) => [("annotates", json!(seq.0))].into(),
@@ -281,7 +283,9 @@ fn human(event: &Event, files: &Descriptions) -> String {
     let text = words::content(event).unwrap_or_else(|| String::from_utf8_lossy(&event.body).into_owned());
     let separator = if text.is_empty() || event.files().is_empty() { "" } else { " " };
     let text = one_line(&format!("{text}{separator}{}", files.words(event)));
-    let sender = if rtc::is_anonymous(event) { "" } else { words::name(&event.sender) };
+    let is_anonymous =
+        rtc::is_anonymous(event) || event.sender.is_empty() && matches!(event.about, Some(About::Card(..)));
+    let sender = if is_anonymous { "" } else { words::name(&event.sender) };
     let (sender, subject) = (one_line(sender), one_line(words::name(&event.subject)));
     let blanks = " ".repeat(SENDER.saturating_sub(columns(&sender)));
     let said = match (event.kind, &event.about) {
@@ -293,11 +297,16 @@ fn human(event: &Event, files: &Descriptions) -> String {
         (EventKind::ParticipantAdded, _) => format!("-- added {subject}"),
         (EventKind::ParticipantRemoved, _) => format!("-- removed {subject}"),
         (_, Some(About::Edit(seq))) => format!("-- edited {seq}: {text}"),
-        (_, Some(about)) => format!("-- {}", rtc::sentence(event).unwrap_or_else(|| done(about, &event.subject))),
+        (_, Some(about)) => format!("-- {}", sentence(event).unwrap_or_else(|| done(about, &event.subject))),
         (kind, _) => format!("-- {} {}", kind_name(kind), one_line(&event.subject)).trim_end().to_owned(),
     };
     let notes = one_line(&words::notes(event));
     format!("{:>7}  {}  {sender}{blanks}  {said}{notes}", event.seq.0, time(&Local, event.stamp_ms.0))
+}
+
+/// An event as a sentence of its own, unless it reads as something that its sender did.
+pub fn sentence(event: &Event) -> Option<String> {
+    rtc::sentence(event).or_else(|| cards::sentence(event))
 }
 
 /// What was done, in words, and to whom.
@@ -324,6 +333,7 @@ pub fn done(about: &About, subject: &str) -> String {
         },
         About::Access(changed) => access_done(changed, &one_line(words::name(subject))),
         About::Call(change) => rtc::done(change, subject),
+        About::Card(seq, change) => cards::done(*seq, change, subject),
         About::EncryptionEnabled => "turned on end-to-end encryption".to_owned(),
         About::Commit { reset: true } => "reset the encryption".to_owned(),
         About::Commit { reset: false } => "renewed the keys".to_owned(),

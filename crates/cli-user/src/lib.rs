@@ -2,6 +2,7 @@
 
 mod access;
 pub mod canary;
+mod card;
 mod contact;
 mod conversation;
 mod directory;
@@ -22,6 +23,7 @@ use clap::Subcommand;
 use stentor_cli_core::{VerbFuture, output::Output};
 
 use crate::{
+    card::args::CardVerb,
     contact::args::{ContactVerb, InvitationVerb, RequestVerb},
     conversation::args::ConversationVerb,
     directory::{AvatarVerb, DirectoryArgs},
@@ -47,6 +49,9 @@ pub enum UserVerb {
     /// Reply to messages, edit them, react to them
     #[command(subcommand)]
     Message(MessageVerb),
+    /// Send task lists and calendar events, tick tasks, respond to events
+    #[command(subcommand)]
+    Card(CardVerb),
     /// Send messages to a conversation, one a line
     Send(SendArgs),
     /// Download, list and forward the files of messages
@@ -94,6 +99,7 @@ pub fn run(verb: UserVerb, output: Output) -> VerbFuture<'static> {
     match verb {
         UserVerb::Conversation(verb) => Box::pin(conversation::run(verb, output)),
         UserVerb::Message(verb) => Box::pin(message::run(verb, output)),
+        UserVerb::Card(verb) => Box::pin(card::run(verb, output)),
         UserVerb::Send(args) => Box::pin(send::run(args, output)),
         UserVerb::File(verb) => Box::pin(file::run(verb, output)),
         UserVerb::Tail(args) => Box::pin(tail::run(args, output)),

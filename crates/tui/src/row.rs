@@ -73,7 +73,7 @@ impl Row {
                 Some(about) => {
                     let by_sender =
                         || format!("{sender} {}", stentor_cli_core::event_line::done(about, &event.subject));
-                    Said::Notice(stentor_cli_core::event_line::rtc::sentence(event).unwrap_or_else(by_sender))
+                    Said::Notice(stentor_cli_core::event_line::sentence(event).unwrap_or_else(by_sender))
                 }
                 None => Said::Notice(format!("{sender} did something that this version does not know")),
             },

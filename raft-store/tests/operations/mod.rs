@@ -1,6 +1,7 @@
 //! Applies random commands of several users to four replicas, which must stay identical and match a model of what
 //! readers see. A failing seed prints a minimized list of commands; `STENTOR_SEED=N` runs one seed.
 
+mod cards;
 mod churn;
 mod consent;
 mod dead_ends;

@@ -17,6 +17,9 @@ pub fn content(event: &Event) -> Option<String> {
     if let Some(cause) = event.undecryptable() {
         return Some(super::encryption::undecryptable(cause));
     }
+    if let Some((name, card)) = super::cards::read(&event.content_type, &event.body) {
+        return Some(super::cards::words(name, &card));
+    }
     let mut parts = match Content::read(&event.content_type, &event.body)? {
         Content::Poll { question, options, ends_ms, .. } => {
             let result = event.related.as_ref().and_then(|related| related.poll.clone()).unwrap_or_default();

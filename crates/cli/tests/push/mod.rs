@@ -1,5 +1,6 @@
 //! Push notifications on real processes, with a local server as the app's push webhook.
 
+mod cards;
 mod decisions;
 mod delivery;
 mod large;

@@ -100,6 +100,24 @@ async fn set_up_users(cluster: &Processes, admin: &Way) {
     until(&carol, "Users/GetProfiles", json!({ "users": ["bob"] }), is_hidden).await.unwrap();
 }
 
+/// The seqs of a task list and a calendar event, which both have a state.
+async fn set_up_cards(bob: &Way, group: &str) -> (Value, Value) {
+    let send = async |name: &str, body: Value, method: &str, mut change: Value| {
+        let content_type = format!("application/vnd.stentor.{name}+json");
+        let message = json!({ "conversation": group, "contentType": content_type, "text": body.to_string() });
+        let seq = bob.call("Messages/Send", &message).await.unwrap()["seq"].take();
+        (change["conversation"], change["seq"]) = (group.into(), seq.clone());
+        bob.call(method, &change).await.unwrap();
+        seq
+    };
+    let list = json!({ "title": "secret", "tasks": [{ "id": "secret", "text": "secret" }] });
+    let tasks = send("tasks", list, "Cards/ChangeTask", json!({ "task": "secret", "done": true })).await;
+    (
+        tasks,
+        send("event", json!({ "title": "secret", "start_ms": 1 }), "Cards/Respond", json!({ "attendance": 1 })).await,
+    )
+}
+
 async fn set_up_group(cluster: &Processes, group: &'static str) -> Scene {
     let (ann, bob) = (user(cluster, "ann"), user(cluster, "bob"));
     let call = async |way: &Way, method: &str, mut request: Value| {
@@ -115,6 +133,7 @@ async fn set_up_group(cluster: &Processes, group: &'static str) -> Scene {
     let question = json!({ "question": "secret", "options": ["yes", "no"] }).to_string();
     let poll = json!({ "text": question, "contentType": "application/vnd.stentor.poll+json" });
     let poll = call(&bob, "Messages/Send", poll).await["seq"].clone();
+    let (tasks, event) = set_up_cards(&bob, group).await;
     let path = cluster.dir.join("secret.txt");
     std::fs::write(&path, "secret").unwrap();
     cluster.run(&["send", group, "--file", path.to_str().unwrap(), "--user", "bob"], b"").well();
@@ -145,6 +164,8 @@ async fn set_up_group(cluster: &Processes, group: &'static str) -> Scene {
         ("$report", report),
         ("$token", json!(cluster.token("bob", "secret-device"))),
         ("$poll", poll),
+        ("$tasks", tasks),
+        ("$event", event),
         ("$file", file),
         ("$edit", edit),
         ("$link", link["link"]["link"].clone()),

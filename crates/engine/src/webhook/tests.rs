@@ -44,6 +44,25 @@ fn every_event_has_a_documented_type() {
     };
     let steps = "call.started call.joined call.declined call.left call.moved call.ended event.unknown";
     assert_eq!((1..8).map(of_step).collect::<Vec<_>>().join(" "), steps);
+    let of_card = |change: stentor_proto::v1::CardChange| {
+        let relation = stentor_proto::v1::Relation::Card.into();
+        let event = Event { relation, card: Some(Box::new(change)), ..Event::default() };
+        type_of(&FeedEntry { event: Some(event), ..message("c", 1, 0) }).unwrap()
+    };
+    let change = |task: &str, attendance, reminder, status| stentor_proto::v1::CardChange {
+        task: task.into(),
+        attendance,
+        reminder,
+        status,
+        ..Default::default()
+    };
+    let changes = [
+        change("a", None, false, 0),
+        change("", Some(0), false, 0),
+        change("", None, true, 0),
+        change("", None, false, 4),
+    ];
+    assert_eq!(changes.map(of_card), ["card.task_changed", "card.responded", "card.reminded", "payment.paid"]);
     assert!(TYPES.iter().all(|name| docs.contains(&format!("`{name}`"))));
     let gone = Event { seq: 1, deleted: true, ..Event::default() };
     assert_eq!(type_of(&FeedEntry { event: Some(gone), ..message("c", 1, 0) }), None);

@@ -4,6 +4,7 @@ mod access;
 mod backends;
 mod basics;
 mod bot_tokens;
+mod cards;
 mod clearing;
 mod commits;
 mod contacts;
@@ -98,6 +99,7 @@ fn groups(is_sdk: bool) -> Vec<Vec<Case>> {
         pins::groups(),
         moderation::groups(),
         polls::groups(),
+        cards::groups(),
         details::groups(),
         people::groups(),
         access::groups(),

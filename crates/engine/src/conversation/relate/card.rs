@@ -218,3 +218,7 @@ pub fn view(seq: u64, card: &CardRow, reader: &str, after: &str, conceals: bool)
         own: card.attendees.iter().find(|it| it.user == reader).map_or(0, |it| it.attendance),
     }
 }
+
+#[cfg(test)]
+#[path = "card_tests.rs"]
+mod tests;
