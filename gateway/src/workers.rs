@@ -12,7 +12,8 @@ use crate::core::Core;
 fn list(core: &Arc<Core>, registry: &mut Registry) -> Runtime {
     let mut runtime = Runtime::new(core.clone(), core.config.worker.clone(), registry);
     runtime.add(stentor_engine::push::CONSUMER, Arc::new(stentor_worker::Push::new(registry)));
-    runtime.add(stentor_engine::bot::audience::CONSUMER, Arc::new(stentor_worker::BotInboxes::new(registry)));
+    let bots = stentor_worker::BotWebhooks::beside(Arc::new(stentor_worker::BotInboxes::new(registry)), registry);
+    runtime.add(stentor_engine::bot::audience::CONSUMER, Arc::new(bots));
     runtime.add("webhook", Arc::new(stentor_worker::Webhooks::new(registry)));
     runtime.add("kafka", Arc::new(stentor_worker::Kafka::new(registry)));
     if let Some(search) = core.search.get() {
