@@ -93,6 +93,27 @@ const rawDescriptors: Plugin = {
       : undefined,
 };
 
+/** Fields of descriptor.proto that only compilers and other languages read. */
+const FOR_COMPILERS =
+  /^(java_|go_|cc_|py_|objc_|csharp_|swift_|php_|ruby_|optimize_for$|uninterpreted_option$|source_code_info$)/;
+const OF_COMPILERS = ["SourceCodeInfo", "GeneratedCodeInfo", "UninterpretedOption", "FeatureSetDefaults"];
+
+/** Protobuf-ES has all of descriptor.proto as JSON. A field that is left out of it is read as an unknown one. */
+const trimBootstrap: Plugin = {
+  name: "trim-bootstrap",
+  transform(code, id) {
+    if (!id.endsWith("/google/protobuf/descriptor_pb.js")) return undefined;
+    return code.replace(/(?<= boot\()\{.*\}(?=\);)/, (json) => {
+      const file = JSON.parse(json) as { messageType: Partial<DescriptorProto>[] };
+      for (const message of file.messageType) {
+        message.field = message.field?.filter(({ name }) => !FOR_COMPILERS.test(name));
+        if (OF_COMPILERS.includes(message.name ?? "")) Object.assign(message, { field: [], nestedType: [] });
+      }
+      return JSON.stringify(file);
+    });
+  },
+};
+
 /** Makes /stentor.js the home of all shared code, and /stentor-files.js that of what encryption shares with it. */
 const importBase: Plugin = {
   name: "import-base",
@@ -142,7 +163,7 @@ const entry = {
 };
 
 export default defineConfig({
-  plugins: [beside, ownCopies, trimApi, rawDescriptors, importBase, importStores],
+  plugins: [beside, ownCopies, trimApi, trimBootstrap, rawDescriptors, importBase, importStores],
   build: {
     outDir: PAGES,
     emptyOutDir: false,

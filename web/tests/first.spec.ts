@@ -78,7 +78,7 @@ test("the SDK has less than 60 kB compressed", async ({ cluster }) => {
   expect(bytes).toBeLessThan(60_000);
 });
 
-test("the modules for stores, the offline cache, files and calls are small, and share the SDK's classes", async ({
+test("the modules for stores, the offline cache, files, calls and bots are small, and share the SDK's classes", async ({
   cluster,
   newBrowser,
 }) => {
@@ -89,6 +89,7 @@ test("the modules for stores, the offline cache, files and calls are small, and 
     ["offline", "offline", 13_000],
     ["files", "uploadFile", 8_000],
     ["calls", "CallManager", 16_000],
+    ["bots", "buttonsOf", 9_000],
   ] as const) {
     const path = `/stentor-${part}.js`;
     const bytes = gzipSync(await page.evaluate((path) => fetch(path).then((file) => file.text()), path)).length;
