@@ -58,6 +58,7 @@ export class InvoiceState {
       if (!isWebAddress(url)) throw new Error(t.bots.invoice.badAddress);
       this.checkout.value = { payment: payment?.id ?? "", url };
       if (tab && !tab.closed) tab.location.replace(url);
+      await this.#load();
     } catch (error) {
       tab?.close();
       await this.#load();

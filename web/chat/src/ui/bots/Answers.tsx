@@ -23,10 +23,13 @@ const alerted = signal<{ bot: string; answer: BotAnswer } | undefined>(undefined
 /** Shows the answer to a press or a command of this tab. Only such an answer can open a dialog. */
 export function showAnswer(pane: Pane, bot: string, answer: BotAnswer, isPress: boolean): void {
   const { text, url, alert } = answer;
-  if (alert && (text || url) && !alerted.value) alerted.value = { bot, answer };
-  else if (!isPress || alert || url || text.length > NOTICE_CHARACTERS)
-    pane.room.bots.answers.add(bot, answer, pane.thread);
-  else if (text) tell(text);
+  if (!text && !url) return;
+  const isBrief = isPress && !alert && !url && text.length <= NOTICE_CHARACTERS;
+  // A row at the end of the list is out of sight for a reader who has pressed an old button.
+  const isDialog = alert || (isPress && !pane.scroller.atEnd.value);
+  if (isBrief) tell(text);
+  else if (isDialog && !alerted.value) alerted.value = { bot, answer };
+  else pane.room.bots.answers.add(bot, answer, pane.thread);
 }
 
 export function BotAlert({ chat }: { chat: Chat }): VNode | null {
