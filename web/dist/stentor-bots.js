@@ -468,11 +468,15 @@ NamesEntry\v
 value (	:8">
 SetCommandsRequest(
 \bcommands (\v2.stentor.v1.BotCommand"
-SetCommandsResponse"?
+SetCommandsResponse"
 SetBotWebhookRequest	
 url(	
 \btelegram(\b\f
-secret(	"
+secret(	1
+allowed_updates(\v2.stentor.v1.AllowedUpdates
+\bkeep_url(\b"
+AllowedUpdates\r
+types (	"
 SetBotWebhookResponse"d
 BotAnswerRequest
 \fconversation(	

@@ -463,6 +463,7 @@ joined_seq(
 _"
 _"
 _"
+_"
 _*U
 Retry
 RETRY_UNSPECIFIED\0
