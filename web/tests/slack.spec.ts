@@ -159,7 +159,7 @@ async function freeAddress(): Promise<string> {
 
 /** Runs Alertmanager with the manual's configuration, on loopback and without clustering. */
 async function alertmanager(cluster: Cluster, { token, path, chatId }: Address) {
-  const root = execFileSync(join(ROOT, "scripts/alertmanager.sh"), { encoding: "utf8" }).trim();
+  const program = execFileSync(join(ROOT, "scripts/alertmanager.sh"), { encoding: "utf8" }).trim();
   const gateway = cluster.url().replace("http:", "https:");
   const config = documented("Alertmanager", "yaml", "slack")
     .replaceAll("https://GATEWAY", gateway)
@@ -174,7 +174,7 @@ async function alertmanager(cluster: Cluster, { token, path, chatId }: Address) 
   const [file, listen] = [join(cluster.dir, "alertmanager.yml"), await freeAddress()];
   writeFileSync(file, config);
   const child = spawn(
-    join(root, "usr/bin/prometheus-alertmanager"),
+    program,
     [
       `--config.file=${file}`,
       `--storage.path=${join(cluster.dir, "alertmanager")}`,
@@ -183,7 +183,7 @@ async function alertmanager(cluster: Cluster, { token, path, chatId }: Address) 
       "--cluster.listen-address=",
       "--log.level=warn",
     ],
-    { env: {}, stdio: ["ignore", "inherit", "inherit"] },
+    { env: { PATH: process.env.PATH }, stdio: ["ignore", "inherit", "inherit"] },
   );
   const alert = async (alert: object) => {
     const options = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify([alert]) };

@@ -31,7 +31,7 @@ fn of_app_admins(cluster: &Processes, method: &str) -> Option<(Value, Option<&'s
         "SetPushProviders" => (json!({ "vapid": { "subject": "ops@example.com" } }), None),
         "CreateBot" | "RemoveBot" => (json!({ "user": "helper" }), None),
         "ListBots" => (json!({ "withInboxes": true }), None),
-        "UpdateBot" | "ReplaceBotToken" => (json!({ "user": "nobody" }), Some("UNKNOWN_BOT")),
+        "UpdateBot" | "ReplaceBotToken" | "GetBotAddress" => (json!({ "user": "nobody" }), Some("UNKNOWN_BOT")),
         "CreateWebhook" => (json!({}), Some("MALFORMED")),
         "RemoveWebhook" => (json!({ "webhook": "wh_1" }), None),
         "UpdateWebhook" | "RotateWebhookSecret" | "TestWebhook" | "ListDeadLetters" => {
