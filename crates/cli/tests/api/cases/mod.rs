@@ -18,6 +18,7 @@ mod files;
 mod history;
 mod keys;
 mod messages;
+mod mini_apps;
 mod moderation;
 mod numbers;
 mod own;
@@ -98,6 +99,7 @@ fn groups(is_sdk: bool) -> Vec<Vec<Case>> {
         clearing::groups(),
         pins::groups(),
         moderation::groups(),
+        mini_apps::groups(),
         polls::groups(),
         cards::groups(),
         details::groups(),
