@@ -38,6 +38,7 @@ impl Callers {
         let routes = files::beside(routes, core.clone(), cut.clone());
         let routes = telegram::beside(routes, core.clone());
         let routes = crate::slack::beside(routes, core.clone());
+        let routes = crate::payments::beside(routes, core.clone());
         let devices = core.clone();
         let serve = move |writer, reader| {
             let serving = session::serve_frames(devices.clone(), writer, reader);

@@ -25,6 +25,7 @@ mod link;
 mod metrics;
 mod neighbours;
 pub mod oidc;
+mod payments;
 mod placement;
 mod scrape;
 mod search;

@@ -163,6 +163,8 @@ fn integration_handler(path: &str) -> Result<Handler, Refusal> {
         method::calls::End => h.end_call(claims, request),
         method::calls::Renew => h.renew_call(claims, request),
         method::calls::Get => h.get_call(claims, request),
+        method::payments::Checkout => h.checkout(claims, request),
+        method::payments::Confirm => h.confirm_checkout(claims, request),
         method::encryption::Enable => h.enable_encryption(claims, request),
         method::encryption::Commit => h.commit_group(claims, request),
         method::encryption::Annotate => h.annotate(claims, request),

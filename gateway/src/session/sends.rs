@@ -108,7 +108,7 @@ impl Session {
         let level = self.core.level();
         let check = |(place, mut item): (usize, RunItem)| {
             item.needs_role = extras::needed_role(policy, &item.entities);
-            let (item, refusal) = card::checked(command::try_item(item, largest), level);
+            let (item, refusal) = card::checked(command::try_item(item, largest), level, || self.admin);
             invalid.extend(refusal.map(|refusal| (place, refusal)));
             item
         };

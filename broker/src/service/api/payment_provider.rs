@@ -18,7 +18,7 @@ fn shown(app: &AppId, stored: &Integrations) -> PaymentProvider {
     let Some(StoredPaymentProvider { name, checkout_url, .. }) = stored.payment_provider.clone() else {
         return PaymentProvider::default();
     };
-    PaymentProvider { name, checkout_url, callback_path: format!("{}/{app}", payment::PATH), secret: String::new() }
+    PaymentProvider { name, checkout_url, callback_path: payment::callback_path(app.as_str()), secret: String::new() }
 }
 
 pub(super) async fn get(api: &Api, app: &AppId) -> Result<PaymentProvider, Refusal> {

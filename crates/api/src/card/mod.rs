@@ -125,9 +125,20 @@ pub fn type_of(content_type: &[u8]) -> Option<&'static str> {
     [TASK_LIST, EVENT, INVOICE].into_iter().find(|known| name.eq_ignore_ascii_case(known.as_bytes()))
 }
 
-/// Validates a send that `command::try_item` has checked. An invalid card only consumes the send's number.
-pub fn checked((item, refusal): (RunItem, Option<Refusal>), level: ApplyLevel) -> (RunItem, Option<Refusal>) {
-    match check(&item.content_type, &item.body, level) {
+/// Validates a send that `command::try_item` has checked. An invalid card only consumes the send's number, and so does
+/// an invoice unless the sender `may_sell`.
+pub fn checked(
+    (item, refusal): (RunItem, Option<Refusal>),
+    level: ApplyLevel,
+    may_sell: impl FnOnce() -> bool,
+) -> (RunItem, Option<Refusal>) {
+    let checked = match check(&item.content_type, &item.body, level) {
+        Ok(Some(Card::Invoice(_))) if !may_sell() => {
+            Err(Reason::PermissionDenied.with("only admin tokens and bots with the scope PAYMENTS send invoices"))
+        }
+        checked => checked,
+    };
+    match checked {
         Ok(_) => (item, refusal),
         Err(refusal) => {
             let refused = Reason::from(refusal.clone()) as u32;

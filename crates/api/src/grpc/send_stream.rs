@@ -120,7 +120,7 @@ async fn of_conversation(
         };
         for ((place, send), result) in run.iter().zip(results) {
             charge_stranger(handlers, claims, send.send_no, &result);
-            let result = result.map_err(|refusal| explained(refusal, handlers.item(send.clone(), None).1));
+            let result = result.map_err(|refusal| explained(refusal, handlers.item(claims, send.clone(), None).1));
             answers.push((*place, answer(send, result)));
         }
     }

@@ -44,7 +44,7 @@ impl Handlers {
         // A number is a key already.
         let keyed = send_no == 0 || !send.client_id.is_empty();
         let client_key = keyed.then(|| client_key(self.cluster.host(), &send.client_id, send.first_try_ms));
-        let (item, invalid) = match self.item(send, client_key) {
+        let (item, invalid) = match self.item(claims, send, client_key) {
             (_, Some(invalid)) if send_no == 0 => return Err(invalid),
             checked => checked,
         };
@@ -75,7 +75,7 @@ impl Handlers {
         let shard = self.shard_of(&claims.app, id)?;
         let Some(first) = sends.first() else { return Ok(Default::default()) };
         let numbers = (first.send_no, sends.iter().map(|send| send.done_no).max().unwrap_or(0));
-        let items = sends.into_iter().map(|send| self.item(send, None).0).collect();
+        let items = sends.into_iter().map(|send| self.item(claims, send, None).0).collect();
         let (command, refused) =
             self.run(claims, &conversation, numbers, (items, self.checks(claims).as_deref())).await;
         command::validate(&command)?;
@@ -90,9 +90,14 @@ impl Handlers {
     }
 
     /// What a send carries, and the refusal if it is invalid.
-    pub(crate) fn item(&self, send: Send, client_key: Option<ClientKey>) -> (RunItem, Option<Refusal>) {
+    pub(crate) fn item(
+        &self,
+        claims: &Claims,
+        send: Send,
+        client_key: Option<ClientKey>,
+    ) -> (RunItem, Option<Refusal>) {
         let checked = command::try_item(command::item_of(send, client_key), self.cluster.max_body_bytes());
-        crate::card::checked(checked, self.cluster.level())
+        crate::card::checked(checked, self.cluster.level(), || self.may_sell(claims))
     }
 
     /// The role that the app's policy requires of the caller for a text with these entities; 0: none.

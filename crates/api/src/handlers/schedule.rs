@@ -28,7 +28,7 @@ impl Handlers {
             return Err(Reason::Malformed.with("`message` cannot have `sendNo`, `expectVersion`, `expectEpoch` or `clientId`; `clientId` goes beside it"));
         }
         let conversation = send.conversation.clone();
-        let (item, invalid) = self.item(send, None);
+        let (item, invalid) = self.item(claims, send, None);
         invalid.map_or(Ok(()), Err)?;
         let client_key = Some(client_key(self.cluster.host(), &request.client_id, 0));
         let mut schedule = Schedule { item: Some(item), at_ms: request.at_ms, client_key, ..Schedule::default() };

@@ -24,6 +24,7 @@ fn of_app_admins(cluster: &Processes, method: &str) -> Option<(Value, Option<&'s
         "GetSearchStatus" => (json!({}), None),
         "ChangeSearch" => (json!({ "rebuild": true }), None),
         "GetAppUsage" => (json!({}), None),
+        "GetPaymentProvider" | "SetPaymentProvider" => (json!({}), None),
         "GetContentChecks" | "SetSendHook" | "GetPushDelivery" | "GetPushProviders" | "ListWebhooks"
         | "GetKafkaSink" => (json!({}), None),
         "PutWordFilter" => (json!({ "filter": { "name": "rude", "words": ["darn"] } }), None),

@@ -6,17 +6,25 @@ use base64::{
     Engine,
     engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD},
 };
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::Url;
 use ring::hmac;
 use serde_json::Value;
 use stentor_proto::{internal::StoredPaymentProvider, reason::Reason, v1::Refusal};
 
-/// Callbacks go to this path, followed by the app.
-pub const PATH: &str = "/payments";
+use crate::prefix_route::Prefix;
+
+/// What is escaped in the name of an app.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
 /// How far a callback's timestamp may be from this node's clock.
 const TOLERANCE_S: u64 = 5 * 60;
 const MAX_URL_BYTES: usize = 1024;
 const MAX_SIGNATURES: usize = 8;
+
+/// Where an app's provider posts its callbacks.
+pub fn callback_path(app: &str) -> String {
+    format!("{}{}", Prefix::Payments.path(), utf8_percent_encode(app, ESCAPED))
+}
 
 /// Browsers open the address, so it needs TLS unless it is on their own machine.
 ///

@@ -22,6 +22,7 @@ mod mini_apps;
 mod moderation;
 mod numbers;
 mod own;
+mod payments;
 mod people;
 mod pins;
 mod polls;
@@ -115,6 +116,7 @@ fn groups(is_sdk: bool) -> Vec<Vec<Case>> {
         keys::groups(),
         reports::groups(),
         bot_tokens::groups(),
+        payments::groups(),
         rtc::groups(),
         commits::groups(),
     ] {

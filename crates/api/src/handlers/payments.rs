@@ -1,0 +1,197 @@
+//! Checkouts, sellers' confirmations and the callbacks of an app's payment provider (docs/payments.md).
+
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde_json::json;
+use stentor_engine::{bot::scope, conversation::payment, effect::Outcome, rules::LEVEL_5};
+use stentor_proto::{
+    ids::AppId,
+    internal::{BeginPayment, BotUpdateRow, ConfirmPayment, FindPaymentRequest, SettlePayment, change_payment::Step},
+    payment_queries::Find,
+    reason::Reason,
+    v1::{
+        Bot, BotScope, BotUpdateKind, CheckoutRequest, CheckoutResponse, ConfirmCheckoutRequest, Payment,
+        PaymentStatus, Refusal,
+    },
+};
+use stentor_transport::{
+    payment::{Callback, checkout_url},
+    token::Claims,
+};
+use tokio::time::{Instant, sleep};
+use twox_hash::XxHash3_64;
+
+use super::{Handlers, actor, conversation_id, fresh_id};
+use crate::card::{Card, Invoice};
+
+/// How long a checkout waits for its seller.
+const CONFIRM_TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// How long the provider accepts a checkout token.
+const CHECKOUT_LIFETIME_S: u64 = 15 * 60;
+
+/// The body of a callback.
+#[derive(Deserialize)]
+struct Report {
+    r#type: ReportType,
+    conversation: String,
+    payment: String,
+    amount: u64,
+    currency: String,
+    charge: String,
+}
+
+#[derive(Deserialize, PartialEq)]
+enum ReportType {
+    #[serde(rename = "payment.paid")]
+    Paid,
+    #[serde(rename = "payment.refunded")]
+    Refunded,
+}
+
+impl Handlers {
+    /// Whether the caller may send invoices.
+    pub(super) fn may_sell(&self, claims: &Claims) -> bool {
+        let integrations = self.cluster.integrations(&claims.app);
+        claims.admin
+            || scope::bot(&integrations, claims.user.as_str()).is_some_and(|bot| scope::has(bot, BotScope::Payments))
+    }
+
+    /// Begins a payment, or continues the caller's unpaid one, and returns the provider's page.
+    pub async fn checkout(&self, claims: &Claims, request: CheckoutRequest) -> Result<CheckoutResponse, Refusal> {
+        self.check_level(LEVEL_5)?;
+        let CheckoutRequest { conversation, seq, client_id } = request;
+        let id = conversation_id(&conversation)?;
+        let (seller, invoice) = self.invoice(claims, &conversation, seq).await?;
+        let provider =
+            self.cluster.integrations(&claims.app).payment_provider.clone().ok_or(Reason::NoPaymentProvider)?;
+        let bot = self.selling_bot(claims, (&conversation, seq), &seller, invoice.confirm).await?;
+        let client_id = if client_id.is_empty() { fresh_id(self.cluster.host()) } else { client_id };
+        let begin = BeginPayment {
+            seq,
+            seller,
+            amount: invoice.total(),
+            currency: invoice.currency,
+            payload: invoice.payload,
+            repeatable: invoice.repeatable,
+            confirm: invoice.confirm,
+            checkout: XxHash3_64::oneshot(client_id.as_bytes()),
+        };
+        self.propose(&claims.app, &id, &payment::change(&claims.app, &id, Some(actor(claims)), Step::Begin(begin)))
+            .await?;
+        let own = FindPaymentRequest { conversation: conversation.clone(), seq, payment: String::new() };
+        let mut payment = self.query::<Find>(claims, &conversation, &own).await?;
+        if let Some(bot) = bot.filter(|_| payment.status() == PaymentStatus::Unconfirmed) {
+            payment = self.ask_seller(claims, (&conversation, &client_id), &bot, payment).await?;
+        }
+        match payment.status() {
+            PaymentStatus::Open => {}
+            PaymentStatus::Paid | PaymentStatus::Refunded => return Err(Reason::AlreadyPaid.into()),
+            PaymentStatus::Refused => return Err(Reason::CheckoutRefused.with(payment.refusal)),
+            _ => return Err(Reason::CheckoutRefused.with("the seller has not responded within 10 s")),
+        }
+        let token = json!({
+            "app": claims.app.as_str(), "conversation": conversation, "payment": payment.id, "user": payment.payer,
+            "title": invoice.title, "amount": payment.amount, "currency": payment.currency, "payload": payment.payload,
+            "exp": self.cluster.host().wall_ms() / 1_000 + CHECKOUT_LIFETIME_S,
+        });
+        Ok(CheckoutResponse { url: checkout_url(&provider, &token)?, payment: Some(payment) })
+    }
+
+    /// An invoice that the caller sees, with its sender.
+    async fn invoice(&self, claims: &Claims, conversation: &str, seq: u64) -> Result<(String, Invoice), Refusal> {
+        let message = self.read_earlier(claims, conversation, seq).await?;
+        if message.is_gone() {
+            return Err(Reason::UnknownEvent.into());
+        }
+        match Card::parse(&message.content_type, &message.body) {
+            Ok(Some(Card::Invoice(invoice))) => Ok((String::from_utf8_lossy(&message.author).into_owned(), invoice)),
+            _ => Err(Reason::BadKind.invalid("seq", seq, "the seq of an invoice")),
+        }
+    }
+
+    /// The bot that has sent an invoice. Nobody should pay a bot that can no longer deliver.
+    async fn selling_bot(
+        &self,
+        claims: &Claims,
+        (conversation, seq): (&str, u64),
+        seller: &str,
+        must_confirm: bool,
+    ) -> Result<Option<Bot>, Refusal> {
+        let closed = || Reason::CheckoutRefused.with("the seller takes no payments");
+        let Some(bot) = scope::bot(&self.cluster.integrations(&claims.app), seller).cloned() else {
+            return if must_confirm { Err(closed()) } else { Ok(None) };
+        };
+        match self.bot_message(claims, conversation, seq).await {
+            Err(refusal) if refusal.reason != Reason::UnknownBot.code() => Err(refusal),
+            Ok(_) if !bot.disabled && scope::has(&bot, BotScope::Payments) => Ok(Some(bot)),
+            _ => Err(closed()),
+        }
+    }
+
+    /// Returns the payment once its seller has responded, or after the timeout.
+    async fn ask_seller(
+        &self,
+        claims: &Claims,
+        (conversation, client_id): (&str, &str),
+        bot: &Bot,
+        mut payment: Payment,
+    ) -> Result<Payment, Refusal> {
+        let update = BotUpdateRow {
+            kind: BotUpdateKind::Checkout.into(),
+            conversation: conversation.to_owned(),
+            user: payment.payer.clone(),
+            about_seq: payment.seq,
+            payment: payment.id.clone(),
+            ..BotUpdateRow::default()
+        };
+        self.queue_update(&claims.app, bot, update, client_id).await?;
+        let (deadline, mut interval) = (Instant::now() + CONFIRM_TIMEOUT, Duration::from_millis(10));
+        while payment.status() == PaymentStatus::Unconfirmed && Instant::now() < deadline {
+            sleep(interval).await;
+            interval = (interval * 2).min(MAX_POLL_INTERVAL);
+            payment = self.find_payment(claims, conversation, &payment.id).await?;
+        }
+        Ok(payment)
+    }
+
+    /// Reads a payment, whoever the caller is.
+    pub(crate) async fn find_payment(&self, claims: &Claims, conversation: &str, id: &str) -> Result<Payment, Refusal> {
+        let seq = payment::PaymentId::parse(id)?.seq;
+        let request = FindPaymentRequest { conversation: conversation.to_owned(), payment: id.to_owned(), seq };
+        self.query::<Find>(claims, conversation, &request).await
+    }
+
+    /// Accepts or refuses a checkout as its seller.
+    pub async fn confirm_checkout(&self, claims: &Claims, request: ConfirmCheckoutRequest) -> Result<Payment, Refusal> {
+        let ConfirmCheckoutRequest { conversation, payment, refusal } = request;
+        let id = conversation_id(&conversation)?;
+        self.check_labels(claims, &[("refusal", &refusal)])?;
+        let step = Step::Confirm(ConfirmPayment { payment: payment.clone(), refusal });
+        self.propose(&claims.app, &id, &payment::change(&claims.app, &id, Some(actor(claims)), step)).await?;
+        self.find_payment(claims, &conversation, &payment).await
+    }
+
+    /// Applies a provider's callback. Returns whether it is a repeat.
+    pub async fn settle_payment(&self, app: &str, callback: Callback<'_>) -> Result<bool, Refusal> {
+        // The same for an unknown app, so that strangers learn nothing.
+        let unsigned =
+            || Reason::Unauthenticated.with("the signature is not the provider's, or its timestamp is not current");
+        let app = AppId::new(app).map_err(|_| unsigned())?;
+        let (integrations, now_ms) = (self.cluster.integrations(&app), self.cluster.host().wall_ms());
+        if !integrations.payment_provider.as_ref().is_some_and(|provider| callback.is_signed_by(provider, now_ms)) {
+            return Err(unsigned());
+        }
+        let Report { r#type, conversation, payment, amount, currency, charge } = serde_json::from_slice(callback.body)
+            .map_err(|error| Reason::Malformed.with(format!("{:.200}", error.to_string())))?;
+        let step =
+            Step::Settle(SettlePayment { payment, refund: r#type == ReportType::Refunded, amount, currency, charge });
+        let made = payment::change(&app, &conversation_id(&conversation)?, None, step);
+        match self.submit(&app, &conversation, &made).await?.into_result() {
+            Ok(outcome) => Ok(outcome == Outcome::Done),
+            Err(refusal) if refusal.reason == Reason::UnknownConversation.code() => Err(Reason::UnknownPayment.into()),
+            Err(refusal) => Err(refusal),
+        }
+    }
+}
