@@ -118,7 +118,7 @@ test("payments meet scopes, bans, erasure and a new secret", async ({ cluster })
   await cat("Conversations/Restrict", { conversation: "fair", user: "dan", restriction: "RESTRICTION_BAN" });
   expect(await dan("Payments/Checkout", { conversation: "fair", seq })).toEqual({ reason: "NOT_A_PARTICIPANT" });
   expect([await report(banned), await report(erased)]).toEqual([FIRST, FIRST]);
-  await cluster.run("admin", "erase-user", "eve", "--yes");
+  await cluster.run("admin", "erase-user", "eve");
   expect(await report({ ...erased, type: "payment.refunded" })).toBe("UNKNOWN_PAYMENT");
   expect(JSON.stringify(await world.admin("Payments/List", { conversation: "fair", seq }))).not.toContain('"eve"');
   expect(await paymentEvents(world.admin, "fair")).toEqual(["dan PAYMENT_STATUS_PAID", "undefined PAYMENT_STATUS_PAID"]);
