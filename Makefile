@@ -36,6 +36,7 @@ help:
 	@echo "make search-test   measure message search with a million messages (ARGS='--messages 50k --data DIR'; ARGS=--help: all)"
 	@echo "make push-test     notify a group of 10,000, and count the log entries"
 	@echo "make calls-test    the browser tests of calls, also those through a real LiveKit, which it builds once"
+	@echo "make bots-test     bots on python-telegram-bot and grammY; the time that Telegram's Bot API adds to a send"
 	@echo "make encryption-test  20 encrypting devices under kills; the times to send, add and join at up to 500 devices"
 	@echo "make presence-test simulate presence for 10 million users; needs 12 GB (STENTOR_PRESENCE_USERS=1000000: fewer)"
 	@echo "make flood-test    compare the other users' p99 with and without one user who floods under the preset for people"
@@ -105,6 +106,7 @@ soak: setup
 	@$(MAKE) kafka-test
 	@$(MAKE) push-test
 	@$(MAKE) calls-test
+	@$(MAKE) bots-test
 	@$(MAKE) encryption-test
 	@$(MAKE) presence-test
 	@$(MAKE) opensearch-test
@@ -163,6 +165,11 @@ calls-test:
 	@scripts/setup.sh test && livekit=$${STENTOR_LIVEKIT:-$$(scripts/livekit.sh)} && \
 	  STENTOR_LIVEKIT=$$livekit scripts/web.sh browser rtc calls $(ARGS) && \
 	  STENTOR_FIGURES=1 scripts/web.sh browser calls.spec -g demo
+
+.PHONY: bots-test
+bots-test: $(if $(STENTOR_BIN),,build)
+	@scripts/setup.sh test && . scripts/env.sh && \
+	  STENTOR_BIN=$(or $(STENTOR_BIN),$(DIST)) STENTOR_FIGURES=1 scripts/web.sh browser telegram.spec $(ARGS)
 
 .PHONY: encryption-test
 encryption-test: setup

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use memchr::memmem;
+use percent_encoding::percent_decode_str;
 
 use crate::Error;
 
@@ -48,6 +49,12 @@ fn unquote(text: &str) -> Option<(String, &str)> {
     }
 }
 
+/// The form `filename*=UTF-8''a%C3%A4`, which older libraries use for names beyond ASCII.
+fn encoded_filename(disposition: &str) -> Option<String> {
+    let value = parameter(disposition, "filename*")?;
+    Some(percent_decode_str(value.splitn(3, '\'').nth(2)?).decode_utf8_lossy().into_owned())
+}
+
 fn part(bytes: &Bytes) -> Option<Part> {
     let end = memmem::find(&bytes[..bytes.len().min(MAX_HEADER_BYTES)], b"\r\n\r\n")?;
     let headers = String::from_utf8_lossy(&bytes[..end]);
@@ -58,7 +65,7 @@ fn part(bytes: &Bytes) -> Option<Part> {
     let disposition = header("content-disposition")?;
     Some(Part {
         name: parameter(disposition, "name")?,
-        filename: parameter(disposition, "filename"),
+        filename: encoded_filename(disposition).or_else(|| parameter(disposition, "filename")),
         content_type: header("content-type").unwrap_or_default().to_owned(),
         content: bytes.slice(end + 4..),
     })
@@ -92,14 +99,14 @@ mod tests {
     const TYPE: &str = "multipart/form-data; charset=utf-8; boundary=\"x\"";
     const BODY: &str = "--x\r\nContent-Disposition: form-data; name=\"a\"\r\n\r\n1\r\n\
         --x\r\ncontent-disposition:form-data;filename=\"n;\\\"ame=.png\";name=b\r\ncontent-type:image/png\r\n\r\n\r\n-x\r\n\
-        --x\r\nContent-Disposition: form-data; name=c\r\n\r\n\r\n--x--\r\n";
+        --x\r\nContent-Disposition: form-data; name=c; filename*=utf-8''%C3%A4\r\n\r\n\r\n--x--\r\n";
 
     #[test]
     fn fields_and_files_are_found() {
         let parts = parse(TYPE, &Bytes::from(BODY)).unwrap();
         let found: Vec<_> =
             parts.iter().map(|it| (it.name.as_str(), it.filename.as_deref(), &it.content[..])).collect();
-        assert_eq!(found, [("a", None, &b"1"[..]), ("b", Some("n;\"ame=.png"), b"\r\n-x"), ("c", None, b"")]);
+        assert_eq!(found, [("a", None, &b"1"[..]), ("b", Some("n;\"ame=.png"), b"\r\n-x"), ("c", Some("ä"), b"")]);
     }
 
     #[test]
