@@ -31,7 +31,8 @@ async function pair(name: string, more: object = {}): Promise<Pair> {
   const [{ token }, user] = await Promise.all([world.bot(`${name}_bot`, more), world.user(name)]);
   const [bot, conversation] = [telegram(world.cluster.url(), token), `direct/${name}/${name}_bot`];
   await user("Conversations/Create", { kind: "CONVERSATION_KIND_DIRECT", participants: [`${name}_bot`] });
-  const say = async (text: string, more = {}) => Number((await user("Messages/Send", { conversation, text, ...more })).seq);
+  const say = async (text: string, more = {}) =>
+    Number((await user("Messages/Send", { conversation, text, ...more })).seq);
   await say("/start");
   const [{ message }] = await take(bot, 1);
   expect(message.entities).toEqual([{ type: "bot_command", offset: 0, length: 6 }]);
@@ -47,7 +48,12 @@ async function take(bot: Telegram, count: number): ReturnType<Telegram> {
 }
 
 async function fails(call: Promise<unknown>, status: number, words: string): Promise<void> {
-  expect(await call).toMatchObject({ ok: false, status, error_code: status, description: expect.stringContaining(words) });
+  expect(await call).toMatchObject({
+    ok: false,
+    status,
+    error_code: status,
+    description: expect.stringContaining(words),
+  });
 }
 
 function form(fields: Record<string, string | number | File>): FormData {
@@ -97,7 +103,8 @@ test("messages are sent, edited and deleted, and errors have Telegram's words", 
   const theirs = { chat_id, message_id: await say("mine", { replyTo: message_id }) };
   expect(await take(bot, 1)).toMatchObject([{ message: { reply_to_message: { message_id, reply_markup } } }]);
   await fails(bot("editMessageText", { ...theirs, text: "x" }), 400, "message can't be edited");
-  for (const emoji of ["👍", "🔥"]) await bot("setMessageReaction", { ...theirs, reaction: [{ type: "emoji", emoji }] });
+  for (const emoji of ["👍", "🔥"])
+    await bot("setMessageReaction", { ...theirs, reaction: [{ type: "emoji", emoji }] });
   const { events } = await user("Messages/History", { conversation, seqs: [theirs.message_id] });
   expect(events[0].reactions).toMatchObject([{ reaction: "🔥" }]);
   expect(await bot("forwardMessage", { ...theirs, from_chat_id: chat_id })).toMatchObject({ text: "mine" });
@@ -107,7 +114,9 @@ test("messages are sent, edited and deleted, and errors have Telegram's words", 
 
   const send = (params: object) => bot("sendMessage", { chat_id, text: "x", ...params });
   await fails(send({ reply_to_message_id: 999 }), 400, "message to be replied not found");
-  expect(await send({ reply_parameters: { message_id: 999, allow_sending_without_reply: true } })).toHaveProperty("text");
+  expect(await send({ reply_parameters: { message_id: 999, allow_sending_without_reply: true } })).toHaveProperty(
+    "text",
+  );
   await fails(send({ text: " " }), 400, "message text is empty");
   await fails(send({ text: "x".repeat(70_000) }), 400, "message is too long");
   await fails(send({ text: "x".repeat(300_000) }), 413, "Too Large");
@@ -144,7 +153,9 @@ test("messages are sent, edited and deleted, and errors have Telegram's words", 
   await user("Users/Block", { user: "bea_bot" });
   await until(() => send({})).toMatchObject({ status: 403, description: "Forbidden: bot was blocked by the user" });
 
-  const logs = readdirSync(cluster.dir, { recursive: true, encoding: "utf8" }).filter((name) => /gateway.*\.log$/.test(name));
+  const logs = readdirSync(cluster.dir, { recursive: true, encoding: "utf8" }).filter((name) =>
+    /gateway.*\.log$/.test(name),
+  );
   expect(logs).not.toEqual([]);
   for (const log of logs) expect(readFileSync(join(cluster.dir, log), "utf8")).not.toContain(token.split(":")[1]);
 });
@@ -243,7 +254,10 @@ test("in a group a bot reads only what is for it, and manages with its role", as
   await bot("restrictChatMember", { ...member, permissions: { can_send_messages: false } });
   expect(await fay("Messages/Send", { conversation, text: "x" })).toEqual({ reason: "MUTED" });
   expect(await bot("banChatMember", member)).toBe(true);
-  expect([await bot("getChatMemberCount", { chat_id }), (await bot("getChatMember", member)).status]).toEqual([2, "left"]);
+  expect([await bot("getChatMemberCount", { chat_id }), (await bot("getChatMember", member)).status]).toEqual([
+    2,
+    "left",
+  ]);
   expect(await bot("unbanChatMember", member)).toBe(true);
   expect(await eve("Conversations/AddParticipant", { conversation, user: "fay" })).toHaveProperty("seq");
   expect(await bot("leaveChat", { chat_id })).toBe(true);
