@@ -48,7 +48,7 @@ pub struct PaymentId {
 impl PaymentId {
     /// The id of a user's first payment.
     pub fn first(seq: u64, user: &str) -> Self {
-        Self { seq, payer: XxHash3_64::oneshot_with_seed(user.as_bytes(), seq), index: 0 }
+        Self { seq, payer: XxHash3_64::oneshot_with_seed(seq, user.as_bytes()), index: 0 }
     }
 
     /// Accepts only the spelling that [`fmt::Display`] gives.

@@ -183,7 +183,7 @@ fn no_order_of_steps_pays_or_refunds_twice() {
         let (mut shop, repeatable) = (Shop::new(), seed % 2 == 0);
         for step in 0..60_u64 {
             let [kind, user, index, charge, ..] =
-                XxHash3_64::oneshot_with_seed(&step.to_le_bytes(), seed).to_le_bytes();
+                XxHash3_64::oneshot_with_seed(seed, &step.to_le_bytes()).to_le_bytes();
             let (user, index) = (["ann", "bob"][usize::from(user % 2)], usize::from(index % 3));
             let charge = ["a", "b"][usize::from(charge % 2)];
             match kind % 5 {
