@@ -6,6 +6,7 @@ import {
   onScreen,
   type PageAnswer,
   present,
+  presentReminder,
   presentRing,
   type Ring,
   type Subject,
@@ -71,6 +72,10 @@ async function onCall(payload: Payload): Promise<void> {
 async function onMessage(payload: Payload): Promise<void> {
   const { user = "", conversation = "", seq = 0, timeMs = Date.now() } = payload;
   const subject = { user, conversation, seq };
+  if (payload.kind === "reminder") {
+    const isSilent = settings.get("sound") === "off";
+    return presentReminder(self.registration, { ...subject, ...wordsOf(payload, language), timeMs, isSilent });
+  }
   const answers = conversation ? await Promise.all((await pages()).map((page) => ask(page, subject))) : [];
   const isHandled = answers.some((answer) => answer?.user === user && answer.isHandled);
   const before = await onScreen(self.registration);
@@ -78,7 +83,9 @@ async function onMessage(payload: Payload): Promise<void> {
   const notice: Notice = { ...subject, ...wordsOf(payload, language), timeMs, isSilent };
   await present(self.registration, notice);
   // The user has dismissed the page's notification, or has read the message since.
-  const wasShown = before.some(({ data }) => data?.user === user && data.conversation === conversation);
+  const wasShown = before.some(
+    ({ data }) => data?.user === user && data.conversation === conversation && !data.remindedMs,
+  );
   if (isHandled && !wasShown) return withdraw(self.registration, subject, (shown) => shown === seq);
   // An open page has the newer count.
   if (payload.badge !== undefined && !answers.some((answer) => answer?.user === user)) await setBadge(payload.badge);

@@ -1,5 +1,8 @@
 // What the page and the service worker share: how a notification is shown, and their messages to each other.
 
+/** Two notices of one calendar event within this time are of the same reminder. */
+const SAME_REMINDER_MS = 120_000;
+
 /** One message of a user's conversation. It is the `data` of a notification. */
 export interface Subject {
   user: string;
@@ -96,6 +99,24 @@ export async function withdraw(
     for (const notification of shown ?? []) if (isOver(Number(notification.data?.seq))) notification.close();
   };
   if (registration) await locked(close);
+}
+
+/**
+ * Shows the reminder of the calendar event `seq`. Later messages and reading leave it on screen. The page and a push can both
+ * tell of it, and it alerts once.
+ */
+export function presentReminder(registration: ServiceWorkerRegistration, notice: Notice): Promise<void> {
+  const { user, conversation, seq, title, body, timeMs } = notice;
+  const tag = `reminder:${tagOf(notice)}/${seq}`;
+  return locked(async () => {
+    const shown = await registration.getNotifications({ tag });
+    const isNew = !shown.some(({ data }) => Math.abs(data?.remindedMs - timeMs) < SAME_REMINDER_MS);
+    const data = { user, conversation, seq, remindedMs: timeMs };
+    const looks = { icon: "icon-192.png", badge: "badge.png", dir: "auto" as const };
+    const options = { ...looks, tag, body, data, renotify: isNew, silent: !isNew || notice.isSilent };
+    if (!("renotify" in Notification.prototype)) for (const old of shown) old.close();
+    await registration.showNotification(title, options);
+  });
 }
 
 function ringTagOf(ring: Ring): string {

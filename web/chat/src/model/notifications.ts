@@ -11,6 +11,7 @@ import { isAttended } from "./attention.js";
 import type { Chat } from "./chat.js";
 import { onScreen, type PageAnswer, present, type Subject, setBadge, type WorkerMessage, withdraw } from "./notice.js";
 import { notifies, showsPreview } from "./preferences.js";
+import { remind } from "./reminders.js";
 import { RingNotices } from "./ring-notices.js";
 import { mentions } from "./room.js";
 import { canChime, chime } from "./sound.js";
@@ -136,6 +137,7 @@ export function notifyOf(chat: Chat): void {
   });
   const notifier = new Notifier(chat);
   chat.client.on("message", (event, conversation) => notifier.onMessage(event, conversation).catch(ignore));
+  chat.client.on("event", (event, conversation) => remind(chat, event, conversation).catch(ignore));
   chat.pushes.start().catch(ignore);
   if (!CAN_NOTIFY) return;
   chat.client.on("event", ({ relation, aboutSeq }, conversation) => {
@@ -148,7 +150,7 @@ export function notifyOf(chat: Chat): void {
     await chat.client.ready;
     for (const { data } of await onScreen(await existingWorker())) {
       if (data?.call) notifier.rings.closeUnlessRinging(data).catch(ignore);
-      else notifier.closeWhenRead(data);
+      else if (!data?.remindedMs) notifier.closeWhenRead(data);
     }
   };
   adopt().catch(ignore);

@@ -49,5 +49,8 @@ export function wordsOf(payload: Payload, language: string): { title: string; bo
   const group = payload.conversationTitle || (conversation.startsWith("direct/") ? "" : conversation);
   if (kind === "test") return { title: "Stentor", body: texts.test };
   const words = [kindWords(payload, texts), text].filter(Boolean).join(" · ") || texts.newMessage;
-  return { title: group || sender || "Stentor", body: group && sender ? texts.from(sender, words) : words };
+  return {
+    title: group || sender || "Stentor",
+    body: group && sender && kind !== "reminder" ? texts.from(sender, words) : words,
+  };
 }

@@ -78,7 +78,7 @@ function filesSummary({ files }: Event): string {
 }
 
 function cardSummary({ type, title }: Card): string {
-  return type === "invoice" ? t.bots.invoice.summary(title) : title;
+  return type === "invoice" ? t.bots.invoice.summary(title) : t.cards[type].summary(title);
 }
 
 function contentSummary(content: Content): string {

@@ -5,6 +5,8 @@ import type { VNode } from "preact";
 import type { Room } from "../model/room.js";
 import { t } from "../texts/index.js";
 import { InvoiceCard } from "./bots/Invoice.js";
+import { CalendarCard } from "./cards/Calendar.js";
+import { TasksCard } from "./cards/Tasks.js";
 
 /** `event.seq` is 0 while the message is on its way. */
 export interface CardProps<Shown extends Card> {
@@ -18,11 +20,9 @@ export function CardBody({ room, event, card }: CardProps<Card>): VNode {
   if (room.isEncrypted) return <p class="text quiet aside">{t.bots.notWhenEncrypted}</p>;
   switch (card.type) {
     case "tasks":
-      return <p class="text">{card.title}</p>;
-
+      return <TasksCard room={room} event={event} card={card} />;
     case "event":
-      return <p class="text">{card.title}</p>;
-
+      return <CalendarCard room={room} event={event} card={card} />;
     case "invoice":
       return <InvoiceCard room={room} event={event} card={card} />;
   }

@@ -9,6 +9,7 @@ import { linkTo } from "../model/links.js";
 import type { Room } from "../model/room.js";
 import { moment } from "../text/time.js";
 import { t } from "../texts/index.js";
+import { EditCard, isEditableCard } from "./cards/dialogs.js";
 import { tell } from "./controls/common.js";
 import { Forward } from "./controls/Forward.js";
 import { Reactors } from "./controls/Reactors.js";
@@ -45,6 +46,8 @@ export function Menu({ pane }: { pane: Pane }): VNode | null {
       return <Reactors room={room} event={event} onClose={onClose} />;
     case "report":
       return <Report room={room} event={event} onClose={onClose} />;
+    case "card":
+      return <EditCard pane={pane} event={event} onClose={onClose} />;
     case "emoji":
       return (
         <EmojiPicker anchor={menu.anchor} onPick={(emoji) => toggleReaction(room, event, emoji)} onClose={onClose} />
@@ -98,6 +101,7 @@ function Actions({ pane, event, anchor, onClose }: Props & { anchor: Element }):
             room.client.pin({ conversation, seq, remove: event.pinned }),
           )}
         {canEdit && event.content.case === "text" && item(words.edit, () => pane.edit(event))}
+        {canEdit && !room.isEncrypted && isEditableCard(event) && next(words.edit, "card")}
         {event.poll?.voters
           ? next(words.whoVoted, "reactors")
           : event.reactions.length > 0 && next(words.whoReacted, "reactors")}

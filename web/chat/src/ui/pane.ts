@@ -15,7 +15,7 @@ import { Scroller } from "./scroller.js";
 export type Side = "details" | "pins" | "scheduled" | "search" | "threads" | bigint | undefined;
 
 /** The dialog that follows a message's actions. */
-export type MenuStep = "delete" | "forward" | "reactors" | "emoji" | "report";
+export type MenuStep = "delete" | "forward" | "reactors" | "emoji" | "report" | "card";
 
 export interface Vanishing {
   vanishAfterMs: bigint;

@@ -17,6 +17,8 @@ const ICONS = {
   send: "M12 19V5M6 11l6-6 6 6",
   info: "M12 3a9 9 0 1 0 .01 0M12 11v5M12 8v.01",
   poll: "M6 19v-8M12 19V5M18 19v-5",
+  tasks: "M4 7l2 2 3-4M12 7h8M4 16l2 2 3-4M12 16h8",
+  calendar: "M4 6h16v14H4zM4 10h16M8 3v4M16 3v4",
   menu: "M5 7h14M5 12h14M5 17h14",
   thread: "M4 5h16v11H10l-4 4v-4H4zM8 9h8M8 12h5",
   timer: "M12 6a7 7 0 1 0 .01 0M12 13l3-3M10 3h4",

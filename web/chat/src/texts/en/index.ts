@@ -3,6 +3,7 @@
 import { account } from "./account.js";
 import { bots } from "./bots.js";
 import { calls } from "./calls.js";
+import { cards } from "./cards.js";
 import { composer } from "./composer.js";
 import { controls } from "./controls.js";
 import { core } from "./core.js";
@@ -21,6 +22,7 @@ export const en = {
   account,
   bots,
   calls,
+  cards,
   composer,
   controls,
   core,

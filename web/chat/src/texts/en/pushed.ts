@@ -23,5 +23,9 @@ export const pushed = {
     poll: "Poll",
     location: "Location",
     contact: "Contact",
+    tasks: "Task list",
+    event: "Event",
+    invoice: "Invoice",
+    reminder: "Reminder",
   } as Record<string, string>,
 };

@@ -4,6 +4,7 @@ import type { Catalogue } from "../en/index.js";
 import { account } from "./account.js";
 import { bots } from "./bots.js";
 import { calls } from "./calls.js";
+import { cards } from "./cards.js";
 import { composer } from "./composer.js";
 import { controls } from "./controls.js";
 import { core } from "./core.js";
@@ -22,6 +23,7 @@ export const zh: Catalogue = {
   account,
   bots,
   calls,
+  cards,
   composer,
   controls,
   core,

@@ -24,5 +24,9 @@ export const pushed: typeof en = {
     poll: "投票",
     location: "位置",
     contact: "联系人",
+    tasks: "任务清单",
+    event: "日程",
+    invoice: "账单",
+    reminder: "提醒",
   },
 };

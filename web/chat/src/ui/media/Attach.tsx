@@ -5,6 +5,7 @@ import type { VNode } from "preact";
 import { useRef } from "preact/hooks";
 import { Recording } from "../../model/recording.js";
 import { t } from "../../texts/index.js";
+import { EventDialog, TasksDialog } from "../cards/dialogs.js";
 import type { Pane } from "../pane.js";
 import { Dialog, Icon, IconButton, type IconName, moveFocus } from "../parts.js";
 import { LocationDialog } from "./Location.js";
@@ -13,7 +14,7 @@ import { trayOf } from "./Tray.js";
 
 export function AttachButton({ pane, onPoll }: { pane: Pane; onPoll?: () => void }): VNode {
   const [button, input] = [useRef<HTMLButtonElement>(null), useRef<HTMLInputElement>(null)];
-  const [open, tray] = [useSignal<"menu" | "stickers" | "location" | "">(""), trayOf(pane)];
+  const [open, tray] = [useSignal<"menu" | "stickers" | "location" | "tasks" | "event" | "">(""), trayOf(pane)];
   const [anchor, close] = [button.current as Element, (): unknown => (open.value = "")];
   const item = (icon: IconName, label: string, work: () => unknown): VNode => (
     <button type="button" class="plain attach-item" onClick={() => [close(), work()]}>
@@ -48,11 +49,15 @@ export function AttachButton({ pane, onPoll }: { pane: Pane; onPoll?: () => void
             {item("camera", t.media.videoMessage, () => (tray.recording.value ??= new Recording("video")))}
             {item("place", t.media.location, () => (open.value = "location"))}
             {onPoll && item("poll", t.media.poll, onPoll)}
+            {!pane.room.isEncrypted && item("tasks", t.cards.tasks.name, () => (open.value = "tasks"))}
+            {!pane.room.isEncrypted && item("calendar", t.cards.event.name, () => (open.value = "event"))}
           </div>
         </Dialog>
       )}
       {open.value === "stickers" && <StickerPicker pane={pane} anchor={anchor} onClose={close} />}
       {open.value === "location" && <LocationDialog pane={pane} onClose={close} />}
+      {open.value === "tasks" && <TasksDialog pane={pane} onClose={close} />}
+      {open.value === "event" && <EventDialog pane={pane} onClose={close} />}
     </>
   );
 }
