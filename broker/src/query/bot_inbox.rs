@@ -73,7 +73,11 @@ impl Query for BotNumberRead {
 
     async fn run(&self, cx: Context<'_>, Caller(bot): Caller) -> Result<BotNumberRow, NotRead> {
         match cx.hosted.reader.row(&inbox::number_key(&bot, self.number)).await? {
-            Some(Row::BotNumber(row)) => Ok(BotNumberRow { keys: Vec::new(), ..*row }),
+            Some(Row::BotNumber(mut row)) => {
+                // The caller gets numbers instead of indexes.
+                row.keys.iter_mut().for_each(|key| key.index += cx.hosted.reader.seq_floor());
+                Ok(*row)
+            }
             _ => Err(Reason::UnknownConversation.invalid("number", self.number, "one that the bot has met").into()),
         }
     }

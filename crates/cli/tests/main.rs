@@ -13,6 +13,7 @@ mod bad_input;
 mod balancer;
 mod bench;
 mod bench_remote;
+mod bot_inbox;
 mod canary;
 mod chat;
 mod config;

@@ -82,12 +82,14 @@ pub(crate) fn check(fields: &Fields) -> Result<(), Refusal> {
     }
     if let Some(Keyboard { rows, placeholder, remove, .. }) = parse(fields, KEYBOARD)? {
         if remove != rows.is_empty() {
-            return Err(Reason::BadFields.with(format!("`{KEYBOARD}` needs either `rows` or `remove`")));
+            return Err(Reason::BadFields.with(format!("`fields.{KEYBOARD}` needs either `rows` or `remove`")));
         }
-        check_text(Reason::BadFields, &format!("{KEYBOARD}.placeholder"), &placeholder, TEXT_BYTES, false)?;
+        check_text(Reason::BadFields, &format!("fields.{KEYBOARD}.placeholder"), &placeholder, TEXT_BYTES, false)?;
         check_rows(KEYBOARD, &rows)?;
     }
-    fields.get(STREAM).map_or(Ok(()), |id| check_text(Reason::BadFields, STREAM, id, STREAM_BYTES, false))
+    fields
+        .get(STREAM)
+        .map_or(Ok(()), |id| check_text(Reason::BadFields, &format!("fields.{STREAM}"), id, STREAM_BYTES, false))
 }
 
 /// The value is part of the message, so a refusal shows only the place of the error.
@@ -95,7 +97,7 @@ fn parse<T: DeserializeOwned>(fields: &Fields, name: &str) -> Result<Option<T>, 
     let Some(json) = fields.get(name) else { return Ok(None) };
     let invalid = |column: usize| {
         let expected = r#"JSON such as {"rows":[[{"text":"…"}]]}"#;
-        Reason::BadFields.invalid(name, format!("invalid at column {column}"), expected)
+        Reason::BadFields.invalid(&format!("fields.{name}"), format!("invalid at column {column}"), expected)
     };
     let value: serde_json::Value = serde_json::from_str(json).map_err(|error| invalid(error.column()))?;
     // Serde also reads a struct from an array, which no client does.
@@ -108,12 +110,13 @@ fn parse<T: DeserializeOwned>(fields: &Fields, name: &str) -> Result<Option<T>, 
 }
 
 fn check_rows(name: &str, rows: &[Vec<Button>]) -> Result<(), Refusal> {
-    Reason::BadFields.at_most(name, rows.iter().map(Vec::len).sum(), MAX_BUTTONS, "buttons")?;
-    Reason::BadFields.at_most(name, rows.len(), MAX_BUTTONS, "rows")?;
+    let field = format!("fields.{name}");
+    Reason::BadFields.at_most(&field, rows.iter().map(Vec::len).sum(), MAX_BUTTONS, "buttons")?;
+    Reason::BadFields.at_most(&field, rows.len(), MAX_BUTTONS, "rows")?;
     for (y, row) in rows.iter().enumerate() {
         for (x, button) in row.iter().enumerate() {
             if let Err(problem) = check_button(button, name == KEYBOARD) {
-                return Err(Reason::BadFields.with(format!("`{name}.rows[{y}][{x}]` needs {problem}")));
+                return Err(Reason::BadFields.with(format!("`{field}.rows[{y}][{x}]` needs {problem}")));
             }
         }
     }

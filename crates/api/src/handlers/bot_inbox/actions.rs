@@ -120,7 +120,10 @@ impl Handlers {
         let PressButtonRequest { conversation, seq, data, client_id } = request;
         let (message, stored) = self.bot_message(claims, &conversation, seq).await?;
         if !buttons::has_data(&message.fields, &data) {
-            return Err(Reason::UnknownButton.refusal());
+            // A bot often answers a press by replacing the buttons, and the press may be a retry.
+            let bot = stored.bot.unwrap_or_default();
+            let first = self.queued_earlier(claims, &bot, &conversation, &client_id).await?;
+            return first.map(|update| QueuedUpdate { update }).ok_or_else(|| Reason::UnknownButton.refusal());
         }
         let kind = BotUpdateKind::Press as i32;
         let row = BotUpdateRow { kind, conversation, about_seq: seq, data, ..BotUpdateRow::default() };

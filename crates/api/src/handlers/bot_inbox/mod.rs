@@ -178,6 +178,23 @@ impl Handlers {
         self.change_inbox(&claims_of(app, &bot.user)?, bot.number, step).await
     }
 
+    /// The number of the update that the caller has queued with this client id, if the inbox still knows it.
+    async fn queued_earlier(
+        &self,
+        claims: &Claims,
+        bot: &Bot,
+        conversation: &str,
+        client_id: &str,
+    ) -> Result<Option<u64>, Refusal> {
+        let number = numbers::user_number(claims.app.as_str(), bot, claims.user.as_str());
+        let keys = match self.number_row(&claims_of(&claims.app, &bot.user)?, number).await {
+            Err(refusal) if refusal.reason == Reason::UnknownConversation.code() => Vec::new(),
+            row => row?.keys,
+        };
+        let hash = inbox::key_hash(conversation, client_id);
+        Ok(keys.iter().find(|key| key.hash == hash).map(|key| key.index))
+    }
+
     /// Queues updates from the feed, which must ascend within each conversation. Repeats are ignored.
     pub async fn queue_events(&self, app: &AppId, bot: &Bot, updates: &[BotUpdateRow]) -> Result<(), Refusal> {
         let claims = claims_of(app, &bot.user)?;

@@ -3,6 +3,7 @@
 mod access;
 mod backends;
 mod basics;
+mod bot_inbox;
 mod bot_tokens;
 mod cards;
 mod clearing;
@@ -115,6 +116,7 @@ fn groups(is_sdk: bool) -> Vec<Vec<Case>> {
         files::groups(),
         keys::groups(),
         reports::groups(),
+        bot_inbox::groups(),
         bot_tokens::groups(),
         payments::groups(),
         rtc::groups(),

@@ -17,6 +17,8 @@ use stentor_proto::{
     v1::{BotCommand, BotInbox, Refusal},
 };
 
+use twox_hash::XxHash3_64;
+
 use super::numbers;
 use crate::{
     apply::Txn,
@@ -71,6 +73,11 @@ pub fn number_key(bot: &Entity, number: i64) -> RowKey {
 /// Changes the inbox of the bot with this user id and number.
 pub fn change(app: &AppId, (user, bot): (&UserId, u64), step: Step) -> Command {
     command::of(app, user.as_str(), Op::ChangeBotInbox(ChangeBotInbox { bot, step: Some(step) }))
+}
+
+/// The hash under which a user's number keeps a client id. Like that of a send, it counts within its conversation.
+pub fn key_hash(conversation: &str, client_id: &str) -> u64 {
+    XxHash3_64::oneshot_with_seed(XxHash3_64::oneshot(conversation.as_bytes()), client_id.as_bytes())
 }
 
 /// The counters as the API shows them.

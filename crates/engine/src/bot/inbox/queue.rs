@@ -7,9 +7,8 @@ use stentor_proto::{
     internal::{BotInboxRow, BotKey, BotNames, BotNumberRow, BotRequest, BotUpdateRow},
     reason::Reason,
 };
-use twox_hash::XxHash3_64;
 
-use super::{CAPACITY, head_key, number_key, numbered, remove_upto, update_key};
+use super::{CAPACITY, head_key, key_hash, number_key, numbered, remove_upto, update_key};
 use crate::{
     apply::{ApplyError, Txn},
     bot::numbers,
@@ -113,9 +112,7 @@ pub(super) fn request<R: Rows>(
 ) -> Result<Outcome, Stop> {
     let update = request.update.as_ref().ok_or(Reason::Malformed)?;
     let mut names = Names::read(txn, bot, [named(update)])?;
-    // Like those of sends, a client id counts within its conversation.
-    let of_conversation = XxHash3_64::oneshot(update.conversation.as_bytes());
-    let hash = XxHash3_64::oneshot_with_seed(of_conversation, request.client_id.as_bytes());
+    let hash = key_hash(&update.conversation, &request.client_id);
     names.conversation(&update.conversation).ok_or(Reason::AlreadyExists)?;
     let keys = &mut names.user(&update.user).ok_or(Reason::AlreadyExists)?.keys;
     if let Some(key) = keys.iter().find(|key| key.hash == hash) {
