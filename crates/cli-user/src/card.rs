@@ -167,7 +167,8 @@ fn is_date(time: &str) -> bool {
 fn instant(time: &str, zone: &TimeZone, is_end: bool) -> Result<Timestamp, jiff::Error> {
     if is_date(time) {
         let date: Date = time.parse()?;
-        return Ok(if is_end { date.tomorrow()? } else { date }.to_zoned(zone.clone())?.timestamp());
+        let date = if is_end { date.tomorrow()? } else { date };
+        return zone.to_ambiguous_timestamp(date.at(0, 0, 0, 0)).compatible();
     }
     time.parse().or_else(|_| zone.to_ambiguous_timestamp(time.parse::<DateTime>()?).unambiguous())
 }

@@ -266,29 +266,15 @@ impl Conversation {
         if is_access && AccessChange::decode(body.clone()).map_err(|_| Reason::Malformed)? == AccessChange::default() {
             return if body.is_empty() { Ok(0) } else { Err(Reason::Malformed) };
         }
-        let is_erasure = header.relation() == Relation::Erased;
-        if is_erasure {
-            stentor_proto::v1::Erasure::decode(body.clone()).map_err(|_| Reason::Malformed)?;
-        }
-        let is_call = header.relation() == Relation::Call;
-        if is_call {
-            stentor_proto::v1::CallChange::decode(body.clone()).map_err(|_| Reason::Malformed)?;
-        }
-        if header.relation() == Relation::Commit {
-            stentor_proto::v1::CommitEvent::decode(body.clone()).map_err(|_| Reason::Malformed)?;
-        }
-        let is_card = header.relation() == Relation::Card;
-        if is_card {
-            stentor_proto::v1::CardChange::decode(body.clone()).map_err(|_| Reason::Malformed)?;
-        }
-        let is_mls = matches!(header.relation(), Relation::Commit | Relation::Encrypted);
-        if is_access
-            || is_erasure
-            || is_call
-            || is_card
-            || is_mls
-            || matches!(header.kind(), EventKind::Message | EventKind::Action)
-        {
+        let is_encoded = match header.relation() {
+            Relation::Erased => stentor_proto::v1::Erasure::decode(body.clone()).map(|_| true),
+            Relation::Call => stentor_proto::v1::CallChange::decode(body.clone()).map(|_| true),
+            Relation::Commit => stentor_proto::v1::CommitEvent::decode(body.clone()).map(|_| true),
+            Relation::Card => stentor_proto::v1::CardChange::decode(body.clone()).map(|_| true),
+            relation => Ok(is_access || relation == Relation::Encrypted),
+        };
+        let is_encoded = is_encoded.map_err(|_| Reason::Malformed)?;
+        if is_encoded || matches!(header.kind(), EventKind::Message | EventKind::Action) {
             let files = header.files.iter().map(|file| file.id.clone()).collect();
             let item = command::checked_item(
                 RunItem { kind, content_type, body, files, ..RunItem::default() },
