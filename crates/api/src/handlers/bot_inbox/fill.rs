@@ -13,7 +13,7 @@ use stentor_proto::{
     reason::Reason,
     v1::{
         Bot, BotUpdate, BotUpdateKind, Conversation, ConversationKind, Event, GetProfilesRequest, HistoryRequest,
-        Payment, Refusal, Role, ShowRequest,
+        Refusal, Role, ShowRequest,
     },
 };
 use stentor_transport::token::Claims;
@@ -43,7 +43,7 @@ struct Source {
 
 /// `None` if the read has found that the bot will never get this. Other refusals must not lose an update.
 fn unless_gone<T>(read: Result<T, Refusal>) -> Result<Option<T>, Refusal> {
-    let gone = [Reason::NotAParticipant, Reason::UnknownConversation, Reason::Banned, Reason::Damaged];
+    let gone = [Reason::NotAParticipant, Reason::UnknownConversation, Reason::UnknownPayment, Reason::Damaged];
     match read {
         Err(refusal) if gone.iter().any(|reason| reason.code() == refusal.reason) => Ok(None),
         read => read.map(Some),
@@ -181,8 +181,8 @@ impl Handlers {
             update.files = found.rows.into_iter().filter_map(|row| row.file).collect();
         }
         if !row.payment.is_empty() {
-            let (id, payer) = (row.payment.clone(), row.user.clone());
-            update.payment = Some(Payment { id, seq: row.about_seq, payer, ..Payment::default() });
+            let found = unless_gone(self.find_payment(claims, &row.conversation, &row.payment).await)?;
+            return Ok(found.map(|payment| BotUpdate { payment: Some(payment), ..update }));
         }
         Ok(Some(update))
     }
