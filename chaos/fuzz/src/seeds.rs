@@ -286,7 +286,7 @@ fn calls() -> Vec<Op> {
         step("ann", Change::Leave(message!(LeaveCall { call: 3, user: "bob".into() }))),
         op!(CallDue { at_ms: 5, number: 6 }),
         op!(ChangePayment {
-            actor: ann(),
+            actor: actor("ann"),
             step: Some(change_payment::Step::Begin(message!(BeginPayment { seq: 4, seller: "bob".into() })))
         }),
         step("ann", Change::End(EndCall { call: 3 })),

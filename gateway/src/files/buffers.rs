@@ -86,7 +86,7 @@ impl Lease {
 }
 
 impl Pool {
-    fn new(bytes: usize, share_bytes: usize) -> Self {
+    pub(super) fn new(bytes: usize, share_bytes: usize) -> Self {
         Self { bytes, free: Arc::new(Semaphore::new(bytes / UNIT)), share_bytes, shares: Mutex::default() }
     }
 
