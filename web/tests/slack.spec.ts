@@ -42,8 +42,13 @@ async function setUp(cluster: Cluster, id: string): Promise<Address> {
   return { token, ...(await address(cluster, id, id)) };
 }
 
-async function call(cluster: Cluster, method: string, request: object): Promise<void> {
-  const headers = { "content-type": "application/json", authorization: `Bearer ${cluster.file.admin_token}` };
+async function call(
+  cluster: Cluster,
+  method: string,
+  request: object,
+  token = cluster.file.admin_token,
+): Promise<void> {
+  const headers = { "content-type": "application/json", authorization: `Bearer ${token}` };
   const options = { method: "POST", headers, body: JSON.stringify(request) };
   const response = await fetch(`${cluster.url()}/stentor.v1.${method}`, options);
   expect(response.status, await response.text()).toBe(200);
@@ -217,4 +222,18 @@ test("Alertmanager posts an alert and its end through both receivers", async ({ 
   } finally {
     stop();
   }
+});
+
+test("word filters and encryption apply to posts", async ({ cluster }) => {
+  const { url } = await setUp(cluster, "sealed");
+  await call(cluster, "Admin/PutWordFilter", { filter: { name: "scams", words: ["free money"] } });
+  await until(() => post(url, '{"text":"free *money*"}')).toBe("403 action_prohibited WORD_BLOCKED");
+  const notification = { text: "free money", blocks: [{ type: "divider" }] };
+  expect(await post(url, JSON.stringify(notification))).toBe("403 action_prohibited WORD_BLOCKED");
+
+  await cluster.run("admin", "config", "set", "encryption.mode=allow");
+  const token = await cluster.token("ann");
+  await expect(() => call(cluster, "Encryption/Enable", { conversation: "sealed" }, token)).toPass();
+  expect(await post(url)).toBe("403 action_prohibited ENCRYPTION_REQUIRED");
+  await expect(address(cluster, "sealed", "sealed")).rejects.toThrow("ENCRYPTION_REQUIRED");
 });
