@@ -323,6 +323,9 @@ mod tests {
         let poll = br#"{"question": "Where?", "options": ["here"]}"#;
         let poll = message("application/vnd.stentor.poll+json", Content::Body(poll[..].into()));
         assert_eq!(text_of(poll).as_deref(), Some("\nWhere?"));
+        let list = br#"{"title": "Trip", "tasks": [{"id": "a", "text": "Tent"}]}"#;
+        let list = message(crate::card::TASK_LIST, Content::Body(list[..].into()));
+        assert_eq!(text_of(list).as_deref(), Some("\nTrip\nTent"));
         assert_eq!(text_of(Event { files: file(FileKind::Picture), ..said() }).as_deref(), Some("hello\nplan.pdf"));
         let sealed = message("application/octet-stream", Content::Body(b"hello"[..].into()));
         for never in [

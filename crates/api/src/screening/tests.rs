@@ -61,6 +61,18 @@ fn masking_keeps_entities_on_their_text_and_covers_links_fields_and_json() {
 }
 
 #[test]
+fn a_card_is_masked_unless_that_makes_it_invalid() {
+    let filters = WordFilters::new(&[filter(FilterAction::Mask, &["darn"])]);
+    let masked = |id: &str| {
+        let body = format!(r#"{{"tasks":[{{"id":"{id}","text":"darn socks"}}],"title":"Mend"}}"#);
+        Content { content_type: crate::card::TASK_LIST.into(), ..text(&body) }.filtered(&filters, 1_000)
+    };
+    let body = masked("a").unwrap().unwrap().body;
+    assert_eq!(body, r#"{"tasks":[{"id":"a","text":"**** socks"}],"title":"Mend"}"#);
+    assert_eq!(masked("darn").unwrap_err().reason, "BAD_CARD");
+}
+
+#[test]
 fn any_masked_text_stays_valid_and_has_no_word_left() {
     let filters = WordFilters::new(&[filter(FilterAction::Mask, &["ab", "*ba*", "支", "a b", "ss", "가"])]);
     let alphabet: Vec<char> = "aabb ß支가각\u{301}\u{200b}ﷺé\n1".chars().collect();

@@ -111,7 +111,11 @@ fn invoices() -> Vec<Case> {
     vec![
         group("no-invoice"),
         case(SEND, json!({ "text": "hello" }), seq(3)),
-        case(EDIT, at(3, invoice), Refused("BAD_CARD")),
+        case(EDIT, at(3, invoice.clone()), Refused("BAD_CARD")),
+        case("admin:Messages/Send", invoice.clone(), seq(4)),
+        case("admin:Messages/Edit", at(4, invoice), Refused("BAD_CARD")),
+        case("admin:Messages/Edit", json!({ "seq": 4, "text": "free" }), Refused("BAD_CARD")),
+        case(RESPOND, json!({ "seq": 4, "attendance": "ATTENDANCE_ACCEPTED" }), Refused("BAD_KIND")),
         case(EDIT, at(3, list(&["a"])), Refused("BAD_CARD")),
         case(CHANGE, json!({ "seq": 3, "task": "a", "done": true }), Refused("BAD_KIND")),
     ]
