@@ -55,7 +55,7 @@ export function mayBePrivate({ bots, partner }: Room, typed: string): boolean {
 export async function sendCommand(pane: Pane, draft: Draft, typed: string, sendMessage: () => void): Promise<void> {
   const { bots, chat } = pane.room;
   try {
-    if (!bots.isKnown && chat.status.value.state !== "offline") await bots.load();
+    if (!bots.isKnown && chat.status.value.state === "online") await bots.load();
     if (!bots.isKnown) throw new Error(t.bots.needsConnection);
     const bot = privateReceiver(bots.all, typed);
     if (!bot) return sendMessage();
