@@ -24,6 +24,8 @@ cargo_test() { scripts/cargo.sh test --no-fail-fast --tests "$@"; }
 
 # Tests of documented deadlines run alone. Without root, the tests that need it count as skipped.
 tests_in_parallel() {
+  # Most tests wait for processes, so there are more of them than cores.
+  export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$(($(nproc) + 2))}
   if [ "$(id -u)" = 0 ]; then
     cargo_test -- --skip _in_time --skip _as_root
     local status=$?

@@ -20,7 +20,7 @@ interface Case {
 
 /** No device makes these calls on its connection, or `Client` has no wrapper for them. */
 const OF_HTTP =
-  /^(Admin|Calls|Encryption|Gateways)\/|\/(MoveCursors|ListDevices|RemoveDevice|Signal|SignOut|CreateSignInCode)$/;
+  /^(Admin|Bots|Calls|Cards|Encryption|Gateways|Payments)\/|\/(MoveCursors|ListDevices|RemoveDevice|Signal|SignOut|CreateSignInCode)$/;
 
 /** Wrappers whose names differ from those of their methods. */
 const WRAPPERS: Record<string, string> = {

@@ -105,7 +105,12 @@ test("a forged, altered or repeated callback changes nothing", async () => {
 });
 
 test("payments meet scopes, bans, erasure and a new secret", async ({ cluster }) => {
-  const [report, cat, dan, eve] = await Promise.all([provider(), world.user("cat"), world.user("dan"), world.user("eve")]);
+  const [report, cat, dan, eve] = await Promise.all([
+    provider(),
+    world.user("cat"),
+    world.user("dan"),
+    world.user("eve"),
+  ]);
   const [shop, plain] = [await world.bot("stall", { scopes }), await world.bot("talker")];
   await world.group(cat, "fair", "dan", "eve", "stall", "talker");
   const offer = invoice("fair", { repeatable: true });
@@ -113,7 +118,11 @@ test("payments meet scopes, bans, erasure and a new secret", async ({ cluster })
     expect(await sender("Messages/Send", offer)).toEqual({ reason: "PERMISSION_DENIED" });
   }
   const { seq } = await shop.call("Messages/Send", offer);
-  const [banned, erased, own] = [await begin(dan, "fair", seq), await begin(eve, "fair", seq), await begin(cat, "fair", seq)];
+  const [banned, erased, own] = [
+    await begin(dan, "fair", seq),
+    await begin(eve, "fair", seq),
+    await begin(cat, "fair", seq),
+  ];
 
   await cat("Conversations/Restrict", { conversation: "fair", user: "dan", restriction: "RESTRICTION_BAN" });
   expect(await dan("Payments/Checkout", { conversation: "fair", seq })).toEqual({ reason: "NOT_A_PARTICIPANT" });
@@ -121,7 +130,10 @@ test("payments meet scopes, bans, erasure and a new secret", async ({ cluster })
   await cluster.run("admin", "erase-user", "eve");
   expect(await report({ ...erased, type: "payment.refunded" })).toBe("UNKNOWN_PAYMENT");
   expect(JSON.stringify(await world.admin("Payments/List", { conversation: "fair", seq }))).not.toContain('"eve"');
-  expect(await paymentEvents(world.admin, "fair")).toEqual(["dan PAYMENT_STATUS_PAID", "undefined PAYMENT_STATUS_PAID"]);
+  expect(await paymentEvents(world.admin, "fair")).toEqual([
+    "dan PAYMENT_STATUS_PAID",
+    "undefined PAYMENT_STATUS_PAID",
+  ]);
 
   const key = await cluster.run("admin", "payments", "rotate", "--revoke");
   await until(() => report({})).toBe("UNAUTHENTICATED");

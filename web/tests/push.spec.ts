@@ -250,7 +250,7 @@ test("Chromium's service worker shows what the push service has decrypted, and t
   await expect.poll(() => kept(nia.page), SOON).not.toContain(endpoint);
   await nia.page.reload();
   await expect.poll(() => browser.worker.url(), SOON).toContain("language=zh");
-  await expect.poll(() => browser.worker.evaluate("self.serviceWorker.state"), SOON).toBe("activated");
+  await browser.activation();
   await nia.page.evaluate("localStorage.setItem('stentor.language', 'en')");
   await nia.page.close();
 

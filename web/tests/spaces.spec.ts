@@ -169,6 +169,7 @@ test("posts are published, seen, answered and deleted", async ({ visit, connect 
   await pam.button("Delete the post").click();
   await pam.button("Confirm").click();
   await expect(rex.page.getByRole("dialog")).toContainText(/Off to the sea.*1 of 1/);
+  await expect(pam.page.getByRole("dialog", { name: "Delete the post" })).toBeHidden();
   await pam.button("Close").click();
   await pam.room("rex").click();
   await expect(pam.message("Enjoy!")).toContainText("Reply to a post");

@@ -37,6 +37,8 @@ export class PushBrowser {
   context!: BrowserContext;
   #devTools!: CDPSession;
   #registrationId = "";
+  /** The status of each version of the worker. */
+  readonly #statuses = new Map<string, string>();
   /** By endpoint: how many of its pushes the browser has got. */
   readonly #taken = new Map<string, number>();
 
@@ -54,6 +56,9 @@ export class PushBrowser {
     this.#devTools.on("ServiceWorker.workerRegistrationUpdated", ({ registrations }) => {
       const own = registrations.find(({ scopeURL }) => scopeURL === `${this.world.base}/chat/`);
       this.#registrationId = own?.registrationId ?? this.#registrationId;
+    });
+    this.#devTools.on("ServiceWorker.workerVersionUpdated", ({ versions }) => {
+      for (const { versionId, status } of versions) this.#statuses.set(versionId, status);
     });
     await this.#devTools.send("ServiceWorker.enable");
     return this;
@@ -73,6 +78,18 @@ export class PushBrowser {
     const worker = this.context.serviceWorkers().at(-1);
     if (!worker) throw new Error("no service worker runs");
     return worker;
+  }
+
+  /** Waits until the newest worker is active. It waits for the previous one to stop, which a debugger prevents. */
+  async activation(): Promise<void> {
+    const state = async (): Promise<unknown> => {
+      const state = await this.worker.evaluate("self.serviceWorker.state");
+      const versionId = [...this.#statuses].find(([, status]) => status === "activated")?.[0];
+      const isWaiting = state === "installed" && [...this.#statuses.values()].includes("installed");
+      if (isWaiting && versionId) await this.#devTools.send("ServiceWorker.stopWorker", { versionId });
+      return state;
+    };
+    await expect.poll(state, { intervals: [500], timeout: 90_000 }).toBe("activated");
   }
 
   /** Waits for the next push at the local service, and hands what that has decrypted to the service worker. */
