@@ -187,7 +187,7 @@ fn bad_changes_are_refused() {
     tea.head().encrypted_seq = 2;
     assert_eq!(tea.tick("bob", "a", true), "ENCRYPTION_REQUIRED");
     (tea.head().encrypted_seq, tea.level) = (0, ApplyLevel(4));
-    assert_eq!(tea.tick("bob", "a", true), "NOT_BUILT");
+    assert_eq!(tea.tick("bob", "a", true), "MALFORMED", "as a replica of that level answers");
     assert_eq!(tea.row(), RelatedRow::default());
 }
 
