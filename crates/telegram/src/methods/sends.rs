@@ -128,6 +128,8 @@ pub(super) async fn poll(call: &Call<'_>) -> Result<Value, Error> {
 
 pub(super) async fn invoice(call: &Call<'_>) -> Result<Value, Error> {
     let params = &call.params;
+    // The send refuses this too, but with the reason of a block.
+    scope::require(&call.bot, BotScope::Payments)?;
     if params.flag("need_shipping_address") || params.flag("is_flexible") {
         return Err(Error::bad("need_shipping_address and is_flexible are not supported"));
     }
