@@ -170,6 +170,7 @@ calls-test:
 bots-test: $(if $(STENTOR_BIN),,build)
 	@scripts/setup.sh test && . scripts/env.sh && \
 	  STENTOR_BIN=$(or $(STENTOR_BIN),$(DIST)) STENTOR_FIGURES=1 scripts/web.sh browser telegram.spec $(ARGS)
+	@. scripts/env.sh && STENTOR_BIN=$(or $(STENTOR_BIN),$(DIST)) STENTOR_FIGURES=1 scripts/web.sh browser bot-webhooks.spec
 	@scripts/cargo.sh test --test cli -- --ignored --nocapture --test-threads 1 bot_inbox
 
 .PHONY: encryption-test
