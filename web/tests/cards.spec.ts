@@ -154,7 +154,7 @@ test("ical.js reads the right time across zones and summer time", async ({ clust
   const night = await made("Europe/Berlin", "--start=2027-03-27T23:00", "--end=2027-03-28T07:00");
   expect(night.duration.toSeconds() * 1_000, "the night lacks an hour").toBe(7 * HOUR);
 
-  const description = `a, b; c:\\n "d"\nEND:VEVENT\n${"会议🎉é".repeat(60)}`;
+  const description = `a, b; c:\\n "d"\nEND:VEVENT\n${"会议🎉é".repeat(60)}${"a ".repeat(120)}z`;
   const tea: CalendarEvent = {
     type: "event",
     title: "Q&A; 茶, tea",

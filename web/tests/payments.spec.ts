@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { expect } from "@playwright/test";
 import { Webhook } from "standardwebhooks";
 import { BotWorld, type Caller, until } from "./support/bot-world.js";
-import { test } from "./support/chat.js";
 import { ROOT } from "./support/docs.js";
+import { test } from "./support/users.js";
 
 const scopes = ["BOT_SCOPE_SEND", "BOT_SCOPE_RECEIVE", "BOT_SCOPE_PAYMENTS"];
 
@@ -102,6 +102,29 @@ test("a forged, altered or repeated callback changes nothing", async () => {
     { user: "ann", payment: { status: "PAYMENT_STATUS_PAID", payload: "order-1", charge: paid.charge } },
     { user: "ann", payment: { status: "PAYMENT_STATUS_REFUNDED" } },
   ]);
+});
+
+test("only the payer's devices get a payment's event", async ({ connect }) => {
+  const [report, owner, payer, shop] = await Promise.all([
+    provider(),
+    world.user("gus"),
+    world.user("hal"),
+    world.bot("kiosk", { scopes }),
+  ]);
+  await world.group(owner, "square", "hal", "ida", "kiosk");
+  const heard = await Promise.all(
+    ["hal", "gus", "ida"].map(async (user) => {
+      const [client, seqs] = [await connect(user), [] as string[]];
+      client.on("event", ({ seq }) => seqs.push(String(seq)));
+      return seqs;
+    }),
+  );
+  const { seq } = await shop.call("Messages/Send", invoice("square"));
+  await until(() => heard.every((seqs) => seqs.includes(seq))).toBe(true);
+  expect(await report(await begin(payer, "square", seq))).toBe(FIRST);
+  const last = await owner("Messages/Send", { conversation: "square", text: "last" });
+  const since = () => heard.map((seqs) => seqs.slice(seqs.indexOf(seq) + 1));
+  await until(since).toEqual([[String(Number(seq) + 1), last.seq], [last.seq], [last.seq]]);
 });
 
 test("payments meet scopes, bans, erasure and a new secret", async ({ cluster }) => {

@@ -148,7 +148,6 @@ fn payment(scene: &Scene<'_>, update: &BotUpdate) -> Option<Typed> {
         content["from"] = scene.user(&payment.payer);
         return Some(("pre_checkout_query", content));
     }
-    // The payment has its present status, and the event the one that this update is about.
     let event = update.event.as_ref()?;
     let key = match event.card.as_ref().map_or(payment.status(), |change| change.status()) {
         PaymentStatus::Paid => "successful_payment",

@@ -182,7 +182,12 @@ impl Handlers {
         }
         if !row.payment.is_empty() {
             let found = unless_gone(self.find_payment(claims, &row.conversation, &row.payment).await)?;
-            return Ok(found.map(|payment| BotUpdate { payment: Some(payment), ..update }));
+            let Some(mut payment) = found else { return Ok(None) };
+            // A bot that reads late must still hear of the payment before its refund.
+            if let Some(change) = update.event.as_ref().and_then(|event| event.card.as_deref()) {
+                (payment.status, payment.changed_ms) = (change.status, update.time_ms);
+            }
+            update.payment = Some(payment);
         }
         Ok(Some(update))
     }
