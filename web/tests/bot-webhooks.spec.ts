@@ -33,9 +33,10 @@ interface Attempt {
 
 /** A bot in a group of its own name, whose webhook verifies and records the messages. */
 async function hooked(user: string) {
-  const { call } = await world.bot(user, { scopes: ["BOT_SCOPE_RECEIVE", "BOT_SCOPE_READ_ALL"] });
+  const { call, token } = await world.bot(user, { scopes: ["BOT_SCOPE_RECEIVE", "BOT_SCOPE_READ_ALL"] });
   const hook = {
     call,
+    token,
     url: "",
     attempts: [] as Attempt[],
     /** Requests that began while another one was open. */
@@ -114,6 +115,27 @@ async function retries(): Promise<void> {
   await until(() => hook.attempts.at(-1)).toMatchObject({ path: "/secret-path/new", text: "third" });
 }
 
+async function suspension(): Promise<void> {
+  const hook = await hooked("barred");
+  await hook.send("before");
+  await until(hook.texts).toEqual(["before"]);
+  await world.cluster.run("admin", "suspend", "barred");
+  // Either gateway can be the one that delivers.
+  for (const gateway of ["gateway-1", "gateway-2"]) {
+    const call = Object.assign(new BotWorld(world.cluster), { gateway }).caller(hook.token);
+    await until(() => call("Bots/GetMe")).toEqual({ reason: "USER_SUSPENDED" });
+  }
+  const pending = async () => (await world.admin("Admin/ListBots", { withInboxes: true })).inboxes?.barred?.pending;
+  await until(pending).toBeUndefined();
+  for (const count of ["1", "2"]) {
+    await hook.send(count);
+    await until(pending).toBe(count);
+  }
+  expect(hook.texts()).toEqual(["before"]);
+  await world.cluster.run("admin", "suspend", "barred", "--lift");
+  await until(hook.texts).toEqual(["before", "1", "2"]);
+}
+
 async function grammyAnswersInItsResponse(): Promise<void> {
   const { token } = await world.bot("parrot");
   const [requested, client] = [[] as string[], { apiRoot: world.cluster.url(), canUseWebhookReply: () => true }];
@@ -134,8 +156,8 @@ async function grammyAnswersInItsResponse(): Promise<void> {
   expect(requested).toEqual(["hello"]);
 }
 
-test("updates arrive signed and in order, wait for a failing receiver, and reach grammY", async () => {
-  await Promise.all([orderAndPolling(), retries(), grammyAnswersInItsResponse()]);
+test("updates arrive signed and in order, wait for a failing receiver or a suspension, and reach grammY", async () => {
+  await Promise.all([orderAndPolling(), retries(), suspension(), grammyAnswersInItsResponse()]);
 });
 
 /** How many updates a gateway has delivered since its start. */

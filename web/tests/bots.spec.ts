@@ -186,7 +186,6 @@ test("a first contact and a reply keyboard on a phone, in Chinese", async ({ wor
   await expect(page.getByPlaceholder("选一种茶")).toBeVisible();
   for (const name of ["28", "x".repeat(60)]) await expect(dan.button(name)).toBeInViewport({ ratio: 1 });
   await expectAccessible(page);
-  await screenshot(page, "tmp-phone");
   await dan.button("红茶").click();
   expect((await bot.next("MESSAGE")).event.text).toBe("红茶");
   await expect(keyboard).toHaveCount(0);

@@ -14,7 +14,7 @@ use prometheus_client::{metrics::counter::Counter, registry::Registry};
 use stentor_api::Handlers;
 use stentor_engine::bot::{
     audience::{self, CONSUMER},
-    scope,
+    numbers, scope,
     trail::Trail,
 };
 use stentor_proto::{
@@ -26,7 +26,7 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 use tokio::time::{Instant, sleep};
 
-use crate::{Consumer, ShardFeed, consumer::retried};
+use crate::{Consumer, ShardFeed, consumer::retried, export::skip_expired};
 
 const READ_ENTRIES: u32 = 500;
 /// Conversations or bots that are served at a time.
@@ -39,18 +39,21 @@ const TICK: Duration = Duration::from_millis(200);
 /// Fills the inboxes of the apps that have bots.
 pub struct BotInboxes {
     queued: Counter,
+    expirations: Counter,
 }
 
 impl BotInboxes {
     /// `registry` has the prefix `stentor_worker`.
     pub fn new(registry: &mut Registry) -> Self {
-        let queued = Counter::default();
+        let (queued, expirations) = (Counter::default(), Counter::default());
         registry.register(
             "bot_updates",
             "Events that were passed to the inboxes of bots, with repeats",
             queued.clone(),
         );
-        Self { queued }
+        let help = "Times that the inboxes of bots were behind the feed's retention";
+        registry.register("bot_feed_expired", help, expirations.clone());
+        Self { queued, expirations }
     }
 
     async fn consume(&self, mut feed: ShardFeed) -> Result<(), Refusal> {
@@ -83,10 +86,9 @@ impl BotInboxes {
                     feed.seek(trail.rewind());
                 }
                 Some(Err(refusal)) if refusal.reason == Reason::FeedExpired.code() => {
-                    let first = feed.positions().await?.first;
+                    skip_expired(&mut feed, &self.expirations).await?;
                     members.clear();
-                    feed.seek(first);
-                    trail = Trail::new(first);
+                    trail = Trail::new(feed.position());
                 }
                 Some(items) => {
                     self.queued.inc_by(Box::pin(router.route(items?, &mut members)).await? as u64);
@@ -151,8 +153,12 @@ impl Router {
         if members.len() > REMEMBERED {
             members.clear();
         }
-        let unknown = batches.keys().filter(|id| !members.contains_key(*id));
-        let reads: Vec<_> = unknown.map(|id| Box::pin(self.members(id))).collect();
+        let mut reads = Vec::new();
+        for (id, batch) in &batches {
+            if !members.contains_key(id) {
+                reads.push(Box::pin(self.members(id, batch.kind)));
+            }
+        }
         let found: Vec<(String, Vec<BotMember>)> = stream::iter(reads).buffer_unordered(AT_ONCE).try_collect().await?;
         members.extend(found);
 
@@ -169,8 +175,17 @@ impl Router {
         Ok(by_bot.values().map(Vec::len).sum())
     }
 
-    async fn members(&self, conversation: &str) -> Result<(String, Vec<BotMember>), Refusal> {
-        let bots: Vec<String> = self.settings.bots.iter().map(|stored| scope::user_of(stored).to_owned()).collect();
+    async fn members(&self, conversation: &str, kind: ConversationKind) -> Result<(String, Vec<BotMember>), Refusal> {
+        let mut bots: Vec<String> = Vec::new();
+        for bot in self.settings.bots.iter().map(scope::user_of) {
+            // A direct conversation's id names its users, so those between two people need no read.
+            if kind != ConversationKind::Direct || numbers::other_user(conversation, bot).is_some() {
+                bots.push(bot.to_owned());
+            }
+        }
+        if bots.is_empty() {
+            return Ok((conversation.to_owned(), Vec::new()));
+        }
         let read = || self.handlers.bot_members(&self.claims, conversation, bots.clone(), BotCheck::Unspecified);
         let members = match retried(read).await {
             Ok(found) if !found.encrypted => found.members,

@@ -106,13 +106,20 @@ impl Courier {
         while settings.has_changed().is_ok() {
             let stored = settings.borrow_and_update().clone();
             let bot = stored.bot.clone().unwrap_or_default();
-            let wait = if webhook_of(&stored).is_some() {
+            let is_active = webhook_of(&stored).is_some();
+            let wait = if is_active && self.is_barred(&bot) {
+                self.confirm(&bot).await;
+                // Otherwise each tick would confirm again, and wake the shard.
+                self.delivery.begin_round();
+                TICK
+            } else if is_active {
                 let read = tokio::select! {
                     biased;
                     _ = settings.changed() => continue,
                     read = self.read(&bot, IDLE) => read,
                 };
                 match read {
+                    Ok(_) if self.is_barred(&bot) => Duration::ZERO,
                     Ok(updates) => self.deliver(&stored, &bot, &updates).await?,
                     Err(refusal) => {
                         let (app, bot, reason) = (self.lease.app.as_str(), bot.user.as_str(), refusal.reason.as_str());
@@ -132,6 +139,11 @@ impl Courier {
             }
         }
         Ok(())
+    }
+
+    /// Whether the bot's token is refused now. A suspension is no part of its settings. It reads only this node's memory.
+    fn is_barred(&self, bot: &Bot) -> bool {
+        self.lease.handlers.bot_caller(&self.lease.app, &bot.user).is_err()
     }
 
     /// Confirms what was delivered, and returns the next updates with their present content.
