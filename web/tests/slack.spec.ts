@@ -1,9 +1,7 @@
 // Slack's incoming webhooks, as `@slack/webhook` and Debian's Alertmanager use them. Everything stays on loopback.
 
 import { execFileSync, spawn } from "node:child_process";
-import { once } from "node:events";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { expect } from "@playwright/test";
 import { IncomingWebhook } from "@slack/webhook";
@@ -154,16 +152,8 @@ test("an address posts only to its conversation, and only while its bot may", as
   for (const secret of [mac, token]) expect(logged).not.toContain(secret);
 });
 
-async function freeAddress(): Promise<string> {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
-  await once(server.close(), "close");
-  return `127.0.0.1:${port}`;
-}
-
 /** Runs Alertmanager with the manual's configuration, on loopback and without clustering. */
-async function alertmanager(cluster: Cluster, { token, path, chatId }: Address) {
+function alertmanager(cluster: Cluster, { token, path, chatId }: Address) {
   const program = execFileSync(join(ROOT, "scripts/alertmanager.sh"), { encoding: "utf8" }).trim();
   const gateway = cluster.url().replace("http:", "https:");
   const config = documented("Alertmanager", "yaml", "slack")
@@ -176,41 +166,41 @@ async function alertmanager(cluster: Cluster, { token, path, chatId }: Address) 
   // A receiver without `api_url` would call the public service.
   expect(config.match(/_configs:\n +- api_url: https:\/\/127\.0\.0\.1:/g)).toHaveLength(2);
   expect(config.match(/_configs:/g)).toHaveLength(2);
-  const [file, listen] = [join(cluster.dir, "alertmanager.yml"), await freeAddress()];
+  const file = join(cluster.dir, "alertmanager.yml");
   writeFileSync(file, config);
   const child = spawn(
     program,
     [
       `--config.file=${file}`,
       `--storage.path=${join(cluster.dir, "alertmanager")}`,
-      `--web.listen-address=${listen}`,
-      `--web.external-url=http://${listen}`,
+      "--web.listen-address=127.0.0.1:0",
+      "--web.external-url=http://alerts.invalid",
       "--cluster.listen-address=",
-      "--log.level=warn",
     ],
-    { env: { PATH: process.env.PATH }, stdio: ["ignore", "inherit", "inherit"] },
+    { env: { PATH: process.env.PATH }, stdio: ["ignore", "ignore", "pipe"] },
   );
+  let log = "";
+  child.stderr.on("data", (chunk) => (log += chunk));
+  const listening = /msg="Listening on" address=(\S+)\n/;
   const alert = async (alert: object) => {
     const options = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify([alert]) };
-    await until(async () => (await fetch(`http://${listen}/api/v2/alerts`, options).catch(() => {}))?.status).toBe(200);
+    await until(() => log).toMatch(listening);
+    expect((await fetch(`http://${listening.exec(log)?.[1]}/api/v2/alerts`, options)).status).toBe(200);
   };
-  return { listen, alert, stop: () => child.kill("SIGKILL") };
+  return { alert, stop: () => child.kill("SIGKILL") };
 }
 
 test("Alertmanager posts an alert and its end through both receivers", async ({ cluster, visit }) => {
   const [bot, ann] = await Promise.all([setUp(cluster, "alerts"), visit("ann")]);
   await ann.room("alerts").click();
-  const { listen, alert, stop } = await alertmanager(cluster, bot);
+  const { alert, stop } = alertmanager(cluster, bot);
   try {
     const summary = "disk_free < 10% & falling";
     const firing = { labels: { alertname: "DiskFull", instance: "db_1" }, annotations: { summary } };
     await alert(firing);
     const slack = ann.message("[FIRING:1]");
     await expect(slack.locator(".text")).toHaveText(`🔴 [FIRING:1] DiskFull (db_1) db_1: ${summary}`);
-    await expect(slack.getByRole("link", { name: "DiskFull" })).toHaveAttribute(
-      "href",
-      new RegExp(`^http://${listen}/`),
-    );
+    await expect(slack.getByRole("link", { name: "DiskFull" })).toHaveAttribute("href", /^http:\/\/alerts\.invalid\//);
     await expect(ann.message("Alerts Firing:")).toContainText(
       `- alertname = DiskFull - instance = db_1 Annotations: - summary = ${summary}`,
     );

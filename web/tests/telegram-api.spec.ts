@@ -124,6 +124,8 @@ test("messages are sent, edited and deleted, and errors have Telegram's words", 
   await fails(send({ chat_id: -5 }), 400, "chat not found");
   const script = { inline_keyboard: [[{ text: "A", url: "javascript:alert(1)" }]] };
   await fails(send({ reply_markup: script }), 400, "http or https");
+  const board = { inline_keyboard: [[{ text: " ", callback_data: "a1" }]] };
+  expect(await send({ reply_markup: board })).toMatchObject({ reply_markup: board });
   await fails(bot("sendDice", { chat_id }), 404, "method sendDice is not supported");
   const invoice = { chat_id, title: "t", payload: "p", currency: "EUR", prices: [{ label: "l", amount: 1 }] };
   await fails(bot("sendInvoice", invoice), 403, "PAYMENTS");
@@ -273,7 +275,9 @@ test("a long poll ends when its token is replaced or its gateway stops", async (
   // A poll has arrived when it has confirmed the update.
   await kept.say("x");
   const [{ update_id }] = await kept.bot("getUpdates", { timeout: 50 });
-  const drained = telegram(cluster.url("gateway-2"), kept.token)("getUpdates", { offset: update_id + 1, timeout: 50 });
+  const other = telegram(cluster.url("gateway-2"), kept.token);
+  await until(() => other("getMe")).toHaveProperty("id");
+  const drained = other("getUpdates", { offset: update_id + 1, timeout: 50 });
   await until(() => pending(kept.bot)).toBe(0);
   await Promise.all([cluster.run("cluster", "stop", "gateway-2"), fails(drained, 502, "Bad Gateway")]);
 });

@@ -4,6 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
+import { loadavg } from "node:os";
 import { join } from "node:path";
 import { expect } from "@playwright/test";
 import { BotWorld, until } from "./support/bot-world.js";
@@ -172,6 +173,7 @@ test("figures: the time that the Bot API adds to a send", async ({ cluster }) =>
     const [[native = 0, translated = 0], high] = [at(0.5), at(0.95)];
     const shown = [native, translated, ...high].map((ms) => ms.toFixed(2));
     console.log(`figure: ${conversation}, every ${pauseMs} ms: native and Bot API, median and p95: ${shown} ms`);
+    console.log(`figure: load average: ${loadavg()[0]?.toFixed(1)}`);
     expect.soft(translated - native).toBeLessThan(5);
   }
 });

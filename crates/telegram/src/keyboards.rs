@@ -3,11 +3,14 @@
 use serde_json::{Value, json};
 
 pub(crate) use stentor_engine::bot::buttons::BUTTONS;
-use stentor_engine::bot::buttons::KEYBOARD;
+use stentor_engine::{bot::buttons::KEYBOARD, text::Text};
 
 use crate::Error;
 
 const MAX_DATA_BYTES: usize = 64;
+const MAX_LABEL_BYTES: usize = 256;
+/// Stands for a label of white space, which calendars and boards have and Stentor refuses. It is Braille's empty cell.
+const BLANK: &str = "\u{2800}";
 
 /// Translates the buttons of all rows, and drops the rows that end up empty.
 fn rows(rows: &Value, button: impl Fn(&Value) -> Result<Option<Value>, Error>) -> Result<Vec<Vec<Value>>, Error> {
@@ -36,8 +39,15 @@ fn label(button: &Value) -> Result<String, Error> {
         .ok_or_else(|| Error::bad("can't parse keyboard button: it has no text"))
 }
 
+/// The label of an inline button is only shown, so it is made to fit instead of being refused.
+fn fitted(label: &str) -> String {
+    let mut text = Text { body: label.replace(char::is_control, " "), entities: Vec::new() };
+    text.shorten(MAX_LABEL_BYTES);
+    if text.body.trim().is_empty() { BLANK.to_owned() } else { text.body }
+}
+
 fn inline_button(button: &Value) -> Result<Option<Value>, Error> {
-    let label = label(button)?;
+    let label = fitted(&label(button)?);
     if let Some(data) = text(&button["callback_data"]) {
         if data.len() > MAX_DATA_BYTES {
             return Err(Error::bad("BUTTON_DATA_INVALID"));
@@ -92,7 +102,7 @@ pub(crate) fn field(markup: &Value) -> Result<Option<(String, String)>, Error> {
 /// The `reply_markup` for the value of `stentor.buttons`.
 pub(crate) fn markup(buttons: &str) -> Option<Value> {
     let button = |button: &Value| {
-        let text = &button["text"];
+        let text = button["text"].as_str().filter(|text| *text != BLANK).unwrap_or(" ");
         Ok(Some(match (filled(&button["data"]), filled(&button["url"])) {
             (Some(data), _) => json!({"text": text, "callback_data": data}),
             (_, Some(url)) => json!({"text": text, "url": url}),
@@ -111,10 +121,16 @@ mod tests {
     fn an_inline_keyboard_comes_back_as_it_was_sent() {
         let sent = json!({"inline_keyboard": [
             [{"text": "a", "callback_data": "1"}, {"text": "b", "url": "https://example.com"}],
-            [{"text": "c", "web_app": {"url": "https://example.com/app"}}],
+            [{"text": " ", "web_app": {"url": "https://example.com/app"}}],
         ]});
         let (name, value) = field(&sent).unwrap().unwrap();
         assert_eq!((name.as_str(), markup(&value)), (BUTTONS, Some(sent)));
+    }
+
+    #[test]
+    fn the_label_of_an_inline_button_is_made_to_fit() {
+        assert_eq!([" ", "\n", "a\nb"].map(fitted), [BLANK, BLANK, "a b"]);
+        assert_eq!(fitted(&"é".repeat(200)), "é".repeat(126) + "…");
     }
 
     #[test]

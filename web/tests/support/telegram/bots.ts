@@ -49,7 +49,9 @@ async function onGrammy({ gateway, token, app }: Settings): Promise<Running> {
   });
   bot.on("message:text", (ctx) => {
     texts.push(ctx.msg.text);
-    return ctx.reply(`*Echo:* ${ctx.msg.text.replace(/[^\p{L}\d ]/gu, "\\$&")}`, { parse_mode: "MarkdownV2" });
+    return ctx.reply(`*Echo:* ${ctx.msg.text.replace(/[_*[\]()~`>#+\-=|{}.!\\]/g, "\\$&")}`, {
+      parse_mode: "MarkdownV2",
+    });
   });
   bot.on("callback_query:data", async (ctx) => {
     await ctx.answerCallbackQuery("Noted");
