@@ -7,7 +7,7 @@ use std::{
 };
 
 use stentor_engine::{
-    bot::{registry, scope},
+    bot::{inbox, numbers, registry, scope},
     conversation::forget::note,
     key::{Class, Entity, Kind, Parts, RowKey, prefix_end},
     rows::{MemoryRows, Row},
@@ -176,6 +176,23 @@ impl Subject {
         is_about && parts.app == self.app.as_bytes()
     }
 
+    /// Whether a row of a bot's inbox names the subject. An update can hold the text of a private command.
+    fn in_inbox(&self, parts: &Parts<'_>, key: &[u8], value: &[u8]) -> Result<bool, String> {
+        if !matches!(parts.kind, Kind::BotUpdate | Kind::BotNumber) || parts.app != self.app.as_bytes() {
+            return Ok(false);
+        }
+        let row = Row::decode(key, value).map_err(|bad| bad.to_string())?;
+        Ok(match &row {
+            Row::BotNumber(number) if self.is_user => {
+                number.user == self.id || numbers::other_user(&number.conversation, &self.id).is_some()
+            }
+            _ if self.is_user => inbox::names(&row, &self.id),
+            Row::BotNumber(number) => number.conversation == self.id,
+            Row::BotUpdate(update) => update.conversation == self.id,
+            _ => false,
+        })
+    }
+
     /// A report or an audit record without the subject, if that is a user whom it names.
     fn in_ledger(&self, parts: &Parts<'_>, key: &[u8], value: &[u8]) -> Result<Option<Vec<u8>>, String> {
         if !self.is_user || parts.app != self.app.as_bytes() || parts.kind.class() != Some(Class::Ledger) {
@@ -191,7 +208,8 @@ impl Subject {
         for row in rows_of(rows) {
             let (key, value) = row?;
             let parts = parts_of(key)?;
-            scan.own += u64::from(self.owns(&parts) || self.in_ledger(&parts, key, value)?.is_some());
+            let is_removed = self.owns(&parts) || self.in_inbox(&parts, key, value)?;
+            scan.own += u64::from(is_removed || self.in_ledger(&parts, key, value)?.is_some());
             last = key;
             if !self.is_user || parts.app != self.app.as_bytes() || parts.kind.class() != Some(Class::Conversation) {
                 continue;
@@ -342,7 +360,7 @@ impl Erasure<'_> {
             let parts = parts_of(key)?;
             let stripped =
                 marks.get(entity_of(key, &parts)).map(|marks| blocks::stripped(key, value, marks)).transpose()?;
-            if !subject.owns(&parts) {
+            if !subject.owns(&parts) && !subject.in_inbox(&parts, key, value)? {
                 let changed = stripped.flatten().or(subject.in_ledger(&parts, key, value)?);
                 rows.push(key, changed.as_deref().unwrap_or(value));
             }

@@ -244,17 +244,26 @@ async fn policies_and_rates_bind_bots(scene: &Scene) {
 }
 
 async fn a_restore_keeps_tokens_and_revives_no_erased_bot(scene: &Scene) {
-    let ((_, kept), (erased, token)) = (scene.bot("kept", "send").await, scene.bot("erased", "send").await);
+    let ((_, kept), (erased, token)) = (scene.bot("kept", "send,receive").await, scene.bot("erased", "send").await);
+    scene.ann.in_tea("Conversations/AddParticipant", json!({ "user": "zelda" })).await;
+    let zelda = Caller(way(&scene.cluster, scene.cluster.token("zelda", "phone")));
+    zelda.in_tea("Bots/Invoke", json!({ "bot": "kept", "text": "/erased" })).await;
+    scene.ann.in_tea("Bots/Invoke", json!({ "bot": "kept", "text": "/stays" })).await;
     let place = scene.cluster.dir.join("backups").display().to_string();
     scene.admin_command(&format!("backup create {place}"));
     scene.admin_command("erase-user erased");
     until(&erased, "Bots/GetMe", json!({}), is("UNAUTHENTICATED")).await.unwrap_err();
-    scene.admin_command(&format!("backup erase {place} --app demo --user erased"));
+    for user in ["erased", "zelda"] {
+        scene.admin_command(&format!("backup erase {place} --app demo --user {user}"));
+    }
 
     let target = Processes::with(&["--brokers", "1", "--shards", "1"]);
     run(&target, &format!("admin restore {place}")).well();
     let send = json!({ "conversation": "tea", "text": "back" });
-    until(&way(&target, kept), "Messages/Send", send.clone(), Result::is_ok).await.unwrap();
+    let kept = way(&target, kept);
+    until(&kept, "Messages/Send", send.clone(), Result::is_ok).await.unwrap();
+    let updates = kept.call("Bots/GetUpdates", &json!({})).await.unwrap().to_string();
+    assert!(updates.contains("/stays") && !updates.contains("/erased") && !updates.contains("zelda"), "{updates}");
     assert_eq!(way(&target, token).call("Messages/Send", &send).await, refused("UNAUTHENTICATED"));
 }
 
@@ -280,6 +289,6 @@ async fn a_bot_does_only_what_its_token_and_scopes_allow() {
     Box::pin(a_role_is_used_only_with_manage(scene)).await;
     Box::pin(a_new_token_ends_calls_addresses_and_the_webhook(scene)).await;
     the_audit_log_has_the_acts_and_no_secret(scene);
-    Box::pin(policies_and_rates_bind_bots(scene)).await;
     Box::pin(a_restore_keeps_tokens_and_revives_no_erased_bot(scene)).await;
+    Box::pin(policies_and_rates_bind_bots(scene)).await;
 }
