@@ -126,10 +126,14 @@ pub(super) async fn forget(api: &Api, app: &AppId, user: &str) -> Result<(), Ref
 
 /// Refuses to revoke a bot's token: a revocation ends, and that token does not.
 pub(super) fn check_revocable(api: &Api, app: &AppId, user: &str, token: &str) -> Result<(), Refusal> {
-    if bot::number_of(token).is_none() && scope::find(&api.integrations(app), user).is_none() {
+    let problem = if bot::number_of(token).is_some() {
+        "`token` is a bot's"
+    } else if scope::find(&api.integrations(app), user).is_some() {
+        "`user` is a bot"
+    } else {
         return Ok(());
-    }
-    Err(Reason::Malformed.with("a bot's token is revoked by `Admin/ReplaceBotToken` (`stentor admin bot token`)"))
+    };
+    Err(Reason::Malformed.with(format!("{problem}; use `Admin/ReplaceBotToken` (`stentor admin bot token`)")))
 }
 
 /// Refuses the bots of a backup if another app's bot has one of their numbers, whose token and addresses they would hide.

@@ -88,7 +88,7 @@ async fn a_restore_brings_unconfirmed_updates_back_and_an_old_number_loses_none(
 
     let target = Scene(Processes::with(&["--brokers", "1", "--shards", "1", "--no-search"]));
     target.run(&format!("admin restore {place}")).well();
-    let ann = Member { way: target.way(source.0.token("ann", "phone")), conversation: ann.conversation };
+    let ann = target.user("ann", &ann.conversation);
     let send = json!({ "text": "new", "clientId": "new" });
     until(async || ann.try_call("Messages/Send", send.clone()).await.is_ok()).await;
     bot.way = target.way(bot.token.clone());

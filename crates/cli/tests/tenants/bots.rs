@@ -254,7 +254,7 @@ async fn a_restore_keeps_tokens_and_revives_no_erased_bot(scene: &Scene) {
     scene.admin_command("erase-user erased");
     until(&erased, "Bots/GetMe", json!({}), is("UNAUTHENTICATED")).await.unwrap_err();
     for user in ["erased", "zelda"] {
-        scene.admin_command(&format!("backup erase {place} --app demo --user {user}"));
+        crate::support::run(&["admin", "backup", "erase", &place, "--app", "demo", "--user", user], b"").well();
     }
 
     let target = Processes::with(&["--brokers", "1", "--shards", "1"]);

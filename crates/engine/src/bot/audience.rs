@@ -76,7 +76,9 @@ pub fn update(
     answers_bot: bool,
     is_bot: impl Fn(&str) -> bool,
 ) -> Option<BotUpdateRow> {
-    let update_kind = kind_of(event).filter(|_| has(bot, BotScope::Receive) && !event.deleted)?;
+    // The consumer reads recent events again for a new bot. An earlier bot with the same user id may have handled those.
+    let is_news = !event.deleted && event.time_ms >= bot.created_ms;
+    let update_kind = kind_of(event).filter(|_| is_news && has(bot, BotScope::Receive))?;
     let payment = event.card.as_deref().filter(|card| !card.payment.is_empty());
     let user = if payment.is_some() { &event.subject } else { &event.sender };
     // Bots cannot set each other off.
@@ -191,6 +193,16 @@ mod tests {
         for sender in ["echo", "other", ""] {
             assert!(!gets(&all, GROUP, &said(sender, "/go@echo"), true), "{sender}");
         }
+    }
+
+    #[test]
+    fn a_bot_gets_nothing_from_before_its_creation() {
+        let bot = Bot { user: "echo".into(), scopes: vec![BotScope::Receive as i32], created_ms: 7, ..Bot::default() };
+        let gets = |time_ms: u64| {
+            let event = Event { time_ms, ..said("ann", "/go") };
+            update(&bot, ("tea", GROUP), &event, false, |_| false).is_some()
+        };
+        assert_eq!([gets(6), gets(7)], [false, true]);
     }
 
     #[test]
