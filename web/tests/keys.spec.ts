@@ -19,6 +19,12 @@ const CAMERA = `if (navigator.mediaDevices) navigator.mediaDevices.getUserMedia 
   return (window.stream = canvas.captureStream());
 };`;
 
+/** Nothing leaves the page any more. Playwright's offline mode does not reach WebTransport. */
+const CUT = `{
+  WritableStreamDefaultWriter.prototype.write = () => Promise.reject(new Error("cut"));
+  WebSocket.prototype.send = function () { this.close(); };
+}`;
+
 const dialog = ({ page }: Tab, name: string): Locator => page.getByRole("dialog", { name, exact: true });
 const warnings = ({ page }: Tab): Locator => page.getByRole("status", { name: "Encryption warnings" });
 
@@ -119,6 +125,12 @@ test("new devices are approved by QR code and by the recovery key", async ({ clu
   await closeDialogs(laptop);
   await laptop.room("Diary").click();
   await expect(laptop.page.locator("article .text")).toHaveText(["Written before the phone", "From the phone"]);
+
+  // Despite the recovery key, a sign-out asks if the archive cannot be updated.
+  await laptop.page.evaluate(CUT);
+  await laptop.page.getByRole("button", { name: "设置" }).click();
+  await laptop.button("退出登录").click();
+  await expect(dialog(laptop, "退出登录")).toContainText("存档未能更新");
 });
 
 test("a verified key that changes stops sends until it is accepted", async ({ visit }) => {

@@ -46,8 +46,10 @@ test("two browsers hold a call whose set-up the gateway cannot read", async ({ c
     await bob.answer();
     await Promise.all(both.map(({ page }) => expectMedia(page, { video: 1, audio: 1 })));
     expect(readable()).toEqual(words);
-    await ann.page.evaluate(() => call.end());
-    await bob.sees({ phase: "ended" });
+    if (conversation === "secret") await ann.page.evaluate(() => call.end());
+    // A call that was set up in plain text does not outlast the switch.
+    else await ann.page.evaluate(() => client.enableEncryption({ conversation: "open" }).then(() => {}));
+    await Promise.all(both.map((caller) => caller.sees({ phase: "ended" })));
   }
   expect(await (await caller("old", false)).start("secret")).toBe("ENCRYPTION_REQUIRED");
 });
@@ -64,6 +66,20 @@ test.describe("with LiveKit", () => {
     await both[1].button("Voice only").click();
     await expectMedia(both[1].page, { video: 1, audio: 1 });
     expect(both[1].page.workers().map((worker) => worker.url())).toContain(`${cluster.url()}/chat/frame-worker.js`);
+  });
+
+  test("a call is encrypted if the switch falls just before its start", async ({ cluster, caller }) => {
+    const [gus, hal] = [await caller("gus"), await caller("hal")];
+    await create(gus, "late", ["hal", "ivy"], false);
+    await gus.page.exposeFunction("encrypt", () => cluster.run("conversation", "encrypt", "late", "--user=gus"));
+    await gus.page.evaluate(`{
+      const original = client.call.bind(client);
+      client.call = async (method, ...rest) => (method.name === "Start" && (await encrypt()), original(method, ...rest));
+    }`);
+    expect(await gus.start("late")).toEqual(expect.any(BigInt));
+    await hal.answer();
+    expect(await hal.page.evaluate(async () => (await client.show({ conversation: "late" })).encrypted)).toBe(true);
+    await Promise.all([gus, hal].map(({ page }) => expectMedia(page, { video: 1, audio: 1 })));
   });
 
   test("frames are encrypted, and their key follows the group", async ({ cluster, caller }) => {

@@ -263,3 +263,15 @@ fn final_error(refusal: v1::Refusal, in_doubt: bool) -> ClientError {
         _ => ClientError::Refused(refusal.into()),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{ClientError, Reason, final_error};
+
+    #[test]
+    fn a_forgotten_file_leaves_open_whether_an_earlier_attempt_was_accepted() {
+        assert!(matches!(final_error(Reason::UnknownFile.refusal(), true), ClientError::Unknown(_)));
+        assert!(matches!(final_error(Reason::UnknownFile.refusal(), false), ClientError::Refused(_)));
+        assert!(matches!(final_error(Reason::EmptyBody.refusal(), true), ClientError::Refused(_)));
+    }
+}

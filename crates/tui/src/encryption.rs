@@ -92,7 +92,7 @@ pub(crate) async fn read_keys(client: &Client) -> Option<Input> {
     }))
 }
 
-fn with_remedy(warning: &Warning, me: &str) -> String {
+pub(crate) fn with_remedy(warning: &Warning, me: &str) -> String {
     let is_of_peer = warning.kind() == WarningKind::KeyChanged && warning.user != me;
     let remedy = if is_of_peer { format!("/accept {}", warning.user) } else { "/dismiss".into() };
     text::one_line(&format!("{} · {remedy}", words::warning(warning)))

@@ -6,7 +6,7 @@ import type { Refusal } from "../gen/stentor/v1/event_pb.js";
 import { Dialer } from "../link/dialer.js";
 import { randomId } from "../numbers.js";
 import { type ClientOptions, openersOf, type Status, urlsOf } from "../options.js";
-import { JUDGED } from "../session/outbox.js";
+import { JUDGED_IF_ENCRYPTED } from "../session/outbox.js";
 import { Session } from "../session/session.js";
 import { Driver, now } from "./driver.js";
 import { Kept } from "./kept.js";
@@ -279,7 +279,7 @@ export class Device implements Port {
       case "answered":
         this.#kept.removeSend(output.ticket);
         if (this.#inherited.delete(output.ticket) && "refusal" in output.answer) {
-          output.answer.maybeDone ||= !JUDGED.includes(output.answer.refusal.reason);
+          output.answer.maybeDone ||= !JUDGED_IF_ENCRYPTED.includes(output.answer.refusal.reason);
         }
         break;
       case "presence":

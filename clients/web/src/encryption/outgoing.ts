@@ -2,7 +2,7 @@
 // when it becomes encrypted while some are in flight.
 
 import type { Send } from "../gen/stentor/v1/client_pb.js";
-import { JUDGED } from "../session/outbox.js";
+import { JUDGED_IF_ENCRYPTED } from "../session/outbox.js";
 import type { SendAnswer } from "../session/types.js";
 import type { Link } from "./link.js";
 import { backoff, refusalOf, UNKNOWN } from "./requests.js";
@@ -87,7 +87,7 @@ export class Outgoing {
       const refusal = refusalOf(error);
       entry.isInDoubt ||= encrypts && refusal.reason === UNKNOWN;
       if (refusal.retryable) return false;
-      this.#finish(ticket, { refusal, maybeDone: !!entry.isInDoubt && !JUDGED.includes(refusal.reason) });
+      this.#finish(ticket, { refusal, maybeDone: !!entry.isInDoubt && !JUDGED_IF_ENCRYPTED.includes(refusal.reason) });
       return true;
     }
   }

@@ -41,6 +41,8 @@ export const JUDGED: string[] = [
   "ENCRYPTION_REQUIRED",
   "COMMIT_NEEDED",
 ];
+/** The same for a send that may have been encrypted. A device forgets a file's key with its message. */
+export const JUDGED_IF_ENCRYPTED: string[] = JUDGED.filter((reason) => reason !== "UNKNOWN_FILE");
 const TOO_OLD = "DEDUP_WINDOW_PASSED";
 
 interface Entry {

@@ -69,6 +69,7 @@ async fn a_connection_that_is_older_than_the_policy_encrypts_texts_signals_and_f
     }
     Box::pin(signals(&setup, &ann, &bob, &direct)).await;
     Box::pin(files(&ann, &bob, &direct)).await;
+    Box::pin(concurrent_uploads(&ann, &direct)).await;
     assert!(setup.on_servers(SECRET).is_empty());
 
     // The device remembers the switch and its keys.
@@ -129,4 +130,18 @@ async fn files(ann: &Client, bob: &Client, id: &ConversationId) {
     assert!(part == content[65_000..140_000]);
     bob.transfers().download_thumbnail(id, &file, &mut thumbnail).await.unwrap();
     assert_eq!(thumbnail, upload.thumbnail);
+}
+
+/// Two contents must never leave under one key.
+async fn concurrent_uploads(ann: &Client, id: &ConversationId) {
+    let transfers = ann.transfers();
+    let file = transfers.create_upload(id, &Upload::new("twice"), 100_000).await.unwrap();
+    let mut began = [false; 2];
+    let [first, second] = &mut began;
+    let results = tokio::join!(
+        Box::pin(transfers.resume_upload(id, &file, Cursor::new(vec![1; 100_000]), |_| *first = true)),
+        Box::pin(transfers.resume_upload(id, &file, Cursor::new(vec![2; 100_000]), |_| *second = true)),
+    );
+    assert!(began[0] != began[1], "{began:?} {results:?}");
+    assert_eq!([results.0.is_ok(), results.1.is_ok()], began, "{results:?}");
 }

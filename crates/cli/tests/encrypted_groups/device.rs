@@ -4,16 +4,23 @@
 use std::{
     io::{BufRead, BufReader, Write},
     process::{Child, ChildStdin, Command, Stdio},
-    sync::{Arc, Mutex, mpsc},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
+        mpsc,
+    },
 };
 
 use serde_json::{Value, json};
 use stentor_client::{Client, ClientId, Incoming, Message};
 
-use super::{World, chat, text, texts};
+use super::{World, chat, text, texts, until};
 use crate::support::DEADLINE;
 
 const SETTINGS: &str = "ENCRYPTED_DEVICE";
+/// The text of a run's last message, and the command that waits until the stream has brought it.
+pub(super) const END: &str = "end";
+static HAS_END: AtomicBool = AtomicBool::new(false);
 
 /// A running device. It is killed when dropped.
 pub(super) struct Process {
@@ -100,6 +107,7 @@ async fn process() {
                     if let Some(text) = text(&event).filter(|text| text.starts_with('!')) {
                         answer(&json!({ "unreadable": text, "from": event.seq.0, "to": event.seq.0 }));
                     }
+                    HAS_END.fetch_or(text(&event).as_deref() == Some(END), Ordering::Relaxed);
                     reader.delivered(&conversation, event.seq);
                 }
                 Incoming::Hidden { hidden, .. } => {
@@ -117,6 +125,7 @@ async fn process() {
 
 async fn obey(client: &Client, command: &str) -> Value {
     match command {
+        END => until("the stream has the end", async || HAS_END.load(Ordering::Relaxed).then_some(json!(true))).await,
         "texts" => json!(texts(client).await),
         "warnings" => {
             json!(client.keys().warnings().await.unwrap().iter().map(|it| format!("{it:?}")).collect::<Vec<_>>())

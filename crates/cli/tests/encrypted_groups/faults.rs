@@ -1,5 +1,6 @@
 //! Devices join, leave, commit and send while leaders, gateways and devices are killed. Each must read every message of its
-//! user's time in the conversation. At the end, a new device reads the history with the recovery key.
+//! user's time in the conversation. At the end, a new device reads the history with the recovery key, a removed one reads
+//! nothing later, and one that is slipped in is flagged.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,14 +13,14 @@ use std::{
 };
 
 use serde_json::{Value, json};
-use stentor_client::{About, Client, Event, EventKind, Role};
+use stentor_client::{About, Client, Event, EventKind, Message, Role, encryption::WarningKind};
 use stentor_proto::ids::{SLOTS, Slot};
 use tokio::runtime::Runtime;
 
 use super::{
     World, chat, create,
-    device::{self, Process},
-    events, text, texts, user,
+    device::{self, END, Process},
+    events, intruders, text, texts, until, user,
 };
 use crate::support::{DEADLINE, brokers::eventually, processes::APP};
 
@@ -179,7 +180,7 @@ async fn enroll(world: &World, size: &Size) -> (Vec<(String, Value)>, String) {
         if number == 0 {
             first_key = Some(phone.keys().create_recovery_key().await.unwrap());
         } else if number <= size.second_devices {
-            // Without a recovery key, no archive can make up for a message that a device has failed to decrypt.
+            // These two share an archive. The other users have one device, so nothing makes up for what it fails to decrypt.
             let laptop = world.connect(&name, "laptop").await;
             phone.keys().approve(&laptop.keys().status().await.unwrap().approval_code).await.unwrap();
             assert!(laptop.keys().status().await.unwrap().approved);
@@ -200,6 +201,28 @@ async fn recover(world: &World, key: &str, all: &[String]) {
     assert_eq!(texts(&new).await, vec!["!NOT_APPROVED"; all.len()]);
     assert!(new.keys().recover(key).await.unwrap().approved);
     assert!(texts(&new).await == all, "the new device reads the old history");
+}
+
+/// The user stays a participant, so the removed device gets the later ciphertext. It still has its keys.
+async fn remove_device(world: &World, owner: &Client, name: &str, mut before: Vec<String>) {
+    let member = format!("{name}/phone");
+    assert!(intruders::devices(owner).await.contains(&member));
+    Box::pin(intruders::remove_device(world, name, "phone")).await;
+    until("the device is out", async || (!intruders::devices(owner).await.contains(&member)).then_some(())).await;
+    owner.send(&chat(), Message::text("later")).await.unwrap();
+    let read = texts(&world.connect(name, "phone").await).await;
+    before.push("!NOT_A_MEMBER".into());
+    assert!(read == before, "{} of {} texts, and the last is {:?}", read.len(), before.len(), read.last());
+}
+
+async fn slip_in(world: &World, owner: &Client) {
+    assert!(intruders::warnings(owner).await.is_empty());
+    Box::pin(intruders::slip_in(world, "u1")).await;
+    let warnings = until("the device is flagged", async || {
+        assert!(!intruders::devices(owner).await.contains(&"u1/bug".into()));
+        Some(intruders::warnings(owner).await).filter(|warnings| !warnings.is_empty())
+    });
+    assert_eq!(warnings.await, [(WarningKind::UnapprovedDevice, "u1".into(), "bug".into())]);
 }
 
 /// No stream has shown a message as undecryptable, or has hidden one of `wanted`, the messages of its user's time.
@@ -226,6 +249,7 @@ fn check(size: &Size) {
         threads.into_iter().map(|thread| thread.join().unwrap()).collect()
     });
 
+    runtime.block_on(Box::pin(owner.send(&chat(), Message::text(END)))).unwrap();
     let log = runtime.block_on(Box::pin(events(&owner)));
     let all = Vec::from_iter(log.iter().filter_map(text));
     let seqs = BTreeMap::from_iter(log.iter().filter_map(|event| Some((text(event)?, event.seq.0))));
@@ -234,6 +258,8 @@ fn check(size: &Size) {
     assert!(run.acknowledged.lock().unwrap().iter().all(|(text, seq)| seqs.get(text) == Some(seq)));
     let mut read = 0;
     for (at, ((name, settings), mut process)) in devices.iter().zip(processes).enumerate() {
+        // Its stream has then reported everything, and has not been helped by the read below.
+        assert_eq!(run.ask(at, settings, &mut process, END), json!(true));
         let texts: Vec<String> = serde_json::from_value(run.ask(at, settings, &mut process, "texts")).unwrap();
         let wanted = expected(&log, name, founders.contains(name));
         let difference = texts.iter().zip(&wanted).find(|(text, wanted)| text != wanted);
@@ -247,6 +273,9 @@ fn check(size: &Size) {
     let kills = run.device_kills.load(Ordering::Relaxed);
     assert!(commits >= size.rounds / 2 && kills >= size.rounds / 2 && resets == 0, "{commits} {kills} {resets}");
     runtime.block_on(Box::pin(recover(&world, &key, &all)));
+    let last = format!("u{}", size.users - 1);
+    runtime.block_on(Box::pin(remove_device(&world, &owner, &last, expected(&log, &last, false))));
+    runtime.block_on(Box::pin(slip_in(&world, &owner)));
     println!(
         "{} devices, {} messages, {read} readings, {commits} commits, {kills} kills of devices, {} of nodes, {:.0?}",
         devices.len(),

@@ -8,19 +8,26 @@ use stentor_client::{
 
 use super::{World, chat, create, texts, until};
 
-async fn warnings(client: &Client) -> Vec<(WarningKind, String, String)> {
+pub(super) async fn warnings(client: &Client) -> Vec<(WarningKind, String, String)> {
     let warnings = client.keys().warnings().await.unwrap();
     warnings.into_iter().map(|warning| (warning.kind(), warning.user, warning.device)).collect()
 }
 
-async fn devices(client: &Client) -> Vec<String> {
+pub(super) async fn devices(client: &Client) -> Vec<String> {
     let members = client.keys().members(&chat()).await.unwrap().members;
     members.iter().map(|member| format!("{}/{}", member.user, member.device)).collect()
 }
 
-/// Lists a device of bob with a signature that his user key has not made.
-async fn slip_in(world: &World) {
-    let bug = Box::pin(world.0.client("bob", "bug").connect()).await.unwrap();
+pub(super) async fn remove_device(world: &World, user: &str, device: &str) {
+    let mut request = rpc::RemoveDeviceRequest::default();
+    request.device = device.into();
+    let other = Box::pin(world.0.client(user, "other").connect()).await.unwrap();
+    other.call::<users::RemoveDevice>(request).await.unwrap();
+}
+
+/// Lists the device `bug` with a signature that the user key has not made.
+pub(super) async fn slip_in(world: &World, user: &str) {
+    let bug = Box::pin(world.0.client(user, "bug").connect()).await.unwrap();
     let own = bug.call::<encryption::GetKeys>(rpc::GetKeysRequest::default()).await.unwrap().keys.unwrap();
     let (mut request, mut device) = (rpc::PublishKeysRequest::default(), own.devices[0].clone());
     (device.device, device.created_ms, device.key) = (String::new(), 0, vec![7; 32].into());
@@ -39,16 +46,13 @@ async fn a_device_that_is_slipped_in_is_flagged_and_a_removed_one_reads_nothing_
 
     // Cat stays a participant, so her device gets the later ciphertext, and it still has its keys.
     cat.close().await;
-    let mut request = rpc::RemoveDeviceRequest::default();
-    request.device = "c".into();
-    let other = Box::pin(world.0.client("cat", "other").connect()).await.unwrap();
-    other.call::<users::RemoveDevice>(request).await.unwrap();
+    Box::pin(remove_device(&world, "cat", "c")).await;
     until("the device is out of the group", async || (devices(&ann).await == ["ann/a", "bob/b"]).then_some(())).await;
     ann.send(&chat, Message::text("later")).await.unwrap();
     let cat = world.connect("cat", "c").await;
     assert_eq!(texts(&cat).await, ["for all", "!NOT_A_MEMBER"]);
 
-    Box::pin(slip_in(&world)).await;
+    Box::pin(slip_in(&world, "bob")).await;
     assert!(!devices(&ann).await.contains(&"bob/bug".into()));
     assert_eq!(warnings(&ann).await, [(WarningKind::UnapprovedDevice, "bob".into(), "bug".into())]);
 

@@ -1,9 +1,10 @@
 //! Tests what the chat shows of encrypted conversations.
 
+use stentor_client::encryption::{Warning, WarningKind};
 use stentor_proto::{Message, record, v1};
 
 use super::*;
-use crate::encryption::{Command, Keys};
+use crate::encryption::{Command, Keys, with_remedy};
 
 fn event(seq: u64, header: v1::EventHeader, body: Vec<u8>) -> Input {
     let header = v1::EventHeader { seq, sender: "bob".into(), stamp_ms: NOON, epoch: seq, ..header };
@@ -59,4 +60,16 @@ fn a_warning_stays_until_it_is_dismissed_and_a_code_is_never_sent() {
     let approve = Command::Approve("ABCD EFGH".into());
     assert!(effects.iter().any(|it| matches!(it, Effect::Encryption { command, .. } if *command == approve)));
     assert!(!effects.iter().any(|it| matches!(it, Effect::Send { .. })), "{effects:?}");
+}
+
+#[test]
+fn only_the_changed_key_of_a_peer_is_accepted() {
+    let line = |kind: WarningKind, user: &str| {
+        let mut warning = Warning::default();
+        (warning.kind, warning.user) = (kind.into(), user.into());
+        with_remedy(&warning, "ann")
+    };
+    assert_eq!(line(WarningKind::KeyChanged, "bob"), "the key of bob has changed · /accept bob");
+    assert_eq!(line(WarningKind::KeyChanged, "ann"), "the key of ann has changed · /dismiss");
+    assert_eq!(line(WarningKind::UnapprovedDevice, "bob"), "bob has a device that is not approved · /dismiss");
 }
