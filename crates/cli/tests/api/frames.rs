@@ -21,7 +21,7 @@ pub(crate) struct Frames {
 /// The call's own field of `Request`; the others travel in `rpc`.
 fn field(call: &str) -> Option<String> {
     let name = match call.split_once('/')? {
-        ("Conversations", "Delete") | ("Calls" | "Files" | "Push", _) => return None,
+        ("Conversations", "Delete") | ("Calls" | "Files" | "Payments" | "Push", _) => return None,
         (_, "AddParticipant") => "add",
         (_, "RemoveParticipant") => "remove",
         (_, "ListParticipants") => "participants",

@@ -67,7 +67,7 @@ impl Way {
         let is_said = |(of, field): &(&str, &str)| !call.ends_with(of) || request[field].is_null();
         match self {
             Self::Sdk(_) if call.starts_with("Calls/") => true,
-            Self::Sdk(_) if call.starts_with("Files/") => false,
+            Self::Sdk(_) if ["Files/", "Cards/", "Payments/"].iter().any(|it| call.starts_with(it)) => false,
             Self::Sdk(_) => {
                 of_sdk.split(' ').chain(access::CALLS).any(|known| Some(known) == call.rsplit('/').next())
                     && UNSAID.iter().all(is_said)
