@@ -115,16 +115,17 @@ test("only the payer's devices get a payment's event", async ({ connect }) => {
   const heard = await Promise.all(
     ["hal", "gus", "ida"].map(async (user) => {
       const [client, seqs] = [await connect(user), [] as string[]];
-      client.on("event", ({ seq }) => seqs.push(String(seq)));
+      client.on("event", ({ seq, hidden, card }) => seqs.push(card ? card.payment : hidden ? "hidden" : String(seq)));
       return seqs;
     }),
   );
   const { seq } = await shop.call("Messages/Send", invoice("square"));
   await until(() => heard.every((seqs) => seqs.includes(seq))).toBe(true);
-  expect(await report(await begin(payer, "square", seq))).toBe(FIRST);
+  const paid = await begin(payer, "square", seq);
+  expect(await report(paid)).toBe(FIRST);
   const last = await owner("Messages/Send", { conversation: "square", text: "last" });
   const since = () => heard.map((seqs) => seqs.slice(seqs.indexOf(seq) + 1));
-  await until(since).toEqual([[String(Number(seq) + 1), last.seq], [last.seq], [last.seq]]);
+  await until(since).toEqual([paid.payment, "hidden", "hidden"].map((first) => [first, last.seq]));
 });
 
 test("payments meet scopes, bans, erasure and a new secret", async ({ cluster }) => {
