@@ -149,7 +149,7 @@ test("figures: the time that the Bot API adds to a send", async ({ cluster }) =>
   const bot = telegram(cluster.url(), token);
   await lee("Conversations/Create", { kind: "CONVERSATION_KIND_DIRECT", participants: ["timer"] });
   await world.group(lee, "timed", "timer");
-  // Shards park after 1 s without a request.
+  // The last case is a bot that sends seldom.
   const cases = [
     ["direct/lee/timer", 300, 40],
     ["timed", 300, 40],
