@@ -32,6 +32,7 @@ pub mod reason;
 pub mod record;
 #[cfg(feature = "server")]
 pub mod released_lookups;
+#[cfg(feature = "server")]
 pub mod rtc_queries;
 #[cfg(feature = "server")]
 pub mod search_queries;

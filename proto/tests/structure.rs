@@ -122,6 +122,8 @@ const ENGINE: &[&str] = &[
     "cfg-if",
     "rand_core",
     "serde",
+    "serde_json",
+    "sha2",
 ];
 
 /// Libraries of servers, which an application with the Rust SDK must not link.
