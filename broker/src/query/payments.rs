@@ -38,7 +38,8 @@ impl Query for ListPaymentsRequest {
         let closed = reader.row(&payment::invoice_key(&entity, self.seq)).await?.is_some();
         let after =
             (!self.after.is_empty()).then(|| PaymentId::parse(&self.after).ok().filter(|id| id.seq == self.seq));
-        let after = after.map(|id| id.map(|id| id.key(&entity)).ok_or(Reason::Malformed)).transpose()?;
+        let malformed = || Reason::Malformed.with("`after` is no payment of this invoice");
+        let after = after.map(|id| id.map(|id| id.key(&entity)).ok_or_else(malformed)).transpose()?;
         let prefix = entity.key(Kind::Payments, &[&self.seq.to_be_bytes()]);
         // All rows of an invoice have the same seller.
         let first = reader.scan(prefix.as_bytes(), None, 1).await?.pop().map(|(_, row)| row);

@@ -32,8 +32,8 @@ pub(super) fn edited_rules(earlier: &Earlier, edit: &Relate) -> Result<Option<Bo
     let is_refused = earlier.is_gone() || edit.screened.as_ref().is_some_and(|screened| screened.refused != 0);
     match (before, after) {
         _ if is_refused => Ok(None),
-        (Some(card::INVOICE), _) => Err(Reason::BadCard.with("an invoice cannot be edited")),
-        (None, Some(_)) => Err(Reason::BadCard.with("an edit cannot make a card of another message")),
+        (Some(card::INVOICE), _) => Err(Reason::BadCard.with("`seq` is an invoice, which cannot be edited")),
+        (None, Some(_)) => Err(Reason::BadCard.with("`contentType` is a card's, and `seq` is no card")),
         (Some(before), _) if after != Some(before) => {
             Err(Reason::BadCard.invalid("contentType", quoted(&edit.content_type), format!("{before}, as before")))
         }
