@@ -35,7 +35,7 @@ OWN_METRICS = {"up", "ALERTS"}
 OF_KUBERNETES = "kube_"
 # Families that have no series before a webhook, a notification or a failure. The worker's source must register them.
 ON_FIRST_USE = {
-    "stentor_worker_": ["restarts_total"],
+    "stentor_worker_": ["restarts_total", "bot_webhook_requests_total"],
     "stentor_worker_push_": ["attempts_total", "skipped_total"],
     "stentor_worker_webhook_": ["requests_total", "dead_letters", "failing_conversations", "pending_conversations"],
 }
