@@ -291,10 +291,11 @@ pub(crate) async fn give_places(
     may_pass_on: bool,
 ) -> Result<Incarnation, Refusal> {
     let (broker, incarnation) = (BrokerId(asked.broker), Incarnation(asked.incarnation));
-    if node.store.identity().is_none_or(|identity| identity.cluster_id != asked.cluster_id) {
+    let unavailable = || Reason::Unavailable.refusal();
+    // This broker may have lost its directory since the caller chose it. `WRONG_CLUSTER` would stop the caller.
+    if node.store.identity().ok_or_else(unavailable)?.cluster_id != asked.cluster_id {
         return Err(Reason::WrongCluster.refusal());
     }
-    let unavailable = || Reason::Unavailable.refusal();
     let meta = node.replicas.get(META_SHARD).ok_or_else(unavailable)?;
     if !meta.ready() {
         let leader = meta.leadership().elsewhere().filter(|_| may_pass_on).ok_or_else(unavailable)?;

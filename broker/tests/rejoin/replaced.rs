@@ -327,3 +327,19 @@ async fn whatever_a_replaced_directory_asks_it_is_told() {
     }
     cluster.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_empty_directory_lets_an_announcing_broker_retry() {
+    // Alone, it cannot learn which cluster it belongs to.
+    let mut cluster = Cluster::configure(3, 2);
+    cluster.start_one(0).await;
+    let announce =
+        AnnounceRequest { broker: 3, cluster_id: "test-cluster".into(), incarnation: 2, ..Default::default() };
+    let response =
+        eventually("a response", || async { PeerClient::new(cluster.peer(0)).announce(announce.clone()).await.ok() });
+    let Some(join_response::Result::Refusal(refusal)) = response.await.into_inner().result else {
+        panic!("an empty directory has accepted the broker");
+    };
+    assert_eq!((refusal.reason.as_str(), refusal.retryable), ("UNAVAILABLE", true));
+    cluster.stop().await;
+}
