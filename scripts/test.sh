@@ -80,6 +80,7 @@ fi
 printf '%s%6d s  in all\n' "$times" "$SECONDS"
 # The end of the output is often all that a reader of CI has.
 [ "$stages_ok" = 0 ] || grep -aE -A1 --no-group-separator "^thread '.*panicked at|^ +Error: " "$log" | cut -c-300 | tail -n 10
+[ "$stages_ok" = 0 ] || grep -aE '^ +(Locator:|Expected|Received|[-+]   "|> +[0-9]+ \|)' "$log" | cut -c-200 | tail -n 8
 [ "$stages_ok" = 0 ] || grep -aE '^(test|check) .* \.\.\. FAILED$|^.* --- FAILED$|^ +✘ |^ FAIL ' "$log" | cut -c-200 | tail -n 10
 read -r passed failed skipped < <(awk '
   /^test result:/ {

@@ -25,6 +25,8 @@ test("thread replies stay out of the main list, and are found there", async ({ c
   await box.fill("decided");
   await box.press("Enter");
   await expect(ana.page.getByLabel("Also send to the conversation")).not.toBeChecked();
+  // The page writes a message to its outbox first, so the next sender could overtake it.
+  await expect.poll(() => stored(cluster, "bo", "plans")).toContain("decided");
   const { seq: wrong } = await bo.send("plans", inThread(root, { text: "wrong" }));
   await bo.edit({ conversation: "plans", seq: wrong, text: "still wrong" });
   await expect(replies(ana).locator(".text")).toHaveText(["where to go?", "north", "decided", "still wrong"]);
