@@ -1,0 +1,116 @@
+//! What the handlers of stanzas and events share: who is signed in, the device's session, and the stanzas for the client.
+//! A delivered cursor moves only after the client has confirmed every stanza that was emitted before it.
+
+use std::{collections::VecDeque, sync::Arc};
+
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use stentor_engine::session::client::{DeviceSession, SendAnswer};
+use stentor_proto::{
+    ids::{ConversationId, Seq, UserId},
+    method::Method,
+    reason::Reason,
+    v1::{self, Refusal, response},
+};
+use tokio::sync::{Notify, oneshot};
+
+use crate::{contacts, jid::Domain, messages, rooms, xml::Element};
+
+/// Time and randomness, from the gateway.
+pub trait Environment: Send + Sync {
+    /// Monotonic time.
+    fn now_ms(&self) -> u64;
+    /// Time since the Unix epoch.
+    fn wall_ms(&self) -> u64;
+    /// Bits that nobody can predict.
+    fn random(&self) -> u128;
+    /// Completes after `ms`.
+    fn sleep(&self, ms: u64) -> BoxFuture<'static, ()>;
+}
+
+pub(crate) type Device = DeviceSession<oneshot::Sender<SendAnswer>, oneshot::Sender<Result<response::Result, Refusal>>>;
+
+/// What goes to the client, in order.
+#[derive(Debug)]
+pub(crate) enum Outgoing {
+    Stanza(Element),
+    /// The cursor to move when the client has confirmed all earlier stanzas.
+    Delivered(ConversationId, Seq),
+}
+
+/// A signed-in client with a bound resource. Handlers never hold one of its locks across an `await`.
+pub(crate) struct Session {
+    pub(crate) environment: Arc<dyn Environment>,
+    pub(crate) domain: Arc<Domain>,
+    pub(crate) app: String,
+    pub(crate) user: UserId,
+    pub(crate) device_id: String,
+    pub(crate) bare_jid: String,
+    /// Its resource is the encoded device id.
+    pub(crate) full_jid: String,
+    pub(crate) device: Mutex<Device>,
+    pub(crate) outgoing: Mutex<VecDeque<Outgoing>>,
+    /// Notified when the driver has taken `outgoing`, which it does only while the client keeps up.
+    pub(crate) drained: Notify,
+    pub(crate) messages: Mutex<messages::State>,
+    pub(crate) rooms: Mutex<rooms::State>,
+    pub(crate) contacts: Mutex<contacts::State>,
+}
+
+impl Session {
+    /// Queues a stanza. Without a `to`, it is addressed to this client.
+    pub(crate) fn emit(&self, mut stanza: Element) {
+        if stanza.attribute("to").is_none() {
+            stanza.set("to", &self.full_jid);
+        }
+        self.outgoing.lock().push_back(Outgoing::Stanza(stanza));
+    }
+
+    /// Waits until the queued stanzas are taken. A handler that emits many calls it between pages.
+    pub(crate) async fn flush(&self) {
+        loop {
+            let drained = self.drained.notified();
+            if self.outgoing.lock().is_empty() {
+                return;
+            }
+            drained.await;
+        }
+    }
+
+    /// Moves the delivered cursor, once the client has confirmed what was emitted so far.
+    pub(crate) fn delivered(&self, conversation: &ConversationId, seq: Seq) {
+        self.outgoing.lock().push_back(Outgoing::Delivered(conversation.clone(), seq));
+    }
+
+    /// An id for a stanza or an idempotency key.
+    pub(crate) fn new_id(&self) -> String {
+        format!("{:032x}", self.environment.random())
+    }
+
+    /// Calls the API as this device, within its rates.
+    pub(crate) async fn call<M: Method>(&self, mut request: M::Request) -> Result<M::Response, Refusal> {
+        M::fill_key(&mut request, || self.new_id(), self.environment.wall_ms());
+        let (ticket, response) = oneshot::channel();
+        let queued = self.device.lock().request(M::into_call(request), ticket);
+        queued.map_err(|(full, _)| Reason::Overloaded.with(full.to_string()))?;
+        let result = response.await.map_err(|_| Reason::OutcomeUnknown.refusal())??;
+        M::from_result(result).ok_or_else(|| Reason::Internal.with("the response is of another method"))
+    }
+
+    /// Queues a message at once, so that sends keep the order of the calls. The future only waits for its seq.
+    pub(crate) fn send(
+        &self,
+        conversation: &ConversationId,
+        send: v1::Send,
+    ) -> impl Future<Output = Result<Seq, Refusal>> + Send + use<> {
+        let (ticket, answer) = oneshot::channel();
+        let queued = self.device.lock().send(self.environment.now_ms(), conversation, send, ticket);
+        async move {
+            queued.map_err(|(full, _)| Reason::Overloaded.with(full.to_string()))?;
+            match answer.await.map_err(|_| Reason::OutcomeUnknown.refusal())? {
+                SendAnswer::Sent { seq, .. } => Ok(seq),
+                SendAnswer::Refused(refusal) | SendAnswer::Unknown(refusal) => Err(refusal),
+            }
+        }
+    }
+}
