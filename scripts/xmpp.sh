@@ -1,0 +1,96 @@
+#!/usr/bin/env bash
+# Tests of XMPP. The tools are installed into the cache outside the clone. STENTOR_BIN names a prebuilt binary.
+#   scenarios [PYTEST ARGS]   raw XML against one cluster
+#   conformance [--help]      aioxmpp's end-to-end tests against Stentor and against Prosody
+#   install CLIENT            installs slixmpp, converse or profanity for the browser tests, and prints its path
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+. scripts/steps.sh
+converse_version=14.0.0 aioxmpp_version=0.13.3
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/stentor/xmpp
+mkdir -p "$cache"
+export STENTOR_BIN=${STENTOR_BIN:-${CARGO_TARGET_DIR:-$cache/../target}/debug/stentor}
+export PYTHONDONTWRITEBYTECODE=1
+
+# venv NAME REQUIREMENTS: prints the Python that has them.
+venv() (
+  flock 9
+  if ! cmp -s "$2" "$cache/$1/requirements.txt"; then
+    python3 -m venv --clear "$cache/$1" &&
+      "$cache/$1/bin/pip" install --quiet --disable-pip-version-check -r "$2" >&2 &&
+      cp "$2" "$cache/$1/requirements.txt" || exit
+  fi
+  echo "$cache/$1/bin/python"
+) 9>"$cache/$1.lock"
+
+# unpack PACKAGE: unpacks a Debian package and its missing dependencies. Installing Prosody would start a server.
+unpack() (
+  flock 9
+  [ ! -d "$cache/$1" ] || exit 0
+  scratch=$(mktemp -d -p "$cache")
+  trap 'rm -rf "$scratch"' EXIT
+  cd "$scratch"
+  download() {
+    apt-get install --simulate --no-install-recommends "$@" | awk '$1 == "Inst" { print $2 }' |
+      xargs apt-get download -qq -o APT::Sandbox::User=root "$@"
+  }
+  { download "$@" || { apt-get update -qq && download "$@"; }; } >&2 || exit
+  for package in ./*.deb; do dpkg-deb -x "$package" root || exit; done
+  mv -T root "$cache/$1"
+) 9>"$cache/$1.lock"
+
+# The package on npm has the built page and depends on a folder that it lacks, so it is unpacked and not installed.
+converse() {
+  local folder=$cache/converse-$converse_version
+  if [ ! -d "$folder" ]; then
+    (cd "$cache" && npm pack --silent "converse.js@$converse_version" >/dev/null &&
+      tar -xzf "converse.js-$converse_version.tgz" package/dist && rm "converse.js-$converse_version.tgz" &&
+      mv -T package/dist "$folder" && rmdir package) || return
+  fi
+  echo "$folder"
+}
+
+# The end-to-end tests are in aioxmpp's source archive only. APT reads a private list of Debian's source packages.
+aioxmpp_source() (
+  [ ! -d "$cache/aioxmpp-$aioxmpp_version" ] || exit 0
+  scratch=$(mktemp -d -p "$cache")
+  trap 'rm -rf "$scratch"' EXIT
+  cd "$scratch"
+  mkdir -p lists/partial
+  mirror=$(apt-get download --print-uris profanity | sed -n "s|^'\(.*\)/pool/.*|\1|p")
+  echo "deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror bookworm main" >sources.list
+  options=(-qq -o "Dir::Etc::SourceList=$scratch/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$scratch/lists"
+    -o "Dir::Cache=$scratch" -o APT::Sandbox::User=root)
+  apt-get "${options[@]}" update && apt-get "${options[@]}" source --download-only python-aioxmpp &&
+    mkdir source && tar -xf ./*_"$aioxmpp_version".orig.tar.* -C source --strip-components=1 &&
+    mv -T source "$cache/aioxmpp-$aioxmpp_version"
+)
+
+case ${1:-} in
+scenarios)
+  python=$(venv python scripts/xmpp/requirements.txt)
+  cd scripts/xmpp/tests
+  step "XMPP scenarios" "$python" -m pytest -q -p no:cacheprovider --tb=short "${@:2}"
+  ;;
+conformance)
+  python=$(venv aioxmpp scripts/xmpp/aioxmpp-requirements.txt)
+  aioxmpp_source >&2
+  unpack prosody
+  export PYTHONPATH=$PWD/scripts/xmpp:$PWD/scripts/xmpp/tests
+  step "XMPP conformance" "$python" scripts/xmpp/conformance.py --source "$cache/aioxmpp-$aioxmpp_version" \
+    --prosody "$cache/prosody" "${@:2}"
+  ;;
+install)
+  case ${2:-} in
+  slixmpp) venv python scripts/xmpp/requirements.txt ;;
+  converse) converse ;;
+  profanity) unpack profanity && echo "$cache/profanity" ;;
+  *) exit 2 ;;
+  esac
+  ;;
+*)
+  sed -n '2,/^set /s/^# \?//p' "${BASH_SOURCE[0]}" >&2
+  exit 2
+  ;;
+esac
+exit "$failed"
