@@ -68,12 +68,12 @@ class Cluster:
         self.key = load_pem_private_key(Path(file["signing_key"]["private_key"]).read_bytes(), None)
         self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         self.tls.load_verify_locations(self.ca)
-        self.domain = "localhost"
+        xmpp = self.gateway["xmpp"]
+        self.domain, self.websocket_url = xmpp["domain"], xmpp["websocket"]
         self.rooms, self.uploads = f"rooms.{self.domain}", f"upload.{self.domain}"
-        self.websocket_url = f"wss://{self.gateway['quic']}/xmpp"
         self.addresses = {
-            "starttls": address(self.gateway["xmpp"]),
-            "tls": address(self.gateway["xmpp_tls"]),
+            "starttls": address(xmpp["starttls"]),
+            "tls": address(xmpp["tls"]),
             "websocket": address(self.gateway["quic"]),
         }
 
