@@ -1,4 +1,4 @@
-//! Structured messages: polls, locations, contacts, stickers and cards. Each is JSON with its own content type (docs/api.md,
+//! Structured messages: polls, locations, contacts, stickers and cards. Each is JSON with its own content type (docs/api/messages.md,
 //! "Content types"). Parsing rejects invalid content, including links with a scheme that a browser would execute.
 
 use serde::{Deserialize, Serialize};

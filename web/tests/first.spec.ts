@@ -1,4 +1,4 @@
-// A newcomer's first minutes: the addresses that `make run` prints, and the programs of docs/clients.md as they stand there.
+// A newcomer's first minutes: the addresses that `make run` prints, and the programs of docs/typescript.md as they stand there.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";

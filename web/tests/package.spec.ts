@@ -1,4 +1,4 @@
-// The SDK as others install it: from its archive and from a git URL, in Node and in the React chat of docs/clients.md.
+// The SDK as others install it: from its archive and from a git URL, in Node and in the React chat of docs/typescript.md.
 
 import { execFile } from "node:child_process";
 import { once } from "node:events";

@@ -1,4 +1,4 @@
-// What messages say: text, or JSON under a content type of its own (docs/api.md, "Content types"). The cluster does not check such
+// What messages say: text, or JSON under a content type of its own (docs/api/messages.md, "Content types"). The cluster does not check such
 // bodies. Must never give an application one that it cannot show, nor a link that a browser would run.
 
 import { failure } from "./error.js";

@@ -1,4 +1,4 @@
-// Posts for a user's contacts that vanish after a day (docs/api.md, "Posts"). Each author has a channel that conceals its
+// Posts for a user's contacts that vanish after a day (docs/api/messages.md, "Posts"). Each author has a channel that conceals its
 // subscribers. Must never publish in a channel that somebody else has created, nor show a post of somebody who is no contact.
 
 import type { Client } from "./client.js";

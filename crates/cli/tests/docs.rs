@@ -75,12 +75,12 @@ fn shell(script: &str, folder: &Path) -> Command {
     command
 }
 
-/// Runs a page's blocks in one shell, as a reader does. Each command must succeed, and so must each answer of the API:
+/// Runs the pages' blocks in one shell, as a reader does. Each command must succeed, and so must each answer of the API:
 /// curl alone takes a refusal for a success. A comment that begins with `{` is an answer, `…` what it leaves out.
-fn run_page(page: &str, folder: &Path, cluster: Option<&Path>) {
+fn run_pages(pages: &[&str], folder: &Path, cluster: Option<&Path>) {
     let strict = r#"curl() { command curl --fail-with-body --no-progress-meter --max-time 60 "$@" && echo; }; set -x"#;
-    let blocks = shell_blocks(page);
-    assert!(!blocks.is_empty(), "{page} has nothing to run");
+    let blocks: Vec<_> = pages.iter().flat_map(|page| shell_blocks(page)).collect();
+    assert!(!blocks.is_empty(), "{pages:?} have nothing to run");
     let mut command = shell(&format!("{strict}\n{}", blocks.join("\n")), folder);
     if let Some(dir) = cluster {
         command.env("STENTOR_DIR", dir);
@@ -90,7 +90,7 @@ fn run_page(page: &str, folder: &Path, cluster: Option<&Path>) {
     let comments = blocks.iter().flat_map(|block| block.lines()).filter_map(|line| line.strip_prefix("# "));
     for answer in comments.filter(|comment| comment.starts_with('{')) {
         for part in answer.split('…') {
-            let at = rest.find(part).unwrap_or_else(|| panic!("{page}: {answer} is not in\n{rest}"));
+            let at = rest.find(part).unwrap_or_else(|| panic!("{pages:?}: {answer} is not in\n{rest}"));
             rest = &rest[at + part.len()..];
         }
     }
@@ -109,24 +109,35 @@ impl Drop for Started {
 fn the_quickstart_runs_as_written() {
     let folder = tempfile::tempdir().unwrap();
     let _cluster = Started(folder.path().join("chat"));
-    run_page("docs/quickstart.md", folder.path(), None);
+    run_pages(&["docs/quickstart.md"], folder.path(), None);
 }
 
+/// The pages of the services, by name.
+fn api_pages() -> BTreeSet<String> {
+    let entries = fs::read_dir(root().join("docs/api")).unwrap();
+    entries.map(|entry| format!("docs/api/{}", entry.unwrap().file_name().display())).collect()
+}
+
+/// Each page has a shell of its own, and their order is not that of the manual.
 #[test]
-fn every_call_of_the_api_page_runs_as_written() {
-    let (cluster, folder) = (Cluster::start(), tempfile::tempdir().unwrap());
-    run_page("docs/api.md", folder.path(), Some(cluster.dir.path()));
+fn every_call_of_the_api_pages_runs_as_written() {
+    let cluster = Cluster::start();
+    for page in api_pages() {
+        let folder = tempfile::tempdir().unwrap();
+        run_pages(&["docs/api.md", &page], folder.path(), Some(cluster.dir.path()));
+    }
 }
 
 #[test]
 fn the_feed_page_runs_as_written() {
     let (cluster, folder) = (Cluster::start(), tempfile::tempdir().unwrap());
-    run_page("docs/feed.md", folder.path(), Some(cluster.dir.path()));
+    run_pages(&["docs/feed.md"], folder.path(), Some(cluster.dir.path()));
 }
 
 #[test]
-fn every_call_stands_on_the_api_page() {
-    let (page, api) = (read("docs/api.md"), read("proto/proto/stentor/v1/api.proto"));
+fn every_call_stands_on_an_api_page() {
+    let page: String = api_pages().iter().map(|page| read(page)).collect();
+    let api = read("proto/proto/stentor/v1/api.proto");
     let mut service = "";
     let mut missing = Vec::new();
     for line in api.lines().map(str::trim) {
@@ -145,7 +156,7 @@ fn every_call_stands_on_the_api_page() {
 #[test]
 fn the_rust_client_is_the_example_that_is_compiled() {
     let example = read("client/examples/hello.rs");
-    assert!(read("docs/clients.md").contains(&format!("```rust\n{example}```")), "docs/clients.md has other lines");
+    assert!(read("docs/rust.md").contains(&format!("```rust\n{example}```")), "docs/rust.md has other lines");
 }
 
 #[test]

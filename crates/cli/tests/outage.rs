@@ -16,7 +16,7 @@ use support::{
     run,
 };
 
-/// The 3 s that docs/clients.md promises, and half a second to connect to the other gateway.
+/// The 3 s that docs/rust.md promises, and half a second to connect to the other gateway.
 const LEFT_WITHIN: Duration = Duration::from_millis(3_500);
 
 #[tokio::test(flavor = "multi_thread")]
