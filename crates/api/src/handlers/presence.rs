@@ -1,10 +1,10 @@
-//! Reads and sets presence. A caller sees only users with whom they share a conversation, and only what those users
-//! have chosen to show.
+//! Reads and sets presence. A caller sees only their contacts and users with whom they share a conversation, and only
+//! what those users have chosen to show.
 
 use std::collections::BTreeSet;
 
 use futures_util::{StreamExt, stream};
-use stentor_engine::{access::sight, command, effect::Outcome, gossip::Seen};
+use stentor_engine::{access::sight, command, effect::Outcome, gossip::Seen, rules::LEVEL_5};
 use stentor_proto::{
     Bytes,
     ids::{ConversationId, UserId},
@@ -12,8 +12,8 @@ use stentor_proto::{
     method::conversations::ListParticipants,
     reason::Reason,
     v1::{
-        GetPresenceRequest, GetPresenceResponse, ListParticipantsRequest, PresenceState, Refusal, SetPresenceRequest,
-        SetPresenceResponse, ShowRequest, UserPresence,
+        ContactState, GetPresenceRequest, GetPresenceResponse, ListParticipantsRequest, PresenceState, Refusal,
+        SetPresenceRequest, SetPresenceResponse, ShowRequest, UserPresence,
     },
 };
 use stentor_transport::token::Claims;
@@ -131,7 +131,7 @@ impl Handlers {
         }
     }
 
-    /// Refuses users who are neither in one of these conversations nor have a direct one with the caller.
+    /// Refuses users who are not in one of these conversations, have no direct one with the caller and are no contacts.
     async fn check_known(&self, claims: &Claims, users: Vec<UserId>, large: &[ConversationId]) -> Result<(), Refusal> {
         let mut left: BTreeSet<UserId> = users.into_iter().collect();
         for conversation in large {
@@ -145,7 +145,14 @@ impl Handlers {
         }
         let direct = |user: &UserId| ConversationId::direct(&claims.user, user).to_string();
         let states = self.states(claims, "", left.iter().map(direct).collect()).await?;
-        match left.iter().find(|user| states.get(&direct(user)).is_none_or(|state| state.refusal.is_some())) {
+        left.retain(|user| states.get(&direct(user)).is_none_or(|state| state.refusal.is_some()));
+        if self.cluster.level() >= LEVEL_5 {
+            let relations = self.relations_of_caller(claims, left.iter().map(UserId::to_string).collect()).await?;
+            for (contact, _) in relations.iter().filter(|(_, relation)| relation.contact() == ContactState::Contact) {
+                left.remove(contact.as_str());
+            }
+        }
+        match left.first() {
             Some(user) => Err(Reason::NotAParticipant.with(format!("you have no conversation with {user}"))),
             None => Ok(()),
         }

@@ -198,7 +198,7 @@ impl Handlers {
     }
 
     /// What the caller has stored about each of these users.
-    async fn relations_of_caller(
+    pub(super) async fn relations_of_caller(
         &self,
         claims: &Claims,
         others: Vec<String>,
