@@ -1,0 +1,168 @@
+// Unary calls with retries by the method's retry class (docs/backends.md, "Retries").
+
+import { randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import {
+  type DescMessage,
+  type DescMethodUnary,
+  fromBinary,
+  getOption,
+  isMessage,
+  type MessageInitShape,
+  type MessageShape,
+  toBinary,
+} from "@bufbuild/protobuf";
+import { checked } from "../calls.js";
+import { describe, refusal } from "../error.js";
+import { BatchResponseSchema, Retry, retry } from "../gen/stentor/v1/api_pb.js";
+import { CallError } from "./errors.js";
+import { damaged, type Transport } from "./transport.js";
+
+export interface CallOptions {
+  /** For the call with all its retries; by default that of the `Backend`. */
+  timeoutMs?: number;
+  /** Ends the call with `CANCELLED`. */
+  signal?: AbortSignal;
+}
+
+/** `renew` is true after the server has refused the last token as expired or revoked. */
+export type TokenSource = (renew: boolean) => string | Promise<string>;
+
+export interface Caller {
+  transport: Transport;
+  token: TokenSource;
+  timeoutMs: number;
+}
+
+interface CommonFields {
+  clientId?: string;
+  firstTryMs?: bigint;
+  sendNo?: bigint;
+  waitMs?: number;
+  allowMissing?: boolean;
+}
+
+const MIN_ATTEMPT_MS = 10_000;
+const [FIRST_BACKOFF_MS, MAX_BACKOFF_MS] = [50, 2_000];
+/** Retryable only with another send number. */
+const OF_SEND_NUMBERS = ["OUT_OF_ORDER", "SEND_NO_TAKEN", "TOO_MANY_OPEN_SENDS"];
+
+/** The failures in a row of one call or stream. */
+export class Failures {
+  #count = 0;
+  #badCertificates = 0;
+  #hasRenewed = false;
+  #mustRenew = false;
+
+  constructor(private readonly caller: Caller) {}
+
+  async token(): Promise<string> {
+    const renew = this.#mustRenew;
+    this.#mustRenew = false;
+    try {
+      return await this.caller.token(renew);
+    } catch (error) {
+      throw new CallError(refusal("TOKEN_UNAVAILABLE", describe(error), true), false, error);
+    }
+  }
+
+  /** The wait before the next attempt in ms; `undefined` if the error is final. */
+  add(error: CallError, gateway: number): number | undefined {
+    const { transport } = this.caller;
+    if (error.reason === "TOKEN_EXPIRED" || error.reason === "TOKEN_REVOKED") {
+      if (this.#hasRenewed) return undefined;
+      this.#hasRenewed = this.#mustRenew = true;
+      return 0;
+    }
+    if (!error.retryable || OF_SEND_NUMBERS.includes(error.reason)) return undefined;
+    if (error.reason !== "RATE_LIMITED") transport.leave(gateway);
+    if (error.reason === "BAD_CERTIFICATE" && ++this.#badCertificates >= transport.urls.length) return undefined;
+    return error.retryAfterMs + this.backoffMs();
+  }
+
+  backoffMs(): number {
+    return Math.min(FIRST_BACKOFF_MS * 2 ** this.#count++, MAX_BACKOFF_MS) * (0.5 + Math.random() / 2);
+  }
+}
+
+export async function call<Input extends DescMessage, Output extends DescMessage>(
+  caller: Caller,
+  method: DescMethodUnary<Input, Output>,
+  fields: MessageInitShape<Input>,
+  { timeoutMs = caller.timeoutMs, signal }: CallOptions = {},
+): Promise<MessageShape<Output>> {
+  const message = checked(method.input, fields);
+  const common: CommonFields = message as object;
+  const retryClass = getOption(method, retry);
+  if (retryClass === Retry.KEYED && !common.clientId && !common.sendNo) {
+    common.clientId = randomUUID();
+    if (common.firstTryMs === 0n) common.firstTryMs = BigInt(Date.now());
+  }
+  const waitMs = common.waitMs ?? 0;
+  const deadline = performance.now() + timeoutMs + waitMs;
+  const leftMs = (): number => deadline - performance.now();
+  const failures = new Failures(caller);
+  let maybeDone = false;
+  for (;;) {
+    const gateway = caller.transport.current;
+    let pauseMs: number | undefined;
+    try {
+      const token = await within(failures.token(), leftMs(), signal);
+      const attemptMs = Math.ceil(Math.min(Math.max(timeoutMs / 3, MIN_ATTEMPT_MS) + waitMs, leftMs()));
+      const request = toBinary(method.input, message);
+      const bytes = await caller.transport.unary({ gateway, method, token, request, timeoutMs: attemptMs, signal });
+      const response = decode(method.output, bytes);
+      if (!hasRetryableItem(response)) return response;
+      pauseMs = failures.backoffMs();
+      if (pauseMs >= leftMs() - timeoutMs / 2) return response;
+      maybeDone = true;
+    } catch (caught) {
+      if (!(caught instanceof CallError)) throw caught;
+      maybeDone ||= caught.maybeDone && retryClass !== Retry.READ;
+      const error = signal?.aborted ? cancelled(signal) : caught;
+      pauseMs = failures.add(error, gateway);
+      if (pauseMs === undefined || pauseMs >= leftMs() || (maybeDone && retryClass === Retry.UNSPECIFIED))
+        throw Object.assign(error, { maybeDone, clientId: common.clientId ?? "", firstTryMs: common.firstTryMs ?? 0n });
+      if (maybeDone && common.allowMissing === false) common.allowMissing = true;
+    }
+    await pause(pauseMs, signal);
+  }
+}
+
+export function decode<Schema extends DescMessage>(schema: Schema, bytes: Uint8Array): MessageShape<Schema> {
+  try {
+    return fromBinary(schema, bytes);
+  } catch (error) {
+    throw damaged(describe(error));
+  }
+}
+
+export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
+  await sleep(ms, undefined, { signal }).catch(() => {});
+}
+
+/** Bounds the wait for the application's token function. */
+export function within(token: Promise<string>, timeoutMs: number, signal?: AbortSignal): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const end = (): void => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", fail);
+    };
+    const fail = (): void => {
+      end();
+      reject(new CallError(refusal("TOKEN_UNAVAILABLE", "the token function has not returned", true)));
+    };
+    const timer = setTimeout(fail, timeoutMs);
+    signal?.addEventListener("abort", fail);
+    if (signal?.aborted) fail();
+    token.then(resolve, reject).finally(end);
+  });
+}
+
+function cancelled(signal: AbortSignal): CallError {
+  return new CallError(refusal("CANCELLED", "the call was cancelled"), false, signal.reason);
+}
+
+function hasRetryableItem(response: unknown): boolean {
+  return isMessage(response, BatchResponseSchema) && response.results.some((result) => result.refusal?.retryable);
+}

@@ -1,0 +1,90 @@
+// A stream of events that continues from its cursors after a lost gateway or an expired token.
+
+import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
+import { checked } from "../calls.js";
+import {
+  Messages,
+  type SubscribeRequest,
+  SubscribeRequestSchema,
+  type SubscribeResponse,
+  SubscribeResponseSchema,
+} from "../gen/stentor/v1/api_pb.js";
+import { CursorSchema } from "../gen/stentor/v1/client_pb.js";
+import { CallError, disconnected } from "./errors.js";
+import { type Caller, decode, Failures, pause, within } from "./retry.js";
+
+export interface SubscribeOptions {
+  /** Ends the iteration. */
+  signal?: AbortSignal;
+  /** Hears of each error from which the subscription recovers. */
+  onError?(error: CallError): void;
+}
+
+/** The gateway sends a keep-alive after 20 s. */
+const SILENCE_MS = 45_000;
+
+export class Subscription implements AsyncIterable<SubscribeResponse> {
+  readonly #request: SubscribeRequest;
+  readonly #cursors: Map<string, bigint>;
+
+  constructor(
+    private readonly caller: Caller,
+    request: MessageInitShape<typeof SubscribeRequestSchema>,
+    private readonly options: SubscribeOptions,
+  ) {
+    this.#request = { ...checked(SubscribeRequestSchema, request), keepAlive: true };
+    this.#cursors = new Map(this.#request.cursors.map(({ conversation, seq }) => [conversation, seq]));
+  }
+
+  /** The position after the responses so far. A later subscription continues from it. */
+  get cursors(): { conversation: string; seq: bigint }[] {
+    return [...this.#cursors].map(([conversation, seq]) => ({ conversation, seq }));
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<SubscribeResponse> {
+    const { signal, onError } = this.options;
+    const { transport, timeoutMs } = this.caller;
+    let failures = new Failures(this.caller);
+    while (!signal?.aborted) {
+      const gateway = transport.current;
+      try {
+        const token = await within(failures.token(), timeoutMs, signal);
+        const cursors = this.cursors.map((cursor) => create(CursorSchema, cursor));
+        const request = toBinary(SubscribeRequestSchema, { ...this.#request, cursors });
+        const method = Messages.method.subscribe;
+        for await (const bytes of transport.stream({
+          gateway,
+          method,
+          token,
+          request,
+          timeoutMs: SILENCE_MS,
+          signal,
+        })) {
+          failures = new Failures(this.caller);
+          if (bytes.length === 0) continue;
+          const response = decode(SubscribeResponseSchema, bytes);
+          this.#advance(response);
+          yield response;
+          if (signal?.aborted || (response.refusal && this.#request.conversation)) return;
+        }
+        throw disconnected("the gateway has ended the stream", false);
+      } catch (error) {
+        if (signal?.aborted) return;
+        if (!(error instanceof CallError)) throw error;
+        error.maybeDone = false;
+        const pauseMs = failures.add(error, gateway);
+        if (pauseMs === undefined) throw error;
+        onError?.(error);
+        await pause(pauseMs, signal);
+      }
+    }
+  }
+
+  #advance({ conversation, events, afterSeq, upToDate }: SubscribeResponse): void {
+    // All conversations have cursors now. One that is joined during an outage must not start at its head.
+    if (upToDate) this.#request.fromHead = false;
+    const last = events.at(-1);
+    const seq = last ? (last.hidden?.to ?? last.seq) : afterSeq;
+    if (seq !== undefined) this.#cursors.set(conversation, seq);
+  }
+}
