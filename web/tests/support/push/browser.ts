@@ -1,7 +1,14 @@
 // Chromium with a profile, subscribed at the local push service. It resolves no host name, so it cannot reach a real one.
 
 import { join } from "node:path";
-import { type BrowserContext, type CDPSession, chromium, expect, type Worker } from "@playwright/test";
+import {
+  type BrowserContext,
+  type BrowserContextOptions,
+  type CDPSession,
+  chromium,
+  expect,
+  type Worker,
+} from "@playwright/test";
 import { LAUNCH } from "../chromium.js";
 import { WIDE, watch } from "../pages.js";
 import type { Subscription } from "./web-push.js";
@@ -22,8 +29,9 @@ const STAND_IN = `
       toJSON: () => found,
       unsubscribe: () => pushService("unsubscribe"),
     };
+    const keyBytes = (key) => [...(typeof key === "string" ? Uint8Array.fromBase64(key, { alphabet: "base64url" }) : key)];
     PushManager.prototype.getSubscription = async () => wrap(await pushService("get"));
-    PushManager.prototype.subscribe = async (options) => wrap(await pushService("subscribe", [...options.applicationServerKey]));
+    PushManager.prototype.subscribe = async (options) => wrap(await pushService("subscribe", keyBytes(options.applicationServerKey)));
   }
   const start = OscillatorNode.prototype.start;
   window.tones = 0;
@@ -42,11 +50,15 @@ export class PushBrowser {
   /** By endpoint: how many of its pushes the browser has got. */
   readonly #taken = new Map<string, number>();
 
-  constructor(readonly world: World) {}
+  /** `scope` is that of the service worker which gets the pushes. */
+  constructor(
+    readonly world: World,
+    readonly scope: string = `${world.base}/chat/`,
+  ) {}
 
-  async start(): Promise<this> {
+  async start(more: BrowserContextOptions = {}): Promise<this> {
     const args = [...(LAUNCH.args ?? []), "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"];
-    const options = { ...LAUNCH, args, viewport: WIDE, permissions: ["notifications"] };
+    const options = { ...LAUNCH, args, viewport: WIDE, permissions: ["notifications"], ...more };
     // A private window cannot install an app.
     this.context = await chromium.launchPersistentContext(join(this.world.cluster.dir, "profile"), options);
     this.faults = await watch(this.context);
@@ -54,7 +66,7 @@ export class PushBrowser {
     await this.context.addInitScript(STAND_IN);
     this.#devTools = await this.context.newCDPSession(this.context.pages()[0] ?? (await this.context.newPage()));
     this.#devTools.on("ServiceWorker.workerRegistrationUpdated", ({ registrations }) => {
-      const own = registrations.find(({ scopeURL }) => scopeURL === `${this.world.base}/chat/`);
+      const own = registrations.find(({ scopeURL }) => scopeURL === this.scope);
       this.#registrationId = own?.registrationId ?? this.#registrationId;
     });
     this.#devTools.on("ServiceWorker.workerVersionUpdated", ({ versions }) => {
@@ -108,7 +120,7 @@ export class PushBrowser {
     await this.worker.evaluate(`void (self.handled = new Promise((resolve) => {
       PushEvent.prototype.waitUntil = function (work) { ExtendableEvent.prototype.waitUntil.call(this, work); resolve(work); };
     }))`);
-    const { origin } = new URL(this.world.base);
+    const { origin } = new URL(this.scope);
     await this.#devTools.send("ServiceWorker.deliverPushMessage", {
       origin,
       registrationId: this.#registrationId,

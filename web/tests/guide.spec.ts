@@ -1,0 +1,79 @@
+// "Build a messenger" (docs/guide.md) as printed: its commands and files, in an empty folder.
+
+import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { promisify } from "node:util";
+import { expect, test } from "@playwright/test";
+import { ROOT } from "./support/docs.js";
+import { PushBrowser } from "./support/push/browser.js";
+import { World } from "./support/push/world.js";
+
+const run = promisify(execFile);
+const guide = readFileSync(join(ROOT, "docs/guide.md"), "utf8");
+const world = new World();
+let backend: ChildProcess | undefined;
+let bob: PushBrowser | undefined;
+
+test.afterAll(async () => {
+  if (backend?.pid) process.kill(-backend.pid);
+  await bob?.context.close();
+  await world.down();
+});
+
+/** Follows the guide, and returns the address that it prints. */
+async function follow(): Promise<string> {
+  const { dir } = world.cluster;
+  const packed = await run("npm", ["pack", "--workspace=clients/web", `--pack-destination=${dir}`], { cwd: ROOT });
+  const own = Object.entries(process.env).filter(([name]) => !/^(npm_|NODE_PATH$)/.test(name));
+  const SDK = join(dir, packed.stdout.trim().split("\n").at(-1) ?? "");
+  const env = { ...Object.fromEntries(own), npm_config_prefer_offline: "true", STENTOR_DIR: dir, SDK, PORT: "0" };
+  const cwd = join(dir, "messenger");
+  mkdirSync(cwd);
+  const [project = "", start = ""] = [...guide.matchAll(/```sh\n(.*?)```/gs)].map((block) => block[1]);
+  await run("bash", ["-euc", project], { cwd, env });
+  const files = [...guide.matchAll(/^`([\w./]+)`:\n\n```\w+\n(.*?)```/gms)];
+  expect(files).toHaveLength(6);
+  for (const [, name = "", content = ""] of files) writeFileSync(join(cwd, name), content);
+  const child = spawn("bash", ["-euc", start], { cwd, env, detached: true, stdio: ["ignore", "pipe", "inherit"] });
+  backend = child;
+  for await (const line of createInterface(child.stdout)) if (line.startsWith("http://")) return line;
+  backend = undefined;
+  throw new Error(`the backend ended with ${child.exitCode ?? (await once(child, "exit"))}`);
+}
+
+test("the guide's messenger has an inbox, files and push notifications", async ({ browser }) => {
+  await world.up();
+  const address = await follow();
+  expect((await fetch(`${address}session?device=d`)).status).toBe(401);
+
+  const context = await browser.newContext({ httpCredentials: { username: "ann", password: "secret" } });
+  const ann = await context.newPage();
+  bob = await new PushBrowser(world, address).start({ httpCredentials: { username: "bob", password: "secret" } });
+  const page = await bob.context.newPage();
+  await Promise.all([ann.goto(address), page.goto(address)]);
+  await expect(page.locator("nav button")).toHaveText("Team (0)");
+  await expect(page.getByText("Notify me")).toBeHidden();
+
+  await ann.locator("nav button").click();
+  await ann.getByLabel("Message").fill("<b>minutes</b>");
+  await ann
+    .getByLabel("File")
+    .setInputFiles({ name: "a.txt", mimeType: "text/plain", buffer: Buffer.from("tea at 5") });
+  await ann.getByRole("button", { name: "Send" }).click();
+  await expect(page.locator("nav button")).toHaveText("Team (1) <b>minutes</b>");
+  await bob.receive();
+  expect(await bob.shown()).toMatchObject([{ title: "Team", body: expect.stringContaining("<b>minutes</b>") }]);
+
+  await page.locator("nav button").click();
+  await expect(page.locator("main p")).toHaveText(["ann: <b>minutes</b> a.txt"]);
+  const file = await fetch((await page.getByRole("link").getAttribute("href")) ?? "");
+  expect(await file.text()).toBe("tea at 5");
+  await expect(page.locator("nav button")).toHaveText("Team (0) <b>minutes</b>");
+  await page.getByLabel("Message").fill("thanks");
+  await page.keyboard.press("Enter");
+  await expect(ann.locator("main p")).toHaveText(["ann: <b>minutes</b> a.txt", "bob: thanks"]);
+  expect([...world.faults, ...bob.faults]).toEqual([]);
+});
