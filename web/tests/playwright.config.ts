@@ -3,7 +3,8 @@ import { LAUNCH } from "./support/chromium.js";
 
 export default defineConfig({
   testMatch: "*.spec.ts",
-  workers: 1,
+  // Most tests wait for processes. Measurements need the machine for themselves.
+  workers: process.env.STENTOR_FIGURES ? 1 : 2,
   timeout: 180_000,
   expect: { timeout: 30_000 },
   forbidOnly: true,
