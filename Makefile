@@ -37,6 +37,7 @@ help:
 	@echo "make push-test     notify a group of 10,000, and count the log entries"
 	@echo "make calls-test    the browser tests of calls, also those through a real LiveKit, which it builds once"
 	@echo "make bots-test     bots on python-telegram-bot and grammY; the time that Telegram's Bot API adds to a send"
+	@echo "make xmpp-test     aioxmpp's tests against Stentor and Prosody; three XMPP clients through 10 killed gateways each"
 	@echo "make encryption-test  20 encrypting devices under kills; the times to send, add and join at up to 500 devices"
 	@echo "make presence-test simulate presence for 10 million users; needs 12 GB (STENTOR_PRESENCE_USERS=1000000: fewer)"
 	@echo "make flood-test    compare the other users' p99 with and without one user who floods under the preset for people"
@@ -107,6 +108,7 @@ soak: setup
 	@$(MAKE) push-test
 	@$(MAKE) calls-test
 	@$(MAKE) bots-test
+	@$(MAKE) xmpp-test
 	@$(MAKE) encryption-test
 	@$(MAKE) presence-test
 	@$(MAKE) opensearch-test
@@ -172,6 +174,11 @@ bots-test: $(if $(STENTOR_BIN),,build)
 	  STENTOR_BIN=$(or $(STENTOR_BIN),$(DIST)) STENTOR_FIGURES=1 scripts/web.sh browser telegram.spec $(ARGS)
 	@. scripts/env.sh && STENTOR_BIN=$(or $(STENTOR_BIN),$(DIST)) STENTOR_FIGURES=1 scripts/web.sh browser bot-webhooks.spec
 	@scripts/cargo.sh test --test cli -- --ignored --nocapture --test-threads 1 bot_inbox
+
+.PHONY: xmpp-test
+xmpp-test: $(if $(STENTOR_BIN),,dev)
+	@scripts/setup.sh test && scripts/xmpp.sh conformance
+	@STENTOR_XMPP_KILLS=10 scripts/web.sh browser xmpp-clients $(ARGS)
 
 .PHONY: encryption-test
 encryption-test: setup

@@ -61,8 +61,8 @@ aioxmpp_source() (
   echo "deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror bookworm main" >sources.list
   options=(-qq -o "Dir::Etc::SourceList=$scratch/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$scratch/lists"
     -o "Dir::Cache=$scratch" -o APT::Sandbox::User=root)
-  apt-get "${options[@]}" update && apt-get "${options[@]}" source --download-only python-aioxmpp &&
-    mkdir source && tar -xf ./*_"$aioxmpp_version".orig.tar.* -C source --strip-components=1 &&
+  apt-get "${options[@]}" update && apt-get "${options[@]}" source --download-only --tar-only python-aioxmpp &&
+    mkdir source && tar -xf ./*_"$aioxmpp_version".orig.tar.* -C source &&
     mv -T source "$cache/aioxmpp-$aioxmpp_version"
 )
 
@@ -76,7 +76,9 @@ conformance)
   python=$(venv aioxmpp scripts/xmpp/aioxmpp-requirements.txt)
   aioxmpp_source >&2
   unpack prosody
-  export PYTHONPATH=$PWD/scripts/xmpp:$PWD/scripts/xmpp/tests
+  export PYTHONPATH=$PWD/scripts/xmpp/tests
+  [ $# -gt 1 ] ||
+    step "XMPP features are advertised" "$python" -m pytest -q -p no:cacheprovider scripts/xmpp/tests/test_advertised.py
   step "XMPP conformance" "$python" scripts/xmpp/conformance.py --source "$cache/aioxmpp-$aioxmpp_version" \
     --prosody "$cache/prosody" "${@:2}"
   ;;
@@ -84,7 +86,7 @@ install)
   case ${2:-} in
   slixmpp) venv python scripts/xmpp/requirements.txt ;;
   converse) converse ;;
-  profanity) unpack profanity && echo "$cache/profanity" ;;
+  profanity) unpack profanity tmux && echo "$cache/profanity" ;;
   *) exit 2 ;;
   esac
   ;;

@@ -10,7 +10,6 @@ import time
 from pathlib import Path
 
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
-
 from wire import TIMEOUT_S, Client, show
 
 
@@ -166,6 +165,11 @@ class User:
             until(lambda user=user: conversation in user.conversations())
         return conversation
 
+    def erase(self):
+        request = {"user": self.id}
+        while after := self.cluster.admin("Admin/EraseUser", **request).get("next"):
+            request["after"] = after
+
     def conversations(self):
         return [entry["conversation"] for entry in self.call("Conversations/List").get("conversations", [])]
 
@@ -175,3 +179,27 @@ class User:
 
     def history(self, conversation, **request):
         return self.call("Messages/History", conversation=conversation, linearizable=True, **request).get("events", [])
+
+
+def advertised(user, other):
+    """The features that a client discovers, by the kind of entity."""
+    cluster = user.cluster
+    room = cluster.room(user.group(other))
+    user.direct(other)
+    other.connect()
+    client = user.connect()
+    contact = client.expect("presence", where=lambda it: it.get("from").startswith(f"{other.jid}/")).get("from")
+    entities = {
+        "server": cluster.domain,
+        "account": user.jid,
+        "contact": contact,
+        "rooms": cluster.rooms,
+        "room": room,
+        "uploads": cluster.uploads,
+    }
+    features = {"stream": {feature.get("xmlns") for feature in client.features}}
+    for entity, jid in entities.items():
+        info = client.get("<query xmlns='http://jabber.org/protocol/disco#info'/>", jid)
+        features[entity] = {feature.get("var") for feature in info.iter("feature")}
+        features[entity] |= {f"{it.get('category')}/{it.get('type')}" for it in info.iter("identity")}
+    return features

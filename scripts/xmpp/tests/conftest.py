@@ -4,8 +4,7 @@ import itertools
 import tempfile
 
 import pytest
-
-from cluster import Cluster, User
+from cluster import ApiError, Cluster, User, until
 
 numbers = itertools.count(1)
 
@@ -48,3 +47,23 @@ def bob(user):
 @pytest.fixture
 def carol(user):
     return user("carol")
+
+
+@pytest.fixture
+def policy(cluster):
+    """Sets the app's policy until the test ends. The gateway hears of it a moment later."""
+    before = cluster.admin("Admin/GetAppConfig").get("config", {})
+    yield lambda **policy: cluster.admin("Admin/SetAppConfig", config=before | {"policy": policy})
+    # Guests are the sign that the gateway has each change.
+    guest = cluster.token("guest", gst=True)
+    for guests in (True, False):
+        cluster.admin("Admin/SetAppConfig", config=before | ({"policy": {"guests": True}} if guests else {}))
+        until(lambda guests=guests: guests == accepts(cluster, guest))
+
+
+def accepts(cluster, token):
+    try:
+        cluster.call(token, "Conversations/ListPublic")
+    except ApiError:
+        return False
+    return True

@@ -10,7 +10,14 @@ export const STENTOR: string = process.env.STENTOR_BIN ?? "stentor";
 
 /** What `cluster.json` says. */
 export interface ClusterFile {
-  nodes: { name: string; role: string; pid?: number; quic?: string; data_dir?: string }[];
+  nodes: {
+    name: string;
+    role: string;
+    pid?: number;
+    quic?: string;
+    data_dir?: string;
+    xmpp?: Record<string, string>;
+  }[];
   ca: string;
   app: string;
   admin_token: string;
