@@ -171,6 +171,13 @@ impl Builder {
         self
     }
 
+    /// With [`Builder::follow_all`]: also reports what the user reads on other devices, as
+    /// [`Incoming::CursorsMoved`](crate::Incoming::CursorsMoved).
+    pub fn follow_reads(mut self) -> Self {
+        self.config.with_read_positions = true;
+        self
+    }
+
     /// Sets how many sends may be unacknowledged before [`Client::send_pipelined`] waits: 1 to 65,536, by default 256.
     pub fn window(mut self, sends: usize) -> Self {
         self.window = sends.clamp(1, MAX_WINDOW);

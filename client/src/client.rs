@@ -172,8 +172,8 @@ impl Client {
         self.command(Command::Unsubscribe { conversation: conversation.clone() }).await
     }
 
-    /// Moves the session to a new connection immediately, for example after a switch from mobile data to Wi-Fi. It does
-    /// nothing while the client is offline.
+    /// Moves the session to a new connection immediately, for example after a switch from mobile data to Wi-Fi. While
+    /// the client is offline, it ends the wait for the next attempt.
     pub async fn reconnect(&self) -> Result<()> {
         self.command(Command::Reconnect).await
     }

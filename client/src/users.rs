@@ -8,8 +8,13 @@ use stentor_proto::{
 };
 
 use crate::{
-    Client, ClientError, ConversationId, ListBlockedResponse, PresenceState, Profile, Seq, UserId, UserPresence,
-    UserProfile, access::ms, error::Result, released::list, rpc::default, shared::Command,
+    Client, ClientError, ConversationId, DeviceId, ListBlockedResponse, PresenceState, Profile, Seq, UserId,
+    UserPresence, UserProfile,
+    access::ms,
+    error::Result,
+    released::list,
+    rpc::{self, default},
+    shared::Command,
 };
 
 /// The most users in one `GetProfiles` request.
@@ -56,6 +61,13 @@ impl Client {
     pub async fn update_profile(&self, profile: Profile) -> Result<()> {
         let request = v1::UpdateProfileRequest { profile: Some(profile.into()), ..default() };
         self.request::<users::UpdateProfile>(request).await.map(drop)
+    }
+
+    /// Creates a device with a password, with which an XMPP client signs in, or replaces the password of such a device.
+    /// The cluster keeps only its hash.
+    pub async fn create_device_password(&self, device: &DeviceId) -> Result<rpc::CreateDevicePasswordResponse> {
+        self.call::<rpc::users::CreateDevicePassword>(rpc::CreateDevicePasswordRequest { device: device.to_string() })
+            .await
     }
 
     /// Reads the profiles of any number of users.

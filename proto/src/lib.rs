@@ -11,6 +11,7 @@ mod content;
 pub mod directory_queries;
 pub mod encryption;
 mod erasure;
+pub mod event;
 #[cfg(feature = "server")]
 pub mod feed;
 #[cfg(feature = "server")]
@@ -24,6 +25,8 @@ pub mod key_queries;
 #[cfg(feature = "server")]
 pub mod ledger_queries;
 pub mod method;
+#[cfg(feature = "server")]
+pub mod password_queries;
 #[cfg(feature = "server")]
 pub mod payment_queries;
 #[cfg(feature = "server")]

@@ -57,6 +57,7 @@ impl Driver {
                 Output::UpToDate => self.notify(Incoming::UpToDate),
                 Output::Presence(users) => self.notify(Incoming::Presence { users: list(users) }),
                 Output::PresenceEnded(refusal) => self.notify(Incoming::PresenceEnded { refusal: refusal.into() }),
+                Output::Contacts(_) => {}
                 Output::Profiles(users) => self.notify(Incoming::ProfilesChanged { users }),
                 Output::Ended { conversation, refusal } => {
                     self.notify(Incoming::Ended { conversation, refusal: refusal.into() });

@@ -8,6 +8,7 @@ use super::{Driver, End};
 use crate::{
     ClientError, Incoming,
     dial::{Link, NoLink, STABLE_AFTER},
+    shared::Command,
 };
 
 /// A new connection and its token.
@@ -74,14 +75,22 @@ impl Driver {
     async fn offline(&mut self) -> Option<Dialed> {
         let mut strangers = 0;
         loop {
-            let (begins_at, mut attempt) = self.dial();
+            let (mut begins_at, mut attempt) = self.dial();
             self.shared.connection.lock().retry_at = begins_at;
             let dialed = loop {
                 let due = self.due().unwrap_or_else(|| Instant::now() + Duration::from_secs(3_600));
                 tokio::select! {
                     biased;
                     dialed = &mut attempt => break dialed,
-                    command = self.commands.recv() => self.command(command),
+                    command = self.commands.recv() => match command {
+                        // An attempt that has begun goes on, so that frequent calls cannot keep the client offline.
+                        Some(Command::Reconnect) if Instant::now() < begins_at => {
+                            self.dialer.leave();
+                            (begins_at, attempt) = self.dial();
+                            self.shared.connection.lock().retry_at = begins_at;
+                        }
+                        command => self.command(command),
+                    },
                     () = self.shared.wake.notified() => {}
                     () = sleep_until(due) => {}
                 }

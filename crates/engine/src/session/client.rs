@@ -46,8 +46,12 @@ pub struct Config {
     pub device: String,
     /// The kind of device, such as `mobile`; may be empty.
     pub device_kind: String,
+    /// As `Hello.with_read_positions`.
+    pub with_read_positions: bool,
     /// False: also every conversation of the user that was not subscribed to, from the cursor that the server keeps.
     pub only_listed: bool,
+    /// Also report [`Output::Contacts`]. It has no effect with `only_listed`.
+    pub with_contacts: bool,
     /// Event bytes that may wait for the application: beyond it the gateway holds them back.
     pub credit_bytes: u64,
     /// Cursor moves wait this long for others.
@@ -70,7 +74,9 @@ impl Default for Config {
             agent: String::new(),
             device: String::new(),
             device_kind: String::new(),
+            with_read_positions: false,
             only_listed: true,
+            with_contacts: false,
             credit_bytes: limits::SESSION_CREDIT_BYTES,
             cursor_interval_ms: 200,
             ping_idle_ms: 30_000,

@@ -186,7 +186,7 @@ fn is_over(began: Instant, lasts: Duration, now: Instant) -> bool {
 }
 
 impl Trust {
-    fn of(ca: &Path, authorities: &[CertificateDer<'static>]) -> Result<Self, TlsError> {
+    pub(crate) fn of(ca: &Path, authorities: &[CertificateDer<'static>]) -> Result<Self, TlsError> {
         let unusable = |source| TlsError::Unusable { path: ca.to_owned(), source };
         let mut roots = RootCertStore::empty();
         authorities.iter().try_for_each(|authority| roots.add(authority.clone())).map_err(unusable)?;

@@ -10,7 +10,7 @@ use rustls::{
         Tls13ClientSessionValue,
     },
 };
-use rustls_pki_types::ServerName;
+use rustls_pki_types::{CertificateDer, ServerName, pem::PemObject};
 
 use super::{
     ALPN_GRPC, ALPN_QUIC, OURS, SERVER_NAME, TlsError,
@@ -47,12 +47,37 @@ impl ClientTls {
 
     /// For callers and devices of gateways with a public certificate: knows the authorities that this machine trusts.
     pub fn system() -> Result<Self, TlsError> {
+        Self::of_roots(rustls_native_certs::load_native_certs().certs.into_iter().map(|root| root.to_vec()).collect())
+    }
+
+    /// Like [`ClientTls::system`], with the platform's authorities as DER. Those that cannot be parsed are left out.
+    pub fn of_roots(certificates: Vec<Vec<u8>>) -> Result<Self, TlsError> {
         let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        roots.add_parsable_certificates(certificates.into_iter().map(CertificateDer::from));
         if roots.is_empty() {
             return Err(TlsError::NoAuthority);
         }
         Ok(Self::new(client()?.with_root_certificates(roots).with_no_client_auth(), None))
+    }
+
+    /// Like [`ClientTls::system`], but the operating system verifies certificates. Android would need a JNI environment for
+    /// that, so use [`ClientTls::of_roots`] there.
+    #[cfg(feature = "platform-verifier")]
+    pub fn platform() -> Result<Self, TlsError> {
+        let verifier = Arc::new(rustls_platform_verifier::Verifier::new(provider()).map_err(TlsError::Provider)?);
+        Ok(Self::new(client()?.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth(), None))
+    }
+
+    /// Like [`ClientTls::public`], with the content of the PEM file.
+    pub fn of_pem(pem: &[u8]) -> Result<Self, TlsError> {
+        let name = Path::new("the authority");
+        let listed: Vec<_> =
+            CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>().map_err(|error| super::pem(name, error))?;
+        if listed.is_empty() {
+            return Err(TlsError::Empty { path: name.to_owned(), what: "certificate" });
+        }
+        let verifier = Arc::new(OfCluster { trust: Arc::new(Trust::of(name, &listed)?), allowed: None });
+        Ok(Self::new(client()?.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth(), None))
     }
 
     /// The same without any memory of earlier connections to gateways: each handshake is a whole one.

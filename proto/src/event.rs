@@ -1,6 +1,6 @@
 //! Converts stored event records into `Event` messages with named fields, after verifying their checksums.
 
-use stentor_proto::{
+use crate::{
     Bytes, Message,
     ids::key_crc,
     reason::Reason,
@@ -144,9 +144,8 @@ fn content(content_type: &str, body: Bytes) -> Content {
 
 #[cfg(test)]
 mod tests {
-    use stentor_proto::v1::{EventHeader, HiddenReason};
-
     use super::*;
+    use crate::v1::{EventHeader, HiddenReason};
 
     fn item(header: EventHeader, body: &[u8]) -> Item {
         let mut out = Vec::new();
