@@ -39,6 +39,7 @@ help:
 	@echo "make bots-test     bots on python-telegram-bot and grammY; the time that Telegram's Bot API adds to a send"
 	@echo "make xmpp-test     aioxmpp's tests against Stentor and Prosody; three XMPP clients through 10 killed gateways each"
 	@echo "make encryption-test  20 encrypting devices under kills; the times to send, add and join at up to 500 devices"
+	@echo "make phones-test   compile and run the Swift SDK in a Debian 13 root, as root; it downloads the compiler once"
 	@echo "make presence-test simulate presence for 10 million users; needs 12 GB (STENTOR_PRESENCE_USERS=1000000: fewer)"
 	@echo "make flood-test    compare the other users' p99 with and without one user who floods under the preset for people"
 	@echo "make files-test    upload through killed gateways to a folder and to SeaweedFS; measure memory and download rate"
@@ -110,6 +111,7 @@ soak: setup
 	@$(MAKE) bots-test
 	@$(MAKE) xmpp-test
 	@$(MAKE) encryption-test
+	@$(MAKE) phones-test
 	@$(MAKE) presence-test
 	@$(MAKE) opensearch-test
 	@$(MAKE) rebuild-test
@@ -184,6 +186,10 @@ xmpp-test: $(if $(STENTOR_BIN),,dev)
 encryption-test: setup
 	@STENTOR_SEEDS=0..100 scripts/cargo.sh test -p stentor-mls --lib -- --include-ignored --nocapture groups::
 	@scripts/cargo.sh test --test cli -- --ignored --nocapture --test-threads=1 encrypted $(ARGS)
+
+.PHONY: phones-test
+phones-test: setup
+	@scripts/phones.sh swift
 
 .PHONY: presence-test
 presence-test: setup

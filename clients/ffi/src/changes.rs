@@ -1,0 +1,234 @@
+//! Reads the session and passes its items to timelines, inboxes and listeners.
+
+use std::sync::Arc;
+
+use stentor_client::{Incoming, encryption::Notice};
+use tokio::sync::{mpsc, watch};
+
+use crate::{
+    client::{Connection, Core, NativeClient, set_connection},
+    error::{Failure, Result, signed},
+    event::Event,
+    keys::{KeyStatus, KeyWarning},
+    messages::TYPING,
+    people::Presence,
+    stream::{NativeItem, NativeStream, Source},
+};
+
+/// The changes that wait for one listener. Beyond that, the session waits too.
+const BACKLOG: usize = 256;
+
+#[derive(Debug, Clone, PartialEq, uniffi::Enum)]
+#[allow(clippy::large_enum_variant, reason = "events are the rule")]
+pub enum Change {
+    /// The first change of every stream, and the last.
+    ConnectionChanged {
+        connection: Connection,
+    },
+    /// The next event of a conversation, which is already in the store.
+    EventAdded {
+        conversation: String,
+        event: Event,
+    },
+    /// Everything that happened while the device was offline has arrived.
+    UpToDate,
+    /// The result of a send that nobody waits for. `seq` is set after a success, and `failure` otherwise.
+    SendFinished {
+        conversation: String,
+        client_id: String,
+        seq: Option<i64>,
+        failure: Option<Failure>,
+    },
+    /// Show it for 5 s.
+    Typing {
+        conversation: String,
+        user: String,
+    },
+    /// Any other ephemeral message.
+    Signal {
+        conversation: String,
+        user: String,
+        device: String,
+        content_type: String,
+        body: Vec<u8>,
+    },
+    /// How far another participant has got. Receipts can arrive out of order, so keep the highest.
+    Receipt {
+        conversation: String,
+        user: String,
+        delivered: i64,
+        read: i64,
+    },
+    PresenceChanged {
+        users: Vec<Presence>,
+    },
+    /// The server has refused or ended the watch of presence.
+    PresenceEnded {
+        failure: Failure,
+    },
+    /// The user can no longer follow a conversation.
+    ConversationEnded {
+        conversation: String,
+        failure: Failure,
+    },
+    KeysChanged {
+        status: KeyStatus,
+    },
+    /// Show it to the user.
+    KeyWarningAdded {
+        warning: KeyWarning,
+    },
+    /// The client goes on, but the store may lack events.
+    StoreFailed {
+        failure: Failure,
+    },
+}
+
+fn changes_of(incoming: &Incoming, me: &str) -> Vec<Change> {
+    vec![match incoming {
+        Incoming::Event { conversation, event } if !event.is_bookkeeping() => {
+            Change::EventAdded { conversation: conversation.to_string(), event: event.into() }
+        }
+        Incoming::UpToDate => Change::UpToDate,
+        Incoming::SendFinished { conversation, client_id, result, .. } => Change::SendFinished {
+            conversation: conversation.to_string(),
+            client_id: client_id.to_string(),
+            seq: result.as_ref().ok().map(|sent| signed(sent.seq.0)),
+            failure: result.as_ref().err().map(Failure::of_client),
+        },
+        Incoming::Signal { conversation, signal } | Incoming::AddressedSignal { conversation, signal, .. } => {
+            let (conversation, user) = (conversation.to_string(), signal.sender.clone());
+            match signal.content_type.clone() {
+                typing if typing == TYPING && user == me => return Vec::new(),
+                typing if typing == TYPING => Change::Typing { conversation, user },
+                content_type => {
+                    let (device, body) = (signal.device.clone(), signal.body.to_vec());
+                    Change::Signal { conversation, user, device, content_type, body }
+                }
+            }
+        }
+        Incoming::Received { conversation, positions } => {
+            let receipts = positions.iter().filter(|position| position.user != me).map(|position| Change::Receipt {
+                conversation: conversation.to_string(),
+                user: position.user.clone(),
+                delivered: signed(position.delivered),
+                read: signed(position.read),
+            });
+            return receipts.collect();
+        }
+        Incoming::Presence { users } => Change::PresenceChanged { users: users.iter().map(Into::into).collect() },
+        Incoming::PresenceEnded { refusal } => Change::PresenceEnded { failure: refusal.clone().into() },
+        Incoming::Ended { conversation, refusal } => {
+            Change::ConversationEnded { conversation: conversation.to_string(), failure: refusal.clone().into() }
+        }
+        Incoming::Encryption(Notice::Status(status)) => Change::KeysChanged { status: status.clone().into() },
+        Incoming::Encryption(Notice::Warning(warning)) => Change::KeyWarningAdded { warning: warning.clone().into() },
+        Incoming::StoreFailed(error) => Change::StoreFailed { failure: Failure::of_store(error) },
+        _ => return Vec::new(),
+    }]
+}
+
+fn changes_inbox(incoming: &Incoming) -> bool {
+    match incoming {
+        Incoming::CursorsMoved { read, .. } => !read.is_empty(),
+        Incoming::Event { .. }
+        | Incoming::ViewChanged { .. }
+        | Incoming::Expired { .. }
+        | Incoming::Ended { .. }
+        | Incoming::Connected { .. }
+        | Incoming::UpToDate
+        | Incoming::Encryption(Notice::Readable(_)) => true,
+        _ => false,
+    }
+}
+
+/// Runs until the session ends.
+pub(crate) async fn pump(core: Arc<Core>) {
+    /// Ends the streams also after a panic.
+    struct End(Arc<Core>);
+    impl Drop for End {
+        fn drop(&mut self) {
+            let refusal = self.0.client.ended().cloned();
+            self.0.end(refusal.map_or_else(Failure::closed, |it| stentor_client::ClientError::Ended(it).into()));
+        }
+    }
+    let _end = End(Arc::clone(&core));
+    while let Some(incoming) = core.client.next().await {
+        tokio::select! {
+            biased;
+            () = core.ended() => return,
+            () = pass_on(&core, Arc::new(incoming)) => {}
+        }
+    }
+}
+
+async fn pass_on(core: &Core, incoming: Arc<Incoming>) {
+    match &*incoming {
+        Incoming::Connected { .. } if core.client.is_connected() => {
+            set_connection(&core.connection, Connection::Online)
+        }
+        Incoming::Disconnected { reason } => {
+            set_connection(&core.connection, Connection::Offline { cause: Some(reason.clone()) });
+        }
+        Incoming::SendFinished { .. } => core.outbox.send_modify(|_| ()),
+        _ => {}
+    }
+    if changes_inbox(&incoming) {
+        core.inbox_changed.send_replace(());
+    }
+    let _ = core.timelines.send(Arc::clone(&incoming));
+    let listeners = {
+        let mut listeners = core.listeners.lock();
+        listeners.retain(|listener| !listener.is_closed());
+        listeners.clone()
+    };
+    for listener in listeners {
+        for change in changes_of(&incoming, core.client.identity().map_or("", |me| me.user.as_str())) {
+            let _ = listener.send(change).await;
+        }
+    }
+    match &*incoming {
+        Incoming::Event { conversation, event } => core.client.delivered(conversation, event.seq),
+        Incoming::Hidden { conversation, hidden } => core.client.delivered(conversation, hidden.to),
+        _ => {}
+    }
+}
+
+struct Listener {
+    changes: mpsc::Receiver<Change>,
+    connection: watch::Receiver<Connection>,
+    has_ended: bool,
+}
+
+impl Source for Listener {
+    async fn next(&mut self) -> Result<Option<NativeItem>> {
+        if self.has_ended {
+            return Ok(None);
+        }
+        let mut changes = Vec::new();
+        tokio::select! {
+            biased;
+            _ = self.connection.changed() => {
+                let connection = self.connection.borrow_and_update().clone();
+                self.has_ended = matches!(connection, Connection::Ended { .. });
+                if self.has_ended {
+                    self.changes.close();
+                    changes.extend(std::iter::from_fn(|| self.changes.try_recv().ok()));
+                }
+                changes.push(Change::ConnectionChanged { connection });
+            }
+            _ = self.changes.recv_many(&mut changes, BACKLOG) => {}
+        }
+        Ok(Some(NativeItem::OfChanges { changes }))
+    }
+}
+
+#[uniffi::export]
+impl NativeClient {
+    pub fn changes(&self) -> Arc<NativeStream> {
+        let ((listener, changes), mut connection) = (mpsc::channel(BACKLOG), self.core().connection.subscribe());
+        connection.mark_changed();
+        self.core().listeners.lock().push(listener);
+        NativeStream::new(&self.session, Listener { changes, connection, has_ended: false })
+    }
+}

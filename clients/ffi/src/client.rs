@@ -1,0 +1,294 @@
+//! Opens and closes a client, and holds what its streams share.
+
+use std::{collections::VecDeque, sync::Arc, time::Instant};
+
+use parking_lot::Mutex;
+use stentor_client::{Client, ClientTls, ConversationId, Incoming};
+use tokio::sync::{broadcast, mpsc, watch};
+
+use crate::{
+    changes::{self, Change},
+    error::{Failure, Result, unsigned},
+    runtime::{self, Task},
+};
+
+/// How far a timeline can fall behind the session before it has to read its window again.
+const TIMELINE_BACKLOG: usize = 512;
+
+#[derive(uniffi::Record)]
+pub struct Options {
+    /// Each is `host:port` for QUIC or else WebSocket, or `wss://host:port` for WebSocket alone.
+    pub gateways: Vec<String>,
+    /// The path of the device store. Use one file for each account, and exclude it from backups.
+    pub store: String,
+    /// The PEM of the cluster's certificate authority. Without it, the platform's authorities are trusted.
+    #[uniffi(default = None)]
+    pub authority: Option<Vec<u8>>,
+    /// The id of this installation, for tokens that name no device.
+    #[uniffi(default = "")]
+    pub device: String,
+    /// For the app's limit on signed-in devices.
+    #[uniffi(default = "mobile")]
+    pub device_kind: String,
+    /// The most history that the store caches.
+    #[uniffi(default = 67108864)]
+    pub cache_bytes: i64,
+    /// The timeout of a call with its retries. Sends have none.
+    #[uniffi(default = 15000)]
+    pub request_timeout_ms: i32,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, uniffi::Record)]
+pub struct Identity {
+    pub app: String,
+    pub user: String,
+    pub device: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, uniffi::Enum)]
+pub enum Connection {
+    /// The client keeps trying. `cause` describes the last failed attempt, for logs.
+    Offline {
+        cause: Option<String>,
+    },
+    Online,
+    /// The session is over, as after `CLOSED`, `TOKEN_REVOKED` or `SESSION_SUPERSEDED`.
+    Ended {
+        failure: Failure,
+    },
+}
+
+#[uniffi::export(with_foreign)]
+pub trait NativeTokenSource: Send + Sync {
+    /// Answers through `reply`, at any time and on any thread.
+    fn request(&self, reply: Arc<NativeTokenReply>) -> Result<()>;
+}
+
+#[derive(uniffi::Object)]
+pub struct NativeTokenReply(mpsc::Sender<std::result::Result<String, String>>);
+
+#[uniffi::export]
+impl NativeTokenReply {
+    pub fn succeed(&self, token: String) {
+        let _ = self.0.try_send(Ok(token));
+    }
+
+    pub fn fail(&self, cause: String) {
+        let _ = self.0.try_send(Err(cause));
+    }
+}
+
+struct Tokens {
+    /// Dropped at the end, since the callback can refer to the client, and no garbage collector sees that cycle.
+    source: Mutex<Option<Arc<dyn NativeTokenSource>>>,
+    last: Mutex<String>,
+}
+
+impl Tokens {
+    async fn next(self: Arc<Self>) -> std::result::Result<String, String> {
+        let source = self.source.lock().clone().ok_or("the client is closed")?;
+        let (reply, mut replied) = mpsc::channel(1);
+        source.request(Arc::new(NativeTokenReply(reply))).map_err(|error| error.failure().message)?;
+        let token = replied.recv().await.ok_or("the callback gave none")??;
+        self.last.lock().clone_from(&token);
+        Ok(token)
+    }
+}
+
+/// What the library's tasks share.
+pub(crate) struct Core {
+    pub(crate) client: Client,
+    pub(crate) connection: watch::Sender<Connection>,
+    pub(crate) listeners: Mutex<Vec<mpsc::Sender<Change>>>,
+    pub(crate) timelines: broadcast::Sender<Arc<Incoming>>,
+    pub(crate) inbox_changed: watch::Sender<()>,
+    /// Tells of each change of the outbox. It holds the client ids of the last sends that left it without an event.
+    pub(crate) outbox: watch::Sender<VecDeque<String>>,
+    pub(crate) typed: Mutex<Option<(ConversationId, Instant)>>,
+    tokens: Arc<Tokens>,
+}
+
+impl Core {
+    /// The first end stays.
+    pub(crate) fn end(&self, failure: Failure) {
+        set_connection(&self.connection, Connection::Ended { failure });
+        let source = self.tokens.source.lock().take();
+        drop(source);
+    }
+
+    pub(crate) fn check_open(&self) -> Result<()> {
+        match &*self.connection.borrow() {
+            Connection::Ended { failure } => Err(failure.clone().into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Waits for the end of the session.
+    pub(crate) async fn ended(&self) {
+        let _ = self.connection.subscribe().wait_for(|state| matches!(state, Connection::Ended { .. })).await;
+    }
+
+    async fn close(&self) {
+        self.end(Failure::closed());
+        self.client.close().await;
+    }
+}
+
+pub(crate) fn set_connection(connection: &watch::Sender<Connection>, new: Connection) {
+    connection.send_if_modified(|state| {
+        let changes = *state != new && !matches!(state, Connection::Ended { .. });
+        if changes {
+            *state = new;
+        }
+        changes
+    });
+}
+
+/// Closes the client when the application holds none of its objects any more.
+pub(crate) struct Session(pub(crate) Arc<Core>);
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        let core = Arc::clone(&self.0);
+        runtime::detach(async move { core.close().await });
+    }
+}
+
+#[derive(uniffi::Object)]
+pub struct NativeClient {
+    pub(crate) session: Arc<Session>,
+}
+
+impl NativeClient {
+    pub(crate) fn core(&self) -> &Arc<Core> {
+        &self.session.0
+    }
+
+    /// Runs a call on the runtime. A caller who stops waiting cancels it.
+    pub(crate) async fn run<T, F>(&self, call: impl FnOnce(Client) -> F) -> Result<T>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T>> + Send + 'static,
+    {
+        self.core().check_open()?;
+        Task::spawn(Box::pin(call(self.core().client.clone())))?.await
+    }
+
+    /// Like [`Self::run`], for a call that can change the inbox without an event.
+    pub(crate) async fn change<T, F>(&self, call: impl FnOnce(Client) -> F) -> Result<T>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T>> + Send + 'static,
+    {
+        let result = self.run(call).await;
+        self.core().inbox_changed.send_replace(());
+        result
+    }
+}
+
+async fn open(
+    options: Options,
+    roots: Option<Vec<Vec<u8>>>,
+    source: Arc<dyn NativeTokenSource>,
+) -> Result<Arc<Session>> {
+    let tls = match (options.authority, roots) {
+        (Some(pem), _) => ClientTls::of_pem(&pem),
+        (None, Some(roots)) => ClientTls::of_roots(roots),
+        (None, None) => ClientTls::platform(),
+    };
+    let tokens = Arc::new(Tokens { source: Mutex::new(Some(source)), last: Mutex::default() });
+    let connection = watch::Sender::new(Connection::Offline { cause: None });
+    let (asked, told) = (Arc::clone(&tokens), connection.clone());
+    let builder = (options.gateways.iter().fold(Client::builder(), |builder, address| builder.gateway(address)))
+        .tls(tls.map_err(|error| Failure::local("BAD_OPTION", error))?)
+        .token_source(move || Arc::clone(&asked).next())
+        .on_failure(move |cause| set_connection(&told, Connection::Offline { cause: Some(cause.into()) }))
+        .agent(concat!("stentor-ffi/", env!("CARGO_PKG_VERSION")))
+        .device(options.device)
+        .device_kind(options.device_kind)
+        .request_timeout(std::time::Duration::from_millis(unsigned("requestTimeoutMs", options.request_timeout_ms)?))
+        .cache_bytes(unsigned("cacheBytes", options.cache_bytes)?)
+        .follow_all()
+        .follow_reads()
+        .store(options.store)
+        .encryption();
+    let core = Arc::new(Core {
+        client: builder.open().await?,
+        connection,
+        listeners: Mutex::default(),
+        timelines: broadcast::Sender::new(TIMELINE_BACKLOG),
+        inbox_changed: watch::Sender::default(),
+        outbox: watch::Sender::default(),
+        typed: Mutex::default(),
+        tokens,
+    });
+    runtime::detach(changes::pump(Arc::clone(&core)));
+    Ok(Arc::new(Session(core)))
+}
+
+#[uniffi::export]
+impl NativeClient {
+    /// `roots` are the platform's authorities as DER, where the library cannot ask the platform itself.
+    #[uniffi::constructor]
+    pub async fn start(
+        options: Options,
+        roots: Option<Vec<Vec<u8>>>,
+        tokens: Arc<dyn NativeTokenSource>,
+    ) -> Result<Arc<Self>> {
+        let session = Task::spawn(Box::pin(open(options, roots, tokens)))?.await?;
+        Ok(Arc::new(Self { session }))
+    }
+
+    pub fn identity(&self) -> Option<Identity> {
+        let me = self.core().client.identity()?;
+        Some(Identity { app: me.app.to_string(), user: me.user.to_string(), device: me.device.to_string() })
+    }
+
+    pub fn set_foreground(&self, is_foreground: bool) {
+        self.core().client.set_foreground(is_foreground);
+        // A suspended app wakes up in the middle of its backoff.
+        if is_foreground && !self.core().client.is_connected() {
+            self.reconnect();
+        }
+    }
+
+    pub fn reconnect(&self) {
+        let client = self.core().client.clone();
+        runtime::detach(async move { drop(client.reconnect().await) });
+    }
+
+    pub async fn sign_out(&self) -> Result<()> {
+        let core = Arc::clone(self.core());
+        // After `shut_down`, the file may belong to another client.
+        if matches!(&*core.connection.borrow(), Connection::Ended { failure } if *failure == Failure::closed()) {
+            return Err(Failure::closed().into());
+        }
+        let token = core.tokens.last.lock().clone();
+        runtime::finish(async move {
+            let result = core.client.sign_out(&token).await;
+            core.end(Failure::closed());
+            Ok(result?)
+        })
+        .await
+    }
+
+    /// Returns when the store is released.
+    pub async fn shut_down(&self) -> Result<()> {
+        let core = Arc::clone(self.core());
+        runtime::finish(async move {
+            core.close().await;
+            Ok(())
+        })
+        .await
+    }
+}
+
+#[uniffi::export]
+pub async fn native_delete_store(path: String) -> Result<()> {
+    let delete = async { stentor_client::store::delete(path).await.map_err(|error| Failure::of_store(&error).into()) };
+    Task::spawn(delete)?.await
+}
+
+pub(crate) fn conversation_id(id: &str) -> Result<ConversationId> {
+    Ok(ConversationId::from_field("conversation", id)?)
+}

@@ -1,0 +1,276 @@
+//! A timeline that keeps itself current. One task owns the window, and each stream adds the pending sends, so that they
+//! appear also while a load waits for the network.
+
+use std::{
+    collections::VecDeque,
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
+
+use stentor_client::{self as sdk, ClientError, ConversationId, Incoming, Seq, TimelineOptions};
+use tokio::{
+    sync::{broadcast, mpsc, oneshot, watch},
+    time::{Instant, sleep, sleep_until},
+};
+
+use crate::{
+    client::{NativeClient, Session, conversation_id},
+    error::{Failure, Result, signed},
+    event::Event,
+    messages::{PendingSend, seq},
+    runtime::Task,
+    stream::{NativeItem, NativeStream, Source},
+};
+
+/// The pause before a failed read is repeated, unless a connection comes first.
+pub(crate) const RETRY_AFTER: Duration = Duration::from_secs(3);
+/// How long an acknowledged send stays pending while its event has not arrived.
+const ECHO_TIMEOUT: Duration = Duration::from_secs(5);
+/// The most items that are applied between two states.
+const BATCH: usize = 256;
+
+/// What a screen shows of a conversation or a thread.
+#[derive(Debug, Clone, Default, PartialEq, uniffi::Record)]
+pub struct TimelineState {
+    /// At most 150, the oldest first, with edits, deletions and reactions applied.
+    pub events: Vec<Event>,
+    /// The user's sends that are not among the events yet. Show them last.
+    pub pending: Vec<PendingSend>,
+    /// False until the first page has been read.
+    pub loaded: bool,
+    pub has_older: bool,
+    /// New events are not added while this is true.
+    pub has_newer: bool,
+    /// The seq to mark as read when the user has seen the last event.
+    pub upto: i64,
+    /// Why the events are missing or stale, such as `NOT_STORED`. The timeline tries again by itself.
+    pub failure: Option<Failure>,
+}
+
+#[derive(Debug, Clone, Copy, uniffi::Enum)]
+pub enum NativeLoad {
+    Older,
+    Newer,
+    Latest,
+    Around { seq: i64 },
+}
+
+type Request = (NativeLoad, oneshot::Sender<Result<()>>);
+
+struct Window {
+    conversation: ConversationId,
+    timeline: sdk::Timeline,
+    incoming: broadcast::Receiver<Arc<Incoming>>,
+    is_at_end: watch::Receiver<bool>,
+    loaded: bool,
+    failure: Option<Failure>,
+}
+
+impl Window {
+    async fn run(mut self, mut requests: mpsc::Receiver<Request>, states: &watch::Sender<TimelineState>) {
+        loop {
+            let read = if self.loaded { self.timeline.refresh().await } else { self.timeline.latest().await };
+            self.loaded |= read.is_ok();
+            self.failure = read.err().map(Into::into);
+            states.send_replace(self.state());
+            let retries = self.failure.as_ref().is_some_and(is_temporary);
+            let vanishes = self.timeline.vanishes_at().map(|at| until(at.0));
+            let wait = vanishes.into_iter().chain(retries.then_some(RETRY_AFTER)).min();
+            tokio::select! {
+                request = requests.recv() => {
+                    let Some((load, reply)) = request else { return };
+                    let result = self.load(load).await;
+                    states.send_replace(self.state());
+                    let _ = reply.send(result);
+                }
+                () = self.changed() => {}
+                () = sleep(wait.unwrap_or_default()), if wait.is_some() => {}
+            }
+            // What was removed must not stay on the screen while the refresh waits.
+            states.send_replace(self.state());
+        }
+    }
+
+    /// Applies the session's items until one concerns this timeline, and then those that are waiting.
+    async fn changed(&mut self) {
+        loop {
+            let incoming = self.incoming.recv().await.ok();
+            if self.apply(incoming) {
+                break;
+            }
+        }
+        for _ in 0..self.incoming.len().min(BATCH) {
+            let incoming = self.incoming.try_recv().ok();
+            self.apply(incoming);
+        }
+    }
+
+    /// `None` stands for lost items.
+    fn apply(&mut self, incoming: Option<Arc<Incoming>>) -> bool {
+        // After a change of the view, a timeline reads its whole window again.
+        let stale =
+            || Arc::new(Incoming::ViewChanged { conversation: self.conversation.clone(), view: <_>::default() });
+        let incoming = incoming.unwrap_or_else(stale);
+        self.timeline.set_follows(*self.is_at_end.borrow());
+        self.timeline.apply(&incoming) || self.failure.is_some() && matches!(*incoming, Incoming::Connected { .. })
+    }
+
+    async fn load(&mut self, load: NativeLoad) -> Result<()> {
+        let loaded: std::result::Result<(), ClientError> = match load {
+            NativeLoad::Older => return Ok(self.timeline.older().await?),
+            NativeLoad::Newer => return Ok(self.timeline.newer().await?),
+            NativeLoad::Latest => self.timeline.latest().await,
+            NativeLoad::Around { seq: at } => self.timeline.around(seq(at)?).await,
+        };
+        self.loaded |= loaded.is_ok();
+        Ok(loaded?)
+    }
+
+    fn state(&self) -> TimelineState {
+        TimelineState {
+            events: self.timeline.items().map(Into::into).collect(),
+            pending: Vec::new(),
+            loaded: self.loaded,
+            has_older: self.timeline.has_older(),
+            has_newer: self.timeline.has_newer(),
+            upto: signed(self.timeline.upto().0),
+            failure: self.failure.clone(),
+        }
+    }
+}
+
+/// Whether a read is worth repeating.
+pub(crate) fn is_temporary(failure: &Failure) -> bool {
+    failure.retryable || failure.outcome_unknown || failure.reason == "NOT_STORED"
+}
+
+/// The wait for a Unix time. It is at most a minute, because timers stand still while a phone sleeps.
+pub(crate) fn until(time_ms: u64) -> Duration {
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    Duration::from_millis(time_ms).saturating_sub(now).clamp(Duration::from_millis(50), Duration::from_secs(60))
+}
+
+struct States {
+    of: Arc<NativeTimeline>,
+    window: watch::Receiver<TimelineState>,
+    outbox: watch::Receiver<VecDeque<String>>,
+    /// Sends that have left the outbox before their event has come, and until when they are shown.
+    echoes: Vec<(PendingSend, Instant)>,
+    last: Option<TimelineState>,
+}
+
+impl States {
+    fn current(&mut self) -> TimelineState {
+        let (withdrawn, client) = (self.outbox.borrow_and_update().clone(), &self.of.session.0.client);
+        let is_here = |send: &sdk::store::PendingSend| {
+            send.conversation == self.of.conversation
+                && self.of.thread.is_none_or(|root| send.options.reply_to == Some(root))
+        };
+        let queued: Vec<PendingSend> = client.pending_sends().into_iter().filter(is_here).map(Into::into).collect();
+        let mut state = self.window.borrow_and_update().clone();
+        let me = client.identity().map_or("", |me| me.user.as_str());
+        let has_event = |id: &str| state.events.iter().any(|event| event.client_id == id && event.sender == me);
+
+        let known: std::collections::HashSet<_> =
+            queued.iter().chain(self.echoes.iter().map(|(send, _)| send)).map(|send| send.client_id.clone()).collect();
+        let shown = self.last.iter().flat_map(|last| &last.pending);
+        let left = shown.filter(|send| send.failure.is_none() && !known.contains(&send.client_id));
+        let now = Instant::now();
+        self.echoes.extend(left.map(|send| (send.clone(), now + ECHO_TIMEOUT)));
+        // The outbox is in order, so an event of a later send means that the window has moved past the earlier ones.
+        let arrived = self.echoes.iter().rposition(|(send, _)| has_event(&send.client_id));
+        self.echoes.drain(..arrived.map_or(0, |last| last + 1));
+        self.echoes.retain(|(send, until)| *until > now && !state.has_newer && !withdrawn.contains(&send.client_id));
+
+        let echoes = self.echoes.iter().map(|(send, _)| send.clone());
+        state.pending = echoes.chain(queued.into_iter().filter(|send| !has_event(&send.client_id))).collect();
+        state
+    }
+}
+
+impl Source for States {
+    async fn next(&mut self) -> Result<Option<NativeItem>> {
+        while self.window.has_changed().is_ok() {
+            let state = self.current();
+            if self.last.as_ref() != Some(&state) {
+                self.last = Some(state.clone());
+                return Ok(Some(NativeItem::OfTimeline { state }));
+            }
+            let expires = self.echoes.first().map(|(_, until)| *until);
+            tokio::select! {
+                _ = self.window.changed() => {}
+                _ = self.outbox.changed() => {}
+                () = sleep_until(expires.unwrap_or_else(Instant::now)), if expires.is_some() => {}
+            }
+        }
+        Ok(None)
+    }
+}
+
+#[derive(uniffi::Object)]
+pub struct NativeTimeline {
+    session: Arc<Session>,
+    conversation: ConversationId,
+    thread: Option<Seq>,
+    requests: mpsc::Sender<Request>,
+    is_at_end: watch::Sender<bool>,
+    window: watch::Receiver<TimelineState>,
+    task: Task<()>,
+}
+
+#[uniffi::export]
+impl NativeClient {
+    pub fn timeline(&self, conversation: String, thread: Option<i64>) -> Result<Arc<NativeTimeline>> {
+        let (core, conversation) = (Arc::clone(self.core()), conversation_id(&conversation)?);
+        core.check_open()?;
+        let (thread, mut options) = (thread.map(seq).transpose()?, TimelineOptions::default());
+        options.thread = thread;
+        let ((requests, requested), (states, window)) = (mpsc::channel(1), watch::channel(TimelineState::default()));
+        let is_at_end = watch::Sender::new(true);
+        let owner = Window {
+            conversation: conversation.clone(),
+            timeline: core.client.timeline(&conversation, options),
+            incoming: core.timelines.subscribe(),
+            is_at_end: is_at_end.subscribe(),
+            loaded: false,
+            failure: None,
+        };
+        let task = Task::spawn(async move {
+            tokio::select! {
+                () = Box::pin(owner.run(requested, &states)) => {}
+                () = core.ended() => {}
+            }
+            Ok(())
+        })?;
+        let session = Arc::clone(&self.session);
+        Ok(Arc::new(NativeTimeline { session, conversation, thread, requests, is_at_end, window, task }))
+    }
+}
+
+#[uniffi::export]
+impl NativeTimeline {
+    pub fn states(self: Arc<Self>) -> Arc<NativeStream> {
+        let states = States {
+            of: Arc::clone(&self),
+            window: self.window.clone(),
+            outbox: self.session.0.outbox.subscribe(),
+            echoes: Vec::new(),
+            last: None,
+        };
+        NativeStream::new(&self.session, states)
+    }
+
+    pub async fn load(&self, load: NativeLoad) -> Result<()> {
+        let (reply, replied) = oneshot::channel();
+        let _ = self.requests.send((load, reply)).await;
+        replied.await.unwrap_or_else(|_| Err(Failure::local("CLOSED", "the timeline is closed").into()))
+    }
+
+    pub fn set_at_end(&self, is_at_end: bool) {
+        self.is_at_end.send_replace(is_at_end);
+    }
+
+    pub fn stop(&self) {
+        self.task.cancel();
+    }
+}

@@ -1,0 +1,200 @@
+package stentor
+
+import kotlinx.coroutines.CancellationException
+import kotlinx.coroutines.CoroutineScope
+import kotlinx.coroutines.Dispatchers
+import kotlinx.coroutines.NonCancellable
+import kotlinx.coroutines.SupervisorJob
+import kotlinx.coroutines.cancel
+import kotlinx.coroutines.flow.Flow
+import kotlinx.coroutines.flow.distinctUntilChanged
+import kotlinx.coroutines.flow.filterIsInstance
+import kotlinx.coroutines.flow.last
+import kotlinx.coroutines.flow.map
+import kotlinx.coroutines.flow.onEach
+import kotlinx.coroutines.flow.transform
+import kotlinx.coroutines.runBlocking
+import kotlinx.coroutines.withContext
+import java.io.File
+import java.util.TimeZone
+
+/** A device's session and store. Any thread can call it, and every failure is a [StentorException]. */
+class StentorClient private constructor(private val native: NativeClient, private val scope: CoroutineScope) :
+    AutoCloseable {
+    companion object {
+        /**
+         * Opens the store and connects in the background, so it needs no network.
+         *
+         * [token] is called before each connection and each file transfer. If it throws, the client tries again.
+         */
+        suspend fun open(options: Options, token: suspend () -> String): StentorClient {
+            val scope = CoroutineScope(SupervisorJob() + Dispatchers.IO)
+            var client: StentorClient? = null
+            try {
+                return withContext(NonCancellable + Dispatchers.IO) {
+                    val roots = if (options.authority == null) platformRoots() else null
+                    val native = await { NativeClient.start(options, roots, Tokens(scope, token)) }
+                    StentorClient(native, scope).also { client = it }
+                }
+            } catch (cancelled: CancellationException) {
+                // Nobody else could release the store.
+                client?.shutDown()
+                throw cancelled
+            }
+        }
+
+        /** Overwrites and deletes a store that no client has open, as after `TOKEN_REVOKED`. */
+        suspend fun deleteStore(path: String): Unit = await { nativeDeleteStore(path) }
+    }
+
+    /** Null until the store's first connection. */
+    val identity: Identity? get() = typed { native.identity() }
+
+    /** Approval of devices, recovery and safety numbers. */
+    val keys: Keys = Keys(native)
+
+    /**
+     * What happens while it is collected. It begins with the state of the connection, and completes at the end of the
+     * session. A collector that falls 256 changes behind holds up all flows of the client.
+     */
+    val changes: Flow<Change> = items(native::changes).transform { batch ->
+        (batch as NativeItem.OfChanges).changes.forEach { emit(it) }
+    }
+
+    /** The state of the connection, and then each new one. */
+    val connection: Flow<Connection> =
+        changes.filterIsInstance<Change.ConnectionChanged>().map { it.connection }.distinctUntilChanged()
+
+    /** The first [limit] conversations: from the store at once, and then after each change. */
+    fun inbox(filter: InboxFilter = InboxFilter.ALL, limit: Int = 50): Flow<Inbox> =
+        items { native.inbox(filter, limit) }.map { (it as NativeItem.OfInbox).inbox }
+
+    /** Opens a conversation for a screen, or only the replies to the event [thread]. Close it with the screen. */
+    fun timeline(conversation: String, thread: Long? = null): Timeline =
+        Timeline(typed { native.timeline(conversation, thread) })
+
+    /** Returns the id of the direct conversation with a user, which it creates if there is none. */
+    suspend fun direct(user: String, encrypted: Boolean = false): String =
+        await { native.create(ConversationKind.DIRECT, listOf(user), null, encrypted) }
+
+    /** Creates a group of the user and the [participants], and returns its id. */
+    suspend fun createGroup(participants: List<String>, title: String? = null, encrypted: Boolean = false): String =
+        await { native.create(ConversationKind.GROUP, participants, title?.wellFormed(), encrypted) }
+
+    /** Encrypts all later messages of a conversation. This cannot be undone. */
+    suspend fun enableEncryption(conversation: String): Unit = await { native.enableEncryption(conversation) }
+
+    /** Returns the message's client id when it is on disk. It then arrives once and in order, also after a restart. */
+    suspend fun enqueue(conversation: String, message: Message): String =
+        await { native.enqueue(conversation, message.wellFormed()) }
+
+    /** Like [enqueue], and waits for the server, without a timeout. Cancelling the wait does not take the send back. */
+    suspend fun send(conversation: String, message: Message): Sent =
+        await { native.send(conversation, message.wellFormed()) }
+
+    /** The outbox, with the sends of earlier runs and those that have failed. */
+    suspend fun pendingSends(): List<PendingSend> = await { native.pendingSends() }
+
+    /** Removes a send that has failed or has not started, and returns whether it did. */
+    suspend fun cancelSend(clientId: String): Boolean = await { native.cancelSend(clientId) }
+
+    /** Waits until all sends so far have a result. */
+    suspend fun flush(): Unit = await { native.flush() }
+
+    /** Replaces the content, entities and fields of one of the user's messages. */
+    suspend fun edit(conversation: String, seq: Long, message: Message): Unit =
+        await { native.edit(conversation, seq, message.wellFormed()) }
+
+    /** Deletes a message for everyone. */
+    suspend fun delete(conversation: String, seq: Long): Unit = await { native.delete(conversation, seq) }
+
+    /** Adds the user's reaction, such as an emoji. */
+    suspend fun react(conversation: String, seq: Long, reaction: String): Unit =
+        await { native.react(conversation, seq, reaction) }
+
+    /** Removes the user's reaction. */
+    suspend fun unreact(conversation: String, seq: Long, reaction: String): Unit =
+        await { native.unreact(conversation, seq, reaction) }
+
+    /** Marks the events up to [seq] as read, also offline. */
+    fun read(conversation: String, seq: Long): Unit = typed { native.read(conversation, seq) }
+
+    /** Call it at each keystroke. At most one signal leaves in 3 s. */
+    fun typing(conversation: String): Unit = typed { native.typing(conversation) }
+
+    /** Stores an unsent text for all of the user's devices. An empty one removes the draft. */
+    suspend fun setDraft(conversation: String, text: String): Unit =
+        await { native.setDraft(conversation, text.wellFormed()) }
+
+    /** Selects whose presence [changes] reports. It replaces the last selection, and survives reconnects. */
+    suspend fun watchPresence(conversations: List<String>, users: List<String> = emptyList()): Unit =
+        await { native.watchPresence(conversations, users) }
+
+    /** Sets the user's presence. `ONLINE` leaves it to the user's devices. */
+    suspend fun setPresence(state: PresenceState, text: String = ""): Unit =
+        await { native.setPresence(state, text.wellFormed()) }
+
+    /** Uploads a file, and returns its id for [Message.files]. */
+    suspend fun upload(
+        conversation: String,
+        file: File,
+        upload: Upload = Upload(file.name),
+        onProgress: (TransferProgress) -> Unit = {},
+    ): String = transfer(onProgress) { native.upload(conversation, NativeContent.AtPath(file.path), upload) }
+
+    /** Uploads bytes, and returns their id for [Message.files]. */
+    suspend fun upload(
+        conversation: String,
+        bytes: ByteArray,
+        upload: Upload,
+        onProgress: (TransferProgress) -> Unit = {},
+    ): String = transfer(onProgress) { native.upload(conversation, NativeContent.InMemory(bytes), upload) }
+
+    /** Downloads and decrypts a file. [target] is replaced only when the download is complete. */
+    suspend fun download(conversation: String, id: String, target: File, onProgress: (TransferProgress) -> Unit = {}) {
+        transfer(onProgress) { native.download(conversation, id, target.path) }
+    }
+
+    /** Downloads and decrypts the thumbnail of a file. */
+    suspend fun thumbnail(conversation: String, id: String): ByteArray = await { native.thumbnail(conversation, id) }
+
+    /** The names and sizes of files. Those that are deleted or hidden are left out. */
+    suspend fun files(conversation: String, ids: List<String>): List<FileInfo> =
+        await { native.files(conversation, ids) }
+
+    /** Sets this device's push token. Call it at each start, and when the token changes. */
+    suspend fun registerPush(
+        provider: PushProvider,
+        token: String,
+        timeZone: String = TimeZone.getDefault().id,
+    ): Unit = await { native.registerPush(provider, token, "", timeZone) }
+
+    /** Removes this device's push token. */
+    suspend fun unregisterPush(): Unit = await { native.unregisterPush() }
+
+    /** Calls any unary method, such as `Conversations/Show`, with the API's JSON. Its offsets count UTF-8 bytes. */
+    suspend fun call(method: String, json: String = "{}"): String = await { native.call(method, json) }
+
+    /** In the foreground, the client finds a dead connection sooner, and the user is not shown as away. */
+    fun setForeground(isForeground: Boolean): Unit = typed { native.setForeground(isForeground) }
+
+    /** Connects anew at once. Call it when the network changes. */
+    fun reconnect(): Unit = typed { native.reconnect() }
+
+    /** Revokes the token, closes the client and deletes its store. Offline, it deletes the store and then throws. */
+    suspend fun signOut(): Unit = await { native.signOut() }
+
+    /** Ends the session, and returns when the store is released. Unsent messages stay in it. */
+    suspend fun shutDown() {
+        scope.cancel()
+        withContext(NonCancellable) { await { native.shutDown() } }
+    }
+
+    /** Like [shutDown], but it blocks the thread. */
+    override fun close(): Unit = runBlocking { shutDown() }
+
+    private suspend fun transfer(onProgress: (TransferProgress) -> Unit, start: () -> NativeStream): String {
+        val last = items(start).onEach { if (it is NativeItem.OfTransfer) onProgress(it.progress) }.last()
+        return (last as NativeItem.Transferred).id
+    }
+}

@@ -1,0 +1,241 @@
+import Foundation
+
+private final class Tokens: NativeTokenSource {
+  let token: @Sendable () async throws -> String
+
+  init(_ token: @escaping @Sendable () async throws -> String) {
+    self.token = token
+  }
+
+  func request(_ reply: NativeTokenReply) {
+    Task {
+      do { reply.succeed(try await token()) } catch { reply.fail("\(error)") }
+    }
+  }
+}
+
+/// A device's session and store. Any task can call it, and every failure is a `StentorError`.
+public final class StentorClient: Sendable {
+  private let native: NativeClient
+
+  /// Opens the store and connects in the background, so it needs no network.
+  ///
+  /// `token` is called before each connection and each file transfer. If it throws, the client tries again.
+  public init(_ options: Options, token: @escaping @Sendable () async throws -> String) async throws {
+    native = try await cancellable { try await NativeClient.start(options, nil, Tokens(token)) }
+  }
+
+  /// Overwrites and deletes a store that no client has open, as after `TOKEN_REVOKED`.
+  public static func deleteStore(atPath path: String) async throws {
+    try await cancellable { try await nativeDeleteStore(path) }
+  }
+
+  /// Nil until the store's first connection.
+  public var identity: Identity? { native.identity() }
+
+  /// Approval of devices, recovery and safety numbers.
+  public var keys: Keys { Keys(native: native) }
+
+  /// What happens during the loop. It begins with the state of the connection. A loop that falls 256 changes behind
+  /// holds up all streams of the client.
+  public var changes: Updates<Change> {
+    Updates(open: { self.native.changes() }) { if case .ofChanges(let changes) = $0 { changes } else { [] } }
+  }
+
+  /// The state of the connection, and then each new one.
+  public var connection: Updates<Connection> {
+    let all = changes
+    return Updates(open: all.open) { item in
+      all.elements(item).compactMap { if case .connectionChanged(let state) = $0 { state } else { nil } }
+    }
+  }
+
+  /// The first `limit` conversations: from the store at once, and then after each change.
+  public func inbox(_ filter: InboxFilter = .all, limit: Int = 50) -> Updates<Inbox> {
+    Updates(open: { try self.native.inbox(filter, Int32(clamping: limit)) }) {
+      if case .ofInbox(let inbox) = $0 { [inbox] } else { [] }
+    }
+  }
+
+  /// Opens a conversation for a screen, or only the replies to the event `thread`.
+  public func timeline(_ conversation: String, thread: Int64? = nil) throws -> Timeline {
+    Timeline(try typed { try native.timeline(conversation, thread) })
+  }
+
+  /// Returns the id of the direct conversation with a user, which it creates if there is none.
+  public func direct(with user: String, encrypted: Bool = false) async throws -> String {
+    try await cancellable { try await self.native.create(.direct, [user], nil, encrypted) }
+  }
+
+  /// Creates a group of the user and the others, and returns its id.
+  public func createGroup(with users: [String], title: String? = nil, encrypted: Bool = false) async throws -> String {
+    try await cancellable { try await self.native.create(.group, users, title, encrypted) }
+  }
+
+  /// Encrypts all later messages of a conversation. This cannot be undone.
+  public func enableEncryption(in conversation: String) async throws {
+    try await cancellable { try await self.native.enableEncryption(conversation) }
+  }
+
+  /// Returns the message's client id when it is on disk. It then arrives once and in order, also after a restart.
+  @discardableResult
+  public func enqueue(_ message: Message, to conversation: String) async throws -> String {
+    try await cancellable { try await self.native.enqueue(conversation, message) }
+  }
+
+  /// Like `enqueue`, and waits for the server, without a timeout. Cancelling the wait does not take the send back.
+  @discardableResult
+  public func send(_ message: Message, to conversation: String) async throws -> Sent {
+    try await cancellable { try await self.native.send(conversation, message) }
+  }
+
+  /// The outbox, with the sends of earlier runs and those that have failed.
+  public func pendingSends() async throws -> [PendingSend] {
+    try await cancellable { try await self.native.pendingSends() }
+  }
+
+  /// Removes a send that has failed or has not started, and returns whether it did.
+  @discardableResult
+  public func cancelSend(clientId: String) async throws -> Bool {
+    try await cancellable { try await self.native.cancelSend(clientId) }
+  }
+
+  /// Waits until all sends so far have a result.
+  public func flush() async throws {
+    try await cancellable { try await self.native.flush() }
+  }
+
+  /// Replaces the content, entities and fields of one of the user's messages.
+  public func edit(_ seq: Int64, in conversation: String, to message: Message) async throws {
+    try await cancellable { try await self.native.edit(conversation, seq, message) }
+  }
+
+  /// Deletes a message for everyone.
+  public func delete(_ seq: Int64, in conversation: String) async throws {
+    try await cancellable { try await self.native.delete(conversation, seq) }
+  }
+
+  /// Adds the user's reaction, such as an emoji.
+  public func react(_ reaction: String, to seq: Int64, in conversation: String) async throws {
+    try await cancellable { try await self.native.react(conversation, seq, reaction) }
+  }
+
+  /// Removes the user's reaction.
+  public func unreact(_ reaction: String, to seq: Int64, in conversation: String) async throws {
+    try await cancellable { try await self.native.unreact(conversation, seq, reaction) }
+  }
+
+  /// Marks the events up to `seq` as read, also offline.
+  public func read(upTo seq: Int64, in conversation: String) throws {
+    try typed { try native.read(conversation, seq) }
+  }
+
+  /// Call it at each keystroke. At most one signal leaves in 3 s.
+  public func typing(in conversation: String) throws {
+    try typed { try native.typing(conversation) }
+  }
+
+  /// Stores an unsent text for all of the user's devices. An empty one removes the draft.
+  public func setDraft(_ text: String, in conversation: String) async throws {
+    try await cancellable { try await self.native.setDraft(conversation, text) }
+  }
+
+  /// Selects whose presence `changes` reports. It replaces the last selection, and survives reconnects.
+  public func watchPresence(in conversations: [String], users: [String] = []) async throws {
+    try await cancellable { try await self.native.watchPresence(conversations, users) }
+  }
+
+  /// Sets the user's presence. `online` leaves it to the user's devices.
+  public func setPresence(_ state: PresenceState, text: String = "") async throws {
+    try await cancellable { try await self.native.setPresence(state, text) }
+  }
+
+  /// Uploads a file, and returns its id for `Message.files`.
+  public func upload(
+    _ file: URL, as upload: Upload? = nil, to conversation: String,
+    onProgress: @Sendable (TransferProgress) -> Void = { _ in }
+  ) async throws -> String {
+    let upload = upload ?? Upload(name: file.lastPathComponent)
+    return try await transfer(onProgress) { try self.native.upload(conversation, .atPath(path: file.path), upload) }
+  }
+
+  /// Uploads bytes, and returns their id for `Message.files`.
+  public func upload(
+    _ data: Data, as upload: Upload, to conversation: String,
+    onProgress: @Sendable (TransferProgress) -> Void = { _ in }
+  ) async throws -> String {
+    try await transfer(onProgress) { try self.native.upload(conversation, .inMemory(bytes: data), upload) }
+  }
+
+  /// Downloads and decrypts a file. `target` is replaced only when the download is complete.
+  public func download(
+    _ id: String, in conversation: String, to target: URL,
+    onProgress: @Sendable (TransferProgress) -> Void = { _ in }
+  ) async throws {
+    _ = try await transfer(onProgress) { try self.native.download(conversation, id, target.path) }
+  }
+
+  /// Downloads and decrypts the thumbnail of a file.
+  public func thumbnail(of id: String, in conversation: String) async throws -> Data {
+    try await cancellable { try await self.native.thumbnail(conversation, id) }
+  }
+
+  /// The names and sizes of files. Those that are deleted or hidden are left out.
+  public func files(_ ids: [String], in conversation: String) async throws -> [FileInfo] {
+    try await cancellable { try await self.native.files(conversation, ids) }
+  }
+
+  /// Sets this device's push token. Call it at each start, and when the token changes.
+  public func registerPush(
+    _ provider: PushProvider, token: String, voipToken: String = "", timeZone: TimeZone = .current
+  ) async throws {
+    try await cancellable { try await self.native.registerPush(provider, token, voipToken, timeZone.identifier) }
+  }
+
+  /// The same with the tokens as APNs and PushKit give them.
+  public func registerPush(deviceToken: Data, voipToken: Data = Data(), sandbox: Bool) async throws {
+    let hex = { (token: Data) in token.map { String(format: "%02x", $0) }.joined() }
+    try await registerPush(sandbox ? .apnsSandbox : .apns, token: hex(deviceToken), voipToken: hex(voipToken))
+  }
+
+  /// Removes this device's push token.
+  public func unregisterPush() async throws {
+    try await cancellable { try await self.native.unregisterPush() }
+  }
+
+  /// Calls any unary method, such as `Conversations/Show`, with the API's JSON. Its offsets count UTF-8 bytes.
+  @discardableResult
+  public func call(_ method: String, json: String = "{}") async throws -> String {
+    try await cancellable { try await self.native.call(method, json) }
+  }
+
+  /// In the foreground, the client finds a dead connection sooner, and the user is not shown as away.
+  public func setForeground(_ isForeground: Bool) {
+    native.setForeground(isForeground)
+  }
+
+  /// Connects anew at once. Call it when the network changes.
+  public func reconnect() {
+    native.reconnect()
+  }
+
+  /// Revokes the token, closes the client and deletes its store. Offline, it deletes the store and then throws.
+  public func signOut() async throws {
+    do { try await native.signOut() } catch { throw StentorError(error) }
+  }
+
+  /// Ends the session, and returns when the store is released. Unsent messages stay in it.
+  public func close() async {
+    try? await native.shutDown()
+  }
+
+  private func transfer(
+    _ onProgress: (TransferProgress) -> Void, start: @escaping @Sendable () throws -> NativeStream
+  ) async throws -> String {
+    for try await item in Updates(open: start, elements: { [$0] }) {
+      if case .ofTransfer(let progress) = item { onProgress(progress) }
+      if case .transferred(let id) = item { return id }
+    }
+    throw CancellationError()
+  }
+}

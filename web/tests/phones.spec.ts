@@ -1,0 +1,149 @@
+// The Kotlin SDK from its jar, in an empty Maven project. The scenarios are in clients/kotlin/consumer.
+
+import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { promisify } from "node:util";
+import type { JsonValue } from "@bufbuild/protobuf";
+import { expect } from "@playwright/test";
+import { byHttp, runCases } from "./support/cases.js";
+import { Cluster } from "./support/cluster.js";
+import { documented, ROOT } from "./support/docs.js";
+import { openPage, setPolicy, test, textsIn } from "./support/encrypted.js";
+
+let cluster: Cluster;
+let classPath: string;
+const running: ChildProcess[] = [];
+
+test.beforeAll(async () => {
+  test.setTimeout(900_000);
+  classPath = (await promisify(execFile)(join(ROOT, "scripts/phones.sh"), ["kotlin"])).stdout.trim();
+  cluster = await Cluster.up();
+  mkdirSync(join(cluster.dir, "kotlin"));
+});
+
+test.afterEach(() => {
+  for (const child of running.splice(0)) child.kill("SIGKILL");
+});
+
+test.afterAll(() => cluster?.down());
+
+interface Program {
+  write(line: string): void;
+  /** The next line that it prints. */
+  line(): Promise<string>;
+  /** Ends its input, and expects it to exit by itself without an error. */
+  finished(): Promise<void>;
+  kill(): Promise<void>;
+}
+
+/** Starts a JVM with a token for each `user_device`. */
+async function java(main: string[], devices: string[], more: Record<string, string> = {}): Promise<Program> {
+  const env: NodeJS.ProcessEnv = { ...process.env, GATEWAY: new URL(cluster.url()).host, CA: cluster.file.ca, ...more };
+  for (const name of devices) env[name] = await cluster.token(...(name.split("_") as [string, string]));
+  const flags = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dfile.encoding=UTF-8", "-Dstdout.encoding=UTF-8"];
+  const cwd = join(cluster.dir, "kotlin");
+  const child = spawn("java", [...flags, `-Djna.tmpdir=${cwd}`, "-cp", classPath, ...main], { cwd, env });
+  running.push(child);
+  let errors = "";
+  child.stderr.on("data", (text) => {
+    errors += text;
+  });
+  const closed = once(child, "close");
+  const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
+  return {
+    write: (line) => child.stdin.write(`${line}\n`),
+    async line() {
+      const { done, value } = await lines.next();
+      if (done) throw new Error(`the program has ended with ${await closed}: ${errors}`);
+      return value;
+    },
+    async finished() {
+      child.stdin.end();
+      expect((await closed)[0], errors).toBe(0);
+    },
+    async kill() {
+      child.kill("SIGKILL");
+      await closed;
+    },
+  };
+}
+
+function scenario(name: string, devices: string[], env?: Record<string, string>): Promise<Program> {
+  return java(["checks.MainKt", name], devices, env);
+}
+
+test("the documented example runs as printed", async () => {
+  const example = await java(["ExampleKt"], [], { TOKEN: await cluster.token("ann", "phone") });
+  expect(`${await example.line()}\n`).toBe(documented("Kotlin", "text", "phones"));
+  await example.finished();
+});
+
+test("the table of cases through Kotlin", async () => {
+  const device = await scenario("calls", ["ann_kotlin"]);
+  const count = await runCases(cluster, "kotlin", /^$/, async (call, request): Promise<JsonValue> => {
+    device.write(`${call} ${JSON.stringify(request)}`);
+    return JSON.parse(await device.line());
+  });
+  expect(count).toBeGreaterThan(400);
+  await device.finished();
+});
+
+test("two users do the daily work", async () => {
+  await (await scenario("daily", ["carol_phone", "dave_phone", "dave_tablet"])).finished();
+});
+
+test("bad input, throwing callbacks and calls after close give typed errors", async () => {
+  await (await scenario("misuse", ["erin_phone", "fred_phone"])).finished();
+});
+
+test("100 sends that are queued offline survive two kills, and arrive once and in order", async () => {
+  const old = ["old 1", "old 2", "old 3"];
+  await cluster.run("conversation", "create", "--id=trip", "--participant=olga", "--user=pete");
+  await cluster.send("pete", "trip", old);
+  await (await scenario("online", ["olga_phone"])).finished();
+
+  const dead = createServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
+  await once(dead.unref(), "listening");
+  const offline = await scenario("offline", [], { GATEWAY: `wss://127.0.0.1:${(dead.address() as AddressInfo).port}` });
+  expect(await offline.line()).toBe("queued");
+  await offline.kill();
+  dead.close();
+
+  const sending = await scenario("drain", ["olga_phone"]);
+  expect(await sending.line()).toBe("sending");
+  await sending.kill();
+  await (await scenario("drain", ["olga_phone"])).finished();
+
+  const request = { conversation: "trip", messagesOnly: true, linearizable: true, limit: 250 };
+  const page = await byHttp(cluster.url(), await cluster.token("pete"), "Messages/History", request);
+  const texts = (page as { events: { text: string }[] }).events.map(({ text }) => text);
+  expect(texts).toEqual([...old, ...Array.from({ length: 100 }, (_, index) => `queued ${index + 1}`)]);
+});
+
+// It comes last, because it sets the app's policy.
+test("Kotlin and a browser exchange encrypted messages and files", async ({ newBrowser }) => {
+  await setPolicy(cluster, "allow");
+  const token = await cluster.token("webb");
+  const page = await openPage(await newBrowser(), cluster.url(), token);
+  const phone = await scenario("encrypted", ["kim_phone", "kim_tablet", "kim_spare"]);
+  const conversation = "direct/kim/webb";
+  await expect.poll(() => textsIn(page, conversation).catch(String)).toEqual(["🔒 from Kotlin"]);
+  const received = await page.evaluate(async (conversation) => {
+    const [event] = (await client.history({ conversation, messagesOnly: true })).events;
+    const file = await stentor.downloadFile(client, conversation, event?.files[0]?.id ?? "");
+    const { id } = await stentor.uploadFile(client, conversation, new File(["a secret reply"], "reply.txt"));
+    const entities = [{ kind: stentor.EntityKind.ITALIC, start: 14, length: 7 }];
+    await client.send(conversation, { text: "🔑 from the browser", entities, files: [id] });
+    const { number } = await stentor.keysOf(client).getSafetyNumber({ user: "kim" });
+    return { file: await file.text(), bold: event?.entities.map(({ start, length }) => [start, length]), number };
+  }, conversation);
+  expect(received).toEqual({ file: "a secret file", bold: [[10, 6]], number: await phone.line() });
+  await phone.finished();
+
+  const stored = await byHttp(cluster.url(), token, "Messages/History", { conversation, messagesOnly: true });
+  expect(stored).toMatchObject({ events: [{ contentType: "message/mls" }, { contentType: "message/mls" }] });
+});
