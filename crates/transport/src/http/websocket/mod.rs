@@ -1,6 +1,7 @@
 //! Client frames over WebSocket, for browsers and networks that block UDP. The bytes are those of a QUIC stream. A gateway's
 //! messages contain whole frames, while a device may split frames anywhere. Message size is bounded.
 
+mod paced;
 #[cfg(feature = "server")]
 mod server;
 
@@ -8,8 +9,11 @@ use std::{convert::Infallible, future::pending, io, time::Duration};
 
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};
+pub(crate) use paced::Paced;
 #[cfg(feature = "server")]
 pub use server::beside;
+#[cfg(feature = "server")]
+pub(crate) use server::handshake;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     sync::mpsc,
@@ -60,7 +64,7 @@ pub async fn connect(to: &Address, tls: &ClientTls) -> io::Result<(FrameWriter, 
     Ok((writer, reader))
 }
 
-fn limits(message_bytes: usize) -> WebSocketConfig {
+pub(crate) fn limits(message_bytes: usize) -> WebSocketConfig {
     let config = WebSocketConfig::default().read_buffer_size(READ_BYTES);
     config.max_message_size(Some(message_bytes)).max_frame_size(Some(message_bytes))
 }
@@ -74,7 +78,7 @@ fn frames<S>(
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let (mut sink, mut stream) = socket.split();
+    let (mut sink, mut stream) = Paced::new(socket).split();
     let (output, mut written) = mpsc::channel(MESSAGES);
     let (received, input) = mpsc::channel(MESSAGES);
     let (writer, reader) = piped(output, input);

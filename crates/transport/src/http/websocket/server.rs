@@ -37,22 +37,27 @@ where
     Routes::from(routes.into_axum_router().route(PATH, get(connect)))
 }
 
-fn accept<F, S>(mut request: Request<Body>, origins: &Origins, serve: F) -> Result<Response<Body>, Refused>
-where
-    F: FnOnce(FrameWriter, FrameReader) -> S + Send + 'static,
-    S: Future<Output = ()> + Send + 'static,
-{
+/// Checks the origin and the headers of an upgrade, and returns its response.
+pub(crate) fn handshake(request: &Request<Body>, origins: &Origins) -> Result<Response<Body>, Refused> {
     if !origins.allow(origins::host(request.uri(), request.headers()), request.headers()) {
         let refusal = Reason::PermissionDenied.with("pages of this origin may not connect: see `origins`");
         return Err(Refused::new(StatusCode::FORBIDDEN, refusal));
     }
-    let response = create_response_with_body(&request, Body::empty).map_err(|why| {
+    create_response_with_body(request, Body::empty).map_err(|why| {
         let from = request.extensions().get::<TcpConnectInfo>().and_then(TcpConnectInfo::remote_addr);
         let cause = format_args!("{why}; a proxy must use HTTP/1.1 and pass the headers `Upgrade` and `Connection`");
         log_refusal(admission::Refused::Upgrade, from, cause);
         let refusal = Reason::Malformed.with(format!("devices connect here by WebSocket: {why}"));
         Refused::new(StatusCode::BAD_REQUEST, refusal)
-    })?;
+    })
+}
+
+fn accept<F, S>(mut request: Request<Body>, origins: &Origins, serve: F) -> Result<Response<Body>, Refused>
+where
+    F: FnOnce(FrameWriter, FrameReader) -> S + Send + 'static,
+    S: Future<Output = ()> + Send + 'static,
+{
+    let response = handshake(&request, origins)?;
     let upgraded = hyper::upgrade::on(&mut request);
     tokio::spawn(async move {
         let stream = match upgraded.await {
