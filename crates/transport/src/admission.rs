@@ -53,6 +53,11 @@ impl Admission {
         self.proxies.iter().any(|network| network.contains(&address.to_canonical()))
     }
 
+    /// What limits per address count a client as. `None` for a trusted proxy that has named no client.
+    pub fn client(&self, from: SocketAddr) -> Option<IpAddr> {
+        (!self.is_proxy(from.ip())).then(|| subscriber(from.ip()))
+    }
+
     /// Counts a connection, or logs its refusal. The address must be validated: a forged one would use up another's share.
     pub fn admit(&self, from: SocketAddr) -> Option<Permit> {
         // A proxy that names no client carries the connections of many.

@@ -29,6 +29,7 @@ cfg_if::cfg_if! {
         pub mod line;
         pub mod rtc;
         mod sealed;
+        pub mod xmpp;
 
         pub use self::auth::{for_app, join_token, jwks, revoked::erased_name, suspended, token, token_rules};
         pub use self::auth::{payment, sign_in_code, sign_out, webhook};

@@ -182,7 +182,7 @@ impl Calls {
 }
 
 /// An accepted stream with a write timeout. It holds the connection's permit, also after an upgrade to WebSocket.
-pub(super) struct Guarded<S> {
+pub(crate) struct Guarded<S> {
     stream: S,
     /// Runs while a write is pending.
     stalled: Option<Pin<Box<Sleep>>>,
@@ -190,7 +190,7 @@ pub(super) struct Guarded<S> {
 }
 
 impl<S: Unpin> Guarded<S> {
-    pub(super) fn new(stream: S, permit: Permit) -> Self {
+    pub(crate) fn new(stream: S, permit: Permit) -> Self {
         Self { stream, stalled: None, _permit: permit }
     }
 

@@ -45,10 +45,10 @@ pub(super) const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
 /// A bundle of 32 KiB and its neighbours fit in one frame.
 pub(super) const MAX_FRAME_BYTES: u32 = 128 * 1024;
 /// File descriptors are the bound of a process (20,000); this leaves room for files.
-const MAX_CONNECTIONS: usize = 8_192;
+pub(crate) const MAX_CONNECTIONS: usize = 8_192;
 
 /// From accepting a connection to the end of TLS.
-const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// A client asks its server for a sign of life this often…
 const CLIENT_PING_EVERY: Duration = Duration::from_secs(2);
 /// …and gives the connection up after this long without one. Longer than a bad fsync, shorter than a patience.
@@ -173,7 +173,7 @@ async fn serve_connection(stream: ByteStream, acceptor: TlsAcceptor, port: Port,
 }
 
 /// Finds the client's address, behind a trusted proxy in its PROXY header, and counts the connection.
-async fn admit_client(stream: &mut TcpStream, admission: &Admission) -> Option<(TcpConnectInfo, Permit)> {
+pub(crate) async fn admit_client(stream: &mut TcpStream, admission: &Admission) -> Option<(TcpConnectInfo, Permit)> {
     let mut address = stream.connect_info();
     let peer = address.remote_addr?;
     if admission.is_proxy(peer.ip()) && proxy_header::is_sent(stream).await {

@@ -6,10 +6,10 @@ pub mod websocket;
 
 cfg_if::cfg_if! {
     if #[cfg(feature = "server")] {
-        mod accept;
+        pub(crate) mod accept;
         pub mod assets;
         pub mod connect;
-        mod connection;
+        pub(crate) mod connection;
         pub mod fetch;
         pub mod file_route;
         pub mod prefix_route;

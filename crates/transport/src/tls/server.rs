@@ -19,6 +19,7 @@ use super::{
 use crate::config::beside;
 
 const ALPN_HTTP1: &[u8] = b"http/1.1";
+const ALPN_XMPP: &[u8] = b"xmpp-client";
 static ANYBODY: &[&SupportedProtocolVersion] = &[&rustls::version::TLS13, &rustls::version::TLS12];
 
 /// Where a node's keys lie: PEM files.
@@ -144,6 +145,15 @@ impl Credentials {
         let mut tls = ServerTls::new(self, ANYBODY, ALPN_GRPC, |builder| builder.with_no_client_auth())?;
         Arc::make_mut(&mut tls.config).alpn_protocols.push(ALPN_HTTP1.to_vec());
         Ok(tls.with_public(self))
+    }
+
+    /// For XMPP clients. They get the public certificate if there is one, since not all of them name a host.
+    pub fn xmpp_server(&self) -> Result<ServerTls, TlsError> {
+        let mut tls = ServerTls::new(self, ANYBODY, ALPN_XMPP, |builder| builder.with_no_client_auth())?;
+        if let Some(public) = self.public.clone() {
+            Arc::make_mut(&mut tls.config).cert_resolver = public;
+        }
+        Ok(tls)
     }
 
     /// For devices, who present a token instead of a certificate.

@@ -131,6 +131,8 @@ pub enum Output<S, R> {
     PresenceEnded(v1::Refusal),
     /// Watched users whose profiles have changed.
     Profiles(Vec<String>),
+    /// The versions of the user's contacts and invitations: at first, then after each change.
+    Contacts(v1::ContactsChanged),
     /// A send is decided.
     Answered {
         /// Whose.

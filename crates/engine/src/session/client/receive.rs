@@ -55,6 +55,9 @@ impl<S, R> DeviceSession<S, R> {
             }
             (Phase::Open, ServerFrame::PresenceChanged(told)) => self.outputs.push_back(Output::Presence(told.users)),
             (Phase::Open, ServerFrame::ProfilesChanged(told)) => self.outputs.push_back(Output::Profiles(told.users)),
+            (Phase::Open, ServerFrame::ContactsChanged(told)) if self.config.with_contacts => {
+                self.outputs.push_back(Output::Contacts(told));
+            }
             _ => return Err(Violation::UnexpectedFrame(kind)),
         }
         Ok(())
@@ -88,7 +91,8 @@ impl<S, R> DeviceSession<S, R> {
 
     /// The one resume frame of a connection, and behind it what waited for one.
     fn resume(&mut self, now: u64) {
-        let mut resume = v1::Resume { only_listed: self.config.only_listed, ..Default::default() };
+        let (only_listed, with_contacts) = (self.config.only_listed, self.config.with_contacts);
+        let mut resume = v1::Resume { only_listed, with_contacts, ..Default::default() };
         let mut from_head = Vec::new();
         for conversation in self.conversations.values_mut() {
             let Some(stream) = &conversation.stream else { continue };

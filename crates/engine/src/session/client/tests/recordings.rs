@@ -168,6 +168,7 @@ fn told(output: &Output<u64, u64>) -> Option<String> {
         Output::Presence(_) => "presence".into(),
         Output::PresenceEnded(_) => "presenceEnded".into(),
         Output::Profiles(_) => "profiles".into(),
+        Output::Contacts(_) => "contacts".into(),
         Output::GoAway => "goAway".into(),
         Output::Leave => "leave".into(),
         Output::Final(_) => "final".into(),
