@@ -37,6 +37,7 @@ help:
 	@echo "make push-test     notify a group of 10,000, and count the log entries"
 	@echo "make calls-test    the browser tests of calls, also those through a real LiveKit, which it builds once"
 	@echo "make bots-test     bots on python-telegram-bot and grammY; the time that Telegram's Bot API adds to a send"
+	@echo "make backends-test the Go and Python SDKs from a git URL; all backend SDKs at a gateway that goes silent"
 	@echo "make xmpp-test     aioxmpp's tests against Stentor and Prosody; three XMPP clients through 10 killed gateways each"
 	@echo "make encryption-test  20 encrypting devices under kills; the times to send, add and join at up to 500 devices"
 	@echo "make phones-test   compile and run the Swift SDK in a Debian 13 root, as root; it downloads the compiler once"
@@ -110,6 +111,7 @@ soak: setup
 	@$(MAKE) calls-test
 	@$(MAKE) bots-test
 	@$(MAKE) xmpp-test
+	@$(MAKE) backends-test
 	@$(MAKE) encryption-test
 	@$(MAKE) phones-test
 	@$(MAKE) presence-test
@@ -176,6 +178,10 @@ bots-test: $(if $(STENTOR_BIN),,build)
 	  STENTOR_BIN=$(or $(STENTOR_BIN),$(DIST)) STENTOR_FIGURES=1 scripts/web.sh browser telegram.spec $(ARGS)
 	@. scripts/env.sh && STENTOR_BIN=$(or $(STENTOR_BIN),$(DIST)) STENTOR_FIGURES=1 scripts/web.sh browser bot-webhooks.spec
 	@scripts/cargo.sh test --test cli -- --ignored --nocapture --test-threads 1 bot_inbox
+
+.PHONY: backends-test
+backends-test: setup
+	@scripts/backends.sh soak $(ARGS)
 
 .PHONY: xmpp-test
 xmpp-test: $(if $(STENTOR_BIN),,dev)

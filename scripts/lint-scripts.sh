@@ -1,17 +1,20 @@
 #!/usr/bin/env bash
-# Lints and type-checks the shell, Python and Go files, except those in scripts/lint-exempt.txt.
+# Lints and type-checks the shell, Python and Go files, except generated ones and those in scripts/lint-exempt.txt.
 # A language's tools are installed when it has a file to check.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . scripts/steps.sh
 
-python_tools=(ruff==0.17.8 mypy==2.5.0)
+# With the types of what clients/python imports.
+python_tools=(ruff==0.17.8 mypy==2.5.0 types-grpcio==1.85.0.20261028 types-protobuf==7.37.0.20261223
+  googleapis-common-protos==1.76.0 PyJWT==2.15.1 cryptography==51.0.1)
 staticcheck=honnef.co/go/tools/cmd/staticcheck@v0.8.2
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/stentor/tools
 
 # Tracked and new files that match a pattern.
 files() {
-  git ls-files --cached --others --exclude-standard "$1" | grep -vxFf scripts/lint-exempt.txt |
+  git ls-files --cached --others --exclude-standard "$1" ':(exclude,attr:linguist-generated)' |
+    grep -vxFf scripts/lint-exempt.txt |
     while read -r file; do [ ! -f "$file" ] || echo "$file"; done
 }
 

@@ -60,12 +60,13 @@ export class Subscription implements AsyncIterable<SubscribeResponse> {
           timeoutMs: SILENCE_MS,
           signal,
         })) {
-          failures = new Failures(this.caller);
           if (bytes.length === 0) continue;
           const response = decode(SubscribeResponseSchema, bytes);
+          if (response.refusal?.retryable) throw new CallError(response.refusal);
+          if (response.upToDate || response.events.length > 0) failures = new Failures(this.caller);
           this.#advance(response);
           yield response;
-          if (signal?.aborted || (response.refusal && this.#request.conversation)) return;
+          if (signal?.aborted) return;
         }
         throw disconnected("the gateway has ended the stream", false);
       } catch (error) {

@@ -1,0 +1,125 @@
+package stentor
+
+import (
+	"context"
+	"iter"
+	"sync"
+	"time"
+
+	"stentor.invalid/stentor.git/clients/go/stentorv1"
+)
+
+// The gateway sends a keep-alive after 20 s.
+const maxSilence = 45 * time.Second
+
+// Subscription is a stream of events that continues from its cursors after a lost gateway or an expired token.
+type Subscription struct {
+	// OnError hears of each error from which the subscription recovers. Set it before calling All.
+	OnError func(*Error)
+	client  *Client
+	request *stentorv1.SubscribeRequest
+	mutex   sync.Mutex
+	cursors map[string]uint64
+}
+
+// Subscribe prepares a subscription. [Subscription.All] connects.
+func (c *Client) Subscribe(request *stentorv1.SubscribeRequest) *Subscription {
+	s := &Subscription{client: c, request: copyOf(request), cursors: map[string]uint64{}}
+	s.request.KeepAlive = true
+	for _, cursor := range s.request.Cursors {
+		s.cursors[cursor.Conversation] = cursor.Seq
+	}
+	return s
+}
+
+// Cursors returns the position after the responses so far. A later subscription continues from it.
+func (s *Subscription) Cursors() []*stentorv1.Cursor {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	cursors := make([]*stentorv1.Cursor, 0, len(s.cursors))
+	for conversation, seq := range s.cursors {
+		cursors = append(cursors, &stentorv1.Cursor{Conversation: conversation, Seq: seq})
+	}
+	return cursors
+}
+
+// All yields each event once and in order. It ends with a final refusal, or without an error when ctx ends.
+// Only one loop may run at a time.
+func (s *Subscription) All(ctx context.Context) iter.Seq2[*stentorv1.SubscribeResponse, error] {
+	return func(yield func(*stentorv1.SubscribeResponse, error) bool) {
+		failures := failures{client: s.client}
+		for ctx.Err() == nil {
+			gateway := s.client.backend.current.Load()
+			failure := s.follow(ctx, &failures, gateway, yield)
+			if failure == nil || ctx.Err() != nil {
+				return
+			}
+			failure.OutcomeUnknown = false
+			pause, again := failures.add(failure, gateway)
+			if !again {
+				yield(nil, failure)
+				return
+			}
+			if s.OnError != nil {
+				s.OnError(failure)
+			}
+			sleep(ctx, pause)
+		}
+	}
+}
+
+// follow reads one stream. It returns nil if the caller has left the loop.
+func (s *Subscription) follow(ctx context.Context, f *failures, gateway int32, yield func(*stentorv1.SubscribeResponse, error) bool) *Error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	silence := time.AfterFunc(maxSilence, cancel)
+	defer silence.Stop()
+	token, err := f.token(ctx)
+	if err != nil {
+		return errorOf(err, false)
+	}
+	s.request.Cursors = s.Cursors()
+	url := s.client.backend.config.Gateways[gateway] + "/stentor.v1.Messages/Subscribe"
+	stream, err := connectTo[stentorv1.SubscribeRequest, stentorv1.SubscribeResponse](s.client, url).
+		CallServerStream(ctx, authorized(s.request, token))
+	if err != nil {
+		return errorOf(err, false)
+	}
+	// Without the cancellation, Close could wait for the rest of an endless stream.
+	defer func() { cancel(); _ = stream.Close() }()
+	for ; stream.Receive(); silence.Reset(maxSilence) {
+		silence.Stop() // a slow reader is not a silent gateway
+		response := stream.Msg()
+		if refusal := response.Refusal; refusal.GetRetryable() {
+			return &Error{Reason: refusal.Reason, Message: refusal.Message, Retryable: true}
+		}
+		if response.UpToDate || len(response.Events) > 0 {
+			*f = failures{client: s.client}
+		}
+		if response.Conversation == "" && !response.UpToDate && response.Contacts == nil {
+			continue // a keep-alive
+		}
+		s.advance(response)
+		if !yield(response, nil) {
+			return nil
+		}
+	}
+	if err := stream.Err(); err != nil {
+		return errorOf(err, false)
+	}
+	return &Error{Reason: "UNAVAILABLE", Message: "the gateway has ended the stream", Retryable: true}
+}
+
+func (s *Subscription) advance(response *stentorv1.SubscribeResponse) {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	switch {
+	case response.UpToDate:
+		// All conversations have cursors now. One that is joined during an outage must not start at its head.
+		s.request.FromHead = false
+	case len(response.Events) > 0:
+		s.cursors[response.Conversation] = lastSeq(response.Events)
+	case response.AfterSeq != nil:
+		s.cursors[response.Conversation] = *response.AfterSeq
+	}
+}

@@ -1,0 +1,165 @@
+"""Decides whether, when and where a call is repeated (docs/backends.md, "Retries"). It does no I/O."""
+
+import random
+import time
+import uuid
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any, Generic, NamedTuple, TypeVar
+from urllib.parse import urlsplit
+
+from google.protobuf.message import Message
+
+from . import v1
+from ._errors import StentorError
+
+Request = TypeVar("Request", bound=Message)
+Response = TypeVar("Response", bound=Message)
+
+_MIN_ATTEMPT_S = 10
+_FIRST_BACKOFF_S, _MAX_BACKOFF_S = 0.05, 2
+# Retryable only with another send number.
+_OF_SEND_NUMBERS = ("OUT_OF_ORDER", "SEND_NO_TAKEN", "TOO_MANY_OPEN_SENDS")
+
+CHANNEL_OPTIONS = [
+    ("grpc.max_receive_message_length", 64 << 20),
+    # Pings find a gateway that has gone silent, also under a subscription.
+    ("grpc.keepalive_time_ms", 20_000),
+    ("grpc.keepalive_timeout_ms", 10_000),
+    ("grpc.http2.ping_timeout_ms", 10_000),
+    ("grpc.http2.max_pings_without_data", 0),
+    # By default, gRPC shuns a gateway for up to 2 minutes after its return.
+    ("grpc.initial_reconnect_backoff_ms", 100),
+    ("grpc.max_reconnect_backoff_ms", 1_000),
+    ("grpc.enable_retries", 0),
+]
+
+
+@dataclass(frozen=True)
+class Method(Generic[Request, Response]):
+    path: str
+    retry: int
+    request: type[Request]
+    response: type[Response]
+
+    def copy(self, request: Request | None) -> Request:
+        """Keeps the caller's request unchanged: with a client id in it, its next use would count as a repeat."""
+        copied = self.request()
+        if request is not None:
+            copied.CopyFrom(request)
+        return copied
+
+
+class Gateway(NamedTuple):
+    target: str
+    prefix: str
+    is_secure: bool
+
+
+class Gateways:
+    def __init__(self, urls: str | Sequence[str]) -> None:
+        parsed = [urlsplit(url) for url in ([urls] if isinstance(urls, str) else urls)]
+        if not parsed or any(url.scheme not in ("http", "https") or not url.hostname for url in parsed):
+            raise StentorError("MALFORMED", "a gateway's URL is https://HOST:PORT")
+        self.all = [
+            Gateway(
+                url.netloc if url.port else f"{url.netloc}:{443 if url.scheme == 'https' else 80}",
+                url.path.rstrip("/"),
+                url.scheme == "https",
+            )
+            for url in parsed
+        ]
+        self.current = 0
+
+    def leave(self, index: int) -> None:
+        """Concurrent calls that fail at one gateway move on by one, not by one each."""
+        if self.current == index:
+            self.current = (index + 1) % len(self.all)
+
+
+class Failures:
+    """Those in a row of one call or stream."""
+
+    def __init__(self, gateways: Gateways) -> None:
+        self._gateways = gateways
+        self._index = gateways.current
+        self._must_renew = False
+        self.reset()
+
+    def reset(self) -> None:
+        self._count = self._bad_certificates = 0
+        self._has_renewed = False
+
+    def begin(self) -> tuple[Gateway, bool]:
+        """The gateway of the next attempt, and whether that needs a new token."""
+        self._index = self._gateways.current
+        renew, self._must_renew = self._must_renew, False
+        return self._gateways.all[self._index], renew
+
+    def add(self, error: StentorError) -> float | None:
+        """The seconds before the next attempt; `None` if the error is final."""
+        if error.reason in ("TOKEN_EXPIRED", "TOKEN_REVOKED"):
+            self._must_renew, self._has_renewed = not self._has_renewed, True
+            return 0 if self._must_renew else None
+        if not error.retryable or error.reason in _OF_SEND_NUMBERS:
+            return None
+        if error.reason != "RATE_LIMITED":
+            self._gateways.leave(self._index)
+        self._bad_certificates += error.reason == "BAD_CERTIFICATE"
+        return None if self._bad_certificates >= len(self._gateways.all) else error.retry_after + self.backoff()
+
+    def backoff(self) -> float:
+        ceiling = min(_FIRST_BACKOFF_S * (1 << min(self._count, 10)), _MAX_BACKOFF_S)
+        self._count += 1
+        return random.uniform(ceiling / 2, ceiling)
+
+
+class Call(Generic[Request, Response]):
+    """One unary call. Every attempt has the same client id."""
+
+    def __init__(
+        self, gateways: Gateways, method: Method[Request, Response], request: Request | None, timeout: float
+    ) -> None:
+        self.failures = Failures(gateways)
+        self._request: Any = method.copy(request)
+        self._retry = method.retry
+        self._timeout = timeout
+        self._wait: float = getattr(request, "wait_ms", 0) / 1000
+        self._deadline = time.monotonic() + timeout + self._wait
+        self._is_unknown = False
+        if method.retry == v1.RETRY_KEYED and not self._request.client_id and not getattr(request, "send_no", 0):
+            self._request.client_id = uuid.uuid4().hex
+            if getattr(self._request, "first_try_ms", None) == 0:
+                self._request.first_try_ms = time.time_ns() // 1_000_000
+
+    @property
+    def request(self) -> bytes:
+        return bytes(self._request.SerializeToString())
+
+    @property
+    def attempt_timeout(self) -> float:
+        return min(max(self._timeout / 3, _MIN_ATTEMPT_S) + self._wait, self._left())
+
+    def _left(self) -> float:
+        return self._deadline - time.monotonic()
+
+    def answered(self, response: Response) -> float | None:
+        """The seconds before a batch with retryable items is repeated; `None` if the response is the result."""
+        if not isinstance(response, v1.BatchResponse) or not any(item.refusal.retryable for item in response.results):
+            return None
+        self._is_unknown = True
+        pause = self.failures.backoff()
+        return pause if pause < self._left() - self._timeout / 2 else None
+
+    def failed(self, error: StentorError) -> float:
+        """Returns the seconds before the next attempt, or raises the error."""
+        self._is_unknown |= error.outcome_unknown and self._retry != v1.RETRY_READ
+        pause = self.failures.add(error)
+        if pause is None or pause >= self._left() or (self._is_unknown and self._retry == v1.RETRY_UNSPECIFIED):
+            error.outcome_unknown = self._is_unknown
+            error.client_id = getattr(self._request, "client_id", "")
+            error.first_try_ms = getattr(self._request, "first_try_ms", 0)
+            raise error
+        if self._is_unknown and hasattr(self._request, "allow_missing"):
+            self._request.allow_missing = True
+        return pause

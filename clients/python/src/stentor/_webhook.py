@@ -1,0 +1,79 @@
+"""Verifies requests that are signed by the Standard Webhooks specification (docs/webhooks.md)."""
+
+import base64
+import hmac
+import json
+import re
+import time
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import Any, Protocol
+
+from google.protobuf import json_format
+
+from . import v1
+from ._errors import StentorError
+
+
+class Headers(Protocol):
+    """A dict, or the headers of any web framework."""
+
+    def items(self) -> Iterable[tuple[str, str]]: ...
+
+
+@dataclass(frozen=True)
+class WebhookEvent:
+    """A verified request."""
+
+    id: str
+    """Equal in every attempt: drop repeats by it."""
+    type: str
+    """Such as `message.created`."""
+    payload: dict[str, Any]
+    """The whole body."""
+    entry: v1.FeedEntry | None
+    """The payload's `data`, if that is an entry of the feed."""
+
+
+class WebhookVerifier:
+    """During a rotation, pass the old and the new secret. `tolerance` limits a request's age, in seconds."""
+
+    def __init__(self, *secrets: str, tolerance: float = 300) -> None:
+        try:
+            self._keys = [base64.b64decode(secret.removeprefix("whsec_"), validate=True) for secret in secrets]
+        except ValueError:
+            self._keys = []
+        if not self._keys or not all(self._keys):
+            raise StentorError("MALFORMED", "a verifier needs a secret, which is `whsec_` and base64")
+        self._tolerance = tolerance
+
+    def verify(self, body: bytes, headers: Headers, *, now: float | None = None) -> WebhookEvent:
+        """`body` must be exactly what has arrived. Raises `BAD_SIGNATURE`, `BAD_TIMESTAMP` or `MALFORMED`."""
+        if not isinstance(body, bytes | bytearray):
+            raise StentorError("MALFORMED", "the body must be the request's raw bytes, not text or parsed JSON")
+        webhook_id, timestamp = _header(headers, "webhook-id"), _header(headers, "webhook-timestamp")
+        signed = f"{webhook_id}.{timestamp}.".encode(errors="replace") + body
+        expected = [b"v1," + base64.b64encode(hmac.digest(key, signed, "sha256")) for key in self._keys]
+        given = _header(headers, "webhook-signature").encode(errors="replace").split(b" ")
+        if not webhook_id or not any(hmac.compare_digest(one, other) for one in expected for other in given):
+            raise StentorError("BAD_SIGNATURE", "the request has no valid signature")
+        now = time.time() if now is None else now
+        if not re.fullmatch("[0-9]{1,12}", timestamp) or not abs(now - int(timestamp)) <= self._tolerance:
+            raise StentorError("BAD_TIMESTAMP", "the request's timestamp is too far from this machine's clock")
+        try:
+            return _event(webhook_id, json.loads(body))
+        except (ValueError, json_format.ParseError) as error:
+            raise StentorError("MALFORMED", f"the body is not a webhook's JSON: {error}") from error
+
+
+def _header(headers: Headers, name: str) -> str:
+    return " ".join(value for key, value in headers.items() if key.lower() == name)
+
+
+def _event(webhook_id: str, payload: object) -> WebhookEvent:
+    if not isinstance(payload, dict):
+        raise ValueError("it is no object")
+    kind, data, entry = payload.get("type"), payload.get("data"), None
+    if isinstance(data, dict) and str(data.get("kind")).startswith("FEED_ENTRY_KIND_"):
+        entry = json_format.ParseDict(data, v1.FeedEntry(), ignore_unknown_fields=True)
+    return WebhookEvent(webhook_id, kind if isinstance(kind, str) else "", payload, entry)

@@ -1,0 +1,82 @@
+// Runs the Node SDK for the tests; drivers.py describes the lines.
+
+import { deepStrictEqual } from "node:assert";
+import { createInterface } from "node:readline";
+import { clone, fromJson, toJson } from "@bufbuild/protobuf";
+import * as api from "@stentor/client/api";
+import { Backend, Signer, StentorError, WebhookVerifier } from "@stentor/client/backend";
+
+const stop = new AbortController();
+process.on("SIGTERM", () => stop.abort());
+const say = (line) => console.log(JSON.stringify(line));
+const options = { signal: stop.signal, onError: (error) => say({ recovered: error.reason }) };
+const backends = new Map();
+
+function clientOf({ backend: config, who }) {
+  const key = JSON.stringify(config);
+  if (!backends.has(key)) backends.set(key, new Backend({ ...config, signer: new Signer(config.signer) }));
+  const backend = backends.get(key);
+  if (who.admin) return backend.asAdmin(who.admin);
+  if (!who.token) return backend.asUser(who.user, who.device);
+  const tokens = who.token.split(" ");
+  if (tokens.length === 1) return backend.withToken(who.token);
+  return backend.withToken(async () => {
+    const token = tokens.length > 1 ? tokens.shift() : tokens[0];
+    if (token === "fail") throw new Error("no token");
+    return token;
+  });
+}
+
+async function collect(items, schema) {
+  const all = [];
+  for await (const item of items) all.push(schema ? toJson(schema, item) : item);
+  return all;
+}
+
+async function unary(command) {
+  const [service, name] = command.method.split("/");
+  const method = api[service].methods.find((method) => method.name === name);
+  const client = clientOf(command);
+  const call = client[service.toLowerCase()][method.localName];
+  const request = fromJson(method.input, command.request);
+  const before = clone(method.input, request);
+  try {
+    if (command.op === "call") return toJson(method.output, await call(request, options));
+    if (command.op === "pages") return await collect(call.pages(request), method.output);
+    if (command.op === "history") return await collect(client.history(request), method.output.field.events.message);
+    return await collect(call.all(request), method.output.fields.findLast((it) => it.fieldKind === "list").message);
+  } finally {
+    deepStrictEqual(request, before);
+  }
+}
+
+const operations = {
+  sign: ({ signer, claims }) => new Signer(signer).sign(claims),
+  verify({ secrets, body, headers, nowMs }) {
+    const event = new WebhookVerifier(secrets).verify(Buffer.from(body, "base64"), headers, nowMs);
+    return { ...event, entry: event.entry ? toJson(api.FeedEntrySchema, event.entry) : null };
+  },
+  async subscribe(command) {
+    const subscription = clientOf(command).subscribe(fromJson(api.SubscribeRequestSchema, command.request), options);
+    for await (const response of subscription) say({ item: toJson(api.SubscribeResponseSchema, response) });
+    return subscription.cursors.map(({ conversation, seq }) => ({ conversation, seq: String(seq) }));
+  },
+  feed: (command) =>
+    clientOf(command).consumeFeed({ ...command.feed, ...options }, (entries) => {
+      for (const entry of entries) {
+        if (command.failOn && entry.event?.content.value === command.failOn) throw new Error("HANDLER");
+        say({ item: toJson(api.FeedEntrySchema, entry) });
+      }
+    }),
+};
+
+for await (const line of createInterface({ input: process.stdin })) {
+  const command = JSON.parse(line);
+  try {
+    say({ result: (await (operations[command.op] ?? unary)(command)) ?? null });
+  } catch (error) {
+    const { message, retryable, maybeDone: unknown, clientId, firstTryMs, retryAfterMs } = error;
+    const reason = error instanceof StentorError ? error.reason : message;
+    say({ error: { reason, message, retryable, unknown, clientId, firstTryMs: Number(firstTryMs), retryAfterMs } });
+  }
+}

@@ -1,0 +1,178 @@
+"""Subscriptions and feed consumers."""
+
+import pytest
+from cluster import Relay, until
+from conftest import fresh
+from drivers import Driver, Failure
+
+
+@pytest.fixture
+def subscribe(closing):
+    def start(sdk, request, who="bob", **options):
+        return closing(Driver(sdk.language)).begin("subscribe", request=request, **sdk.command(who, **options))
+
+    return start
+
+
+@pytest.fixture
+def consume(closing):
+    def start(sdk, group, options=None, fail_on="never", **feed):
+        command = sdk.command({"token": group["token"]}, **(options or {}))
+        feed = {"group": group["name"], "ackEveryMs": 3_600_000, **feed}
+        return closing(Driver(sdk.language)).begin("feed", feed=feed, failOn=fail_on, **command)
+
+    return start
+
+
+def feed_group(sdk):
+    name = fresh()
+    return {"name": name, **sdk.admin("Feed/CreateGroup", group=name)}
+
+
+def catch_up(driver, times=1):
+    driver.read_until(lambda: sum("upToDate" in item for item in driver.items) >= times)
+
+
+def read_text(driver, text):
+    driver.read_until(lambda: text in driver.texts())
+
+
+def listed(sdk, user, count):
+    until(lambda: len(sdk.user(user, "Conversations/List").get("conversations", [])) == count)
+
+
+def test_a_subscription_misses_nothing_of_an_outage(sdk, relay, subscribe):
+    user = fresh()
+    quiet, left = sdk.group("ann", user), sdk.group("ann", user)
+    sdk.say(quiet, "old")
+    listed(sdk, user, 2)
+    driver = subscribe(sdk, {"fromHead": True}, user, url=[relay.url])
+    catch_up(driver)
+    relay.cut()
+    joined = sdk.group("ann", user)
+    sdk.say(quiet, "quiet")
+    sdk.say(joined, "joined")
+    sdk.user("ann", "Conversations/RemoveParticipant", conversation=left, user=user)
+    sdk.say(left, "not for the user")
+    relay.mend()
+    catch_up(driver, 2)
+    sdk.user("ann", "Conversations/AddParticipant", conversation=left, user=user)
+    sdk.say(left, "back")
+    driver.read_until(lambda: {"quiet", "joined", "back"} <= set(driver.texts()))
+    cursors = driver.stop()
+    assert sorted(driver.texts()) == ["back", "joined", "quiet"]
+
+    sdk.say(quiet, "later")
+    driver = subscribe(sdk, {"cursors": cursors}, user)
+    catch_up(driver)
+    assert driver.texts() == ["later"]
+
+
+def test_subscriptions_outlive_their_tokens_and_end_with_a_ban(sdks, subscribe):
+    groups = {sdk: sdk.group("ann", "bob") for sdk in sdks.values()}
+    drivers = {sdk: subscribe(sdk, {"conversation": group}, tokenLifetimeMs=2000) for sdk, group in groups.items()}
+    for round_number in 1, 2:
+        for sdk, driver in drivers.items():
+            sdk.say(groups[sdk], str(round_number))
+            driver.read_until(lambda it=driver, count=round_number: it.recovered.count("TOKEN_EXPIRED") >= count)
+    for sdk, driver in drivers.items():
+        sdk.say(groups[sdk], "3")
+        read_text(driver, "3")
+        sdk.user("ann", "Conversations/Restrict", conversation=groups[sdk], user="bob", restriction="RESTRICTION_BAN")
+        with pytest.raises(Failure, match="NOT_A_PARTICIPANT|BANNED"):
+            driver.result()
+        assert driver.texts() == ["1", "2", "3"]
+
+
+def test_the_feed_acknowledges_only_what_was_handled(sdk, consume):
+    conversation = sdk.group()
+    group = feed_group(sdk)
+    sdk.say(conversation, "a", "poison", "b")
+    driver = consume(sdk, group, fail_on="poison", maxEntries=1)
+    with pytest.raises(Failure, match="HANDLER"):
+        driver.result()
+    assert driver.texts() == ["a"]
+
+    driver = consume(sdk, group)
+    read_text(driver, "b")
+    driver.stop()
+    assert driver.texts() == ["poison", "b"]
+    assert "entries" not in sdk.admin("Feed/Pull", group=group["name"])
+
+
+def test_a_consumer_takes_its_part_back_and_ends_with_its_group(sdk, consume):
+    conversation = sdk.group()
+    group = feed_group(sdk)
+    driver = consume(sdk, group, ackEveryMs=1)
+    sdk.say(conversation, "a")
+    read_text(driver, "a")
+    until(
+        lambda: (
+            not any("lagEntries" in it for it in sdk.admin("Feed/ListGroups")["groups"] if it["name"] == group["name"])
+        )
+    )
+    sdk.admin("Feed/Pull", group=group["name"])
+    sdk.say(conversation, "b")
+    read_text(driver, "b")
+    assert (driver.texts(), driver.recovered) == (["a", "b"], ["FEED_TAKEN"])
+    sdk.admin("Feed/DeleteGroup", group=group["name"])
+    with pytest.raises(Failure, match="UNAUTHENTICATED|UNKNOWN_CONSUMER"):
+        driver.result()
+
+
+def test_calls_subscriptions_and_consumers_survive_a_killed_gateway(cluster, sdks, subscribe, consume):
+    texts, readers, sends = [str(number) for number in range(120)], [], {}
+    for sdk in sdks.values():
+        conversation = sdk.group("ann", "bob")
+        readers += [subscribe(sdk, {"conversation": conversation}), consume(sdk, feed_group(sdk), ackEveryMs=100)]
+        sends[sdk] = [{"conversation": conversation, "text": text} for text in texts]
+    # A timeout of its own makes a new backend, which starts at the first gateway.
+    for sdk in sdks.values():
+        sdk.call("Messages/Send", sends[sdk][0], timeoutMs=30_001)
+    for reader in readers:
+        read_text(reader, "0")
+    for sdk in sdks.values():
+        for send in sends[sdk][1:100]:
+            sdk.begin("Messages/Send", send, timeoutMs=30_001)
+    cluster.run("cluster", "kill", "gateway-1")
+    try:
+        for sdk in sdks.values():
+            for _ in range(99):
+                sdk.driver.result()
+            for send in sends[sdk][100:]:
+                sdk.call("Messages/Send", send, timeoutMs=30_001)
+            assert sdk.texts(sends[sdk][0]["conversation"]) == texts
+        for reader in readers:
+            read_text(reader, texts[-1])
+            reader.stop()
+            assert reader.texts() == texts
+    finally:
+        cluster.run("cluster", "start", "gateway-1")
+
+
+@pytest.mark.slow
+def test_a_silent_gateway_is_left_and_a_quiet_one_is_not(cluster, sdks, subscribe, consume, closing):
+    relay = closing(Relay(cluster.addresses[0]))
+    options = {"url": [relay.url, cluster.urls[1]]}
+    groups = {sdk: sdk.group("ann", "bob") for sdk in sdks.values()}
+    quiet = [subscribe(sdk, {"conversation": sdk.group("bob")}) for sdk in sdks.values()]
+    for driver in quiet:
+        catch_up(driver)
+    readers = []
+    for sdk, group in groups.items():
+        readers += [subscribe(sdk, {"conversation": group}, **options), consume(sdk, feed_group(sdk), options)]
+        sdk.call("Messages/Send", {"conversation": group, "text": "before"}, **options)
+    for reader in readers:
+        read_text(reader, "before")
+    relay.is_mute = True
+    for sdk, group in groups.items():
+        sdk.begin("Messages/Send", {"conversation": group, "text": "after"}, **options)
+    for sdk in groups:
+        assert sdk.driver.result()["repeat"]
+    for reader in readers:
+        read_text(reader, "after")
+        assert reader.texts() == ["before", "after"]
+    for driver in quiet:
+        driver.stop()
+        assert driver.recovered == []
+        assert {} not in driver.items
