@@ -21,6 +21,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "stentor/internal/v1/search.proto",
         "stentor/internal/v1/integrations.proto",
         "stentor/internal/v1/ledger.proto",
+        "stentor/internal/v1/passwords.proto",
         "stentor/internal/v1/payments.proto",
         "stentor/internal/v1/push.proto",
         "stentor/internal/v1/keys.proto",
@@ -57,6 +58,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".stentor.internal.v1.Due.rewritten")
         .boxed(".stentor.internal.v1.CreateFile.file")
         .boxed(".stentor.internal.v1.CompleteFile.file")
+        .boxed(".stentor.internal.v1.PutDevicePassword.password")
         .boxed(".stentor.v1.Event.details")
         .boxed(".stentor.v1.Event.erasure")
         .boxed(".stentor.v1.Event.call")

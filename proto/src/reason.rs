@@ -157,6 +157,7 @@ reasons! {
     NoFileStore = 191, "NO_FILE_STORE", false, "this gateway has no file store: `store` in `[files]` is not set";
     UnknownCode = 200, "UNKNOWN_CODE", false, "the sign-in code was used already, has expired or does not exist";
     TooManySignOuts = 201, "TOO_MANY_SIGN_OUTS", false, "10,000 users of the app have signed out with tokens that have not expired yet";
+    TooManyPasswords = 202, "TOO_MANY_PASSWORDS", false, "the user has reached the limit of 16 device passwords";
     DirectoryOff = 210, "DIRECTORY_OFF", false, "the app's policy does not allow searching for users";
     BadAvatar = 211, "BAD_AVATAR", false, "`image` is not a JPEG, PNG or WebP of at most 32 KiB and 1,024 pixels per side";
     UnknownAvatar = 212, "UNKNOWN_AVATAR", false, "the user or conversation has no stored picture";

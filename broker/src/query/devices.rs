@@ -1,4 +1,4 @@
-//! Lists a user's devices, and reads the user's status and last visit.
+//! Lists a user's devices, and reads their passwords, the user's status and last visit.
 
 use stentor_engine::{
     apply::LEVEL,
@@ -8,7 +8,7 @@ use stentor_engine::{
     user,
 };
 use stentor_proto::{
-    internal::{DeviceRow, LastPresence, LastPresenceDone},
+    internal::{DevicePasswordsRequest, DevicePasswordsRow, DeviceRow, LastPresence, LastPresenceDone},
     reason::Reason,
     v1::{Device, ListDevicesRequest, ListDevicesResponse},
 };
@@ -22,9 +22,24 @@ impl Query for ListDevicesRequest {
     type Access = Caller;
 
     async fn run(&self, cx: Context<'_>, Caller(user): Caller) -> Result<Self::Response, NotRead> {
-        let device =
-            |(device, DeviceRow { session_no, registered_ms, .. })| Device { device, session_no, registered_ms };
+        let device = |(device, DeviceRow { session_no, registered_ms, .. })| Device {
+            device,
+            session_no,
+            registered_ms,
+            ..Device::default()
+        };
         Ok(ListDevicesResponse { devices: device_rows(cx.hosted, &user).await?.into_iter().map(device).collect() })
+    }
+}
+
+/// Only nodes send it.
+impl Query for DevicePasswordsRequest {
+    type Response = DevicePasswordsRow;
+    type Access = Caller;
+
+    async fn run(&self, cx: Context<'_>, Caller(user): Caller) -> Result<Self::Response, NotRead> {
+        let row = cx.hosted.reader.row(&user::password::passwords_key(&user)).await?;
+        Ok(if let Some(Row::DevicePasswords(row)) = row { row } else { DevicePasswordsRow::default() })
     }
 }
 

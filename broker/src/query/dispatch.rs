@@ -185,7 +185,7 @@ pub(crate) async fn running_session(hosted: &HostedShard, command: &Command) -> 
     let (keys, open) = user::opened(command)?;
     let running = async || match &hosted.reader.rows(keys.clone()).await.ok()?[..] {
         [user, Some(Row::Device(row)), rest @ ..] if row.nonce == open.nonce => {
-            let limits = if let [Some(Row::UserLimits(limits))] = rest { Some(limits) } else { None };
+            let limits = if let [Some(Row::UserLimits(limits)), ..] = rest { Some(limits) } else { None };
             if !user::sign_in::is_settled(open, row, limits) {
                 return None;
             }

@@ -4,6 +4,7 @@ use stentor_engine::{
     conversation::files::{
         is_id, is_upload_of,
         read::{Cursor, Downloader, PAGE},
+        staging,
     },
     key::{Entity, RowKey},
     rows::Row,
@@ -43,7 +44,20 @@ impl Query for FileQuery {
             return Err(Reason::Malformed.into());
         }
         let entity = Entity::conversation(&cx.lookup.app, &self.conversation);
+        let is_staged = staging::is_own(&cx.lookup.app, &cx.lookup.user, &self.conversation)
+            && cx.lookup.audience() != Audience::Guest;
         match self.purpose() {
+            purpose @ (Purpose::Read | Purpose::Upload | Purpose::Staged) if is_staged => {
+                let mut rows = rows(cx, &entity, &self.ids).await?;
+                rows.retain(|row| is_upload_of(row, cx.lookup.user.as_bytes()));
+                rows.retain(|row| match purpose {
+                    Purpose::Read => row.complete,
+                    Purpose::Upload => row.sent_as.is_none(),
+                    _ => true,
+                });
+                Ok(FoundFiles { rows, ..FoundFiles::default() })
+            }
+            Purpose::Staged => Ok(FoundFiles::default()),
             Purpose::Read => {
                 let Viewer(member) = Viewer::check(cx, &self.conversation).await?;
                 let held = self.held && cx.lookup.admin && cx.hosted.reader.row(&entity.hold()).await?.is_some();
@@ -93,7 +107,8 @@ async fn existing(cx: Context<'_>, entity: &Entity, ids: &[String]) -> Result<Ve
     // A restore writes the rows one after the other.
     let is_restoring =
         matches!(rows.next(), Some(Some(Row::Conversation(head))) if head.kind == 0 && head.deletion == 0);
-    Ok(ids.iter().zip(rows).filter(|(_, row)| is_restoring || row.is_some()).map(|(id, _)| id.clone()).collect())
+    let has_bytes = |row: &Option<Row>| matches!(row, Some(Row::File(row)) if row.sent_as.is_none());
+    Ok(ids.iter().zip(rows).filter(|(_, row)| is_restoring || has_bytes(row)).map(|(id, _)| id.clone()).collect())
 }
 
 /// The ids of one page, and its `next`. Only messages that the reader sees are visited, so `next` reveals no other.

@@ -116,6 +116,7 @@ public_queries! {
     stentor_proto::method::encryption::GetArchivePart,
     stentor_proto::method::encryption::GetKeys,
     stentor_proto::method::encryption::ListArchiveParts,
+    stentor_proto::password_queries::Row,
     stentor_proto::push_queries::Attempts,
     stentor_proto::push_queries::Audience,
     stentor_proto::push_queries::Owners,

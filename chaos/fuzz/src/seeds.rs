@@ -412,6 +412,8 @@ fn contacts() -> Vec<Op> {
         op!(ChangeBotInbox { bot: 7, step: Some(change_bot_inbox::Step::Request(BotRequest { update: Some(bot_update()), client_id: "k".into() })) }),
         op!(ChangeBotInbox { step: Some(change_bot_inbox::Step::Confirm(1)) }),
         op!(PutSignInCode { hash: vec![1; 32].into(), sealed_token: "x".into(), lifetime_s: 600 }),
+        op!(PutDevicePassword { password: Some(Box::new(DevicePassword { device: "gajim".into(), hash: vec![1; 32].into(), created_ms: 0, creator: Some(message!(PasswordCreator { token: vec![2; 32].into(), device: "d".into() })) })) }),
+        op!(RevokeDevicePasswords { tokens: Some(message!(KeyRevocation { all_devices: true, issued_upto_ms: 5 })) }),
         op!(UseSignInCode { hash: vec![1; 32].into(), redeemer: vec![2; 32].into() }),
         op!(UpdateProfile { profile: Some(message!(v1::Profile { name: Some("Cat".into()) })), backend_fields: vec!["@name".into()] }),
         op!(UpdateProfile { profile: Some(message!(v1::Profile { picture: Some(avatar::picture(b"x")) })), avatar: "x".into() }),

@@ -51,7 +51,7 @@ pub(crate) fn of(path: &str, call: &Call) -> Cost {
         "Push/Test" => writes(1).and(Meter::Creations, 1),
         "Push/Explain" => Cost::of(Meter::Calls, WIDE_READ),
         // A sign-out is sent to every node.
-        "Users/SignOut" | "Users/CreateSignInCode" => writes(1).and(Meter::Creations, 1),
+        "Users/SignOut" | "Users/CreateSignInCode" | "Users/CreateDevicePassword" => writes(1).and(Meter::Creations, 1),
         "Conversations/AddParticipant"
         | "Conversations/Join"
         | "Conversations/AnswerInvitation"

@@ -103,6 +103,7 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
         users::RemoveDevice => h.remove_device(claims, request),
         users::SignOut => h.sign_out(claims, request),
         users::CreateSignInCode => h.create_sign_in_code(claims, request),
+        users::CreateDevicePassword => h.create_device_password(claims, request),
         users::UpdateProfile => h.update_profile(claims, request),
         users::GetProfiles => h.profiles(claims, request, via.max_bytes_or(limits::PAGE_BYTES)),
         users::WatchProfiles => needs_session(request),

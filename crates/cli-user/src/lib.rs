@@ -5,6 +5,7 @@ pub mod canary;
 mod card;
 mod contact;
 mod conversation;
+mod device;
 mod directory;
 mod encryption;
 mod file;
@@ -26,6 +27,7 @@ use crate::{
     card::args::CardVerb,
     contact::args::{ContactVerb, InvitationVerb, RequestVerb},
     conversation::args::ConversationVerb,
+    device::DeviceVerb,
     directory::{AvatarVerb, DirectoryArgs},
     encryption::EncryptionVerb,
     file::FileVerb,
@@ -86,6 +88,9 @@ pub enum UserVerb {
     /// List and answer message requests
     #[command(subcommand)]
     Request(RequestVerb),
+    /// List and remove devices, and create passwords for XMPP clients
+    #[command(subcommand)]
+    Device(DeviceVerb),
     /// Register push tokens, set preferences, and explain notifications
     #[command(subcommand)]
     Push(PushVerb),
@@ -113,6 +118,7 @@ pub fn run(verb: UserVerb, output: Output) -> VerbFuture<'static> {
         UserVerb::Block(args) => Box::pin(profile::block(args, output)),
         UserVerb::Contact(verb) => Box::pin(contact::contacts(verb, output)),
         UserVerb::Invitation(verb) => Box::pin(contact::invitations(verb, output)),
+        UserVerb::Device(verb) => Box::pin(device::run(verb, output)),
         UserVerb::Push(verb) => Box::pin(push::run(verb, output)),
         UserVerb::Encryption(verb) => Box::pin(encryption::run(verb, output)),
         UserVerb::Request(verb) => Box::pin(contact::requests(verb, output)),

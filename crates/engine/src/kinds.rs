@@ -359,6 +359,8 @@ row_kinds! {
     0x3a BotUpdate: BotUpdate(BotUpdateRow, Box),                  5 Seq       Owned     Stale   Rows     IfAbsent;
     /// The user or conversation behind a bot's number. It is erased like an update. Sub key: the `i64` number.
     0x3b BotNumber: BotNumber(BotNumberRow, Box),                  5 Id        Owned     Stale   Rows     IfAbsent;
+    /// The hashes of the user's device passwords, and the latest revocations of the user's tokens.
+    0x3c DevicePasswords: DevicePasswords(DevicePasswordsRow),     5 Empty     Owned     Never   Rows     IfAbsent;
     /// Cluster id, apply level and gossip keys.
     0x41 Cluster: Cluster(ClusterRow, Box),                        1 Empty     NoName    Never   Local    Refused;
     /// An app's signing keys. Sub key: app.

@@ -206,7 +206,7 @@ operations! {
     EnableEncryption CommitGroup Annotate ConfirmWelcome NoteKeyChange
     ReadThread Forget ForgetUser PutRetention
     PutAppConfig PutIntegrations PutSafeguards Suspend
-    PutSignInCode UseSignInCode
+    PutSignInCode UseSignInCode PutDevicePassword RevokeDevicePasswords
     ChangePush ChangeKeys
     ChangeBotInbox
     ChangeFeed TrimFeed

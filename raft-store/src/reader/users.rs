@@ -26,10 +26,10 @@ fn owner<'a>(key: &'a [u8], app: &str) -> Option<&'a str> {
     str::from_utf8(parts.id).ok()
 }
 
-/// A sign-in code that was made for an id does not make it a user, nor is a bucket of push tokens one.
+/// A sign-in code or a revocation that was made for an id does not make it a user, nor is a bucket of push tokens one.
 fn is_code(key: &[u8]) -> bool {
     use stentor_engine::key::Kind;
-    Parts::of(key).is_some_and(|it| matches!(it.kind, Kind::SignInCodes | Kind::PushOwners))
+    Parts::of(key).is_some_and(|it| matches!(it.kind, Kind::SignInCodes | Kind::DevicePasswords | Kind::PushOwners))
 }
 
 fn users(core: &ShardCore, db: &Db, app: &str, from: Vec<u8>, limit: usize) -> Result<Vec<String>, ReadError> {

@@ -66,7 +66,8 @@ impl Play {
         let (device, expect_user_key) = (self.world.of(&DEVICES), self.keys(user).await.user_key);
         let change = match self.world.of(&[0, 0, 1, 1, 1, 2, 2, 2, 3, 3, 4, 5]) {
             0 => {
-                let open = OpenSession { device: bytes(device), nonce: format!("{round:16}").into(), sign_in: None };
+                let open =
+                    OpenSession { device: bytes(device), nonce: format!("{round:16}").into(), ..Default::default() };
                 return drop(self.world.apply(user, Op::OpenSession(open)).await);
             }
             1 => self.publication(device, expect_user_key, round),

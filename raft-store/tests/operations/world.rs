@@ -214,7 +214,7 @@ impl World {
             0 => Op::OpenSession(OpenSession {
                 device: bytes("desk"),
                 nonce: vec![self.now_ms as u8; 16].into(),
-                sign_in: None,
+                ..OpenSession::default()
             }),
             1 => Op::UserConversation(UserConversation { conversation, seq: self.now_ms, ..Default::default() }),
             2 => Op::SetView(SetView { conversation, draft: Some(text.into()), ..SetView::default() }),

@@ -13,7 +13,7 @@ use stentor_proto::{
     file_queries::Find,
     ids::{AppId, UserId},
     internal::{
-        Audience, CompleteFile, CreateFile, FileQuery, FileRow, FoundFiles, Lookup, RemoveUpload, Salt,
+        Audience, CompleteFile, CreateFile, FileCopy, FileQuery, FileRow, FoundFiles, Lookup, RemoveUpload, Salt,
         file_query::Purpose,
     },
     method::Method,
@@ -38,7 +38,9 @@ impl Handlers {
         let is_push = matches!(path, "/stentor.v1.Push/Register" | "/stentor.v1.Users/SignOut");
         // A token that has been replaced must not set a webhook.
         let is_webhook = path == "/stentor.v1.Bots/SetWebhook";
-        if is_for_other || is_push || is_webhook || path.starts_with("/stentor.v1.Files/") {
+        // A password inherits the limits of its creator's token.
+        let is_password = path == "/stentor.v1.Users/CreateDevicePassword";
+        if is_for_other || is_push || is_webhook || is_password || path.starts_with("/stentor.v1.Files/") {
             self.for_caller(caller)
         } else {
             self.clone()
@@ -127,11 +129,27 @@ impl Handlers {
     /// Removes an unsent file of the caller, also after the caller has left. It does nothing for any other file, and
     /// refuses one of a scheduled message.
     pub async fn remove_upload(&self, claims: &Claims, conversation: &str, id: &str) -> Result<(), Refusal> {
+        self.replace_upload(claims, conversation, id, None).await
+    }
+
+    /// A staged upload of the caller, in any state.
+    pub async fn staged_file(&self, claims: &Claims, conversation: &str, id: &str) -> Result<FileRow, Refusal> {
+        self.one_file(claims, Audience::Unspecified, query(conversation, Purpose::Staged, &[id])).await
+    }
+
+    /// As [`Self::remove_upload`]. A staged upload then leads to the file `sent_as`.
+    pub async fn replace_upload(
+        &self,
+        claims: &Claims,
+        conversation: &str,
+        id: &str,
+        sent_as: Option<FileCopy>,
+    ) -> Result<(), Refusal> {
         let target = conversation_id(conversation)?;
         if !files::is_id(id) {
             return Err(Reason::UnknownFile.refusal());
         }
-        let remove = RemoveUpload { actor: Some(actor(claims)), id: id.to_owned() };
+        let remove = RemoveUpload { actor: Some(actor(claims)), id: id.to_owned(), sent_as };
         self.propose(&claims.app, &target, &command::remove_upload(&claims.app, &target, remove)).await.map(drop)
     }
 

@@ -22,6 +22,7 @@ mod invitations;
 mod keys;
 mod messages;
 mod mini_apps;
+mod passwords;
 mod payments;
 mod presence;
 mod profile_watch;

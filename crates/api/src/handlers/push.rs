@@ -34,7 +34,7 @@ pub use self::explain::push_result;
 use super::{Handlers, conversation_id, users::on_behalf};
 
 /// How long a revocation waits for the user's shard, which has the push tokens.
-const REVOKE_TIMEOUT: Duration = Duration::from_secs(3);
+pub(super) const REVOKE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The device that a request names, or else the caller's own.
 fn device_of(claims: &Claims, named: &str) -> Result<DeviceId, Refusal> {
@@ -227,8 +227,7 @@ impl Handlers {
             |it: &PushRegistration| it.credential == credential || it.device == device && it.issued_ms <= issued_ms;
         let keys = KeyRevocation { credential, device: device.into(), all_devices: false, issued_upto_ms: issued_ms };
         let (app, user) = (&owner.app, &owner.user);
-        let (keys, push) = join(self.revoke_keys(app, user, keys), self.revoke_push_tokens(app, user, is_its)).await;
-        push.and(keys)
+        self.revoke_devices(app, user, keys, is_its).await
     }
 
     /// The same for the access tokens that were issued up to a time. An empty `device` means all.
@@ -242,8 +241,19 @@ impl Handlers {
         let all_devices = device.is_empty();
         let is_its = |it: &PushRegistration| (all_devices || it.device == device) && it.issued_ms <= issued_upto_ms;
         let keys = KeyRevocation { credential: 0, device: device.into(), all_devices, issued_upto_ms };
-        let (keys, push) = join(self.revoke_keys(app, user, keys), self.revoke_push_tokens(app, user, is_its)).await;
-        push.and(keys)
+        self.revoke_devices(app, user, keys, is_its).await
+    }
+
+    async fn revoke_devices(
+        &self,
+        app: &AppId,
+        user: &UserId,
+        tokens: KeyRevocation,
+        is_chosen: impl Fn(&PushRegistration) -> bool + Send,
+    ) -> Result<(), Refusal> {
+        let secrets = join(self.revoke_keys(app, user, tokens.clone()), self.revoke_passwords(app, user, tokens));
+        let ((keys, passwords), push) = join(secrets, self.revoke_push_tokens(app, user, is_chosen)).await;
+        push.and(keys).and(passwords)
     }
 
     /// Removes a token that its provider no longer knows, unless the device has registered another one since.

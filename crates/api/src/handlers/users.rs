@@ -124,7 +124,10 @@ impl Handlers {
         claims: &Claims,
         request: ListDevicesRequest,
     ) -> Result<ListDevicesResponse, Refusal> {
-        self.devices(&on_behalf(claims, &request.user)?).await
+        let claims = on_behalf(claims, &request.user)?;
+        let mut listed = self.devices(&claims).await?;
+        self.describe_passwords(&claims, &mut listed.devices).await?;
+        Ok(listed)
     }
 
     pub(super) async fn devices(&self, claims: &Claims) -> Result<ListDevicesResponse, Refusal> {

@@ -36,7 +36,7 @@ pub fn need(path: &str) -> Option<Need> {
             "MoveCursors" | "ListDevices" | "RemoveDevice" | "SignOut" | "CreateSignInCode" | "WatchProfiles",
         )
         | ("Users", "SetView" | "RequestContact" | "AnswerContact" | "RemoveContact" | "ListContacts")
-        | ("Users", "ListInvitations") => Need::Never,
+        | ("Users", "ListInvitations" | "CreateDevicePassword") => Need::Never,
         ("Presence", "Set") | ("Gateways", _) => Need::Token,
         // A file's id has 128 random bits, so a bot knows only those of the messages that it has got.
         ("Files", "Get" | "Copy") => Need::Scope(Files),

@@ -93,6 +93,9 @@ impl Operation for Create {
             }
             return Ok(existing(self, &head, &key, txn.ctx.level));
         }
+        if txn.ctx.level >= LEVEL_5 && txn.target().starts_with(super::files::staging::PREFIX) {
+            return Err(Reason::BadId.into());
+        }
         setup::check_request(self)?;
         let deleted = super::delete::predecessor(txn, &entity)?;
         let is_encrypted = enable::at_creation(self, &deleted)?;

@@ -5,6 +5,7 @@ pub(super) mod attach;
 pub mod policy;
 pub mod read;
 pub(crate) mod removal;
+pub mod staging;
 #[cfg(test)]
 mod tests;
 pub(crate) mod upload;

@@ -93,6 +93,7 @@ fn sample(kind: Kind) -> Option<Row> {
         Kind::Profile => ProfileRow { profile: Some(Default::default()) }.into(),
         Kind::Draft => DraftRow { text: "x".into() }.into(),
         Kind::Blocked => BlockedRow { seq: 3, ..Default::default() }.into(),
+        Kind::DevicePasswords => internal::DevicePasswordsRow::default().into(),
         Kind::SignInCodes => internal::SignInCodesRow::default().into(),
         Kind::UserLimits => stentor_proto::internal::UserLimitsRow { overflow: [(7, 1)].into(), ..Default::default() }.into(),
         Kind::Invitation => internal::InvitationRow { by: user, seq: OLD, ..Default::default() }.into(),

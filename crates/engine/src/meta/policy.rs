@@ -6,7 +6,7 @@ use stentor_proto::{
     v1::{Directory, Policy, Reach, Refusal, Role},
 };
 
-use crate::rules::Rules;
+use crate::{rules::Rules, user::password::MAX_DAYS};
 
 /// As many as a profile has fields.
 const MAX_FIELDS: usize = 64;
@@ -24,6 +24,10 @@ pub(super) fn check(policy: &Policy, rules: &Rules) -> Result<(), Refusal> {
     check_names("policy.backendWrittenFields", policy.backend_written_fields.iter(), MAX_FIELDS)?;
     check_names("policy.backendOnlyFields", policy.backend_only_fields.iter(), MAX_FIELDS)?;
     check_names("policy.devicesPerKind", policy.devices_per_kind.keys(), MAX_DEVICE_KINDS)?;
+    if policy.device_password_days > MAX_DAYS {
+        let (field, days) = ("policy.devicePasswordDays", policy.device_password_days);
+        return Err(Reason::Malformed.invalid(field, days, format!("at most {MAX_DAYS}")));
+    }
     crate::conversation::files::policy::check_types(&policy.file_types)?;
     match policy.devices_per_kind.iter().find(|(_, count)| **count > rules.devices) {
         Some((kind, count)) => Err(Reason::Malformed.invalid(

@@ -11,6 +11,7 @@ pub mod invitations;
 pub mod keys;
 pub(crate) mod move_cursors;
 pub(crate) mod open_session;
+pub mod password;
 pub mod push;
 pub(crate) mod remove_device;
 pub(crate) mod restore_user;
@@ -25,7 +26,7 @@ pub(crate) mod user_conversation;
 use stentor_proto::{ids::Seq, internal::UserRow};
 
 pub use decline_request::is_listed_as_request;
-pub use open_session::opened;
+pub use open_session::{opened, with_password};
 pub use social::social_key;
 
 use crate::{

@@ -9,7 +9,7 @@ use stentor_proto::{
 };
 
 use super::{
-    device_key, limits_key,
+    device_key, limits_key, password,
     sign_in::{is_stale, plan},
     user_key,
 };
@@ -32,15 +32,23 @@ pub fn open_session(app: &AppId, user: &UserId, device: &DeviceId, nonce: &[u8])
 
 /// The same under a limit on devices of its kind.
 pub fn sign_in(app: &AppId, user: &UserId, device: &DeviceId, nonce: &[u8], sign_in: Option<SignIn>) -> Command {
-    let open = OpenSession { device: bytes(device.as_str()), nonce: Bytes::copy_from_slice(nonce), sign_in };
-    command::of(app, user.as_str(), Op::OpenSession(open))
+    let (device, nonce) = (bytes(device.as_str()), Bytes::copy_from_slice(nonce));
+    command::of(app, user.as_str(), Op::OpenSession(OpenSession { device, nonce, sign_in, ..OpenSession::default() }))
+}
+
+/// Makes the command of [`sign_in`] depend on the device's password, if the device has signed in with one.
+pub fn with_password(mut command: Command, hash: Option<&[u8; 32]>) -> Command {
+    if let (Some(Op::OpenSession(open)), Some(hash)) = (&mut command.op, hash) {
+        open.password_hash = Bytes::copy_from_slice(hash);
+    }
+    command
 }
 
 impl Operation for OpenSession {
     const SCOPE: Scope = Scope::User;
 
     fn since(&self) -> ApplyLevel {
-        if self.sign_in.is_some() { LEVEL_5 } else { Self::SINCE }
+        if self.sign_in.is_some() || !self.password_hash.is_empty() { LEVEL_5 } else { Self::SINCE }
     }
 
     fn check(&self, _: &Command, rules: &Rules) -> Result<(), Reason> {
@@ -57,12 +65,16 @@ impl Operation for OpenSession {
         if self.sign_in.is_some() {
             visit(limits_key(user));
         }
+        if !self.password_hash.is_empty() {
+            visit(password::passwords_key(user));
+        }
     }
 
     /// Begins a session, or tells the number of the one that this nonce began.
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         let entity = Entity::user(txn.app(), txn.target());
         let (user_key, device_key) = (user_key(&entity), device_key(&entity, command::text(&self.device)));
+        password::check_session(txn, &entity, self)?;
         let mut user = state::read::<UserRow>(txn.rows, &user_key)?.cloned().unwrap_or_default();
         let (status, floor) = (user.status.clone(), txn.rows.seq_floor());
         let device = state::read::<DeviceRow>(txn.rows, &device_key)?;

@@ -11,7 +11,7 @@ use stentor_proto::{
 use super::{
     device_key,
     keys::{Keys, keys_key},
-    limits_key, push, user_key,
+    limits_key, password, push, user_key,
 };
 use crate::{
     apply::Txn,
@@ -48,6 +48,7 @@ impl Operation for RemoveDevice {
         visit(push::tokens_key(user));
         visit(push::preferences_key(user));
         visit(keys_key(user));
+        visit(password::passwords_key(user));
         cursor_keys(user, self).for_each(visit);
     }
 
@@ -69,7 +70,8 @@ impl Operation for RemoveDevice {
         }
         let push = push::Departure::removed(txn, &entity, command::text(&self.device))?;
         let keys = Keys::without(txn, &entity, &[command::text(&self.device)])?;
-        if !known && cursors.is_empty() && push.is_empty() && keys.is_none() {
+        let passwords = password::without(txn, &entity, command::text(&self.device))?;
+        if !known && cursors.is_empty() && push.is_empty() && keys.is_none() && passwords.is_none() {
             return Err(Reason::UnknownDevice.into());
         }
         let limits_key = limits_key(&entity);
@@ -78,6 +80,9 @@ impl Operation for RemoveDevice {
             limits.signed_in.retain(|it| it.device != command::text(&self.device));
         }
         push.write(txn);
+        if let Some(row) = passwords {
+            password::write(txn, &entity, row);
+        }
         if let Some(keys) = keys {
             keys.write(txn);
         }

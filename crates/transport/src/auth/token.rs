@@ -3,6 +3,7 @@
 
 pub mod bot;
 pub mod grant;
+pub mod password;
 
 use std::{
     collections::BTreeMap,
@@ -88,6 +89,8 @@ pub(crate) struct Mark {
     pub(crate) fits_any_device: bool,
     /// The token names no device, and one of the user's was revoked since it was issued.
     may_be_revoked_device: bool,
+    /// The hash of the device password that stands in for the token.
+    password: Option<Arc<[u8; 32]>>,
     /// The rules under which it was verified.
     rules: Arc<TokenRules>,
     /// The name and the bytes of the app's key that has signed it.
@@ -418,6 +421,7 @@ impl Keys {
             twin: (key.algorithm == Algorithm::ES256).then(|| revoked::twin_digest(jwt.text)).flatten(),
             fits_any_device: claims.device.is_none() && !rules.issuer.is_empty(),
             may_be_revoked_device: false,
+            password: None,
             rules: rules.clone(),
             kid: kid.clone(),
             key: key.bytes.clone(),

@@ -347,7 +347,7 @@ impl World {
         self.0
             .lock()
             .unwrap()
-            .open(user, &internal::OpenSession { device: device.to_owned().into(), nonce, sign_in: None })
+            .open(user, &internal::OpenSession { device: device.to_owned().into(), nonce, ..Default::default() })
     }
 
     pub(super) fn placement(&self) -> PlacementView {

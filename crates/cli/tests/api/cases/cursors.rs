@@ -64,13 +64,19 @@ fn bad_moves() -> Vec<Case> {
 
 /// Bob has one device, which only calls.
 fn devices() -> Vec<Case> {
-    let phone = || json!({ "device": "phone" });
+    let (phone, gajim) = (|| json!({ "device": "phone" }), || json!({ "device": "gajim" }));
     let devices = |devices: Value| ("bob:Users/ListDevices", json!({}), Fields(json!({ "devices": devices })));
     vec![
         ("bob:Users/MoveCursors", json!({ "read": [{ "conversation": "$c-cursors", "seq": 5 }] }), Fields(json!({}))),
         devices(json!([phone()])),
         ("Users/RemoveDevice", json!({ "user": "bob", "device": "phone" }), Refused("ADMIN_ONLY")),
         ("Users/RemoveDevice", json!({ "device": "a/b" }), Refused("BAD_ID")),
+        ("bob:Users/CreateDevicePassword", phone(), Refused("ALREADY_EXISTS")),
+        ("bob:Users/CreateDevicePassword", json!({ "device": "a/b" }), Refused("BAD_ID")),
+        ("bob:Users/CreateDevicePassword", gajim(), Fields(json!({}))),
+        ("bob:Users/CreateDevicePassword", gajim(), Fields(json!({}))),
+        devices(json!([gajim(), { "device": "phone", "passwordExpiresMs": null }])),
+        ("bob:Users/RemoveDevice", gajim(), Fields(json!({}))),
         ("bob:Users/RemoveDevice", phone(), Fields(json!({}))),
         devices(Value::Null),
         ("bob:Users/RemoveDevice", phone(), Refused("UNKNOWN_DEVICE")),

@@ -94,7 +94,7 @@ impl Group {
     }
 
     fn remove(&mut self, user: &'static str, no: u32) -> Result<u64, Reason> {
-        self.apply(Op::RemoveUpload(RemoveUpload { actor: actor(user), id: id(no) }))
+        self.apply(Op::RemoveUpload(RemoveUpload { actor: actor(user), id: id(no), sent_as: None }))
     }
 
     fn send(&mut self, user: &'static str, item: RunItem) -> Result<u64, Reason> {
@@ -304,4 +304,37 @@ fn the_largest_header_with_files_fits_a_record() {
     // The longest ids of a user, a device and a client, and the numbers.
     let rest = 128 + 64 + 64 + 128;
     assert!(group.record(3).len() - record::PREFIX_BYTES - 200 + rest <= record::MAX_HEADER_BYTES);
+}
+
+#[test]
+fn a_staged_upload_needs_no_conversation_and_leads_to_its_copy_until_it_expires() {
+    let (mut group, staged) = (Group::new(), staging::id("app", "ann"));
+    let apply = |group: &mut Group, op: Op| {
+        let ctx = Context { stamp: StampMs(group.now_ms), level: LEVEL, time_ms: 0 };
+        let (made, mut out) = (command::wrap("app".into(), staged.clone().into(), op), Applied::default());
+        apply_command(&mut group.rows, &ctx, &command::encode(&made), &mut BytesMut::new(), &mut out).unwrap();
+        result(&out.outcomes[0])
+    };
+    let create = Create { actor: actor("bob"), kind: ConversationKind::Group.into(), ..Create::default() };
+    assert_eq!(apply(&mut group, Op::Create(create)), Err(Reason::BadId));
+    assert_eq!(apply(&mut group, Op::CreateFile(creation("bob", photo(1)))), Err(Reason::UnknownConversation));
+    for no in [1, 2] {
+        assert_eq!(apply(&mut group, Op::CreateFile(creation("ann", photo(no)))), Ok(0));
+    }
+    let sent_as = Some(stentor_proto::internal::FileCopy { conversation: "tea".into(), id: id(9) });
+    for _ in 0..2 {
+        let sent = RemoveUpload { actor: actor("ann"), id: id(1), sent_as: sent_as.clone() };
+        assert_eq!(apply(&mut group, Op::RemoveUpload(sent)), Ok(0));
+    }
+    let Some(Row::File(row)) = group.rows.rows.get(&Entity::conversation("app", &staged).file(&id(1))) else {
+        panic!()
+    };
+    let file = row.file.as_ref().unwrap();
+    assert_eq!((&row.sent_as, row.key.len(), file.size, file.name.as_str()), (&sent_as, KEY_BYTES / 2, 0, ""));
+    assert_eq!(group.counts(), [2, 2, 1]);
+    for (no, at_ms, left) in [(2, 1 + UNSENT_MS, [1, 1, 0]), (1, 1 + staging::FORWARD_MS, [0, 0, 0])] {
+        group.now_ms = at_ms;
+        assert_eq!(apply(&mut group, Op::ExpireUpload(ExpireUpload { at_ms, no })), Ok(0));
+        assert_eq!(group.counts(), left);
+    }
 }

@@ -12,7 +12,7 @@ use stentor_proto::{
     v1::{File, Permission, Refusal},
 };
 
-use super::{KEY_BYTES, UNSENT_MS, UPLOADS, bits_of, check_id, described, is_upload_of, timer_of};
+use super::{KEY_BYTES, UNSENT_MS, UPLOADS, bits_of, check_id, described, is_upload_of, staging, timer_of};
 use crate::{
     apply::{ApplyError, Txn},
     command,
@@ -67,17 +67,20 @@ impl Operation for CreateFile {
 
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         let (actor, asked) = self.actor.as_ref().zip(self.file.as_deref()).ok_or(Reason::Malformed)?;
-        let (entity, head) = load(txn)?;
+        let (entity, head) = load_unless_staged(txn, actor)?;
+        let version = head.as_ref().map_or(0, |head| head.version);
         let (id, user, file) = (&asked.id, command::text(&actor.user), described(asked.clone()));
         let hash = keys::hash_of_access(210, &file);
         let client_key = keys::find(txn, &entity, actor, self.client_key.as_ref(), hash)?;
         match client_key.known {
-            Known::First { .. } => return Ok(client_key.repeat(head.version)),
+            Known::First { .. } => return Ok(client_key.repeat(version)),
             Known::Reused => return Err(Reason::ClientIdReused.into()),
             Known::Absent | Known::NoKey => {}
         }
-        may_upload(txn, &entity, actor, &head)?;
-        encryption::check_file(&head, &file)?;
+        if let Some(head) = &head {
+            may_upload(txn, &entity, actor, head)?;
+            encryption::check_file(head, &file)?;
+        }
         let count = uploads(txn, &entity, user)?;
         if count >= UPLOADS {
             return Err(Reason::TooManyUploads.into());
@@ -86,7 +89,7 @@ impl Operation for CreateFile {
             return Err(Reason::AlreadyExists.into());
         }
         if let Some(insert) = keys::admit(txn, &entity, actor, client_key, hash)?? {
-            insert.write_change(txn, Seq(0), head.version, Some(bits_of(id)));
+            insert.write_change(txn, Seq(0), version, Some(bits_of(id)));
         }
         let file = Some(File { id: id.clone(), sender: user.to_owned(), ..owned(file) });
         set_timer(txn, &entity, id, FileRow { file, key: state::own(&self.key), ..FileRow::default() });
@@ -112,8 +115,10 @@ impl Operation for CompleteFile {
 
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         let (actor, found) = self.actor.as_ref().zip(self.file.as_deref()).ok_or(Reason::Malformed)?;
-        let (entity, head) = load(txn)?;
-        may_upload(txn, &entity, actor, &head)?;
+        let (entity, head) = load_unless_staged(txn, actor)?;
+        if let Some(head) = &head {
+            may_upload(txn, &entity, actor, head)?;
+        }
         let mut row = upload_of(txn, &entity, &actor.user, &found.id)?.ok_or(Reason::UnknownFile)?;
         let (key, found) = (entity.file(&found.id), owned(described(found.clone())));
         let mut file = row.file.take().unwrap_or_default();
@@ -136,6 +141,10 @@ impl Operation for RemoveUpload {
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
+        if let Some(copy) = &self.sent_as {
+            ConversationId::check_field("conversation", copy.conversation.as_bytes())?;
+            check_id("id", &copy.id)?;
+        }
         check_id("id", &self.id)
     }
 
@@ -151,6 +160,14 @@ impl Operation for RemoveUpload {
             return Err(Reason::UnknownFile.into());
         }
         remove(txn, &entity, &self.id, &row)?;
+        if self.sent_as.is_some() && staging::is_own(txn.app(), command::text(user), txn.target()) {
+            let file = Some(File { id: self.id.clone(), sender: sender(&row).to_owned(), ..File::default() });
+            let key = Bytes::copy_from_slice(staging::link_key(&row.key));
+            let forward = FileRow { file, key, sent_as: self.sent_as.clone(), ..FileRow::default() };
+            set_timer(txn, &entity, &self.id, forward);
+            // The row that it replaces has the file's name and its whole key.
+            txn.rows.scrub(&entity);
+        }
         Ok(Outcome::Done)
     }
 }
@@ -191,6 +208,15 @@ impl Operation for ExpireUpload {
     }
 }
 
+/// The conversation and its head. The actor's staged uploads have none.
+fn load_unless_staged<R: Rows>(txn: &mut Txn<'_, R>, actor: &Actor) -> Result<(Entity, Option<ConversationRow>), Stop> {
+    if staging::is_own(txn.app(), command::text(&actor.user), txn.target()) {
+        return Ok((Entity::conversation(txn.app(), txn.target()), None));
+    }
+    let (entity, head) = load(txn)?;
+    Ok((entity, Some(head)))
+}
+
 /// Uploading needs what sending needs, apart from slow mode.
 fn may_upload<R: Rows>(
     txn: &mut Txn<'_, R>,
@@ -214,7 +240,8 @@ pub(super) fn upload_of<R: Rows>(
     user: &Bytes,
     id: &str,
 ) -> Result<Option<FileRow>, ApplyError> {
-    Ok(state::read::<FileRow>(txn.rows, &entity.file(id))?.filter(|row| is_upload_of(row, user)).cloned())
+    let row = state::read::<FileRow>(txn.rows, &entity.file(id))?;
+    Ok(row.filter(|row| is_upload_of(row, user) && row.sent_as.is_none()).cloned())
 }
 
 fn sender(row: &FileRow) -> &str {
@@ -243,7 +270,8 @@ pub(super) fn set_uploads<R: Rows>(txn: &mut Txn<'_, R>, entity: &Entity, user: 
 
 /// Writes an upload with a new timer.
 fn set_timer<R: Rows>(txn: &mut Txn<'_, R>, entity: &Entity, id: &str, row: FileRow) {
-    let expires_ms = txn.ctx.stamp.0.saturating_add(UNSENT_MS);
+    let lifetime_ms = if row.sent_as.is_some() { staging::FORWARD_MS } else { UNSENT_MS };
+    let expires_ms = txn.ctx.stamp.0.saturating_add(lifetime_ms);
     txn.rows.put(timer_of(entity, id, expires_ms), FileTimerRow { id: id.to_owned() }.into());
     txn.rows.put(entity.file(id), FileRow { expires_ms, ..row }.into());
 }
@@ -251,7 +279,7 @@ fn set_timer<R: Rows>(txn: &mut Txn<'_, R>, entity: &Entity, id: &str, row: File
 /// Nothing may be read afterwards.
 fn remove<R: Rows>(txn: &mut Txn<'_, R>, entity: &Entity, id: &str, row: &FileRow) -> Result<(), ApplyError> {
     let count = uploads(txn, entity, sender(row))?;
-    set_uploads(txn, entity, sender(row), count.saturating_sub(1));
+    set_uploads(txn, entity, sender(row), count.saturating_sub(row.sent_as.is_none().into()));
     txn.rows.remove(&timer_of(entity, id, row.expires_ms));
     txn.rows.remove(&entity.file(id));
     Ok(())

@@ -82,6 +82,7 @@ impl Caller {
             twin: None,
             fits_any_device: false,
             may_be_revoked_device: false,
+            password: None,
             rules: Arc::default(),
             kid: String::new(),
             key: Arc::default(),

@@ -138,6 +138,7 @@ impl Keys {
             twin: grant.twin[..].try_into().ok(),
             fits_any_device: grant.fits_any_device,
             may_be_revoked_device: false,
+            password: None,
             rules: rules.clone(),
             kid: kid.clone(),
             key: key.bytes.clone(),
