@@ -462,6 +462,11 @@ impl Core {
         Ok(())
     }
 
+    /// The credential of a device's session at this gateway.
+    pub(crate) fn caller_of(&self, who: &Who) -> Option<Caller> {
+        self.sessions.lock().get(who)?.1.caller().cloned()
+    }
+
     /// A session's connection ended.
     pub(crate) fn leave(&self, who: &Who, inbox: &Arc<Inbox>) {
         let mut sessions = self.sessions.lock();

@@ -135,6 +135,8 @@ export class Client extends Core {
   readonly block = this.#wrap(Users.method.block);
   /** Reports a message, a user or a conversation to the app's admins. */
   readonly report = this.#wrap(Moderation.method.report);
+  /** Creates a device with a password for an XMPP client, or replaces its password. Only this response has it. */
+  readonly createDevicePassword = this.#wrap(Users.method.createDevicePassword);
   /** A page of blocked users. */
   readonly listBlocked = this.#wrap(Users.method.listBlocked);
   /** Asks a user to become a contact. */

@@ -56,15 +56,21 @@ fn parameter<'a>(context: &'a Context, name: &str) -> Option<&'a str> {
 
 /// Checks the grant, or without one the bearer token, and charges its user's rates.
 async fn authorize(context: &Context, target: &Target) -> Result<(User, Record), Refusal> {
-    let (Target { conversation, id, .. }, cost) = (target, Cost::of(Meter::Calls, 1));
+    let Target { conversation, id, .. } = target;
     let Some(grant) = parameter(context, "grant") else {
-        let claims = context.admit(cost)?;
+        let claims = context.admit(Cost::of(Meter::Calls, 1))?;
         let row = context.handlers.open_file(&claims, conversation, id).await?;
         return Ok(((&claims).into(), Record::new(&claims, conversation, &row)?));
     };
     let signed = SignedGrant::parse(grant).ok_or(Reason::UnknownFile)?;
     let _turn = timeout(PATIENCE, context.files.grant_checks.acquire()).await.map_err(|_| Reason::Overloaded)?;
     let (_, row) = context.handlers.open_granted_file(conversation, id, grant).await?;
+    charge(context, &signed)?;
+    Ok((signed.claims().into(), Record::new(signed.claims(), conversation, &row)?))
+}
+
+/// Charges a request to the rates of a verified grant's user.
+pub(super) fn charge(context: &Context, signed: &SignedGrant) -> Result<(), Refusal> {
     let (claims, said) = (signed.claims(), signed.grant());
     let class = match (said.admin || said.backend.is_some(), said.guest) {
         (true, _) => Class::Backend,
@@ -76,24 +82,33 @@ async fn authorize(context: &Context, target: &Target) -> Result<(User, Record),
     if class == Class::User && context.handlers.bot_of(claims).is_ok() {
         budget = budget.for_bot();
     }
-    budget.admit(cost)?;
-    Ok((claims.into(), Record::new(claims, conversation, &row)?))
+    budget.admit(Cost::of(Meter::Calls, 1))
 }
 
 pub(super) async fn serve(context: &Context) -> Result<Response, Refusal> {
     let target = route::target(&context.head)?;
     let (user, record) = authorize(context, &target).await?;
+    respond(context, user, &record, target.is_thumbnail).await
+}
+
+/// Serves a file that `user` may download.
+pub(super) async fn respond(
+    context: &Context,
+    user: User,
+    record: &Record,
+    is_thumbnail: bool,
+) -> Result<Response, Refusal> {
     let file = &record.file;
-    if target.is_thumbnail && !file.has_thumbnail {
+    if is_thumbnail && !file.has_thumbnail {
         return Err(Reason::UnknownFile.with("the file has no thumbnail"));
     }
-    let etag = etag(file, target.is_thumbnail);
-    let is_media = target.is_thumbnail || is_media(file);
+    let etag = etag(file, is_thumbnail);
+    let is_media = is_thumbnail || is_media(file);
     let is_inline = is_media && parameter(context, "download").is_none();
     let response = if headers::is_cached(&context.head.headers, &etag) {
         empty(StatusCode::NOT_MODIFIED)
-    } else if target.is_thumbnail {
-        thumbnail(context, &user, &record, is_inline).await?
+    } else if is_thumbnail {
+        thumbnail(context, &user, record, is_inline).await?
     } else {
         let range = context.header("range").filter(|_| context.header("if-range").is_none_or(|known| known == etag));
         let range = range.filter(|_| context.head.method == Method::GET).and_then(|it| headers::range(it, file.size));
@@ -102,7 +117,7 @@ pub(super) async fn serve(context: &Context) -> Result<Response, Refusal> {
             let refused = refused_as(StatusCode::RANGE_NOT_SATISFIABLE, &refusal);
             return Ok(refused.with("content-range", format!("bytes */{}", file.size)));
         }
-        content(context, user, &record, range)
+        content(context, user, record, range)
             .await?
             .with("content-type", if is_media { file.content_type.as_str() } else { "application/octet-stream" })
             .with("content-disposition", headers::disposition(is_inline, &file.name))

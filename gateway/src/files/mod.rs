@@ -8,9 +8,11 @@ mod completion;
 mod config;
 mod download;
 mod headers;
+mod links;
 mod metadata;
 mod receive;
 mod route;
+mod slots;
 pub(crate) mod sweep;
 mod tus;
 
@@ -32,6 +34,7 @@ pub use self::config::FilesConfig;
 pub(crate) use self::{
     bots::{BotBuffers, BotFiles},
     route::beside,
+    slots::Slots,
 };
 use self::{buffers::Buffers, completion::Completions};
 use crate::{ConfigError, core::Core, metrics::Metrics};

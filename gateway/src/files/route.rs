@@ -1,4 +1,4 @@
-//! Dispatches the requests at `/files`, and chooses the statuses of their refusals. A request's query can hold a grant, so
+//! Dispatches the requests at `/files`, and chooses the statuses of their refusals. A request's URL can hold a grant, so
 //! it is never logged.
 
 use std::sync::Arc;
@@ -21,6 +21,7 @@ use tonic::metadata::MetadataMap;
 use super::{
     Files, Record, download,
     headers::{Headers, text},
+    links::{self, Link},
     tus,
 };
 use crate::core::Core;
@@ -45,7 +46,7 @@ pub(super) struct Target {
 
 impl Target {
     /// Parses `<conversation as base64url>.<id>`, with or without `/thumbnail`.
-    fn parse(path: &str) -> Option<Self> {
+    pub(super) fn parse(path: &str) -> Option<Self> {
         let file = path.strip_suffix("/thumbnail");
         let (conversation, id) = file.unwrap_or(path).split_once('.')?;
         let conversation = ConversationId::new(BASE64_URL_SAFE_NO_PAD.decode(conversation).ok()?).ok()?.to_string();
@@ -96,7 +97,13 @@ async fn respond(core: Arc<Core>, cut: CancellationToken, request: Request<Reque
         Context { core: core.clone(), files, handlers, head }
     });
     if is_download {
-        let served = async { download::serve(&context?).await };
+        let served = async {
+            let context = context?;
+            match Link::parse(context.head.uri.path()) {
+                Some(link) => Box::pin(links::get(&context, &link)).await,
+                None => download::serve(&context).await,
+            }
+        };
         return Box::pin(served).await.unwrap_or_else(|refusal| file_route::refused(&refusal));
     }
     // The bytes that have arrived are stored even if the client disconnects.
@@ -119,6 +126,9 @@ async fn dispatch(context: &Context, body: RequestBody) -> Result<Response, Refu
     let method = context.head.method.as_str();
     if method == "OPTIONS" {
         return Ok(tus::options(&context.files));
+    }
+    if let Some(link) = Link::parse(context.head.uri.path()).filter(|_| method == "PUT") {
+        return Box::pin(links::put(context, &link, body)).await;
     }
     let target = if rest(&context.head).is_empty() { None } else { Some(target(&context.head)?) };
     let allowed = match &target {

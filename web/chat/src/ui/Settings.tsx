@@ -12,6 +12,7 @@ import { SignOut } from "./encryption/Device.js";
 import { NotificationSettings } from "./Notifications.js";
 import { Dialog, Field, type Fields, Form, Icon } from "./parts.js";
 import { LanguageChoice } from "./SignIn.js";
+import { XmppSettings } from "./Xmpp.js";
 
 const STATES = {
   [t.account.states.automatic]: PresenceState.ONLINE,
@@ -62,6 +63,7 @@ export function Settings({ chat, onClose }: { chat: Chat; onClose: () => void })
           />
           {t.calls.relaySetting}
         </label>
+        <XmppSettings chat={chat} />
         <details>
           <summary>{t.account.keysAndFormatting}</summary>
           {Object.entries(KEYS).map(([keys, what]) => (

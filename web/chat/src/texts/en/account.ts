@@ -23,6 +23,22 @@ export const account = {
   },
   leftovers: "This browser keeps your drafts and unsent messages until you sign in again.",
   removeLeftovers: "Remove my data from this browser",
+  xmpp: {
+    title: "XMPP clients",
+    about:
+      "Each XMPP client signs in with a password of its own. Signing out here ends the passwords that you created here.",
+    device: "Device name",
+    create: "Create password",
+    shownOnce: "Enter these in your XMPP client. The password is shown only now.",
+    address: "XMPP address",
+    password: "Password",
+    starttls: "Server (STARTTLS)",
+    tls: "Server (direct TLS)",
+    expires: (when: string) => `Expires ${when}`,
+    expired: "Expired",
+    remove: "Remove",
+    removeDevice: (device: string) => `Remove ${device}`,
+  },
   signedOut: {
     working: "Signing out…",
     done: "You are signed out.",

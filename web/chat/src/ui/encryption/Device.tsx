@@ -159,7 +159,7 @@ function Recovery({ chat: { encryption }, status }: Props): VNode {
   );
 }
 
-function Secret({ label, text }: { label: string; text: string }): VNode {
+export function Secret({ label, text }: { label: string; text: string }): VNode {
   const isCopied = useSignal(false);
   const copy = (): unknown =>
     navigator.clipboard.writeText(text).then(
