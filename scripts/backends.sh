@@ -21,6 +21,12 @@ export PYTHONDONTWRITEBYTECODE=1 PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_ROOT_USER_A
 # The system's Go and Node, or else those that this script and scripts/web.sh bring.
 export PATH=$PATH:$cache/tools/bin:$cache/../node/bin
 
+# Shows a command's output only if it fails.
+quietly() {
+  local output
+  output=$("$@" 2>&1) || { echo "$output" >&2 && false; }
+}
+
 install_tools() {
   if ! cmp -s "$here/requirements.txt" "$cache/tools/requirements.txt"; then
     python3 -m venv --clear "$cache/tools" && "$python" -m pip install --quiet --no-compile -r "$here/requirements.txt" &&
@@ -60,8 +66,7 @@ package() {
   grep -qx "version = \"$version\"" clients/python/pyproject.toml ||
     { echo "clients/python/pyproject.toml must have the version $version" >&2 && return 1; }
   copy_sources "$scratch/package" && cp LICENSE "$sources/go" && cp LICENSE "$sources/python" && mkdir -p "$1" &&
-    (cd "$sources/python" && "$python" -m hatchling build --directory "$1" >/dev/null 2>"$scratch/log" ||
-      { cat "$scratch/log" >&2 && false; }) &&
+    (cd "$sources/python" && quietly "$python" -m hatchling build --directory "$1") &&
     mv "$sources/go" "$sources/stentor-go-$version" &&
     tar --create --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner --directory "$sources" "stentor-go-$version" |
     gzip --no-name >"$1/stentor-go-$version.tar.gz"
@@ -82,7 +87,7 @@ python_project() {
 
 # go_project archive|git: the commands of docs/backends.md, and then the programs that the tests run.
 go_project() (
-  mkdir -p "$projects/go-$1/driver" && cd "$projects/go-$1" && go mod init example 2>/dev/null || exit
+  mkdir -p "$projects/go-$1/driver" && cd "$projects/go-$1" && quietly go mod init example || exit
   if [ "$1" = archive ]; then
     tar -xzf "$scratch/dist/stentor-go-$version.tar.gz" && go mod edit -replace "$module=./stentor-go-$version" || exit
   else
@@ -92,8 +97,7 @@ go_project() (
       GIT_CONFIG_KEY_0="url.file://$scratch/stentor.insteadOf" GIT_CONFIG_VALUE_0=https://stentor.invalid/stentor
   fi
   cp "$root/clients/go/internal/driver/main.go" driver && "$python" "$here/tests/manual.py" go . &&
-    { go get "$module/stentor@v$version" && go mod tidy; } 2>"$scratch/go-$1.log" && go build -o bin/ ./... ||
-    { cat "$scratch/go-$1.log" >&2 && false; }
+    go mod edit -require "$module@v$version" && quietly go mod tidy && go build -o bin/ ./...
 )
 
 node_project() {

@@ -51,7 +51,7 @@ def read(path: Path) -> dict[str, list[Method]]:
 
     def method_of(method: MethodDescriptor) -> Method:
         request, response = method.input_type, method.output_type
-        number = options.FromString(method.GetOptions().SerializeToString()).Extensions[retry]  # type: ignore[index]
+        number: int = options.FromString(method.GetOptions().SerializeToString()).Extensions[retry]  # type: ignore[index]
         retry_class = classes.values_by_number[number].name
         is_paged = "after" in request.fields_by_name and "next" in response.fields_by_name
         lists = [field for field in response.fields if field.is_repeated]
@@ -172,6 +172,8 @@ def main() -> None:
     package = clients / "python/src/stentor"
     modules = sorted(path.stem for path in package.glob("v1/*_pb2.py"))
     (package / "v1/__init__.py").write_text(f"# {HEADER}\n\n" + "".join(f"from .{it} import *\n" for it in modules))
+    for stub in package.glob("v1/*.pyi"):
+        stub.write_text(f"# {HEADER}\n# mypy: ignore-errors\n{stub.read_text()}")
     (package / "_services.py").write_text(python(services, is_async=False))
     (package / "_async_services.py").write_text(python(services, is_async=True))
     (clients / "go/stentor/services.gen.go").write_text(go(services))

@@ -38,7 +38,7 @@ class Cluster:
 
     def run(self, *words):
         env = {**os.environ, "STENTOR_DIR": str(self.folder)}
-        done = subprocess.run([os.environ["STENTOR_BIN"], *words], env=env, capture_output=True, text=True)
+        done = subprocess.run([os.environ["STENTOR_BIN"], *words], env=env, capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stderr
 
     def http(self, token, method, request, gateway=1):

@@ -136,6 +136,15 @@ def test_pages(sdk):
     assert failure_of(sdk.call, "Conversations/ListParticipants", request, "eve", "all").reason == "NOT_A_PARTICIPANT"
 
 
+def test_pages_continue_after_a_rate_limit(sdk):
+    sdk = Sdk(sdk.cluster, sdk.language, sdk.driver)
+    request = {"conversation": sdk.group("ann", "bob", "carol"), "limit": 1}
+    sdk.admin("Admin/SetAppConfig", config={"policy": {"userRates": {"calls": {"perMinute": 600, "burst": 1}}}})
+    until(lambda: sdk.cluster.http(sdk.token("bob"), "Conversations/ListParticipants", request, 0) == "RATE_LIMITED")
+    listed = sdk.call("Conversations/ListParticipants", request, op="all")
+    assert [participant["user"] for participant in listed] == ["ann", "bob", "carol"]
+
+
 def test_pages_of_an_erasure(sdk):
     user = fresh()
     group = sdk.group("ann", user)

@@ -30,7 +30,7 @@ def program(name, language):
 def test_first_program(sdk):
     words = ["bash", "-c", code("first", "sh") + 'exec "$@"', "bash", *program("first", sdk.language)]
     env = {**os.environ, "STENTOR_DIR": str(sdk.cluster.folder)}
-    done = subprocess.run(words, env=env, capture_output=True, text=True, timeout=TIMEOUT_S)
+    done = subprocess.run(words, env=env, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
     assert (done.returncode, done.stderr) == (0, "")
     assert re.sub(r"\bey\S+", "ey…", done.stdout) == code("first", "text")
     assert sdk.cluster.http(done.stdout.split()[1], "Users/ListDevices", {}) == {}

@@ -84,6 +84,19 @@ def test_subscriptions_outlive_their_tokens_and_end_with_a_ban(sdks, subscribe):
         assert driver.texts() == ["1", "2", "3"]
 
 
+def test_a_revocation_ends_only_a_subscription_that_cannot_sign(sdk, subscribe):
+    user = fresh()
+    request = {"conversation": sdk.group("ann", user)}
+    signing, fixed = subscribe(sdk, request, user), subscribe(sdk, request, {"token": sdk.token(user)})
+    for driver in signing, fixed:
+        catch_up(driver)
+    sdk.admin("Admin/Revoke", user=user)
+    with pytest.raises(Failure, match="TOKEN_REVOKED"):
+        fixed.result()
+    catch_up(signing, 2)
+    assert signing.recovered == ["TOKEN_REVOKED"]
+
+
 def test_the_feed_acknowledges_only_what_was_handled(sdk, consume):
     conversation = sdk.group()
     group = feed_group(sdk)

@@ -4,7 +4,7 @@ import time
 
 import grpc
 from google.protobuf.message import DecodeError
-from google.rpc import error_details_pb2, status_pb2
+from google.rpc import error_details_pb2, status_pb2  # type: ignore[import-untyped]
 
 _IN_DOUBT = ("OUTCOME_UNKNOWN", "INTERNAL", "DEDUP_WINDOW_PASSED")
 _REASONS_OF_PROXIES = {

@@ -5,7 +5,7 @@ import time
 import uuid
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, Generic, NamedTuple, TypeVar, cast
 from urllib.parse import urlsplit
 
 from google.protobuf.message import Message
@@ -121,7 +121,7 @@ class Call(Generic[Request, Response]):
         self, gateways: Gateways, method: Method[Request, Response], request: Request | None, timeout: float
     ) -> None:
         self.failures = Failures(gateways)
-        self._request: Any = method.copy(request)
+        self._request: Any = cast(Any, method.copy(request))
         self._retry = method.retry
         self._timeout = timeout
         self._wait: float = getattr(request, "wait_ms", 0) / 1000

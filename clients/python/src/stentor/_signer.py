@@ -2,7 +2,7 @@
 
 import math
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
 import jwt
 from cryptography.exceptions import UnsupportedAlgorithm
@@ -80,7 +80,7 @@ class ShortTokens:
     def __init__(self, signer: Signer | None, lifetime: float, user: str, device: str, admin: bool) -> None:
         if signer is None:
             raise StentorError("MALFORMED", "acting as a user or an admin needs a `signer`")
-        self._sign = lambda: (
+        self._sign: Callable[[], tuple[str, float]] = lambda: (
             signer.sign(user, device=device, admin=admin, lifetime=lifetime),
             time.time() + lifetime / 2,
         )

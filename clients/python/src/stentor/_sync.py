@@ -1,6 +1,7 @@
 """The blocking clients. `_async.py` has the same for asyncio."""
 
 import contextlib
+import os
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -53,6 +54,7 @@ class Backend:
         self._signer, self._timeout, self._token_lifetime = signer, timeout, token_lifetime
         self._channels: dict[Gateway, grpc.Channel] = {}
         self._lock = threading.Lock()
+        self._pid = os.getpid()
         self._is_closed = False
 
     def as_user(self, user: str, device: str = "") -> "Client":
@@ -81,8 +83,10 @@ class Backend:
         self.close()
 
     def _channel(self, gateway: Gateway) -> grpc.Channel:
-        # Made at its first use, since a channel does not survive the fork of a web server's workers.
         with self._lock:
+            # A channel does not survive the fork of a web server's workers.
+            if self._pid != os.getpid():
+                self._pid, self._channels = os.getpid(), {}
             if self._is_closed:
                 raise StentorError("CLOSED", "the backend is closed")
             if gateway not in self._channels:

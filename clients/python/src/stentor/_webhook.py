@@ -72,7 +72,7 @@ def _header(headers: Headers, name: str) -> str:
 
 def _event(webhook_id: str, payload: object) -> WebhookEvent:
     if not isinstance(payload, dict):
-        raise ValueError("it is no object")
+        raise StentorError("MALFORMED", "the body is not a JSON object")
     kind, data, entry = payload.get("type"), payload.get("data"), None
     if isinstance(data, dict) and str(data.get("kind")).startswith("FEED_ENTRY_KIND_"):
         entry = json_format.ParseDict(data, v1.FeedEntry(), ignore_unknown_fields=True)
