@@ -33,8 +33,8 @@ pub struct NativeStream {
 }
 
 impl NativeStream {
-    pub(crate) fn new(session: &Arc<Session>, source: impl Source) -> Arc<Self> {
-        let step = |mut source| async move { Ok(Source::next(&mut source).await?.map(|item| (item, source))) };
+    pub(crate) fn new<S: Source>(session: &Arc<Session>, source: S) -> Arc<Self> {
+        let step = |mut source: S| async move { Ok(source.next().await?.map(|item| (item, source))) };
         let items = Mutex::new(futures_util::stream::try_unfold(source, step).fuse().boxed());
         Arc::new(Self { items, is_cancelled: watch::Sender::new(false), _session: Arc::clone(session) })
     }

@@ -100,7 +100,9 @@ private suspend fun arguments(client: StentorClient, notes: String) {
         refused("MALFORMED") { view.jumpTo(-1) }
         view.jumpTo(Long.MAX_VALUE)
     }
-    client.timeline("nowhere").use { view -> view.states.until("failure") { it.failure?.reason == "UNKNOWN_CONVERSATION" } }
+    client.timeline("nowhere").use { view ->
+        view.states.until("failure") { it.failure?.reason == "UNKNOWN_CONVERSATION" }
+    }
 }
 
 private suspend fun cancelling(client: StentorClient, notes: String) = coroutineScope {

@@ -11,7 +11,8 @@ fun TextEntity(kind: EntityKind, range: IntRange, value: String = ""): TextEntit
 internal fun String.wellFormed(): String {
     if (none { it.isSurrogate() }) return this
     fun isPair(at: Int) = at in 0 until lastIndex && Character.isSurrogatePair(this[at], this[at + 1])
-    return String(CharArray(length) { if (this[it].isSurrogate() && !isPair(it) && !isPair(it - 1)) '\uFFFD' else this[it] })
+    fun isHalf(at: Int) = this[at].isSurrogate() && !isPair(at) && !isPair(at - 1)
+    return String(CharArray(length) { if (isHalf(it)) '\uFFFD' else this[it] })
 }
 
 internal fun Message.wellFormed(): Message = copy(text = text.wellFormed())
