@@ -1,57 +1,408 @@
-//! Groups and channels as rooms (XEP-0045), and bookmarks.
+//! Groups and channels as rooms (XEP-0045), and bookmarks. The lock on [`State`] is taken before the device's, and is
+//! never held during a call into `messages` or `contacts`.
 
-use std::sync::Arc;
+mod admin;
+mod bookmarks;
+mod discovery;
+mod events;
+mod invitations;
+mod join;
+mod nick;
+mod owner;
+mod room;
+mod signals;
 
-use stentor_proto::ids::ConversationId;
+use std::{collections::BTreeMap, sync::Arc};
 
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use prost::Message;
+use ring::digest;
+use stentor_engine::session::client::{Output, Step};
+use stentor_proto::{
+    ids::{ConversationId, DIRECT_PREFIX, UserId},
+    method::conversations::{ListParticipants, Show},
+    reason::Reason,
+    record,
+    v1::{self, EventKind, Relation},
+};
+
+use self::{
+    events::Change,
+    room::{Listing, Room},
+};
 use crate::{
-    dispatch::{Iq, IqResult, Update},
-    error::StanzaError,
+    contacts,
+    dispatch::{self, Iq, IqResult, Pending, Update},
+    error::{Condition, StanzaError},
     jid::Target,
+    messages, ns,
     session::Session,
     xml::Element,
 };
 
+const MUC: &str = "http://jabber.org/protocol/muc";
+const MUC_USER: &str = "http://jabber.org/protocol/muc#user";
+const MUC_ADMIN: &str = "http://jabber.org/protocol/muc#admin";
+const MUC_OWNER: &str = "http://jabber.org/protocol/muc#owner";
+const OCCUPANT_ID: &str = "urn:xmpp:occupant-id:0";
+const REGISTER: &str = "jabber:iq:register";
+
+/// Joined rooms of a session, and bookmarks.
+const MAX_ROOMS: usize = 500;
+/// Exits that a session remembers.
+const MAX_EXITS: usize = 16;
+
+pub(crate) const ACCOUNT_FEATURES: &[&str] = &[
+    "urn:xmpp:bookmarks:1#compat",
+    "urn:xmpp:bookmarks:1#compat-pep",
+    "http://jabber.org/protocol/pubsub#publish-options",
+];
+
 #[derive(Debug, Default)]
-pub(crate) struct State {}
-
-pub(crate) const ACCOUNT_FEATURES: &[&str] = &[];
-
-/// Whether a message to a room is about the room itself: a subject, an invitation or a private message.
-pub(crate) fn handles_message(_: &Element, _: &Target) -> bool {
-    false
+pub(crate) struct State {
+    rooms: BTreeMap<ConversationId, Box<Room>>,
+    joins: u64,
+    /// Rooms whose occupants were told of an exit, and so must be told of a return.
+    exits: Vec<ConversationId>,
+    bookmarks: Option<Box<bookmarks::State>>,
+    /// Events from this time on are news; earlier ones are catch-up. 0 once the catch-up has ended.
+    news_ms: Option<u64>,
+    invitations_version: u64,
+    /// The time of the newest pending invitation that the client has got.
+    invited_ms: u64,
 }
 
-pub(crate) async fn message(_: &Arc<Session>, _: &Element, _: &Target) -> Result<(), StanzaError> {
-    Err(StanzaError::unsupported())
+impl State {
+    /// Returns whether other occupants know the user as absent, or by an alias.
+    fn insert(&mut self, mut room: Room, own: &UserId) -> bool {
+        self.joins += 1;
+        room.join_no = self.joins;
+        let has_exited = self.exits.contains(&room.id);
+        self.exits.retain(|id| *id != room.id);
+        let old = self.rooms.insert(room.id.clone(), Box::new(room));
+        has_exited || old.is_some_and(|old| old.nick(own.as_str()) != nick::of(own.as_str()))
+    }
+
+    fn note_exit(&mut self, id: &ConversationId) {
+        if self.exits.len() >= MAX_EXITS {
+            self.exits.remove(0);
+        }
+        self.exits.push(id.clone());
+    }
+
+    fn listed(&self) -> usize {
+        self.rooms.values().map(|room| room.members.len()).sum()
+    }
 }
 
-pub(crate) async fn presence(_: &Arc<Session>, _: &Element, _: &Target) -> Result<(), StanzaError> {
-    Err(StanzaError::unsupported())
+fn with_room<T>(session: &Session, id: &ConversationId, change: impl FnOnce(&mut Room) -> T) -> Option<T> {
+    session.rooms.lock().rooms.get_mut(id).map(|room| change(room))
 }
 
-pub(crate) async fn iq(_: &Arc<Session>, _: &Iq<'_>) -> IqResult {
-    Err(StanzaError::unsupported())
+pub(crate) fn is_joined(session: &Session, conversation: &ConversationId) -> bool {
+    session.rooms.lock().rooms.contains_key(conversation)
 }
 
-pub(crate) async fn update(_: &Arc<Session>, _: &Update) -> Result<(), StanzaError> {
+fn is_room(id: &ConversationId) -> bool {
+    !id.as_str().starts_with(DIRECT_PREFIX)
+}
+
+fn room_of(to: &Target) -> Result<(&ConversationId, Option<&str>), StanzaError> {
+    match to {
+        Target::Room { conversation, nick } if is_room(conversation) => Ok((conversation, nick.as_deref())),
+        _ => Err(StanzaError::new(Condition::ItemNotFound, "there is no such room")),
+    }
+}
+
+fn not_joined() -> StanzaError {
+    StanzaError::new(Condition::NotAcceptable, "you have not joined this room")
+}
+
+/// Whether a message is about a room itself: a subject, an invitation or a private message.
+pub(crate) fn handles_message(stanza: &Element, to: &Target) -> bool {
+    let has = |name| stanza.child(name, ns::CLIENT).is_some();
+    match (to, stanza.attribute("type")) {
+        (_, Some("error")) => false,
+        (Target::Room { nick: None, .. }, Some("groupchat")) => has("subject") && !has("body") && !has("thread"),
+        (Target::Room { .. }, _) => true,
+        (Target::User { .. }, _) => stanza.child("x", invitations::DIRECT).is_some(),
+        _ => false,
+    }
+}
+
+pub(crate) async fn message(
+    session: &Arc<Session>,
+    stanza: &Element,
+    to: &Target,
+) -> Result<Option<Pending>, StanzaError> {
+    if let (Target::User { user, .. }, Some(x)) = (to, stanza.child("x", invitations::DIRECT)) {
+        return invitations::direct(session, user, x).await.map(|()| None);
+    }
+    let (id, nick) = room_of(to)?;
+    let is_groupchat = stanza.attribute("type") == Some("groupchat");
+    let is_invitation = |x: &&Element| x.child("invite", MUC_USER).or(x.child("decline", MUC_USER)).is_some();
+    match (nick, stanza.child("x", MUC_USER).filter(is_invitation)) {
+        (None, _) if is_groupchat && !is_joined(session, id) => return Err(not_joined()),
+        (None, _) if is_groupchat => {
+            let description = stanza.child("subject", ns::CLIENT).map(Element::text);
+            owner::update(session, id.as_str(), v1::Details { description, ..Default::default() }).await?;
+        }
+        (None, Some(x)) => invitations::mediated(session, id, x).await?,
+        (Some(nick), _) if !is_groupchat => return private_message(session, stanza, id, nick).await,
+        (None, None) if stanza.child("x", ns::DATA_FORMS).is_some() => {
+            return Err(StanzaError::new(Condition::FeatureNotImplemented, "ask a moderator for voice"));
+        }
+        _ => return Err(StanzaError::bad_request("a room takes the type groupchat, and an occupant the type chat")),
+    }
+    Ok(None)
+}
+
+/// A private message goes to the direct conversation with the occupant.
+async fn private_message(
+    session: &Arc<Session>,
+    stanza: &Element,
+    id: &ConversationId,
+    nick: &str,
+) -> Result<Option<Pending>, StanzaError> {
+    let user = user_of_nick(session, id, nick);
+    let is_listed = |room: &mut Room, user: &UserId| room.members.contains_key(user.as_str());
+    // Outside a complete list any nickname is taken, so that the response tells nothing about who is in the room.
+    let user =
+        with_room(session, id, |room| user.filter(|it| room.listing != Listing::Complete || is_listed(room, it)));
+    let user = user.ok_or_else(not_joined)?;
+    let user = user.ok_or_else(|| StanzaError::new(Condition::ItemNotFound, "no participant has this nickname"))?;
+    let origin = Element::new("private", "urn:stentor:room").with("room", id.as_str());
+    messages::message(session, &stanza.clone().with_child(origin), &Target::User { user, resource: None }).await
+}
+
+pub(crate) async fn presence(session: &Arc<Session>, stanza: &Element, to: &Target) -> Result<(), StanzaError> {
+    let result = match room_of(to) {
+        Ok((id, nick)) => join::presence(session, stanza, id, nick).await,
+        Err(error) => Err(error),
+    };
+    // Clients recognize a failed join by its <x/>.
+    let response = result.err().and_then(|error| dispatch::error_response(stanza, &error));
+    if let Some(response) = response {
+        session.emit(response.with_child(Element::new("x", MUC)));
+    }
     Ok(())
 }
 
+pub(crate) async fn iq(session: &Arc<Session>, iq: &Iq<'_>) -> IqResult {
+    match (iq.to, &*iq.payload.ns, iq.is_set) {
+        (Target::Account, ns::PRIVATE, _) => Box::pin(bookmarks::private_xml(session, iq)).await,
+        (Target::Account, _, _) => Box::pin(bookmarks::pubsub(session, iq)).await,
+        (Target::RoomService, ns::DISCO_INFO, false) => discovery::service_info(iq),
+        (Target::RoomService, ns::DISCO_ITEMS, false) => Box::pin(discovery::service_items(session, iq)).await,
+        (Target::RoomService, ns::PING, false) => Ok(None),
+        (Target::RoomService, _, _) => Err(StanzaError::unsupported()),
+        _ => Box::pin(room_iq(session, iq)).await,
+    }
+}
+
+async fn room_iq(session: &Session, iq: &Iq<'_>) -> IqResult {
+    let (id, nick) = room_of(iq.to)?;
+    let own = session.user.as_str();
+    match (nick, &*iq.payload.ns, iq.is_set) {
+        // A self-ping (XEP-0410). No event tells that a mute has run out, so this is the time to show it.
+        (Some(nick), ns::PING, false) => with_room(session, id, |room| {
+            room.show_all(session);
+            let is_own = nick == room.nick(own) || nick == room.requested_nick;
+            if is_own { Ok(None) } else { Err(StanzaError::unsupported()) }
+        })
+        .ok_or_else(not_joined)?,
+        (Some(_), _, _) if !is_joined(session, id) => Err(not_joined()),
+        (_, "vcard-temp", false) => Err(StanzaError::new(Condition::ItemNotFound, "there is no vCard")),
+        (None, ns::PING, false) => Ok(None),
+        (None, ns::DISCO_INFO, false) => discovery::room_info(session, iq, id).await,
+        (None, ns::DISCO_ITEMS, false) => discovery::room_items(iq),
+        (None, MUC_ADMIN, _) => admin::iq(session, iq, id).await,
+        (None, MUC_OWNER, _) => owner::iq(session, iq, id).await,
+        (None, REGISTER, true) if iq.payload.child("remove", REGISTER).is_some() => {
+            admin::leave(session, id).await.map(|()| None)
+        }
+        (None, REGISTER, _) => registration(session, iq, id).await,
+        _ => Err(StanzaError::unsupported()),
+    }
+}
+
+/// A participant is registered, under the assigned nickname (XEP-0045, 7.10).
+async fn registration(session: &Session, iq: &Iq<'_>, id: &ConversationId) -> IqResult {
+    if show(session, id).await?.role() == v1::Role::Unspecified {
+        return Err(StanzaError::new(Condition::NotAllowed, "join the room to become a member"));
+    }
+    let username = Element::new("username", REGISTER).with_text(nick::of(session.user.as_str()));
+    let registered = [Element::new("registered", REGISTER), username];
+    Ok((!iq.is_set).then(|| Element::new("query", REGISTER).with_children(registered)))
+}
+
+pub(crate) async fn update(session: &Arc<Session>, update: &Update) -> Result<(), StanzaError> {
+    let news_ms = *session.rooms.lock().news_ms.get_or_insert_with(|| session.environment.wall_ms());
+    match update {
+        Output::Step { conversation, step: Step::Event(event), .. } => {
+            let (header, is_news) = (&event.header, event.header.shown_ms() >= news_ms);
+            if !is_room(conversation) {
+                if is_news && !header.fields.is_empty() && header.kind() == EventKind::Message {
+                    invitations::received(session, header, &event.body);
+                }
+            } else if matches!(header.kind(), EventKind::Message | EventKind::Action) {
+                with_room(session, conversation, |room| events::spoke(session, room, text(&header.sender)));
+            } else if events::is_about_room(header) || header.kind() == EventKind::Created {
+                Box::pin(room_event(session, conversation, event, is_news)).await;
+            }
+        }
+        Output::Signaled { conversation, signaled } if signaled.content_type == signals::CONTENT_TYPE => {
+            Box::pin(events::apply(session, conversation, Change::Signal(Box::new(signaled.clone())))).await;
+        }
+        Output::Ended { conversation, refusal } if is_room(conversation) => {
+            Box::pin(ended(session, conversation, refusal)).await;
+        }
+        Output::ViewChanged { conversation, view } => {
+            Box::pin(bookmarks::changed(session, conversation, bookmarks::Change::Archived(view.archived))).await;
+        }
+        Output::Presence(users) => {
+            session.rooms.lock().rooms.values_mut().for_each(|room| events::set_presence(session, room, users));
+        }
+        Output::Contacts(changed) => invitations_changed(session, changed.invitations_version).await,
+        Output::UpToDate => session.rooms.lock().news_ms = Some(0),
+        _ => {}
+    }
+    Ok(())
+}
+
+async fn invitations_changed(session: &Session, version: u64) {
+    if std::mem::replace(&mut session.rooms.lock().invitations_version, version) != version {
+        Box::pin(invitations::list_pending(session)).await;
+    }
+}
+
+async fn room_event(session: &Session, id: &ConversationId, event: &record::Event, is_news: bool) {
+    let header = &event.header;
+    if header.kind() != EventKind::Created && is_joined(session, id) {
+        events::apply(session, id, Change::Event(Box::new(event.clone()))).await;
+    }
+    let is_own = text(&header.subject) == session.user.as_str();
+    let has_title = || v1::Details::decode(event.body.clone()).is_ok_and(|details| details.title.is_some());
+    let change = match (header.kind(), header.relation()) {
+        _ if !is_news => return,
+        (EventKind::Created, _) if text(&header.sender) == session.user.as_str() => bookmarks::Change::Added,
+        (EventKind::ParticipantAdded, _) if is_own => bookmarks::Change::Added,
+        (EventKind::ParticipantRemoved, _) if is_own => bookmarks::Change::Removed,
+        (_, Relation::Details) if has_title() => bookmarks::Change::Renamed,
+        _ => return,
+    };
+    // A client that gets the new bookmark joins by itself.
+    let is_notified = session.rooms.lock().bookmarks.as_ref().is_some_and(|state| state.has_notifications());
+    if matches!(change, bookmarks::Change::Added) && !is_notified {
+        invitations::added(session, id, header);
+    }
+    bookmarks::changed(session, id, change).await;
+}
+
+async fn ended(session: &Session, id: &ConversationId, refusal: &v1::Refusal) {
+    let reason = Reason::from_code(&refusal.reason);
+    if matches!(reason, Some(Reason::UnknownConversation | Reason::NotAParticipant | Reason::Banned)) {
+        // The stream of an earlier participation can end after the user has joined again.
+        if is_joined(session, id) && show(session, id).await.is_ok_and(|it| it.role() != v1::Role::Unspecified) {
+            return;
+        }
+        bookmarks::changed(session, id, bookmarks::Change::Removed).await;
+    }
+    events::apply(session, id, Change::Ended).await;
+}
+
 /// The client has become unavailable, which exits all rooms.
-pub(crate) fn exit_all(_: &Session) {}
+pub(crate) fn exit_all(session: &Session) {
+    let rooms = std::mem::take(&mut session.rooms.lock().rooms);
+    let had_rooms = !rooms.is_empty();
+    for (id, mut room) in rooms {
+        messages::exit_room(session, &id);
+        room.hide(session, session.user.as_str(), &room::Departure::default());
+    }
+    if had_rooms {
+        contacts::renew_watch(session);
+    }
+}
 
-/// `room@service/nick` of a user.
+/// `room@service/nick` of a user. An erased user has the room's address.
 pub(crate) fn occupant_jid(session: &Session, conversation: &ConversationId, user: &str) -> String {
-    format!("{}/{}", session.domain.room_jid(conversation.as_str()), crate::jid::encode(user))
+    let room_jid = session.domain.room_jid(conversation.as_str());
+    if user.is_empty() {
+        return room_jid;
+    }
+    let nick = with_room(session, conversation, |room| room.nick(user)).unwrap_or_else(|| nick::of(user));
+    format!("{room_jid}/{nick}")
 }
 
-/// What a message of a user carries in a room: the occupant id (XEP-0421).
-pub(crate) fn occupant_id(_: &Session, _: &ConversationId, user: &str) -> Element {
-    Element::new("occupant-id", "urn:xmpp:occupant-id:0").with("id", crate::jid::encode(user))
+/// The user whom a nickname names, who need not be a participant.
+pub(crate) fn user_of_nick(session: &Session, conversation: &ConversationId, nick: &str) -> Option<UserId> {
+    let by_alias = with_room(session, conversation, |room| UserId::new(room.user_with_alias(nick)?).ok());
+    by_alias.flatten().or_else(|| nick::user(nick))
 }
 
-/// The users whose presence the joined rooms show, the most relevant first.
-pub(crate) fn watched(_: &Session) -> Vec<(ConversationId, Vec<String>)> {
-    Vec::new()
+fn user_of_jid(session: &Session, jid: &str) -> Result<UserId, StanzaError> {
+    match session.domain.target(Some(jid), &session.user)? {
+        Target::User { user, .. } => Ok(user),
+        Target::Account => Ok(session.user.clone()),
+        _ => Err(StanzaError::new(Condition::NotAcceptable, "the address is not that of a user")),
+    }
+}
+
+/// What a message of a user carries in a room: the occupant id (XEP-0421). It needs no secret, since a nickname names
+/// its user anyway.
+pub(crate) fn occupant_id(_: &Session, conversation: &ConversationId, user: &str) -> Element {
+    let hash = digest::digest(&digest::SHA256, format!("{user}/{conversation}").as_bytes());
+    Element::new("occupant-id", OCCUPANT_ID).with("id", URL_SAFE_NO_PAD.encode(&hash.as_ref()[..18]))
+}
+
+/// The users whose presence the joined rooms show, the latest join first. A room of up to 500 participants has all.
+pub(crate) fn watched(session: &Session) -> Vec<(ConversationId, Vec<String>)> {
+    let state = session.rooms.lock();
+    let is_watched = |room: &&Room| matches!(room.listing, Listing::Complete | Listing::Sample);
+    let mut rooms: Vec<_> = state.rooms.values().map(|room| &**room).filter(is_watched).collect();
+    rooms.sort_unstable_by_key(|room| std::cmp::Reverse(room.join_no));
+    rooms.iter().map(|room| (room.id.clone(), room.members.keys().cloned().collect())).collect()
+}
+
+async fn show(session: &Session, id: &ConversationId) -> Result<v1::Conversation, StanzaError> {
+    Ok(session.call::<Show>(v1::ShowRequest { conversation: id.to_string(), linearizable: true }).await?)
+}
+
+/// The first participants, and whether there are no others.
+async fn participants(
+    session: &Session,
+    id: &ConversationId,
+    limit: usize,
+) -> Result<(Vec<v1::Participant>, bool), StanzaError> {
+    let (mut found, mut after) = (Vec::new(), String::new());
+    loop {
+        let left = u32::try_from(limit - found.len()).unwrap_or(u32::MAX);
+        let request = v1::ListParticipantsRequest { conversation: id.to_string(), after: after.clone(), limit: left };
+        let page = session.call::<ListParticipants>(request).await?;
+        found.extend(page.participants);
+        if page.next <= after || found.len() >= limit {
+            return Ok((found, page.next.is_empty()));
+        }
+        after = page.next;
+    }
+}
+
+/// A conversation's description is its room's subject.
+fn subject(session: &Session, from: String, description: &str) -> Element {
+    let message = Element::client("message").with("type", "groupchat").with("from", from).with("id", session.new_id());
+    message.with_child(Element::client("subject").with_text(description))
+}
+
+fn form(kind: &str, form_type: &str) -> Element {
+    let form_type = field("FORM_TYPE", form_type).with("type", "hidden");
+    Element::new("x", ns::DATA_FORMS).with("type", kind).with_child(form_type)
+}
+
+fn field(name: &str, value: &str) -> Element {
+    let value = Element::new("value", ns::DATA_FORMS).with_text(value);
+    Element::new("field", ns::DATA_FORMS).with("var", name).with_child(value)
+}
+
+fn text(bytes: &[u8]) -> &str {
+    std::str::from_utf8(bytes).unwrap_or_default()
 }

@@ -1,0 +1,112 @@
+//! Service discovery for the room service and its rooms. A private room tells outsiders only that it is private.
+
+use std::collections::BTreeMap;
+
+use stentor_proto::{
+    ids::ConversationId,
+    method::conversations::ListPublic,
+    reason::Reason,
+    v1::{self, ConversationKind, Role},
+};
+
+use super::{MAX_ROOMS, MUC, OCCUPANT_ID, bookmarks, field, form, nick, owner::is_open, show, with_room};
+use crate::{
+    dispatch::{Iq, IqResult},
+    error::{Condition, StanzaError},
+    messages, ns,
+    session::Session,
+    xml::Element,
+};
+
+const FEATURES: &[&str] = &[ns::DISCO_INFO, ns::DISCO_ITEMS, ns::PING, MUC, OCCUPANT_ID];
+const SELF_PING: &str = "http://jabber.org/protocol/muc#self-ping-optimization";
+const RESERVED_NICK: &str = "x-roomuser-item";
+/// Pages of public conversations that the service lists.
+const MAX_PUBLIC_PAGES: usize = 5;
+
+fn info<'a>(name: Option<&str>, features: impl IntoIterator<Item = &'a str>) -> Element {
+    let identity = Element::new("identity", ns::DISCO_INFO).with("category", "conference").with("type", "text");
+    Element::new("query", ns::DISCO_INFO)
+        .with_child(identity.with_optional("name", name))
+        .with_children(features.into_iter().map(|var| Element::new("feature", ns::DISCO_INFO).with("var", var)))
+}
+
+fn refuse_node(iq: &Iq<'_>) -> Result<(), StanzaError> {
+    match iq.payload.attribute("node") {
+        None | Some("") => Ok(()),
+        Some(_) => Err(StanzaError::new(Condition::ItemNotFound, "there is no such node")),
+    }
+}
+
+pub(super) fn service_info(iq: &Iq<'_>) -> IqResult {
+    refuse_node(iq)?;
+    Ok(Some(info(Some("Groups and channels"), FEATURES.iter().copied())))
+}
+
+/// The user's groups and channels, and the public ones.
+pub(super) async fn service_items(session: &Session, iq: &Iq<'_>) -> IqResult {
+    refuse_node(iq)?;
+    let own = bookmarks::groups(session).await?;
+    let mut rooms: BTreeMap<_, _> = own.into_iter().map(|group| (group.jid, group.name)).collect();
+    let mut request = v1::ListPublicRequest::default();
+    for _ in 0..MAX_PUBLIC_PAGES {
+        let page = session.call::<ListPublic>(request.clone()).await?;
+        for public in page.conversations.into_iter().take(MAX_ROOMS) {
+            let name = if public.title.is_empty() { public.conversation.clone() } else { public.title };
+            rooms.insert(session.domain.room_jid(&public.conversation), name);
+        }
+        if page.next.is_empty() {
+            break;
+        }
+        request.after = page.next;
+    }
+    let item = |(jid, name)| Element::new("item", ns::DISCO_ITEMS).with("jid", jid).with("name", name);
+    Ok(Some(Element::new("query", ns::DISCO_ITEMS).with_children(rooms.into_iter().map(item))))
+}
+
+/// Occupants are learnt by joining.
+pub(super) fn room_items(iq: &Iq<'_>) -> IqResult {
+    refuse_node(iq)?;
+    Ok(Some(Element::new("query", ns::DISCO_ITEMS)))
+}
+
+pub(super) async fn room_info(session: &Session, iq: &Iq<'_>, id: &ConversationId) -> IqResult {
+    if iq.payload.attribute("node") == Some(RESERVED_NICK) {
+        let own = session.user.as_str();
+        let nick = with_room(session, id, |room| room.nick(own)).unwrap_or_else(|| nick::of(own));
+        return Ok(Some(info(Some(&nick), []).with("node", RESERVED_NICK)));
+    }
+    refuse_node(iq)?;
+    let shown = match show(session, id).await {
+        Ok(shown) => Some(shown),
+        Err(error) if error.is(Reason::NotAParticipant) || error.is(Reason::Banned) => None,
+        Err(error) => return Err(error),
+    };
+    let known = shown.clone().unwrap_or_default();
+    let permissions = known.permissions.clone().unwrap_or_default();
+    let is_moderated = known.kind() == ConversationKind::Channel || permissions.send() > Role::Writer;
+    let properties = [
+        SELF_PING,
+        "jabber:iq:register",
+        "muc_persistent",
+        "muc_unsecured",
+        if permissions.public() { "muc_public" } else { "muc_hidden" },
+        if permissions.public() { "muc_open" } else { "muc_membersonly" },
+        if is_moderated { "muc_moderated" } else { "muc_unmoderated" },
+        if known.conceal_subscribers { "muc_semianonymous" } else { "muc_nonanonymous" },
+    ];
+    let features = FEATURES.iter().chain(messages::ROOM_FEATURES).copied().chain(properties);
+    Ok(Some(info(Some(bookmarks::name(&known).unwrap_or(id.as_str())), features).with_children(shown.map(details))))
+}
+
+fn details(shown: v1::Conversation) -> Element {
+    let (details, permissions) = (shown.details.unwrap_or_default(), shown.permissions.unwrap_or_default());
+    let flag = |name, needed| field(name, if is_open(needed) { "1" } else { "0" }).with("type", "boolean");
+    form("result", "http://jabber.org/protocol/muc#roominfo").with_children([
+        field("muc#roomconfig_roomname", details.title()),
+        field("muc#roominfo_description", details.description()),
+        field("muc#roominfo_occupants", &shown.participants.to_string()),
+        flag("muc#roomconfig_changesubject", permissions.change_details()),
+        flag("muc#roomconfig_allowinvites", permissions.invite()),
+    ])
+}
