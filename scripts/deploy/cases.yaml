@@ -56,6 +56,16 @@ good:
   search beside workers: &search
     search: { enabled: true, eraseWithin: 2h, rebuildEventsPerS: 2000000, persistence: { size: 20Gi, storageClass: ssd } }
     worker: { replicas: 1 }
+  XMPP: &xmpp
+    gateway: { hostnames: [chat.example] }
+    certificates: { source: certManager }
+    xmpp:
+      enabled: true
+      domains: { chat.example: my-app, im.shop.example: shop }
+      service: { type: LoadBalancer, tlsPort: 443, nodePort: 30222, externalTrafficPolicy: Local, loadBalancerSourceRanges: [10.0.0.0/8] }
+      settings: { max_stanza_bytes: 1048576, resume_timeout_ms: 1200000 }
+  XMPP by WebSocket alone: &xmpp-websocket
+    xmpp: { enabled: true, domains: { chat.example: my-app }, service: { port: 0, tlsPort: 0 } }
   search in OpenSearch: &opensearch
     search: { enabled: true, replicas: 2, opensearch: { url: "https://opensearch.data.svc:9200", username: chat, passwordSecret: os } }
   calls with coturn and LiveKit: &calls
@@ -127,6 +137,27 @@ upgrades:
     values: *search
     cluster: []
     has: ['search.folder = "/var/lib/stentor/search"', 'search.erase_within = "2h"', 'storageClassName: "ssd"']
+  XMPP reaches the configuration, the Service, the policy and the certificate:
+    values: *xmpp
+    cluster: []
+    has:
+      - 'xmpp.domains."im.shop.example" = "shop"'
+      - 'xmpp.listen = "[::]:5222"'
+      - xmpp.max_stanza_bytes = 1048576
+      - "{ name: xmpp, port: 5222, targetPort: xmpp, nodePort: 30222 }"
+      - "{ name: xmpp-tls, port: 443, targetPort: xmpp-tls }"
+      - "- { port: xmpp-tls }"
+      - '- "im.shop.example"'
+      - "name: gateway-5222-5223"
+  XMPP by WebSocket opens no port:
+    values: *xmpp-websocket
+    cluster: []
+    has: ['xmpp.domains."chat.example" = "my-app"', chat.example]
+    lacks: ["5222", "5223", stentor-xmpp]
+  XMPP is off by default:
+    values: { xmpp: { domains: { chat.example: my-app } } }
+    cluster: []
+    lacks: [xmpp, chat.example]
   OpenSearch needs none:
     values: *opensearch
     cluster: []
@@ -335,6 +366,10 @@ wrong:
   - { values: { calls: { turnSecret: a, coturn: { enabled: true } } }, says: "needs calls.coturn.host" }
   - { values: { calls: { turnSecret: a, coturn: { enabled: true, host: a, tlsSecret: a, service: { port: 443 } } } }, says: "must differ" }
   - { values: { calls: { livekit: { url: "wss://a" } } }, says: "needs url, key and secret" }
+  - { values: { image: { tag: 0.2.0 }, xmpp: { enabled: true, domains: { a: b } } }, says: "xmpp needs an image of 0.3.0" }
+  - { values: { xmpp: { enabled: true } }, says: "needs xmpp.domains" }
+  - { values: { xmpp: { enabled: true, domains: { Chat.Example: a } } }, says: "does not match pattern" }
+  - { values: { xmpp: { enabled: true, domains: { a: b }, service: { tlsPort: 5222 } } }, says: "port and tlsPort must differ" }
   - { values: { certificates: { source: secrets } }, says: "minLength" }
   - { values: { certificates: { renewBeforeDays: 14 } }, says: "minimum" }
   - { values: { gateway: { replicas: 12, autoscaling: { enabled: true } } }, says: "gateway.autoscaling.maxReplicas is 10" }

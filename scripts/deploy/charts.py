@@ -40,7 +40,7 @@ MADE_BY_CHART = (
         "public_tls",
     ),
     *("peers", "brokers", "seeds", "bootstrap", "apps", "zone", "zone_file", "gossip", "development", "outbound"),
-    *("search", "calls"),
+    *("search", "calls", "xmpp"),
 )
 # Kinds that operators add to a cluster, whose schemas come with them.
 FOREIGN = ("cert-manager.io/", "monitoring.coreos.com/", "gateway.networking.k8s.io/")
@@ -265,6 +265,10 @@ def setting_faults(stentor: str) -> Iterator[str]:
         chart = leaves(table(schema["properties"][role]["properties"]["settings"]))
         yield from (f"{role}.settings.{key} is missing in the schema" for key in sorted(binary - chart))
         yield from (f"{role}.settings.{key} is no key of the binary" for key in sorted(chart - binary))
+        if role == "gateway":
+            own = set(known["xmpp"]) - {"domains", "listen", "tls_listen"}
+            listed = set(table(schema["properties"]["xmpp"]["properties"]["settings"]))
+            yield from (f"xmpp.settings.{key} is not in both the schema and the binary" for key in sorted(own ^ listed))
 
 
 def upgrade_faults(case: Object, told: Object) -> Iterator[str]:
@@ -301,7 +305,9 @@ def reused_value_faults(tool: str) -> Iterator[str]:
         shutil.copy(HERE / "released-values.yaml", chart / "values.yaml")
         backup = {"backup": {"enabled": True, "url": "s3://a/b"}}
         turn = {"calls": {"turnSecret": "turn", "coturn": {"enabled": True, "host": "turn.example"}}}
-        for told in render(tool, [{"values": it} for it in ({}, backup, backup | {"files": {"enabled": True}}, turn)], chart):
+        xmpp = {"xmpp": {"enabled": True, "domains": {"chat.example": "chat"}}}
+        cases: list[Object] = [{}, backup, backup | {"files": {"enabled": True}}, turn, xmpp]
+        for told in render(tool, [{"values": it} for it in cases], chart):
             yield from [told["error"]] if told["error"] else pod_faults(objects(told["files"]))
 
 

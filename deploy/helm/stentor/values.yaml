@@ -181,6 +181,22 @@ files:
     annotations: {}
   backup: true # backups copy the files
 
+# XMPP clients (docs/xmpp.md). WebSocket uses the gateways' Service, and the other two transports the Service FULLNAME-xmpp.
+xmpp:
+  enabled: false
+  domains: {} # the app of each domain: { chat.example: my-app }. gateway.publicCertificate must name the domains
+  service:
+    type: ClusterIP # NodePort, LoadBalancer
+    port: 5222 # STARTTLS; 0: off
+    tlsPort: 5223 # direct TLS; 0: off
+    nodePort: null
+    tlsNodePort: null
+    externalTrafficPolicy: null # Local keeps the addresses of clients, by which failed logins are limited
+    loadBalancerClass: ""
+    loadBalancerSourceRanges: []
+    annotations: {}
+  settings: {} # other keys of `[xmpp]` in the gateway's configuration file
+
 # Servers for the media of voice and video calls (docs/operations/calls.md). Without any, calls work within one network.
 calls:
   stunUrls: [] # stun:turn.example:3478

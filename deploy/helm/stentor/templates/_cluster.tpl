@@ -143,6 +143,7 @@ worker.enabled = false
 {{- with (include "stentor.files" . | fromJson).store }}
 files.store = {{ toJson . }}
 {{- end }}
+{{- include "stentor.xmppKeys" . }}
 
 [tls]
 ca = "/etc/stentor/tls/ca.crt"

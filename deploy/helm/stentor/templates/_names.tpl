@@ -106,5 +106,9 @@ annotations:
 {{- $service := printf "%s-gateway" (include "stentor.fullname" .) -}}
 {{- $hosts = concat $hosts (list $service (printf "%s.%s" $service .Release.Namespace) (printf "%s.%s.svc" $service .Release.Namespace)) -}}
 {{- $brokers := include "stentor.brokerDomain" . -}}
-{{- concat $hosts (list (include "stentor.gatewayDomain" .) $brokers (printf "*.%s" $brokers)) .Values.gateway.hostnames | toJson -}}
+{{- $hosts = concat $hosts (list (include "stentor.gatewayDomain" .) $brokers (printf "*.%s" $brokers)) .Values.gateway.hostnames -}}
+{{- range $domain, $_ := (include "stentor.xmpp" . | fromJson).domains -}}
+{{- if not (has $domain $hosts) -}}{{- $hosts = append $hosts $domain -}}{{- end -}}
+{{- end -}}
+{{- toJson $hosts -}}
 {{- end }}

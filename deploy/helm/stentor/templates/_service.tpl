@@ -31,7 +31,7 @@
 {{- end }}
 
 {{/* The name of the gateways' container. A patch identifies container ports by number alone, and would give a new hostPort
-     to one protocol only. A container with another name is replaced as a whole. */}}
+     to one protocol only. A container with another name is replaced as a whole, so XMPP ports are in the name too. */}}
 {{- define "stentor.gatewayContainer" -}}
 {{- $name := "gateway" -}}
 {{- $live := lookup "apps/v1" "Deployment" .Release.Namespace (printf "%s-gateway" (include "stentor.fullname" .)) | default dict -}}
@@ -42,5 +42,6 @@
 {{- end -}}
 {{- end -}}
 {{- with .Values.gateway.hostPort -}}{{- $name = printf "gateway-%d" (int .) -}}{{- end -}}
+{{- range (include "stentor.xmpp" . | fromJson).listeners -}}{{- $name = printf "%s-%d" $name (int .containerPort) -}}{{- end -}}
 {{- $name -}}
 {{- end }}

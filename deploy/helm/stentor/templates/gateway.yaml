@@ -95,6 +95,9 @@ spec:
             - { name: https, containerPort: 7443{{ with $values.hostPort }}, hostPort: {{ int . }}{{ end }} }
             - { name: http, containerPort: 7490 }
             - { name: gossip, containerPort: 7490, protocol: UDP }
+            {{- range (include "stentor.xmpp" . | fromJson).listeners }}
+            - { name: {{ .name }}, containerPort: {{ int .containerPort }} }
+            {{- end }}
           {{- if $values.forgetSeconds }}
           lifecycle:
             preStop: { sleep: { seconds: {{ int $values.forgetSeconds }} } }

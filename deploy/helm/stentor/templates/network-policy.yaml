@@ -47,6 +47,9 @@ spec:
     - ports: # devices and callers come from anywhere
         - { port: quic, protocol: UDP }
         - { port: https }
+        {{- range (include "stentor.xmpp" . | fromJson).listeners }}
+        - { port: {{ .name }} }
+        {{- end }}
     - from: {{ toJson $nodes }}
       ports: [{ port: gossip, protocol: UDP }]
     {{- with .Values.networkPolicy.metricsFrom }}

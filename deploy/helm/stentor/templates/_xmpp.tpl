@@ -1,0 +1,29 @@
+{{/* `xmpp` with its defaults, as JSON; empty while it is off. `listeners` has an entry for each port that is on. */}}
+{{- define "stentor.xmpp" -}}
+{{- $xmpp := .Values.xmpp | default dict -}}
+{{- if $xmpp.enabled -}}
+{{- if not (include "stentor.hasCommands" .) -}}{{- fail "xmpp needs an image of 0.3.0 or later: an older gateway would not start" -}}{{- end -}}
+{{- if not $xmpp.domains -}}{{- fail "xmpp.enabled needs xmpp.domains, such as { chat.example: my-app }" -}}{{- end -}}
+{{- $service := $xmpp.service | default dict -}}
+{{- $starttls := dict "name" "xmpp" "key" "listen" "containerPort" 5222 "port" (dig "port" 5222 $service) "nodePort" $service.nodePort -}}
+{{- $tls := dict "name" "xmpp-tls" "key" "tls_listen" "containerPort" 5223 "port" (dig "tlsPort" 5223 $service) "nodePort" $service.tlsNodePort -}}
+{{- $listeners := list -}}
+{{- range list $starttls $tls -}}{{- if .port -}}{{- $listeners = append $listeners . -}}{{- end -}}{{- end -}}
+{{- if and $tls.port (eq (int $tls.port) (int $starttls.port)) -}}{{- fail "xmpp.service.port and tlsPort must differ" -}}{{- end -}}
+{{- if and $tls.nodePort (eq (int $tls.nodePort) (int $starttls.nodePort)) -}}{{- fail "xmpp.service.nodePort and tlsNodePort must differ" -}}{{- end -}}
+{{- toJson (dict "domains" $xmpp.domains "listeners" $listeners "service" $service "settings" ($xmpp.settings | default dict)) -}}
+{{- else -}}{}{{- end -}}
+{{- end }}
+
+{{/* The keys of the gateways' configuration. Domains are quoted, since their dots would nest tables. */}}
+{{- define "stentor.xmppKeys" -}}
+{{- with include "stentor.xmpp" . | fromJson }}
+{{- range $domain, $app := .domains }}
+xmpp.domains.{{ toJson $domain }} = {{ toJson $app }}
+{{- end }}
+{{- range .listeners }}
+xmpp.{{ .key }} = "[::]:{{ int .containerPort }}"
+{{- end }}
+{{- include "stentor.toml" (dict "prefix" "xmpp." "values" .settings) }}
+{{- end }}
+{{- end }}
