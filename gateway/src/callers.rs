@@ -11,7 +11,7 @@ use stentor_transport::{
 use tokio::task::JoinSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::{StartError, admin::Admin, assets, core::Core, files, session, telegram};
+use crate::{StartError, admin::Admin, assets, core::Core, files, session, telegram, xmpp::Xmpp};
 
 /// The server; dropping it cuts everything at once.
 pub(crate) struct Callers {
@@ -26,7 +26,7 @@ impl Callers {
         core: &Arc<Core>,
         listener: Listener,
         keys: &Credentials,
-        assets: &[File],
+        (assets, xmpp): (&[File], Option<Xmpp>),
         (origins, admission): (&Origins, Admission),
     ) -> Result<(Self, Health), StartError> {
         let (served, brokers) = (keys.api_server()?, keys.api_client()?);
@@ -49,7 +49,11 @@ impl Callers {
         };
         let routes = webtransport::beside(routes, keys, core.host.clone());
         let routes = origins.govern(websocket::beside(routes, origins.clone(), serve));
-        let routes = assets::beside(routes, assets, &core.config.pages, origins);
+        let routes = match xmpp {
+            Some(xmpp) => xmpp.beside(routes, origins),
+            None => routes,
+        };
+        let routes = assets::beside(routes, assets, &core.config, origins);
         let plain = if core.config.development { Plain::OnLoopback } else { Plain::Refused };
         let serving =
             grpc::serve_browsers(listener, &served, (routes, plain, admission), stop.clone().cancelled_owned());

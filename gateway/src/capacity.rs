@@ -1,7 +1,7 @@
 //! How many connections a gateway accepts: the default follows its memory, and WebSockets leave file descriptors to the rest.
 
 use std::sync::{
-    LazyLock,
+    Arc, LazyLock,
     atomic::{AtomicU64, Ordering},
 };
 
@@ -23,25 +23,25 @@ impl GatewayLimits {
     }
 }
 
-/// Counts the open WebSockets. Each holds a file descriptor; QUIC connections hold none.
+/// Counts the open WebSockets and XMPP connections. Each holds a file descriptor; QUIC connections hold none.
 #[derive(Debug, Default)]
-pub(crate) struct WebSockets(AtomicU64);
+pub(crate) struct WebSockets(Arc<AtomicU64>);
 
 /// Counts one WebSocket until it is dropped.
 #[derive(Debug)]
-pub(crate) struct WebSocket<'a>(&'a WebSockets);
+pub(crate) struct WebSocket(Arc<AtomicU64>);
 
 impl WebSockets {
     /// `None` when they hold nine tenths of `file_limit`: without a descriptor, the gateway could not reconnect to a broker.
-    pub(crate) fn admit(&self, file_limit: u64) -> Option<WebSocket<'_>> {
-        let (before, counted) = (self.0.fetch_add(1, Ordering::Relaxed), WebSocket(self));
+    pub(crate) fn admit(&self, file_limit: u64) -> Option<WebSocket> {
+        let (before, counted) = (self.0.fetch_add(1, Ordering::Relaxed), WebSocket(self.0.clone()));
         (before < file_limit / 10 * 9).then_some(counted)
     }
 }
 
-impl Drop for WebSocket<'_> {
+impl Drop for WebSocket {
     fn drop(&mut self) {
-        self.0.0.fetch_sub(1, Ordering::Relaxed);
+        self.0.fetch_sub(1, Ordering::Relaxed);
     }
 }
 

@@ -28,7 +28,7 @@ use stentor_transport::{
 pub use stentor_worker::RuntimeConfig;
 pub use stentor_worker::search::SearchConfig;
 
-pub use crate::files::FilesConfig;
+pub use crate::{files::FilesConfig, xmpp::XmppConfig};
 
 /// Everything that a gateway needs to start.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -93,6 +93,9 @@ pub struct GatewayConfig {
     /// STUN, TURN and LiveKit for voice and video calls.
     #[serde(default, skip_serializing_if = "CallsConfig::is_default")]
     pub calls: CallsConfig,
+    /// XMPP for clients.
+    #[serde(default, skip_serializing_if = "XmppConfig::is_default")]
+    pub xmpp: XmppConfig,
     /// Where traces of single messages go; unless given, there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub traces: Option<TracesConfig>,
@@ -220,6 +223,7 @@ impl NodeConfig for GatewayConfig {
         found.extend(self.pages.oidc.iter().flat_map(|oidc| oidc.problems(self.development)));
         found.extend(self.files.contradictions());
         found.extend(self.calls.contradictions());
+        found.extend(self.xmpp.contradictions());
         found.extend(self.search.contradictions());
         found.extend(self.worker.contradictions());
         let mut unless = |is_well: bool, what: &str| found.extend((!is_well).then(|| what.to_owned()));

@@ -14,6 +14,7 @@ mod capacity;
 pub mod config;
 mod consumer_groups;
 mod core;
+mod device_passwords;
 mod enable_push;
 mod fanout;
 #[doc(hidden)]
@@ -37,6 +38,7 @@ mod slack;
 mod telegram;
 mod worker_node;
 mod workers;
+mod xmpp;
 
 use std::{future::pending, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -195,7 +197,8 @@ pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Res
     let core = Arc::new(Core::new(config, host.clone(), metrics, gossip, traces).with_media(files, media_servers));
     scrape::begin(&core);
     core.peer_tls.get_or_init(|| peer_tls.clone());
-    let (callers, health) = Callers::serve(&core, api, &keys, assets, (&origins, admission.clone()))?;
+    let xmpp = Box::pin(xmpp::Xmpp::start(&core, &keys, (&admission, addresses.quic.port()), &mut tasks)).await?;
+    let (callers, health) = Callers::serve(&core, api, &keys, (assets, xmpp), (&origins, admission.clone()))?;
     Box::pin(search::start(&core, &keys, &mut tasks)).await?;
     tasks.spawn(keys.follow(host));
     tasks.spawn(placement::watch(core.clone(), peer_tls));

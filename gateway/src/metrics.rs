@@ -99,6 +99,18 @@ metrics! {
     passed_on: Counter;
     /// Connections that ended because the device broke the protocol or was not let in
     fatals: Counter;
+    /// Connections of XMPP clients that are open
+    xmpp_connections: Level;
+    /// Stanzas that XMPP clients sent
+    xmpp_received_stanzas: Counter;
+    /// Stanzas that were sent to XMPP clients
+    xmpp_sent_stanzas: Counter;
+    /// SASL exchanges that failed
+    xmpp_failed_logins: Counter;
+    /// XMPP sessions that were resumed on a new connection
+    xmpp_resumptions: Counter;
+    /// XMPP streams that ended with an error
+    xmpp_stream_errors: Counter;
     /// Requests to Slack addresses
     slack_posts: Counter;
     /// Those of them that were refused

@@ -102,6 +102,7 @@ impl WorkerNodeConfig {
             gossip: self.gossip,
             outbound: self.outbound,
             calls: Default::default(),
+            xmpp: Default::default(),
             address: None,
             public_tls: None,
             token_audience: None,

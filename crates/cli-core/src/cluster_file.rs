@@ -66,6 +66,22 @@ pub struct Node {
     /// What fails together has one name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
+    /// Where a gateway takes XMPP clients.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub xmpp: Option<XmppAddresses>,
+}
+
+/// Where XMPP clients connect.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct XmppAddresses {
+    /// The domain of the users' addresses.
+    pub domain: String,
+    /// The port for STARTTLS.
+    pub starttls: SocketAddr,
+    /// The port for direct TLS.
+    pub tls: SocketAddr,
+    /// The URL for WebSocket.
+    pub websocket: String,
 }
 
 /// What a node does.
@@ -228,6 +244,7 @@ mod tests {
             http: None,
             data_dir: None,
             zone: None,
+            xmpp: None,
         };
         let file = ClusterFile {
             cluster_id: "c".into(),

@@ -11,7 +11,7 @@ use clap::Args;
 use stentor_cli_core::{failure::Failure, output::Output, shutdown::stop_signal};
 use stentor_demo as demo;
 
-pub(crate) use cluster::DevCluster;
+pub(crate) use cluster::{DevCluster, Features};
 pub(crate) use home::{Home, refuse_if_in_use};
 
 /// Options of `dev`.
@@ -45,6 +45,9 @@ pub(crate) struct DevArgs {
     /// Start without message search, and remove its index
     #[arg(long)]
     pub(crate) no_search: bool,
+    /// Serve XMPP clients for the domain localhost; the folder keeps this
+    #[arg(long)]
+    pub(crate) xmpp: bool,
 }
 
 /// Runs until Ctrl-C, or with `--exit` until the demo is done.
@@ -58,8 +61,8 @@ pub(crate) async fn run(args: DevArgs, output: Output) -> Result<(), Failure> {
     output.news(&format!("starting a cluster in {}", home.dir().display()));
     let bar = output.progress(0, "starting");
     bar.enable_steady_tick(std::time::Duration::from_millis(200));
-    let started =
-        DevCluster::start(&home, args.brokers, args.shards, args.file_store.clone(), !args.no_search, true).await;
+    let features = Features { search: !args.no_search, consumers: true, xmpp: args.xmpp };
+    let started = DevCluster::start(&home, args.brokers, args.shards, args.file_store.clone(), features).await;
     bar.finish_and_clear();
     let cluster = started?;
     let ended = serve(&args, plan, &cluster, output).await;
@@ -112,6 +115,11 @@ fn introduce(cluster: &DevCluster, keeps_folder: bool, output: Output) -> Result
     output.text("")?;
     for gateway in file.gateways() {
         output.text(&format!("HTTP, gRPC   https://{gateway}/stentor.v1.… (docs/api.md)"))?;
+    }
+    for xmpp in file.nodes.iter().filter_map(|node| node.xmpp.as_ref()) {
+        output
+            .text(&format!("XMPP         STARTTLS {}, direct TLS {}, {}", xmpp.starttls, xmpp.tls, xmpp.websocket))?;
+        output.text(&format!("             sign in as USER@{} with the user's token (docs/xmpp.md)", xmpp.domain))?;
     }
     output.text(&format!("CA           {}", file.ca.display()))?;
     output.text(&format!("admin token  {}", file.admin_token))?;

@@ -11,7 +11,7 @@ pub(crate) fn run(drill: Drill, output: Output) -> VerbFuture<'static> {
         let home = Home::open(None)?;
         output.news("starting a cluster");
         // Without consumers: the backup names the real webhooks, Kafka brokers and push services.
-        let cluster = Box::pin(DevCluster::start(&home, Some(1), None, None, false, false)).await?;
+        let cluster = Box::pin(DevCluster::start(&home, Some(1), None, None, Default::default())).await?;
         let restored = drill.restore(cluster.file(), output).await;
         restored.and(cluster.stop().await)
     })

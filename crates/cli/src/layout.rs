@@ -11,6 +11,7 @@ mod files;
 pub(crate) mod safeguards;
 pub(crate) mod search;
 mod workers;
+mod xmpp;
 
 use std::{
     fs,
@@ -65,11 +66,21 @@ pub(crate) struct Size {
     pub(crate) zones: Vec<String>,
     /// `--file-store`.
     pub(crate) file_store: Option<String>,
+    /// `--xmpp`.
+    pub(crate) xmpp: bool,
 }
 
 impl Default for Size {
     fn default() -> Self {
-        Self { brokers: 3, gateways: 1, workers: 0, shards: limits::SHARDS, zones: Vec::new(), file_store: None }
+        Self {
+            brokers: 3,
+            gateways: 1,
+            workers: 0,
+            shards: limits::SHARDS,
+            zones: Vec::new(),
+            file_store: None,
+            xmpp: false,
+        }
     }
 }
 
@@ -147,10 +158,12 @@ pub(crate) fn plan(dir: &Path, size: Size, before: Option<&ClusterFile>, ports: 
     let new_id = || format!("{:016x}", XxHash3_64::oneshot(public_key_pem.as_bytes()));
     let cluster_id = before.map_or_else(new_id, |file| file.cluster_id.clone());
     let names = before.map_or_else(|| size.nodes(), names);
+    let has_xmpp = size.xmpp || before.is_some_and(xmpp::is_on);
     let nodes = ports.choose_all(|ports| {
         let node = |&(role, number): &(Role, u32)| {
             let zone = size.zones.get((number as usize - 1) % size.zones.len().max(1)).cloned();
-            new_node(dir, (role, number), zone, before, ports)
+            let node = new_node(dir, (role, number), zone, before, ports)?;
+            if has_xmpp { xmpp::with_ports(node, before, ports) } else { Ok(node) }
         };
         names.iter().map(node).collect::<Result<Vec<_>, _>>()
     })?;
@@ -262,6 +275,7 @@ pub(crate) fn add(
 ) -> Result<Node, Failure> {
     let pki = Pki::create(&dir.join("pki")).map_err(Failure::failed)?;
     let node = new_node(dir, (role, next_number(file, role)), zone, None, ports)?;
+    let node = if xmpp::is_on(file) { xmpp::with_ports(node, None, ports)? } else { node };
     file.nodes.push(node.clone());
     let config = match role {
         Role::Broker => Config::Broker(Box::new(broker_config(dir, &pki, file, &node, None)?)),
@@ -349,6 +363,7 @@ fn new_broker(dir: &Path, number: u32, before: Option<&ClusterFile>, ports: &mut
         http: port(|n| n.http, 7490 + number as u16)?,
         data_dir: Some(dir.join(&name)),
         zone: None,
+        xmpp: None,
         name,
     })
 }
@@ -366,6 +381,7 @@ fn new_gateway(number: u32, before: Option<&ClusterFile>, ports: &mut Ports) -> 
         http: choose((before, &name), |n| n.http, (Wire::Tcp, http), ports)?,
         data_dir: None,
         zone: None,
+        xmpp: None,
         name,
     })
 }
@@ -452,6 +468,7 @@ fn gateway_config(dir: &Path, pki: &Pki, file: &ClusterFile, node: &Node) -> Res
         gossip: Default::default(),
         outbound: Default::default(),
         calls: Default::default(),
+        xmpp: xmpp::configure(Default::default(), node),
         traces: None,
         origins: Vec::new(),
         trusted_proxies: Vec::new(),
@@ -477,7 +494,8 @@ fn address(address: Option<SocketAddr>) -> Result<Address, Failure> {
 mod tests {
     use super::*;
 
-    const SIZE: Size = Size { brokers: 3, gateways: 1, workers: 0, shards: 4, zones: Vec::new(), file_store: None };
+    const SIZE: Size =
+        Size { brokers: 3, gateways: 1, workers: 0, shards: 4, zones: Vec::new(), file_store: None, xmpp: false };
 
     fn broker(dir: &Path, name: &str) -> BrokerConfig {
         BrokerConfig::from_toml(&fs::read_to_string(config_path(dir, name)).unwrap()).unwrap()

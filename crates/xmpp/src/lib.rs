@@ -12,8 +12,11 @@ mod messages;
 mod ns;
 mod rooms;
 mod session;
+mod stream;
 mod upload;
 mod xml;
 
 pub use jid::Domain;
 pub use session::Environment;
+pub use stream::server::{Count, Gateway, Login, Pipe, Server, Settings, Socket};
+pub use upload::{Slot, Uploader, Uploads};

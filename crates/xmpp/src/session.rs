@@ -26,6 +26,12 @@ pub trait Environment: Send + Sync {
     fn random(&self) -> u128;
     /// Completes after `ms`.
     fn sleep(&self, ms: u64) -> BoxFuture<'static, ()>;
+    /// Whether a user has chosen to appear offline.
+    fn appears_offline(&self, app: &str, user: &str) -> bool;
+    /// The file service, if there is one.
+    fn uploads(&self) -> Option<&dyn crate::Uploads> {
+        None
+    }
 }
 
 pub(crate) type Device = DeviceSession<oneshot::Sender<SendAnswer>, oneshot::Sender<Result<response::Result, Refusal>>>;
@@ -52,12 +58,45 @@ pub(crate) struct Session {
     pub(crate) outgoing: Mutex<VecDeque<Outgoing>>,
     /// Notified when the driver has taken `outgoing`, which it does only while the client keeps up.
     pub(crate) drained: Notify,
+    /// Spawned, and not yet taken by the driver.
+    pub(crate) tasks: Mutex<Vec<BoxFuture<'static, ()>>>,
     pub(crate) messages: Mutex<messages::State>,
     pub(crate) rooms: Mutex<rooms::State>,
     pub(crate) contacts: Mutex<contacts::State>,
 }
 
 impl Session {
+    pub(crate) fn new(
+        environment: Arc<dyn Environment>,
+        domain: Arc<Domain>,
+        user: UserId,
+        welcome: v1::Welcome,
+        device: Device,
+    ) -> Self {
+        let bare_jid = domain.user_jid(user.as_str());
+        Self {
+            environment,
+            domain,
+            app: welcome.app,
+            user,
+            full_jid: format!("{bare_jid}/{}", crate::jid::encode(&welcome.device)),
+            device_id: welcome.device,
+            bare_jid,
+            device: device.into(),
+            outgoing: Mutex::default(),
+            drained: Notify::new(),
+            tasks: Mutex::default(),
+            messages: Mutex::default(),
+            rooms: Mutex::default(),
+            contacts: Mutex::default(),
+        }
+    }
+
+    /// Runs a task beside the handlers, at most until the session ends.
+    pub(crate) fn spawn(&self, task: BoxFuture<'static, ()>) {
+        self.tasks.lock().push(task);
+    }
+
     /// Queues a stanza. Without a `to`, it is addressed to this client.
     pub(crate) fn emit(&self, mut stanza: Element) {
         if stanza.attribute("to").is_none() {

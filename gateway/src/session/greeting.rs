@@ -21,7 +21,10 @@ use stentor_proto::{
     reason::Reason,
     v1::{self, Refusal},
 };
-use stentor_transport::quic::{FrameReader, ReadError};
+use stentor_transport::{
+    quic::{FrameReader, ReadError},
+    token::Caller,
+};
 use tokio::time::timeout;
 
 use super::{HELLO_TIMEOUT, Outgoing, Rates, Session, Streams, bad_frame, guests, next_use_ms, unexpected};
@@ -71,7 +74,11 @@ impl Session {
 }
 
 /// Leads a connection to a session that was welcomed, or to the reason why not.
-pub(super) async fn greet(core: &Arc<Core>, reader: &mut FrameReader) -> Result<Box<Session>, Refusal> {
+pub(super) async fn greet(
+    core: &Arc<Core>,
+    verified: Option<Box<Caller>>,
+    reader: &mut FrameReader,
+) -> Result<Box<Session>, Refusal> {
     let mut server = Server::default();
     // A stranger shall not make the gateway hold megabytes.
     reader.set_max_resume_bytes(core.config.limits.max_frame_bytes);
@@ -93,7 +100,7 @@ pub(super) async fn greet(core: &Arc<Core>, reader: &mut FrameReader) -> Result<
     if timeout(PLACEMENT_TIMEOUT, core.placement_known()).await.is_err() {
         return Err(Reason::Unavailable.with("no broker has told this gateway the cluster's placement"));
     }
-    let mut caller = core.verify(&hello.token)?;
+    let mut caller = verified.map_or_else(|| core.verify(&hello.token), |caller| Ok(*caller))?;
     if caller.bot.is_some() {
         return Err(Reason::MissingScope.with("a bot's token opens no device session; use gRPC or HTTP"));
     }
@@ -113,7 +120,7 @@ pub(super) async fn greet(core: &Arc<Core>, reader: &mut FrameReader) -> Result<
     let sign_in = super::sign_in::of(core, &caller, &hello.device_kind)?;
     let is_limited = sign_in.is_some();
     Handlers::new(core.clone()).check_new_users(&who.app, &[who.user.as_str()]).await?;
-    let (session_no, status) = open(core, &who, &greeting, sign_in).await?;
+    let (session_no, status) = open(core, (&who, &caller), &greeting, sign_in).await?;
     let inbox = Arc::new(Inbox::of(caller));
     core.enter(&who, session_no, &inbox).map_err(Reason::refusal)?;
     server.opened(session_no);
@@ -155,11 +162,12 @@ async fn hello(core: &Core, server: &mut Server, reader: &mut FrameReader) -> Re
 /// be repeated.
 async fn open(
     core: &Core,
-    who: &Who,
+    (who, caller): (&Who, &Caller),
     greeting: &Greeting,
     sign_in: Option<SignIn>,
 ) -> Result<(SessionNo, Option<Box<UserStatus>>), Refusal> {
     let command = command::sign_in(&who.app, &who.user, &who.device, &greeting.nonce, sign_in);
+    let command = stentor_engine::user::with_password(command, caller.password_hash());
     command::check(&command).map_err(Reason::refusal)?;
     let shard = core.shard_of(&who.app, who.user.as_str()).map_err(Reason::refusal)?;
     match answer_to(|ticket| core.propose(&mut vec![(shard, command::encode(&command), ticket)])).await {

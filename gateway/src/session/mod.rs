@@ -43,6 +43,7 @@ use stentor_transport::{
     admission::Admission,
     origins::Origins,
     quic::{FrameReader, FrameWriter, QuicConnection, QuicIncoming, ReadError, WriteError, webtransport::Browser},
+    token::Caller,
 };
 use tokio::time::{sleep_until, timeout};
 
@@ -132,7 +133,7 @@ async fn serve_connection(core: Arc<Core>, connection: &QuicConnection) {
     let Ok(Ok((mut writer, mut reader))) = timeout(HELLO_TIMEOUT, connection.accept_stream()).await else {
         return connection.close(0, "no stream was opened");
     };
-    let why = converse(&core, &mut writer, &mut reader).await;
+    let why = converse(&core, None, &mut writer, &mut reader).await;
     writer.finish().await;
     connection.close(0, why);
 }
@@ -143,7 +144,7 @@ async fn serve_browser(core: Arc<Core>, mut browser: Box<Browser>, origins: &Ori
         Ok(stream) => stream,
         Err(error) => return tracing::debug!(%error, "no WebTransport session began"),
     };
-    let why = converse(&core, &mut writer, &mut reader).await;
+    let why = converse(&core, None, &mut writer, &mut reader).await;
     writer.finish().await;
     browser.close(why).await;
 }
@@ -157,16 +158,34 @@ pub(crate) async fn serve_frames(core: Arc<Core>, mut writer: FrameWriter, mut r
     };
     let metrics = core.metrics.clone();
     metrics.connections.inc();
-    converse(&core, &mut writer, &mut reader).await;
+    converse(&core, None, &mut writer, &mut reader).await;
     writer.finish().await;
     metrics.connections.dec();
 }
 
+/// The same for a device whose credential was checked already, so that its hello needs no token.
+#[allow(clippy::manual_async_fn, reason = "an async fn would keep a second copy of its arguments")]
+pub(crate) fn serve_caller(
+    core: Arc<Core>,
+    caller: Box<Caller>,
+    (mut writer, mut reader): (FrameWriter, FrameReader),
+) -> impl Future<Output = ()> {
+    async move {
+        converse(&core, Some(caller), &mut writer, &mut reader).await;
+        Box::pin(writer.finish()).await;
+    }
+}
+
 /// From the first frame to the last one; says why it was the last.
-async fn converse(core: &Arc<Core>, writer: &mut FrameWriter, reader: &mut FrameReader) -> &'static str {
+async fn converse(
+    core: &Arc<Core>,
+    caller: Option<Box<Caller>>,
+    writer: &mut FrameWriter,
+    reader: &mut FrameReader,
+) -> &'static str {
     reader.set_max_frame_bytes(core.config.limits.max_frame_bytes);
     // Boxed, as the session is: a task keeps room for the largest state that it can be in, and nearly all of them only wait.
-    match Box::pin(greeting::greet(core, reader)).await {
+    match Box::pin(greeting::greet(core, caller, reader)).await {
         Ok(session) => {
             core.metrics.sessions.inc();
             Box::pin(session.run(writer, reader)).await;

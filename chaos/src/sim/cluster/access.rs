@@ -126,6 +126,7 @@ impl Cluster {
             gossip: Default::default(),
             outbound: Default::default(),
             calls: Default::default(),
+            xmpp: Default::default(),
             traces: None,
             origins: Vec::new(),
             trusted_proxies: Vec::new(),

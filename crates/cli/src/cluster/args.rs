@@ -92,4 +92,7 @@ pub(crate) struct SizeArgs {
     /// Start without message search, and remove its index
     #[arg(long)]
     pub(crate) no_search: bool,
+    /// Serve XMPP clients for the domain localhost; the folder keeps this
+    #[arg(long)]
+    pub(crate) xmpp: bool,
 }

@@ -145,6 +145,9 @@ impl Folder {
         if let Some(file) = &before {
             check(&dir, file, asked, output)?;
             if is_up(&dir, file) {
+                if asked.xmpp && file.nodes.iter().all(|node| node.xmpp.is_none()) {
+                    return Err(Failure::misuse("the cluster runs without XMPP: stop it with `cluster down` first"));
+                }
                 return Self::of(dir, file.clone(), None, lock);
             }
         }
@@ -367,6 +370,7 @@ fn size(asked: &SizeArgs) -> Size {
         shards: asked.shards.unwrap_or(usual.shards),
         zones: asked.zones.clone(),
         file_store: asked.file_store.clone(),
+        xmpp: asked.xmpp,
     }
 }
 

@@ -25,6 +25,15 @@ use crate::{
 /// A cluster that is not ready by then never will be.
 const READY_WITHIN: Duration = Duration::from_secs(60);
 
+/// The optional parts of a cluster.
+#[derive(Debug, Default)]
+pub(crate) struct Features {
+    pub(crate) search: bool,
+    /// The built-in consumers of the feed.
+    pub(crate) consumers: bool,
+    pub(crate) xmpp: bool,
+}
+
 /// The running nodes.
 pub(crate) struct DevCluster {
     dir: PathBuf,
@@ -40,8 +49,7 @@ impl DevCluster {
         brokers: Option<u32>,
         shards: Option<u32>,
         file_store: Option<String>,
-        has_search: bool,
-        has_consumers: bool,
+        features: Features,
     ) -> Result<Self, Failure> {
         let dir = home.dir();
         let before = layout::open(dir)?;
@@ -51,13 +59,14 @@ impl DevCluster {
             layout::check_made_with(dir, "shards", shards, file.shards)?;
         }
         let calls = CallsConfig::from_environment().map_err(Failure::misuse)?;
-        layout::search::choose(dir, has_search)?;
+        layout::search::choose(dir, features.search)?;
         let mut ports = Ports::lock();
         let usual = Size::default();
         let size = Size {
             brokers: brokers.unwrap_or(usual.brokers),
             shards: shards.unwrap_or(usual.shards),
             file_store,
+            xmpp: features.xmpp,
             ..usual
         };
         let layout = layout::plan(dir, size, before.as_ref(), &mut ports)?;
@@ -72,7 +81,7 @@ impl DevCluster {
             let limits = GatewayLimits { drain_ms: 0, ..config.limits };
             let search = layout::search::config_of(dir, &file, &config.name);
             let mut config = GatewayConfig { limits, search, calls: calls.clone(), ..config };
-            config.worker.enabled &= has_consumers;
+            config.worker.enabled &= features.consumers;
             gateways.push(Box::pin(stentor_gateway::start(config, ASSETS)).await.map_err(Failure::failed)?);
         }
         drop(ports);

@@ -97,6 +97,9 @@ impl Config {
             }
             Self::Gateway(config) => {
                 move_to(&mut config.quic_listen, own, |node| node.quic);
+                if let Some(own) = own {
+                    config.xmpp = super::xmpp::configure(std::mem::take(&mut config.xmpp), own);
+                }
                 move_to(&mut config.http_listen, own, |node| node.http);
                 for broker in &mut config.brokers {
                     move_to(&mut broker.peer_addr, of(broker.broker), |node| node.peer);
@@ -142,6 +145,13 @@ impl Config {
             }
             Self::Gateway(config) => {
                 place(&mut node.quic, &config.quic_listen);
+                if let Some(xmpp) = &mut node.xmpp {
+                    for (at, listen) in
+                        [(&mut xmpp.starttls, &config.xmpp.listen), (&mut xmpp.tls, &config.xmpp.tls_listen)]
+                    {
+                        at.set_port(listen.as_ref().map(Address::port).filter(|port| *port > 0).unwrap_or(at.port()));
+                    }
+                }
                 place(&mut node.http, &config.http_listen);
             }
             Self::Worker(config) => place(&mut node.http, &config.http_listen),

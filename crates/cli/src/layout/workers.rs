@@ -25,6 +25,7 @@ pub(super) fn new_node(number: u32, before: Option<&ClusterFile>, ports: &mut Po
         http,
         data_dir: None,
         zone: None,
+        xmpp: None,
         name,
     })
 }

@@ -56,6 +56,7 @@ impl World {
             gossip: Default::default(),
             outbound: Default::default(),
             calls: Default::default(),
+            xmpp: Default::default(),
             traces: None,
             origins: Vec::new(),
             trusted_proxies: Vec::new(),

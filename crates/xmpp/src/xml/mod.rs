@@ -1,5 +1,7 @@
 //! An XML element and its serialization. Whatever an element holds, its serialization is well-formed.
 
+pub(crate) mod parser;
+
 use std::borrow::Cow;
 
 use crate::ns;
@@ -111,6 +113,14 @@ impl Element {
             }
         }
         out.extend(["</", &self.name, ">"]);
+    }
+}
+
+/// Parses one whole element, whose default namespace is `jabber:client`.
+pub(crate) fn parse(bytes: &[u8]) -> Option<Element> {
+    match parser::Parser::new(parser::Limits::after_login(bytes.len())).message(bytes) {
+        Ok(Some(parser::Event::Element(element, _))) => Some(element),
+        _ => None,
     }
 }
 
