@@ -79,7 +79,7 @@ def go_method(service: str, method: Method) -> str:
     text = f"""
 // {comment}
 {head % ""} (*{response}, error) {{
-\treturn call[{request}, {response}](ctx, s.client, "{method.path}", stentorv1.Retry_{method.retry}, request)
+\treturn call(ctx, s.client, "{method.path}", stentorv1.Retry_{method.retry}, request, new({response}))
 }}
 """
     if method.is_paged:

@@ -11,8 +11,8 @@ import (
 )
 
 // pages follows `next` until it is empty. A short or empty page need not be the last.
-func pages[Req any, Res interface{ GetNext() Next }, Next string | []byte](
-	ctx context.Context, method func(context.Context, *Req) (Res, error), request *Req,
+func pages[Req proto.Message, Res interface{ GetNext() Next }, Next string | []byte](
+	ctx context.Context, method func(context.Context, Req) (Res, error), request Req,
 ) iter.Seq2[Res, error] {
 	return func(yield func(Res, error) bool) {
 		request := copyOf(request)
@@ -22,7 +22,7 @@ func pages[Req any, Res interface{ GetNext() Next }, Next string | []byte](
 			if !yield(page, err) || err != nil || len(next) == 0 {
 				return
 			}
-			set(any(request).(proto.Message).ProtoReflect(), "after", next)
+			set(request.ProtoReflect(), "after", next)
 		}
 	}
 }

@@ -6,12 +6,14 @@ import (
 	mathrand "math/rand/v2"
 	"net/http/httptrace"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"stentor.invalid/stentor.git/clients/go/stentorv1"
 )
@@ -30,10 +32,25 @@ type failures struct {
 	hasRenewed, mustRenew  bool
 }
 
-func (f *failures) token(ctx context.Context) (string, error) {
-	renew := f.mustRenew
+// request prepares the next attempt.
+func (f *failures) request(ctx context.Context, message proto.Message) (*connect.Request[encoded], *Error) {
+	bytes, err := proto.Marshal(message)
+	if err != nil {
+		return nil, malformed(err.Error())
+	}
+	token, err := f.client.token(ctx, f.mustRenew)
+	if err != nil {
+		return nil, errorOf(err, false)
+	}
 	f.mustRenew = false
-	return f.client.token(ctx, renew)
+	token = strings.TrimSpace(token)
+	if strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return nil, &Error{Reason: "UNAUTHENTICATED", Message: "the token has characters that no token has"}
+	}
+	request := connect.NewRequest(&encoded{})
+	request.Msg.ProtoReflect().SetUnknown(bytes)
+	request.Header().Set("Authorization", "Bearer "+token)
+	return request, nil
 }
 
 // add returns the wait before the next attempt, or false if the error is final.
@@ -72,10 +89,18 @@ func sleep(ctx context.Context, pause time.Duration) {
 	}
 }
 
+// call is the only generic step: an instance of Connect's client for each method is slow to compile.
+func call[Res proto.Message](ctx context.Context, c *Client, path string, class stentorv1.Retry, request proto.Message, response Res) (Res, error) {
+	if failure := c.call(ctx, path, class, copyOf(request), response); failure != nil {
+		var none Res
+		return none, failure
+	}
+	return response, nil
+}
+
 // call makes a unary call with retries. Every attempt has the same client id.
-func call[Req, Res any](ctx context.Context, c *Client, path string, class stentorv1.Retry, request *Req) (*Res, error) {
-	request = copyOf(request)
-	message := any(request).(proto.Message).ProtoReflect()
+func (c *Client) call(ctx context.Context, path string, class stentorv1.Retry, request, response proto.Message) *Error {
+	message := request.ProtoReflect()
 	if class == stentorv1.Retry_RETRY_KEYED && !has(message, "client_id") && !has(message, "send_no") {
 		set(message, "client_id", rand.Text())
 		if !has(message, "first_try_ms") {
@@ -91,11 +116,11 @@ func call[Req, Res any](ctx context.Context, c *Client, path string, class stent
 	for {
 		gateway := c.backend.current.Load()
 		limit := min(max(timeout/3, minAttempt)+wait, time.Until(deadline))
-		response, failure := attempt[Req, Res](ctx, &failures, c.backend.config.Gateways[gateway]+path, limit, request)
+		failure := attempt(ctx, &failures, c.backend.config.Gateways[gateway]+path, limit, request, response)
 		if failure == nil {
 			pause := failures.backoff()
 			if !hasRetryableItem(response) || pause >= time.Until(deadline)-timeout/2 {
-				return response, nil
+				return nil
 			}
 			isUnknown = true
 			sleep(ctx, pause)
@@ -109,7 +134,7 @@ func call[Req, Res any](ctx context.Context, c *Client, path string, class stent
 		if !again || pause >= time.Until(deadline) || (isUnknown && class == stentorv1.Retry_RETRY_UNSPECIFIED) {
 			failure.OutcomeUnknown = isUnknown
 			failure.ClientID, failure.FirstTryMs = get[string](message, "client_id"), get[uint64](message, "first_try_ms")
-			return nil, failure
+			return failure
 		}
 		if isUnknown {
 			set(message, "allow_missing", true)
@@ -118,32 +143,36 @@ func call[Req, Res any](ctx context.Context, c *Client, path string, class stent
 	}
 }
 
-func attempt[Req, Res any](ctx context.Context, f *failures, url string, limit time.Duration, request *Req) (*Res, *Error) {
+func attempt(ctx context.Context, f *failures, url string, limit time.Duration, request, response proto.Message) *Error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	token, err := f.token(ctx)
-	if err != nil {
-		return nil, errorOf(err, false)
+	authorized, failure := f.request(ctx, request)
+	if failure != nil {
+		return failure
 	}
 	// An application's own transport need not report its connections.
 	var isConnected atomic.Bool
 	isConnected.Store(f.client.backend.config.Transport != nil)
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { isConnected.Store(true) }})
-	response, err := connectTo[Req, Res](f.client, url).CallUnary(ctx, authorized(request, token))
+	answer, err := f.client.connectTo(url).CallUnary(ctx, authorized)
 	if err != nil {
-		return nil, errorOf(err, isConnected.Load())
+		return errorOf(err, isConnected.Load())
 	}
-	return response.Msg, nil
+	return decode(answer.Msg, response)
 }
 
-func connectTo[Req, Res any](c *Client, url string) *connect.Client[Req, Res] {
-	return connect.NewClient[Req, Res](c.backend.http, url, connect.WithReadMaxBytes(maxResponseBytes))
+// encoded carries any message through Connect, as the unknown fields of an empty one.
+type encoded = emptypb.Empty
+
+func (c *Client) connectTo(url string) *connect.Client[encoded, encoded] {
+	return connect.NewClient[encoded, encoded](c.backend.http, url, connect.WithReadMaxBytes(maxResponseBytes))
 }
 
-func authorized[Req any](message *Req, token string) *connect.Request[Req] {
-	request := connect.NewRequest(message)
-	request.Header().Set("Authorization", "Bearer "+token)
-	return request
+func decode(from *encoded, into proto.Message) *Error {
+	if err := proto.Unmarshal(from.ProtoReflect().GetUnknown(), into); err != nil {
+		return &Error{Reason: "DAMAGED", Message: err.Error(), OutcomeUnknown: true}
+	}
+	return nil
 }
 
 func hasRetryableItem(response any) bool {
@@ -152,12 +181,10 @@ func hasRetryableItem(response any) bool {
 }
 
 // copyOf keeps the caller's request unchanged: with a client id in it, its next use would count as a repeat.
-func copyOf[Req any](request *Req) *Req {
-	copied := new(Req)
-	if request != nil {
-		proto.Merge(any(copied).(proto.Message), any(request).(proto.Message))
-	}
-	return copied
+func copyOf[Req proto.Message](request Req) Req {
+	copied := request.ProtoReflect().New().Interface()
+	proto.Merge(copied, request)
+	return copied.(Req)
 }
 
 func has(message protoreflect.Message, name protoreflect.Name) bool {

@@ -56,7 +56,7 @@ type ConversationsService struct{ client *Client }
 // Create calls Conversations/Create. Refused with ALREADY_EXISTS if the id is in use. Either user can repeat the
 // creation of a direct conversation.
 func (s ConversationsService) Create(ctx context.Context, request *stentorv1.CreateRequest) (*stentorv1.CreateResponse, error) {
-	return call[stentorv1.CreateRequest, stentorv1.CreateResponse](ctx, s.client, "/stentor.v1.Conversations/Create", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/Create", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.CreateResponse))
 }
 
 // AddParticipant calls Conversations/AddParticipant. Owners manage all roles, admins the roles up to admin, and anyone
@@ -64,7 +64,7 @@ func (s ConversationsService) Create(ctx context.Context, request *stentorv1.Cre
 // (change, remove), LAST_OWNER, TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the app's policy, also with
 // NOT_A_CONTACT or TOO_MANY_INVITATIONS (add).
 func (s ConversationsService) AddParticipant(ctx context.Context, request *stentorv1.ParticipantRequest) (*stentorv1.ParticipantResponse, error) {
-	return call[stentorv1.ParticipantRequest, stentorv1.ParticipantResponse](ctx, s.client, "/stentor.v1.Conversations/AddParticipant", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/AddParticipant", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.ParticipantResponse))
 }
 
 // RemoveParticipant calls Conversations/RemoveParticipant. Owners manage all roles, admins the roles up to admin, and
@@ -72,7 +72,7 @@ func (s ConversationsService) AddParticipant(ctx context.Context, request *stent
 // NOT_A_PARTICIPANT (change, remove), LAST_OWNER, TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the app's policy,
 // also with NOT_A_CONTACT or TOO_MANY_INVITATIONS (add).
 func (s ConversationsService) RemoveParticipant(ctx context.Context, request *stentorv1.ParticipantRequest) (*stentorv1.ParticipantResponse, error) {
-	return call[stentorv1.ParticipantRequest, stentorv1.ParticipantResponse](ctx, s.client, "/stentor.v1.Conversations/RemoveParticipant", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/RemoveParticipant", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.ParticipantResponse))
 }
 
 // ChangeRole calls Conversations/ChangeRole. Owners manage all roles, admins the roles up to admin, and anyone can
@@ -80,20 +80,20 @@ func (s ConversationsService) RemoveParticipant(ctx context.Context, request *st
 // (change, remove), LAST_OWNER, TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the app's policy, also with
 // NOT_A_CONTACT or TOO_MANY_INVITATIONS (add).
 func (s ConversationsService) ChangeRole(ctx context.Context, request *stentorv1.ParticipantRequest) (*stentorv1.ParticipantResponse, error) {
-	return call[stentorv1.ParticipantRequest, stentorv1.ParticipantResponse](ctx, s.client, "/stentor.v1.Conversations/ChangeRole", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/ChangeRole", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.ParticipantResponse))
 }
 
 // ChangeParticipants calls Conversations/ChangeParticipants. Adds and removes many participants and changes their
 // roles. Needs an admin token. Bounded and refused like SendBatchRequest. Changes that make an owner are applied first,
 // the others in any order.
 func (s ConversationsService) ChangeParticipants(ctx context.Context, request *stentorv1.ChangeParticipantsRequest) (*stentorv1.BatchResponse, error) {
-	return call[stentorv1.ChangeParticipantsRequest, stentorv1.BatchResponse](ctx, s.client, "/stentor.v1.Conversations/ChangeParticipants", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/ChangeParticipants", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.BatchResponse))
 }
 
 // ListPublic calls Conversations/ListPublic. Lists the public conversations of the caller's app. Refused with MALFORMED
 // (`after` is invalid, or `prefix` is longer than an id), and with NOT_BUILT below apply level 5.
 func (s ConversationsService) ListPublic(ctx context.Context, request *stentorv1.ListPublicRequest) (*stentorv1.ListPublicResponse, error) {
-	return call[stentorv1.ListPublicRequest, stentorv1.ListPublicResponse](ctx, s.client, "/stentor.v1.Conversations/ListPublic", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/ListPublic", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListPublicResponse))
 }
 
 // ListPublicPages yields each response of ListPublic, up to the last page.
@@ -108,12 +108,12 @@ func (s ConversationsService) ListPublicAll(ctx context.Context, request *stento
 
 // Show calls Conversations/Show.
 func (s ConversationsService) Show(ctx context.Context, request *stentorv1.ShowRequest) (*stentorv1.Conversation, error) {
-	return call[stentorv1.ShowRequest, stentorv1.Conversation](ctx, s.client, "/stentor.v1.Conversations/Show", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/Show", stentorv1.Retry_RETRY_READ, request, new(stentorv1.Conversation))
 }
 
 // List calls Conversations/List. Lists the caller's conversations, each with its read cursor and unread count.
 func (s ConversationsService) List(ctx context.Context, request *stentorv1.ListRequest) (*stentorv1.ListResponse, error) {
-	return call[stentorv1.ListRequest, stentorv1.ListResponse](ctx, s.client, "/stentor.v1.Conversations/List", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/List", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListResponse))
 }
 
 // ListPages yields each response of List, up to the last page.
@@ -130,7 +130,7 @@ func (s ConversationsService) ListAll(ctx context.Context, request *stentorv1.Li
 // unread count. Hidden conversations are left out. Refused with MALFORMED if `after` is invalid, or if `conversations`
 // has more than 100 ids or is combined with a filter.
 func (s ConversationsService) Inbox(ctx context.Context, request *stentorv1.InboxRequest) (*stentorv1.InboxResponse, error) {
-	return call[stentorv1.InboxRequest, stentorv1.InboxResponse](ctx, s.client, "/stentor.v1.Conversations/Inbox", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/Inbox", stentorv1.Retry_RETRY_READ, request, new(stentorv1.InboxResponse))
 }
 
 // InboxPages yields each response of Inbox, up to the last page.
@@ -146,17 +146,17 @@ func (s ConversationsService) InboxAll(ctx context.Context, request *stentorv1.I
 // Delete calls Conversations/Delete. Deletes a conversation for everybody, and erases its content from all disks. Needs
 // the owner role or an admin token (PERMISSION_DENIED). Refused with LEGAL_HOLD.
 func (s ConversationsService) Delete(ctx context.Context, request *stentorv1.DeleteConversationRequest) (*stentorv1.DeleteConversationResponse, error) {
-	return call[stentorv1.DeleteConversationRequest, stentorv1.DeleteConversationResponse](ctx, s.client, "/stentor.v1.Conversations/Delete", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/Delete", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.DeleteConversationResponse))
 }
 
 // Clear calls Conversations/Clear. Clears the history, for the caller or for everybody. Participants and settings stay.
 func (s ConversationsService) Clear(ctx context.Context, request *stentorv1.ClearRequest) (*stentorv1.ClearResponse, error) {
-	return call[stentorv1.ClearRequest, stentorv1.ClearResponse](ctx, s.client, "/stentor.v1.Conversations/Clear", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/Clear", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.ClearResponse))
 }
 
 // ListParticipants calls Conversations/ListParticipants.
 func (s ConversationsService) ListParticipants(ctx context.Context, request *stentorv1.ListParticipantsRequest) (*stentorv1.ListParticipantsResponse, error) {
-	return call[stentorv1.ListParticipantsRequest, stentorv1.ListParticipantsResponse](ctx, s.client, "/stentor.v1.Conversations/ListParticipants", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/ListParticipants", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListParticipantsResponse))
 }
 
 // ListParticipantsPages yields each response of ListParticipants, up to the last page.
@@ -173,18 +173,18 @@ func (s ConversationsService) ListParticipantsAll(ctx context.Context, request *
 // owners and both users of a direct conversation (PERMISSION_DENIED). Refused with BAD_DETAILS (a value is too long or
 // has control characters, or no field is set) or WRONG_VERSION.
 func (s ConversationsService) Update(ctx context.Context, request *stentorv1.UpdateRequest) (*stentorv1.UpdateResponse, error) {
-	return call[stentorv1.UpdateRequest, stentorv1.UpdateResponse](ctx, s.client, "/stentor.v1.Conversations/Update", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/Update", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.UpdateResponse))
 }
 
 // SetAvatar calls Conversations/SetAvatar. Stores or removes the picture of a group or channel. The same for
 // `Details.picture`. Refused as Update is, and with DIRECT_IS_FIXED.
 func (s ConversationsService) SetAvatar(ctx context.Context, request *stentorv1.SetConversationAvatarRequest) (*stentorv1.SetAvatarResponse, error) {
-	return call[stentorv1.SetConversationAvatarRequest, stentorv1.SetAvatarResponse](ctx, s.client, "/stentor.v1.Conversations/SetAvatar", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/SetAvatar", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.SetAvatarResponse))
 }
 
 // GetAvatar calls Conversations/GetAvatar. Refused as Show is, or with UNKNOWN_AVATAR.
 func (s ConversationsService) GetAvatar(ctx context.Context, request *stentorv1.GetConversationAvatarRequest) (*stentorv1.Avatar, error) {
-	return call[stentorv1.GetConversationAvatarRequest, stentorv1.Avatar](ctx, s.client, "/stentor.v1.Conversations/GetAvatar", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/GetAvatar", stentorv1.Retry_RETRY_READ, request, new(stentorv1.Avatar))
 }
 
 // SetPermissions calls Conversations/SetPermissions. Sets the minimum role for each action, and slow mode. Allowed for
@@ -192,7 +192,7 @@ func (s ConversationsService) GetAvatar(ctx context.Context, request *stentorv1.
 // (no field set, an unknown role, or slow mode above a day) or WRONG_VERSION. Like restrictions and join links, refused
 // with DIRECT_IS_FIXED in a direct conversation.
 func (s ConversationsService) SetPermissions(ctx context.Context, request *stentorv1.SetPermissionsRequest) (*stentorv1.UpdateResponse, error) {
-	return call[stentorv1.SetPermissionsRequest, stentorv1.UpdateResponse](ctx, s.client, "/stentor.v1.Conversations/SetPermissions", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/SetPermissions", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.UpdateResponse))
 }
 
 // Restrict calls Conversations/Restrict. Bans or mutes a user, or lifts the restriction. Admins and owners can restrict
@@ -200,12 +200,12 @@ func (s ConversationsService) SetPermissions(ctx context.Context, request *stent
 // (muting a non-participant) or LAST_OWNER (a ban, or a mute without an end). If nothing changed, the response has no
 // seq; the same holds for revoking a link and answering an applicant.
 func (s ConversationsService) Restrict(ctx context.Context, request *stentorv1.RestrictRequest) (*stentorv1.UpdateResponse, error) {
-	return call[stentorv1.RestrictRequest, stentorv1.UpdateResponse](ctx, s.client, "/stentor.v1.Conversations/Restrict", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/Restrict", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.UpdateResponse))
 }
 
 // ListBans calls Conversations/ListBans. Allowed for admins and owners (PERMISSION_DENIED).
 func (s ConversationsService) ListBans(ctx context.Context, request *stentorv1.ListBansRequest) (*stentorv1.ListBansResponse, error) {
-	return call[stentorv1.ListBansRequest, stentorv1.ListBansResponse](ctx, s.client, "/stentor.v1.Conversations/ListBans", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/ListBans", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListBansResponse))
 }
 
 // ListBansPages yields each response of ListBans, up to the last page.
@@ -221,29 +221,29 @@ func (s ConversationsService) ListBansAll(ctx context.Context, request *stentorv
 // CreateLink calls Conversations/CreateLink. Creates a join link. Creating, listing and revoking links need the invite
 // permission (PERMISSION_DENIED). TOO_MANY_LINKS above 100.
 func (s ConversationsService) CreateLink(ctx context.Context, request *stentorv1.CreateLinkRequest) (*stentorv1.CreateLinkResponse, error) {
-	return call[stentorv1.CreateLinkRequest, stentorv1.CreateLinkResponse](ctx, s.client, "/stentor.v1.Conversations/CreateLink", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/CreateLink", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.CreateLinkResponse))
 }
 
 // ListLinks calls Conversations/ListLinks.
 func (s ConversationsService) ListLinks(ctx context.Context, request *stentorv1.ListLinksRequest) (*stentorv1.ListLinksResponse, error) {
-	return call[stentorv1.ListLinksRequest, stentorv1.ListLinksResponse](ctx, s.client, "/stentor.v1.Conversations/ListLinks", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/ListLinks", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListLinksResponse))
 }
 
 // RevokeLink calls Conversations/RevokeLink. Invalidates the link's token. Refused with UNKNOWN_LINK if `link` is not a
 // valid link name.
 func (s ConversationsService) RevokeLink(ctx context.Context, request *stentorv1.RevokeLinkRequest) (*stentorv1.UpdateResponse, error) {
-	return call[stentorv1.RevokeLinkRequest, stentorv1.UpdateResponse](ctx, s.client, "/stentor.v1.Conversations/RevokeLink", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/RevokeLink", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.UpdateResponse))
 }
 
 // Join calls Conversations/Join. Joins with a link, or applies to join if the link needs approval. Idempotent. Refused
 // with UNKNOWN_LINK (a wrong or revoked token), LINK_ENDED, BANNED or TOO_MANY_PARTICIPANTS.
 func (s ConversationsService) Join(ctx context.Context, request *stentorv1.JoinRequest) (*stentorv1.JoinResponse, error) {
-	return call[stentorv1.JoinRequest, stentorv1.JoinResponse](ctx, s.client, "/stentor.v1.Conversations/Join", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/Join", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.JoinResponse))
 }
 
 // ListApplicants calls Conversations/ListApplicants. Needs the invite permission (PERMISSION_DENIED).
 func (s ConversationsService) ListApplicants(ctx context.Context, request *stentorv1.ListApplicantsRequest) (*stentorv1.ListApplicantsResponse, error) {
-	return call[stentorv1.ListApplicantsRequest, stentorv1.ListApplicantsResponse](ctx, s.client, "/stentor.v1.Conversations/ListApplicants", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/ListApplicants", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListApplicantsResponse))
 }
 
 // ListApplicantsPages yields each response of ListApplicants, up to the last page.
@@ -260,25 +260,25 @@ func (s ConversationsService) ListApplicantsAll(ctx context.Context, request *st
 // Needs the invite permission (PERMISSION_DENIED). Refused with TOO_MANY_PARTICIPANTS, or LINK_ENDED if the applicant's
 // link has reached its maximum number of users.
 func (s ConversationsService) AnswerApplicant(ctx context.Context, request *stentorv1.AnswerApplicantRequest) (*stentorv1.UpdateResponse, error) {
-	return call[stentorv1.AnswerApplicantRequest, stentorv1.UpdateResponse](ctx, s.client, "/stentor.v1.Conversations/AnswerApplicant", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/AnswerApplicant", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.UpdateResponse))
 }
 
 // AnswerInvitation calls Conversations/AnswerInvitation. Accepts or declines an invitation to a group or channel.
 // Accepting is refused with UNKNOWN_INVITATION or TOO_MANY_PARTICIPANTS. Declining succeeds also without an invitation.
 func (s ConversationsService) AnswerInvitation(ctx context.Context, request *stentorv1.AnswerInvitationRequest) (*stentorv1.AnswerInvitationResponse, error) {
-	return call[stentorv1.AnswerInvitationRequest, stentorv1.AnswerInvitationResponse](ctx, s.client, "/stentor.v1.Conversations/AnswerInvitation", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/AnswerInvitation", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.AnswerInvitationResponse))
 }
 
 // WithdrawInvitation calls Conversations/WithdrawInvitation. Needs the invite permission (PERMISSION_DENIED). Succeeds
 // also without an invitation.
 func (s ConversationsService) WithdrawInvitation(ctx context.Context, request *stentorv1.WithdrawInvitationRequest) (*stentorv1.WithdrawInvitationResponse, error) {
-	return call[stentorv1.WithdrawInvitationRequest, stentorv1.WithdrawInvitationResponse](ctx, s.client, "/stentor.v1.Conversations/WithdrawInvitation", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/WithdrawInvitation", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.WithdrawInvitationResponse))
 }
 
 // ListInvited calls Conversations/ListInvited. Lists the users who are invited to a conversation and have not answered.
 // Needs the invite permission (PERMISSION_DENIED).
 func (s ConversationsService) ListInvited(ctx context.Context, request *stentorv1.ListInvitedRequest) (*stentorv1.ListInvitedResponse, error) {
-	return call[stentorv1.ListInvitedRequest, stentorv1.ListInvitedResponse](ctx, s.client, "/stentor.v1.Conversations/ListInvited", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/ListInvited", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListInvitedResponse))
 }
 
 // ListInvitedPages yields each response of ListInvited, up to the last page.
@@ -294,13 +294,13 @@ func (s ConversationsService) ListInvitedAll(ctx context.Context, request *stent
 // AnswerMessageRequest calls Conversations/AnswerMessageRequest. Accepts or declines a direct conversation that a
 // stranger has started. Refused with UNKNOWN_REQUEST unless the caller is a recipient in this direct conversation.
 func (s ConversationsService) AnswerMessageRequest(ctx context.Context, request *stentorv1.AnswerMessageRequestRequest) (*stentorv1.AnswerMessageRequestResponse, error) {
-	return call[stentorv1.AnswerMessageRequestRequest, stentorv1.AnswerMessageRequestResponse](ctx, s.client, "/stentor.v1.Conversations/AnswerMessageRequest", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/AnswerMessageRequest", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.AnswerMessageRequestResponse))
 }
 
 // Explain calls Conversations/Explain. Returns which actions a user is allowed, and the reason for each that is denied.
 // Only admins and owners can ask about another user (PERMISSION_DENIED).
 func (s ConversationsService) Explain(ctx context.Context, request *stentorv1.ExplainRequest) (*stentorv1.ExplainResponse, error) {
-	return call[stentorv1.ExplainRequest, stentorv1.ExplainResponse](ctx, s.client, "/stentor.v1.Conversations/Explain", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Conversations/Explain", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ExplainResponse))
 }
 
 // MessagesService calls stentor.v1.Messages.
@@ -311,26 +311,26 @@ type MessagesService struct{ client *Client }
 // BODY_TOO_LARGE, BAD_CONTENT_TYPE, or MALFORMED (both `text` and `body` are set). These refusals consume the send
 // number.
 func (s MessagesService) Send(ctx context.Context, request *stentorv1.Send) (*stentorv1.Sent, error) {
-	return call[stentorv1.Send, stentorv1.Sent](ctx, s.client, "/stentor.v1.Messages/Send", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Messages/Send", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.Sent))
 }
 
 // SendBatch calls Messages/SendBatch. Sends many messages, in order within each conversation. Needs an admin token. A
 // batch has 1 to 500 items (MALFORMED) and is not atomic. It is refused with ADMIN_ONLY for a user's token, and with
 // NOT_BUILT below apply level 5.
 func (s MessagesService) SendBatch(ctx context.Context, request *stentorv1.SendBatchRequest) (*stentorv1.BatchResponse, error) {
-	return call[stentorv1.SendBatchRequest, stentorv1.BatchResponse](ctx, s.client, "/stentor.v1.Messages/SendBatch", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Messages/SendBatch", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.BatchResponse))
 }
 
 // DeleteBatch calls Messages/DeleteBatch. Deletes many messages. Needs an admin token. Bounded and refused like
 // SendBatchRequest.
 func (s MessagesService) DeleteBatch(ctx context.Context, request *stentorv1.DeleteBatchRequest) (*stentorv1.BatchResponse, error) {
-	return call[stentorv1.DeleteBatchRequest, stentorv1.BatchResponse](ctx, s.client, "/stentor.v1.Messages/DeleteBatch", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Messages/DeleteBatch", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.BatchResponse))
 }
 
 // React calls Messages/React. Adds or removes the caller's reaction to an event. Idempotent. Readers can react too.
 // Refused with BAD_REACTION, TOO_MANY_REACTIONS, or UNKNOWN_EVENT (the event is deleted or not visible to the caller).
 func (s MessagesService) React(ctx context.Context, request *stentorv1.ReactRequest) (*stentorv1.RelateResponse, error) {
-	return call[stentorv1.ReactRequest, stentorv1.RelateResponse](ctx, s.client, "/stentor.v1.Messages/React", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Messages/React", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.RelateResponse))
 }
 
 // Edit calls Messages/Edit. Replaces the content of one of the caller's messages. Both versions are kept; history
@@ -338,21 +338,21 @@ func (s MessagesService) React(ctx context.Context, request *stentorv1.ReactRequ
 // UNKNOWN_EVENT (as in ReactRequest). The content and `client_id` are validated as in Send. Refused with POLL_HAS_VOTES
 // if it would change the question, the options or the rules of a poll that has votes.
 func (s MessagesService) Edit(ctx context.Context, request *stentorv1.EditRequest) (*stentorv1.RelateResponse, error) {
-	return call[stentorv1.EditRequest, stentorv1.RelateResponse](ctx, s.client, "/stentor.v1.Messages/Edit", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Messages/Edit", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.RelateResponse))
 }
 
 // Delete calls Messages/Delete. Deletes a message's content for everyone and erases it from all disks. Idempotent.
 // Refused with PERMISSION_DENIED (another user's event, unless the caller is an admin or owner of a group or channel),
 // BAD_KIND (not a message or action), or UNKNOWN_EVENT (not visible to the caller).
 func (s MessagesService) Delete(ctx context.Context, request *stentorv1.DeleteRequest) (*stentorv1.RelateResponse, error) {
-	return call[stentorv1.DeleteRequest, stentorv1.RelateResponse](ctx, s.client, "/stentor.v1.Messages/Delete", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Messages/Delete", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.RelateResponse))
 }
 
 // DeleteForMe calls Messages/DeleteForMe. Hides a message from the caller, on all devices. Other participants see no
 // change. Refused with UNKNOWN_EVENT (not visible to the caller), BAD_KIND (not a message or action), or
 // TOO_MANY_DELETED above 1,000 messages per conversation.
 func (s MessagesService) DeleteForMe(ctx context.Context, request *stentorv1.DeleteForMeRequest) (*stentorv1.DeleteForMeResponse, error) {
-	return call[stentorv1.DeleteForMeRequest, stentorv1.DeleteForMeResponse](ctx, s.client, "/stentor.v1.Messages/DeleteForMe", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Messages/DeleteForMe", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.DeleteForMeResponse))
 }
 
 // Signal calls Messages/Signal. Sends an ephemeral signal to the conversation's current followers. A retry can deliver
@@ -360,40 +360,40 @@ func (s MessagesService) DeleteForMe(ctx context.Context, request *stentorv1.Del
 // indicator or call set-up. Devices that currently follow the conversation receive it as Signaled, at most once. It is
 // neither stored nor acknowledged.
 func (s MessagesService) Signal(ctx context.Context, request *stentorv1.Signal) (*stentorv1.SignalResponse, error) {
-	return call[stentorv1.Signal, stentorv1.SignalResponse](ctx, s.client, "/stentor.v1.Messages/Signal", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Messages/Signal", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SignalResponse))
 }
 
 // Pin calls Messages/Pin. Needs the writer role, or admin in a channel (PERMISSION_DENIED). Refused with TOO_MANY_PINS
 // (above 100), BAD_KIND (not a message or action), or UNKNOWN_EVENT (as in ReactRequest). Admins and owners can also
 // unpin a hidden message.
 func (s MessagesService) Pin(ctx context.Context, request *stentorv1.PinRequest) (*stentorv1.RelateResponse, error) {
-	return call[stentorv1.PinRequest, stentorv1.RelateResponse](ctx, s.client, "/stentor.v1.Messages/Pin", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Messages/Pin", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.RelateResponse))
 }
 
 // ListPins calls Messages/ListPins. Lists all pins, including those of messages that are hidden from the caller.
 // Allowed for admins, owners and both users of a direct conversation (PERMISSION_DENIED). Refused with NOT_BUILT below
 // apply level 5.
 func (s MessagesService) ListPins(ctx context.Context, request *stentorv1.ListPinsRequest) (*stentorv1.ListPinsResponse, error) {
-	return call[stentorv1.ListPinsRequest, stentorv1.ListPinsResponse](ctx, s.client, "/stentor.v1.Messages/ListPins", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Messages/ListPins", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListPinsResponse))
 }
 
 // Vote calls Messages/Vote. Votes in a poll, replacing the caller's previous vote. Readers can vote too. Refused with
 // BAD_KIND (not a poll), BAD_VOTE (an unknown option, or too many), POLL_ENDED, or UNKNOWN_EVENT (as in ReactRequest).
 func (s MessagesService) Vote(ctx context.Context, request *stentorv1.VoteRequest) (*stentorv1.RelateResponse, error) {
-	return call[stentorv1.VoteRequest, stentorv1.RelateResponse](ctx, s.client, "/stentor.v1.Messages/Vote", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Messages/Vote", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.RelateResponse))
 }
 
 // EndPoll calls Messages/EndPoll. Allowed for the poll's author, admins and owners (PERMISSION_DENIED). Refused with
 // BAD_KIND (not a poll) or UNKNOWN_EVENT (as in ReactRequest).
 func (s MessagesService) EndPoll(ctx context.Context, request *stentorv1.EndPollRequest) (*stentorv1.RelateResponse, error) {
-	return call[stentorv1.EndPollRequest, stentorv1.RelateResponse](ctx, s.client, "/stentor.v1.Messages/EndPoll", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Messages/EndPoll", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.RelateResponse))
 }
 
 // ListReactions calls Messages/ListReactions. Lists who reacted to an event, and who voted for what if it is a poll.
 // Refused with UNKNOWN_EVENT for an event that the caller may not see or that is deleted, with MALFORMED for a bad
 // `after` or for both filters at once, and with NOT_BUILT below apply level 5.
 func (s MessagesService) ListReactions(ctx context.Context, request *stentorv1.ListReactionsRequest) (*stentorv1.ListReactionsResponse, error) {
-	return call[stentorv1.ListReactionsRequest, stentorv1.ListReactionsResponse](ctx, s.client, "/stentor.v1.Messages/ListReactions", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Messages/ListReactions", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListReactionsResponse))
 }
 
 // ListReactionsPages yields each response of ListReactions, up to the last page.
@@ -410,20 +410,20 @@ func (s MessagesService) ListReactionsAll(ctx context.Context, request *stentorv
 // like a Send, with BAD_TIME if the time is in the past or more than a year ahead, and with TOO_MANY_SCHEDULED above
 // 1,000 per user or per conversation. In a full conversation each user can still schedule 20, up to 2,000 in all.
 func (s MessagesService) Schedule(ctx context.Context, request *stentorv1.ScheduleRequest) (*stentorv1.ScheduleResponse, error) {
-	return call[stentorv1.ScheduleRequest, stentorv1.ScheduleResponse](ctx, s.client, "/stentor.v1.Messages/Schedule", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Messages/Schedule", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.ScheduleResponse))
 }
 
 // Unschedule calls Messages/Unschedule. Works also after the author has left or was muted or banned. Refused with
 // UNKNOWN_EVENT if the message is no longer scheduled, or belongs to another user and the caller lacks the permission
 // to delete messages.
 func (s MessagesService) Unschedule(ctx context.Context, request *stentorv1.UnscheduleRequest) (*stentorv1.UnscheduleResponse, error) {
-	return call[stentorv1.UnscheduleRequest, stentorv1.UnscheduleResponse](ctx, s.client, "/stentor.v1.Messages/Unschedule", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Messages/Unschedule", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.UnscheduleResponse))
 }
 
 // ListScheduled calls Messages/ListScheduled. Lists the caller's scheduled messages, also after the caller has left. A
 // page can be empty and still have `next`.
 func (s MessagesService) ListScheduled(ctx context.Context, request *stentorv1.ListScheduledRequest) (*stentorv1.ListScheduledResponse, error) {
-	return call[stentorv1.ListScheduledRequest, stentorv1.ListScheduledResponse](ctx, s.client, "/stentor.v1.Messages/ListScheduled", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Messages/ListScheduled", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListScheduledResponse))
 }
 
 // ListScheduledPages yields each response of ListScheduled, up to the last page.
@@ -439,25 +439,25 @@ func (s MessagesService) ListScheduledAll(ctx context.Context, request *stentorv
 // History calls Messages/History. Refused with MALFORMED if both `after_seq` and `before_seq` are set, and with
 // ADMIN_ONLY (see `held`).
 func (s MessagesService) History(ctx context.Context, request *stentorv1.HistoryRequest) (*stentorv1.HistoryResponse, error) {
-	return call[stentorv1.HistoryRequest, stentorv1.HistoryResponse](ctx, s.client, "/stentor.v1.Messages/History", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Messages/History", stentorv1.Retry_RETRY_READ, request, new(stentorv1.HistoryResponse))
 }
 
 // ReadThread calls Messages/ReadThread. Records how far the caller has read the replies to an event. Advances the
 // caller's read position in a thread. Refused with UNKNOWN_EVENT if the event is not visible to them.
 func (s MessagesService) ReadThread(ctx context.Context, request *stentorv1.ReadThreadRequest) (*stentorv1.ReadThreadResponse, error) {
-	return call[stentorv1.ReadThreadRequest, stentorv1.ReadThreadResponse](ctx, s.client, "/stentor.v1.Messages/ReadThread", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Messages/ReadThread", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.ReadThreadResponse))
 }
 
 // CountReceipts calls Messages/CountReceipts. Counts the participants who have received and read the given events, in
 // conversations of any size. Refused with UNKNOWN_EVENT if an event is not visible to the caller, and with MALFORMED
 // above 100 events.
 func (s MessagesService) CountReceipts(ctx context.Context, request *stentorv1.CountReceiptsRequest) (*stentorv1.CountReceiptsResponse, error) {
-	return call[stentorv1.CountReceiptsRequest, stentorv1.CountReceiptsResponse](ctx, s.client, "/stentor.v1.Messages/CountReceipts", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Messages/CountReceipts", stentorv1.Retry_RETRY_READ, request, new(stentorv1.CountReceiptsResponse))
 }
 
 // GetSendState calls Messages/GetSendState.
 func (s MessagesService) GetSendState(ctx context.Context, request *stentorv1.SendStateRequest) (*stentorv1.SendStateResponse, error) {
-	return call[stentorv1.SendStateRequest, stentorv1.SendStateResponse](ctx, s.client, "/stentor.v1.Messages/GetSendState", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Messages/GetSendState", stentorv1.Retry_RETRY_READ, request, new(stentorv1.SendStateResponse))
 }
 
 // UsersService calls stentor.v1.Users.
@@ -467,23 +467,23 @@ type UsersService struct{ client *Client }
 // device uses the device `api`. Cursors never move back. CursorsMoved lists the refused moves, with CURSOR_BEYOND_HEAD
 // or any refusal of a call about that conversation. An API call with more than 512 cursors is refused with MALFORMED.
 func (s UsersService) MoveCursors(ctx context.Context, request *stentorv1.MoveCursors) (*stentorv1.CursorsMoved, error) {
-	return call[stentorv1.MoveCursors, stentorv1.CursorsMoved](ctx, s.client, "/stentor.v1.Users/MoveCursors", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Users/MoveCursors", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.CursorsMoved))
 }
 
 // CountUnread calls Users/CountUnread. Returns the caller's unread total, as in the inbox.
 func (s UsersService) CountUnread(ctx context.Context, request *stentorv1.CountUnreadRequest) (*stentorv1.UnreadTotal, error) {
-	return call[stentorv1.CountUnreadRequest, stentorv1.UnreadTotal](ctx, s.client, "/stentor.v1.Users/CountUnread", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Users/CountUnread", stentorv1.Retry_RETRY_READ, request, new(stentorv1.UnreadTotal))
 }
 
 // ListDevices calls Users/ListDevices.
 func (s UsersService) ListDevices(ctx context.Context, request *stentorv1.ListDevicesRequest) (*stentorv1.ListDevicesResponse, error) {
-	return call[stentorv1.ListDevicesRequest, stentorv1.ListDevicesResponse](ctx, s.client, "/stentor.v1.Users/ListDevices", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Users/ListDevices", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListDevicesResponse))
 }
 
 // RemoveDevice calls Users/RemoveDevice. Removes a device with its cursors and its password, and ends its session. The
 // device can reconnect while its token is valid. Refused with UNKNOWN_DEVICE.
 func (s UsersService) RemoveDevice(ctx context.Context, request *stentorv1.RemoveDeviceRequest) (*stentorv1.RemoveDeviceResponse, error) {
-	return call[stentorv1.RemoveDeviceRequest, stentorv1.RemoveDeviceResponse](ctx, s.client, "/stentor.v1.Users/RemoveDevice", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Users/RemoveDevice", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.RemoveDeviceResponse))
 }
 
 // SignOut calls Users/SignOut. Revokes one of the caller's own tokens, and ends the connections, streams and file
@@ -491,14 +491,14 @@ func (s UsersService) RemoveDevice(ctx context.Context, request *stentorv1.Remov
 // NOT_BUILT. A token that is expired or revoked already is no error. If the call itself carries `token`, its repeat
 // gets TOKEN_REVOKED.
 func (s UsersService) SignOut(ctx context.Context, request *stentorv1.SignOutRequest) (*stentorv1.SignOutResponse, error) {
-	return call[stentorv1.SignOutRequest, stentorv1.SignOutResponse](ctx, s.client, "/stentor.v1.Users/SignOut", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Users/SignOut", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SignOutResponse))
 }
 
 // CreateSignInCode calls Users/CreateSignInCode. Returns a one-time code that stands for one of the caller's own
 // tokens, for a link to the chat or the console. Refused with MALFORMED (`token` is not a valid token of the caller),
 // BAD_TIME or NOT_BUILT. A user has up to 16 codes; a further one replaces the oldest.
 func (s UsersService) CreateSignInCode(ctx context.Context, request *stentorv1.CreateSignInCodeRequest) (*stentorv1.CreateSignInCodeResponse, error) {
-	return call[stentorv1.CreateSignInCodeRequest, stentorv1.CreateSignInCodeResponse](ctx, s.client, "/stentor.v1.Users/CreateSignInCode", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Users/CreateSignInCode", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.CreateSignInCodeResponse))
 }
 
 // CreateDevicePassword calls Users/CreateDevicePassword. Creates a device with a password, for an XMPP client, or
@@ -506,18 +506,18 @@ func (s UsersService) CreateSignInCode(ctx context.Context, request *stentorv1.C
 // response counts. Refused with PERMISSION_DENIED (an admin acts as the user, or the policy allows no such device),
 // ALREADY_EXISTS (the device signs in with tokens), TOO_MANY_PASSWORDS, DEVICE_SIGNED_OUT or NOT_BUILT.
 func (s UsersService) CreateDevicePassword(ctx context.Context, request *stentorv1.CreateDevicePasswordRequest) (*stentorv1.CreateDevicePasswordResponse, error) {
-	return call[stentorv1.CreateDevicePasswordRequest, stentorv1.CreateDevicePasswordResponse](ctx, s.client, "/stentor.v1.Users/CreateDevicePassword", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Users/CreateDevicePassword", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.CreateDevicePasswordResponse))
 }
 
 // UpdateProfile calls Users/UpdateProfile. Refused with BAD_PROFILE if a value is too long or the whole profile exceeds
 // 32 KiB.
 func (s UsersService) UpdateProfile(ctx context.Context, request *stentorv1.UpdateProfileRequest) (*stentorv1.UpdateProfileResponse, error) {
-	return call[stentorv1.UpdateProfileRequest, stentorv1.UpdateProfileResponse](ctx, s.client, "/stentor.v1.Users/UpdateProfile", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Users/UpdateProfile", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.UpdateProfileResponse))
 }
 
 // GetProfiles calls Users/GetProfiles. Refused with TOO_MANY_PARTICIPANTS for more than 100 users.
 func (s UsersService) GetProfiles(ctx context.Context, request *stentorv1.GetProfilesRequest) (*stentorv1.GetProfilesResponse, error) {
-	return call[stentorv1.GetProfilesRequest, stentorv1.GetProfilesResponse](ctx, s.client, "/stentor.v1.Users/GetProfiles", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Users/GetProfiles", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetProfilesResponse))
 }
 
 // WatchProfiles calls Users/WatchProfiles. Returns profiles, and sends ProfilesChanged when one of them changes. Needs
@@ -525,14 +525,14 @@ func (s UsersService) GetProfiles(ctx context.Context, request *stentorv1.GetPro
 // named last, until it ends: repeat the call after a reconnect. Refused with TOO_MANY_PARTICIPANTS above 100 users, and
 // with NOT_BUILT below apply level 5.
 func (s UsersService) WatchProfiles(ctx context.Context, request *stentorv1.WatchProfilesRequest) (*stentorv1.WatchProfilesResponse, error) {
-	return call[stentorv1.WatchProfilesRequest, stentorv1.WatchProfilesResponse](ctx, s.client, "/stentor.v1.Users/WatchProfiles", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Users/WatchProfiles", stentorv1.Retry_RETRY_READ, request, new(stentorv1.WatchProfilesResponse))
 }
 
 // Search calls Users/Search. Searches the directory: finds users of the caller's app by name or id. The directory has
 // the users who have a profile or have signed in, except suspended ones. Refused with DIRECTORY_OFF, MALFORMED,
 // NOT_BUILT below apply level 5, or UNAVAILABLE while a shard loads its names.
 func (s UsersService) Search(ctx context.Context, request *stentorv1.SearchUsersRequest) (*stentorv1.SearchUsersResponse, error) {
-	return call[stentorv1.SearchUsersRequest, stentorv1.SearchUsersResponse](ctx, s.client, "/stentor.v1.Users/Search", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Users/Search", stentorv1.Retry_RETRY_READ, request, new(stentorv1.SearchUsersResponse))
 }
 
 // SearchPages yields each response of Search, up to the last page.
@@ -549,12 +549,12 @@ func (s UsersService) SearchAll(ctx context.Context, request *stentorv1.SearchUs
 // Any other change of `picture` removes the image. Refused as UpdateProfile is, with BAD_AVATAR, or with NOT_BUILT
 // below apply level 5.
 func (s UsersService) SetAvatar(ctx context.Context, request *stentorv1.SetUserAvatarRequest) (*stentorv1.SetAvatarResponse, error) {
-	return call[stentorv1.SetUserAvatarRequest, stentorv1.SetAvatarResponse](ctx, s.client, "/stentor.v1.Users/SetAvatar", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Users/SetAvatar", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SetAvatarResponse))
 }
 
 // GetAvatar calls Users/GetAvatar. Refused with UNKNOWN_AVATAR.
 func (s UsersService) GetAvatar(ctx context.Context, request *stentorv1.GetUserAvatarRequest) (*stentorv1.Avatar, error) {
-	return call[stentorv1.GetUserAvatarRequest, stentorv1.Avatar](ctx, s.client, "/stentor.v1.Users/GetAvatar", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Users/GetAvatar", stentorv1.Retry_RETRY_READ, request, new(stentorv1.Avatar))
 }
 
 // SetView calls Users/SetView. Archives, mutes or favourites a conversation, marks it unread or stores a draft. Only
@@ -562,7 +562,7 @@ func (s UsersService) GetAvatar(ctx context.Context, request *stentorv1.GetUserA
 // devices receive ViewChanged. Refused with NOT_A_PARTICIPANT, BODY_TOO_LARGE (a draft above 4 KiB), or briefly with
 // UNAVAILABLE while a new conversation has not reached the caller's list.
 func (s UsersService) SetView(ctx context.Context, request *stentorv1.SetViewRequest) (*stentorv1.SetViewResponse, error) {
-	return call[stentorv1.SetViewRequest, stentorv1.SetViewResponse](ctx, s.client, "/stentor.v1.Users/SetView", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Users/SetView", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SetViewResponse))
 }
 
 // RequestContact calls Users/RequestContact. Asks a user to become a contact. If that user has asked too, the two are
@@ -570,23 +570,23 @@ func (s UsersService) SetView(ctx context.Context, request *stentorv1.SetViewReq
 // the user is the caller. A request is declined automatically if the user blocks the caller or has 1,000 unanswered
 // requests.
 func (s UsersService) RequestContact(ctx context.Context, request *stentorv1.RequestContactRequest) (*stentorv1.ContactResponse, error) {
-	return call[stentorv1.RequestContactRequest, stentorv1.ContactResponse](ctx, s.client, "/stentor.v1.Users/RequestContact", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Users/RequestContact", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.ContactResponse))
 }
 
 // AnswerContact calls Users/AnswerContact. Accepts or declines a contact request. Accepting is refused with
 // UNKNOWN_REQUEST or TOO_MANY_CONTACTS. Declining succeeds also without a request.
 func (s UsersService) AnswerContact(ctx context.Context, request *stentorv1.AnswerContactRequest) (*stentorv1.ContactResponse, error) {
-	return call[stentorv1.AnswerContactRequest, stentorv1.ContactResponse](ctx, s.client, "/stentor.v1.Users/AnswerContact", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Users/AnswerContact", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.ContactResponse))
 }
 
 // RemoveContact calls Users/RemoveContact. Ends a contact for both users, or a request in either direction.
 func (s UsersService) RemoveContact(ctx context.Context, request *stentorv1.RemoveContactRequest) (*stentorv1.ContactResponse, error) {
-	return call[stentorv1.RemoveContactRequest, stentorv1.ContactResponse](ctx, s.client, "/stentor.v1.Users/RemoveContact", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Users/RemoveContact", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.ContactResponse))
 }
 
 // ListContacts calls Users/ListContacts. Lists contacts and pending requests, ordered by user id.
 func (s UsersService) ListContacts(ctx context.Context, request *stentorv1.ListContactsRequest) (*stentorv1.ListContactsResponse, error) {
-	return call[stentorv1.ListContactsRequest, stentorv1.ListContactsResponse](ctx, s.client, "/stentor.v1.Users/ListContacts", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Users/ListContacts", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListContactsResponse))
 }
 
 // ListContactsPages yields each response of ListContacts, up to the last page.
@@ -602,7 +602,7 @@ func (s UsersService) ListContactsAll(ctx context.Context, request *stentorv1.Li
 // ListInvitations calls Users/ListInvitations. Lists the caller's invitations to groups and channels, ordered by
 // conversation id.
 func (s UsersService) ListInvitations(ctx context.Context, request *stentorv1.ListInvitationsRequest) (*stentorv1.ListInvitationsResponse, error) {
-	return call[stentorv1.ListInvitationsRequest, stentorv1.ListInvitationsResponse](ctx, s.client, "/stentor.v1.Users/ListInvitations", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Users/ListInvitations", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListInvitationsResponse))
 }
 
 // ListInvitationsPages yields each response of ListInvitations, up to the last page.
@@ -620,12 +620,12 @@ func (s UsersService) ListInvitationsAll(ctx context.Context, request *stentorv1
 // contact. The blocked user cannot add, invite or mention the blocker, but still writes in the groups and channels that
 // they share. Idempotent. Refused with TOO_MANY_BLOCKS above 10,000, and with MALFORMED if the user is the caller.
 func (s UsersService) Block(ctx context.Context, request *stentorv1.BlockRequest) (*stentorv1.BlockResponse, error) {
-	return call[stentorv1.BlockRequest, stentorv1.BlockResponse](ctx, s.client, "/stentor.v1.Users/Block", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Users/Block", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.BlockResponse))
 }
 
 // ListBlocked calls Users/ListBlocked. Lists the users whom the caller has blocked.
 func (s UsersService) ListBlocked(ctx context.Context, request *stentorv1.ListBlockedRequest) (*stentorv1.ListBlockedResponse, error) {
-	return call[stentorv1.ListBlockedRequest, stentorv1.ListBlockedResponse](ctx, s.client, "/stentor.v1.Users/ListBlocked", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Users/ListBlocked", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListBlockedResponse))
 }
 
 // ListBlockedPages yields each response of ListBlocked, up to the last page.
@@ -645,13 +645,13 @@ type PresenceService struct{ client *Client }
 // not in one of the conversations, and with TOO_MANY_PARTICIPANTS above 500 users or 16 conversations. An admin token
 // can query anyone.
 func (s PresenceService) Get(ctx context.Context, request *stentorv1.GetPresenceRequest) (*stentorv1.GetPresenceResponse, error) {
-	return call[stentorv1.GetPresenceRequest, stentorv1.GetPresenceResponse](ctx, s.client, "/stentor.v1.Presence/Get", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Presence/Get", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetPresenceResponse))
 }
 
 // Set calls Presence/Set. Refused with BODY_TOO_LARGE if the text is too long, and with MALFORMED if it has control
 // characters.
 func (s PresenceService) Set(ctx context.Context, request *stentorv1.SetPresenceRequest) (*stentorv1.SetPresenceResponse, error) {
-	return call[stentorv1.SetPresenceRequest, stentorv1.SetPresenceResponse](ctx, s.client, "/stentor.v1.Presence/Set", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Presence/Set", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SetPresenceResponse))
 }
 
 // GatewaysService calls stentor.v1.Gateways.
@@ -659,12 +659,12 @@ type GatewaysService struct{ client *Client }
 
 // Locate calls Gateways/Locate.
 func (s GatewaysService) Locate(ctx context.Context, request *stentorv1.LocateRequest) (*stentorv1.LocateResponse, error) {
-	return call[stentorv1.LocateRequest, stentorv1.LocateResponse](ctx, s.client, "/stentor.v1.Gateways/Locate", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Gateways/Locate", stentorv1.Retry_RETRY_READ, request, new(stentorv1.LocateResponse))
 }
 
 // RedeemSignInCode calls Gateways/RedeemSignInCode. Exchanges a one-time code for its token. Refused with UNKNOWN_CODE.
 func (s GatewaysService) RedeemSignInCode(ctx context.Context, request *stentorv1.RedeemSignInCodeRequest) (*stentorv1.RedeemSignInCodeResponse, error) {
-	return call[stentorv1.RedeemSignInCodeRequest, stentorv1.RedeemSignInCodeResponse](ctx, s.client, "/stentor.v1.Gateways/RedeemSignInCode", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Gateways/RedeemSignInCode", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.RedeemSignInCodeResponse))
 }
 
 // AdminService calls stentor.v1.Admin.
@@ -672,53 +672,53 @@ type AdminService struct{ client *Client }
 
 // Status calls Admin/Status.
 func (s AdminService) Status(ctx context.Context, request *stentorv1.StatusRequest) (*stentorv1.StatusResponse, error) {
-	return call[stentorv1.StatusRequest, stentorv1.StatusResponse](ctx, s.client, "/stentor.v1.Admin/Status", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/Status", stentorv1.Retry_RETRY_READ, request, new(stentorv1.StatusResponse))
 }
 
 // Shards calls Admin/Shards.
 func (s AdminService) Shards(ctx context.Context, request *stentorv1.ShardsRequest) (*stentorv1.ShardsResponse, error) {
-	return call[stentorv1.ShardsRequest, stentorv1.ShardsResponse](ctx, s.client, "/stentor.v1.Admin/Shards", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/Shards", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ShardsResponse))
 }
 
 // TransferLeader calls Admin/TransferLeader.
 func (s AdminService) TransferLeader(ctx context.Context, request *stentorv1.TransferLeaderRequest) (*stentorv1.TransferLeaderResponse, error) {
-	return call[stentorv1.TransferLeaderRequest, stentorv1.TransferLeaderResponse](ctx, s.client, "/stentor.v1.Admin/TransferLeader", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/TransferLeader", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.TransferLeaderResponse))
 }
 
 // VerifyLocal calls Admin/VerifyLocal. Reads and checks every byte of this broker's replicas. The caller compares the
 // reports of all brokers.
 func (s AdminService) VerifyLocal(ctx context.Context, request *stentorv1.VerifyLocalRequest) (*stentorv1.VerifyLocalResponse, error) {
-	return call[stentorv1.VerifyLocalRequest, stentorv1.VerifyLocalResponse](ctx, s.client, "/stentor.v1.Admin/VerifyLocal", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/VerifyLocal", stentorv1.Retry_RETRY_READ, request, new(stentorv1.VerifyLocalResponse))
 }
 
 // Scrub calls Admin/Scrub. Reports how long deleted content has waited for its removal from each broker's files. Can
 // force the removal.
 func (s AdminService) Scrub(ctx context.Context, request *stentorv1.ScrubRequest) (*stentorv1.ScrubResponse, error) {
-	return call[stentorv1.ScrubRequest, stentorv1.ScrubResponse](ctx, s.client, "/stentor.v1.Admin/Scrub", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/Scrub", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.ScrubResponse))
 }
 
 // Upgrade calls Admin/Upgrade. Returns the active apply level and the level each broker supports. Can hold or finalize
 // an upgrade.
 func (s AdminService) Upgrade(ctx context.Context, request *stentorv1.UpgradeRequest) (*stentorv1.UpgradeResponse, error) {
-	return call[stentorv1.UpgradeRequest, stentorv1.UpgradeResponse](ctx, s.client, "/stentor.v1.Admin/Upgrade", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/Upgrade", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.UpgradeResponse))
 }
 
 // ListApps calls Admin/ListApps.
 func (s AdminService) ListApps(ctx context.Context, request *stentorv1.ListAppsRequest) (*stentorv1.ListAppsResponse, error) {
-	return call[stentorv1.ListAppsRequest, stentorv1.ListAppsResponse](ctx, s.client, "/stentor.v1.Admin/ListApps", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/ListApps", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListAppsResponse))
 }
 
 // PutApp calls Admin/PutApp. Creates an app, or replaces the keys of the caller's app. Tokens signed by an omitted key
 // become invalid.
 func (s AdminService) PutApp(ctx context.Context, request *stentorv1.PutAppRequest) (*stentorv1.PutAppResponse, error) {
-	return call[stentorv1.PutAppRequest, stentorv1.PutAppResponse](ctx, s.client, "/stentor.v1.Admin/PutApp", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/PutApp", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.PutAppResponse))
 }
 
 // RemoveApp calls Admin/RemoveApp. Removes an app with its conversations and users, for good. Each call does about a
 // second of the work. Refused with WRONG_APP, PERMISSION_DENIED (the app is configured, or the only one), LEGAL_HOLD,
 // WRONG_VERSION (a conversation is being restored), or MALFORMED (`after` is invalid).
 func (s AdminService) RemoveApp(ctx context.Context, request *stentorv1.RemoveAppRequest) (*stentorv1.RemoveAppResponse, error) {
-	return call[stentorv1.RemoveAppRequest, stentorv1.RemoveAppResponse](ctx, s.client, "/stentor.v1.Admin/RemoveApp", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/RemoveApp", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.RemoveAppResponse))
 }
 
 // RemoveAppPages yields each response of RemoveApp, up to the last page.
@@ -728,47 +728,47 @@ func (s AdminService) RemoveAppPages(ctx context.Context, request *stentorv1.Rem
 
 // Revoke calls Admin/Revoke. Revokes tokens of the caller's app and closes the connections that use them.
 func (s AdminService) Revoke(ctx context.Context, request *stentorv1.RevokeRequest) (*stentorv1.RevokeResponse, error) {
-	return call[stentorv1.RevokeRequest, stentorv1.RevokeResponse](ctx, s.client, "/stentor.v1.Admin/Revoke", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/Revoke", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.RevokeResponse))
 }
 
 // RotateGossipKey calls Admin/RotateGossipKey. Generates a new gossip encryption key. The old key is rejected a minute
 // later.
 func (s AdminService) RotateGossipKey(ctx context.Context, request *stentorv1.RotateGossipKeyRequest) (*stentorv1.RotateGossipKeyResponse, error) {
-	return call[stentorv1.RotateGossipKeyRequest, stentorv1.RotateGossipKeyResponse](ctx, s.client, "/stentor.v1.Admin/RotateGossipKey", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/RotateGossipKey", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.RotateGossipKeyResponse))
 }
 
 // Rebalance calls Admin/Rebalance. Returns the planned moves that give every shard its replicas, spread evenly over
 // brokers and zones.
 func (s AdminService) Rebalance(ctx context.Context, request *stentorv1.RebalanceRequest) (*stentorv1.RebalanceResponse, error) {
-	return call[stentorv1.RebalanceRequest, stentorv1.RebalanceResponse](ctx, s.client, "/stentor.v1.Admin/Rebalance", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/Rebalance", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.RebalanceResponse))
 }
 
 // MoveReplica calls Admin/MoveReplica.
 func (s AdminService) MoveReplica(ctx context.Context, request *stentorv1.MoveReplicaRequest) (*stentorv1.MoveReplicaResponse, error) {
-	return call[stentorv1.MoveReplicaRequest, stentorv1.MoveReplicaResponse](ctx, s.client, "/stentor.v1.Admin/MoveReplica", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/MoveReplica", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.MoveReplicaResponse))
 }
 
 // SplitShard calls Admin/SplitShard. Starts to divide a shard's slots between the shard and a new child. No data is
 // copied. A split cannot be undone. Refused with UNKNOWN_SHARD, CANNOT_SPLIT, MOVE_UNDER_WAY (the shard is moving or
 // has no leader), WRONG_VERSION (another `end_slot`), or NOT_BUILT (a node runs an older release).
 func (s AdminService) SplitShard(ctx context.Context, request *stentorv1.SplitShardRequest) (*stentorv1.SplitShardResponse, error) {
-	return call[stentorv1.SplitShardRequest, stentorv1.SplitShardResponse](ctx, s.client, "/stentor.v1.Admin/SplitShard", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/SplitShard", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SplitShardResponse))
 }
 
 // GetAutoSplit calls Admin/GetAutoSplit. Returns when the cluster splits shards by itself.
 func (s AdminService) GetAutoSplit(ctx context.Context, request *stentorv1.GetAutoSplitRequest) (*stentorv1.AutoSplit, error) {
-	return call[stentorv1.GetAutoSplitRequest, stentorv1.AutoSplit](ctx, s.client, "/stentor.v1.Admin/GetAutoSplit", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/GetAutoSplit", stentorv1.Retry_RETRY_READ, request, new(stentorv1.AutoSplit))
 }
 
 // SetAutoSplit calls Admin/SetAutoSplit. Switches automatic splits on or off or changes their thresholds, and returns
 // the result. An unset field stays as it is. Refused with NOT_BUILT below apply level 5.
 func (s AdminService) SetAutoSplit(ctx context.Context, request *stentorv1.SetAutoSplitRequest) (*stentorv1.AutoSplit, error) {
-	return call[stentorv1.SetAutoSplitRequest, stentorv1.AutoSplit](ctx, s.client, "/stentor.v1.Admin/SetAutoSplit", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/SetAutoSplit", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.AutoSplit))
 }
 
 // ChangeBroker calls Admin/ChangeBroker. Drains, resumes or removes a broker. Repeat the call to poll its progress.
 func (s AdminService) ChangeBroker(ctx context.Context, request *stentorv1.ChangeBrokerRequest) (*stentorv1.ChangeBrokerResponse, error) {
-	return call[stentorv1.ChangeBrokerRequest, stentorv1.ChangeBrokerResponse](ctx, s.client, "/stentor.v1.Admin/ChangeBroker", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/ChangeBroker", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.ChangeBrokerResponse))
 }
 
 // Rescue calls Admin/Rescue. Plans or performs the recovery of shards that have lost their majority for good. Works
@@ -776,57 +776,57 @@ func (s AdminService) ChangeBroker(ctx context.Context, request *stentorv1.Chang
 // (`confirm_lost` lacks a lost broker), TOO_FEW_BROKERS (a shard has no surviving replica), or UNSUPPORTED_VERSION (a
 // survivor runs an older release).
 func (s AdminService) Rescue(ctx context.Context, request *stentorv1.RescueRequest) (*stentorv1.RescueResponse, error) {
-	return call[stentorv1.RescueRequest, stentorv1.RescueResponse](ctx, s.client, "/stentor.v1.Admin/Rescue", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/Rescue", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.RescueResponse))
 }
 
 // Restore calls Admin/Restore. Restores parts of a backup. Each part of a request must belong to a different
 // conversation or user.
 func (s AdminService) Restore(ctx context.Context, request *stentorv1.RestoreRequest) (*stentorv1.RestoreResponse, error) {
-	return call[stentorv1.RestoreRequest, stentorv1.RestoreResponse](ctx, s.client, "/stentor.v1.Admin/Restore", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/Restore", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.RestoreResponse))
 }
 
 // NoteBackup calls Admin/NoteBackup. Records a completed backup, so that nodes can report the age of the latest one.
 func (s AdminService) NoteBackup(ctx context.Context, request *stentorv1.NoteBackupRequest) (*stentorv1.NoteBackupResponse, error) {
-	return call[stentorv1.NoteBackupRequest, stentorv1.NoteBackupResponse](ctx, s.client, "/stentor.v1.Admin/NoteBackup", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/NoteBackup", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.NoteBackupResponse))
 }
 
 // GetBackupState calls Admin/GetBackupState. Returns the settings of all apps and the cluster's lineage from the
 // responding broker. Works without a leader.
 func (s AdminService) GetBackupState(ctx context.Context, request *stentorv1.GetBackupStateRequest) (*stentorv1.GetBackupStateResponse, error) {
-	return call[stentorv1.GetBackupStateRequest, stentorv1.GetBackupStateResponse](ctx, s.client, "/stentor.v1.Admin/GetBackupState", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/GetBackupState", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetBackupStateResponse))
 }
 
 // SetRestoreState calls Admin/SetRestoreState. Starts or ends the restore of a whole cluster. Timers, list updates and
 // retention wait in between. Refused with NOT_BUILT below apply level 5, and with ALREADY_EXISTS for a start in a
 // cluster that has conversations.
 func (s AdminService) SetRestoreState(ctx context.Context, request *stentorv1.SetRestoreStateRequest) (*stentorv1.SetRestoreStateResponse, error) {
-	return call[stentorv1.SetRestoreStateRequest, stentorv1.SetRestoreStateResponse](ctx, s.client, "/stentor.v1.Admin/SetRestoreState", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/SetRestoreState", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SetRestoreStateResponse))
 }
 
 // RestoreSettings calls Admin/RestoreSettings. Adds an app's signing keys, retention, revocations, configuration and
 // suspensions from a backup. Refused with MALFORMED (more than 256 revocations or suspensions, or a bad key), BAD_ID,
 // BAD_TIME, TOO_MANY_REVOCATIONS or TOO_MANY_SUSPENSIONS.
 func (s AdminService) RestoreSettings(ctx context.Context, request *stentorv1.RestoreSettingsRequest) (*stentorv1.RestoreSettingsResponse, error) {
-	return call[stentorv1.RestoreSettingsRequest, stentorv1.RestoreSettingsResponse](ctx, s.client, "/stentor.v1.Admin/RestoreSettings", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/RestoreSettings", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.RestoreSettingsResponse))
 }
 
 // Hold calls Admin/Hold. Places or releases a legal hold, which keeps deleted content on disk. Participants see no
 // difference.
 func (s AdminService) Hold(ctx context.Context, request *stentorv1.HoldRequest) (*stentorv1.HoldResponse, error) {
-	return call[stentorv1.HoldRequest, stentorv1.HoldResponse](ctx, s.client, "/stentor.v1.Admin/Hold", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/Hold", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.HoldResponse))
 }
 
 // Retention calls Admin/Retention. Gets or sets the age at which events of the caller's app are removed. Refused with
 // BAD_TIME.
 func (s AdminService) Retention(ctx context.Context, request *stentorv1.RetentionRequest) (*stentorv1.RetentionResponse, error) {
-	return call[stentorv1.RetentionRequest, stentorv1.RetentionResponse](ctx, s.client, "/stentor.v1.Admin/Retention", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/Retention", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.RetentionResponse))
 }
 
 // EraseUser calls Admin/EraseUser. Erases a user of the caller's app and everything they wrote. Each call does about a
 // second of the work. Refused with BAD_ID, TOO_MANY_REVOCATIONS, or MALFORMED (the user is the caller, or `after` is
 // invalid).
 func (s AdminService) EraseUser(ctx context.Context, request *stentorv1.EraseUserRequest) (*stentorv1.EraseUserResponse, error) {
-	return call[stentorv1.EraseUserRequest, stentorv1.EraseUserResponse](ctx, s.client, "/stentor.v1.Admin/EraseUser", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/EraseUser", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.EraseUserResponse))
 }
 
 // EraseUserPages yields each response of EraseUser, up to the last page.
@@ -837,12 +837,12 @@ func (s AdminService) EraseUserPages(ctx context.Context, request *stentorv1.Era
 // Preview calls Admin/Preview. Dry run of ChangeBroker, MoveReplica or Rebalance: returns the moves, or the refusal
 // that the call would get. With no change set, previews a Rebalance.
 func (s AdminService) Preview(ctx context.Context, request *stentorv1.PreviewRequest) (*stentorv1.PreviewResponse, error) {
-	return call[stentorv1.PreviewRequest, stentorv1.PreviewResponse](ctx, s.client, "/stentor.v1.Admin/Preview", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/Preview", stentorv1.Retry_RETRY_READ, request, new(stentorv1.PreviewResponse))
 }
 
 // FindConversations calls Admin/FindConversations. Lists the conversations of the caller's app, shard by shard.
 func (s AdminService) FindConversations(ctx context.Context, request *stentorv1.FindConversationsRequest) (*stentorv1.FindConversationsResponse, error) {
-	return call[stentorv1.FindConversationsRequest, stentorv1.FindConversationsResponse](ctx, s.client, "/stentor.v1.Admin/FindConversations", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/FindConversations", stentorv1.Retry_RETRY_READ, request, new(stentorv1.FindConversationsResponse))
 }
 
 // FindConversationsPages yields each response of FindConversations, up to the last page.
@@ -858,13 +858,13 @@ func (s AdminService) FindConversationsAll(ctx context.Context, request *stentor
 // InspectConversation calls Admin/InspectConversation. Returns a conversation's slot and shard, and its head on each
 // replica. Works without a leader.
 func (s AdminService) InspectConversation(ctx context.Context, request *stentorv1.InspectConversationRequest) (*stentorv1.InspectConversationResponse, error) {
-	return call[stentorv1.InspectConversationRequest, stentorv1.InspectConversationResponse](ctx, s.client, "/stentor.v1.Admin/InspectConversation", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/InspectConversation", stentorv1.Retry_RETRY_READ, request, new(stentorv1.InspectConversationResponse))
 }
 
 // InspectUser calls Admin/InspectUser. Returns a user's devices, their connections, and the user's conversations.
 // Refused with BAD_ID.
 func (s AdminService) InspectUser(ctx context.Context, request *stentorv1.InspectUserRequest) (*stentorv1.InspectUserResponse, error) {
-	return call[stentorv1.InspectUserRequest, stentorv1.InspectUserResponse](ctx, s.client, "/stentor.v1.Admin/InspectUser", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/InspectUser", stentorv1.Retry_RETRY_READ, request, new(stentorv1.InspectUserResponse))
 }
 
 // InspectUserPages yields each response of InspectUser, up to the last page.
@@ -879,25 +879,25 @@ func (s AdminService) InspectUserAll(ctx context.Context, request *stentorv1.Ins
 
 // GetSafeguards calls Admin/GetSafeguards. Returns the stricter rules that are on in this cluster.
 func (s AdminService) GetSafeguards(ctx context.Context, request *stentorv1.GetSafeguardsRequest) (*stentorv1.Safeguards, error) {
-	return call[stentorv1.GetSafeguardsRequest, stentorv1.Safeguards](ctx, s.client, "/stentor.v1.Admin/GetSafeguards", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/GetSafeguards", stentorv1.Retry_RETRY_READ, request, new(stentorv1.Safeguards))
 }
 
 // SetSafeguards calls Admin/SetSafeguards. Turns safeguards on or off, and returns the result. All nodes follow it
 // within 5 s. An unset field stays as it is. Refused with NO_OPERATOR, and with NOT_BUILT below apply level 5.
 func (s AdminService) SetSafeguards(ctx context.Context, request *stentorv1.SetSafeguardsRequest) (*stentorv1.Safeguards, error) {
-	return call[stentorv1.SetSafeguardsRequest, stentorv1.Safeguards](ctx, s.client, "/stentor.v1.Admin/SetSafeguards", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/SetSafeguards", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.Safeguards))
 }
 
 // SuspendUser calls Admin/SuspendUser. Refuses all tokens of a user of the caller's app and ends the user's
 // connections, or lifts that. The data stays. Refused with BAD_ID, BAD_TIME, TOO_MANY_SUSPENSIONS, MALFORMED (the user
 // is the caller), and with NOT_BUILT below apply level 5.
 func (s AdminService) SuspendUser(ctx context.Context, request *stentorv1.SuspendUserRequest) (*stentorv1.SuspendUserResponse, error) {
-	return call[stentorv1.SuspendUserRequest, stentorv1.SuspendUserResponse](ctx, s.client, "/stentor.v1.Admin/SuspendUser", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/SuspendUser", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SuspendUserResponse))
 }
 
 // ListSuspensions calls Admin/ListSuspensions. Lists the suspended users of the caller's app, ordered by id.
 func (s AdminService) ListSuspensions(ctx context.Context, request *stentorv1.ListSuspensionsRequest) (*stentorv1.ListSuspensionsResponse, error) {
-	return call[stentorv1.ListSuspensionsRequest, stentorv1.ListSuspensionsResponse](ctx, s.client, "/stentor.v1.Admin/ListSuspensions", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/ListSuspensions", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListSuspensionsResponse))
 }
 
 // ListSuspensionsPages yields each response of ListSuspensions, up to the last page.
@@ -913,7 +913,7 @@ func (s AdminService) ListSuspensionsAll(ctx context.Context, request *stentorv1
 // ListUsers calls Admin/ListUsers. Lists the users of the caller's app with their profiles. Refused with MALFORMED, and
 // with NOT_BUILT below apply level 5.
 func (s AdminService) ListUsers(ctx context.Context, request *stentorv1.ListUsersRequest) (*stentorv1.ListUsersResponse, error) {
-	return call[stentorv1.ListUsersRequest, stentorv1.ListUsersResponse](ctx, s.client, "/stentor.v1.Admin/ListUsers", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/ListUsers", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListUsersResponse))
 }
 
 // ListUsersPages yields each response of ListUsers, up to the last page.
@@ -929,7 +929,7 @@ func (s AdminService) ListUsersAll(ctx context.Context, request *stentorv1.ListU
 // ListReports calls Admin/ListReports. Lists the open or the resolved reports of the caller's app, each with its
 // message as it is now. The filters are combined.
 func (s AdminService) ListReports(ctx context.Context, request *stentorv1.ListReportsRequest) (*stentorv1.ListReportsResponse, error) {
-	return call[stentorv1.ListReportsRequest, stentorv1.ListReportsResponse](ctx, s.client, "/stentor.v1.Admin/ListReports", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/ListReports", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListReportsResponse))
 }
 
 // ListReportsPages yields each response of ListReports, up to the last page.
@@ -944,26 +944,26 @@ func (s AdminService) ListReportsAll(ctx context.Context, request *stentorv1.Lis
 
 // CountReports calls Admin/CountReports. Returns the number of open reports.
 func (s AdminService) CountReports(ctx context.Context, request *stentorv1.CountReportsRequest) (*stentorv1.CountReportsResponse, error) {
-	return call[stentorv1.CountReportsRequest, stentorv1.CountReportsResponse](ctx, s.client, "/stentor.v1.Admin/CountReports", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/CountReports", stentorv1.Retry_RETRY_READ, request, new(stentorv1.CountReportsResponse))
 }
 
 // GetReport calls Admin/GetReport. Returns a report with all complaints, the reported versions of its message, and the
 // messages around it. Refused with UNKNOWN_REPORT.
 func (s AdminService) GetReport(ctx context.Context, request *stentorv1.GetReportRequest) (*stentorv1.GetReportResponse, error) {
-	return call[stentorv1.GetReportRequest, stentorv1.GetReportResponse](ctx, s.client, "/stentor.v1.Admin/GetReport", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/GetReport", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetReportResponse))
 }
 
 // ResolveReport calls Admin/ResolveReport. Dismisses a report, or takes measures and closes it. Of two different
 // decisions, the first one holds. Needs `dismiss` or at least one measure. Refused with UNKNOWN_REPORT,
 // REPORT_RESOLVED, MALFORMED, or as a measure is.
 func (s AdminService) ResolveReport(ctx context.Context, request *stentorv1.ResolveReportRequest) (*stentorv1.Report, error) {
-	return call[stentorv1.ResolveReportRequest, stentorv1.Report](ctx, s.client, "/stentor.v1.Admin/ResolveReport", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/ResolveReport", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.Report))
 }
 
 // ListAuditRecords calls Admin/ListAuditRecords. Lists the audit log of the caller's app, or that of the cluster. The
 // filters are combined.
 func (s AdminService) ListAuditRecords(ctx context.Context, request *stentorv1.ListAuditRecordsRequest) (*stentorv1.ListAuditRecordsResponse, error) {
-	return call[stentorv1.ListAuditRecordsRequest, stentorv1.ListAuditRecordsResponse](ctx, s.client, "/stentor.v1.Admin/ListAuditRecords", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/ListAuditRecords", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListAuditRecordsResponse))
 }
 
 // ListAuditRecordsPages yields each response of ListAuditRecords, up to the last page.
@@ -979,104 +979,104 @@ func (s AdminService) ListAuditRecordsAll(ctx context.Context, request *stentorv
 // SetAuditRetention calls Admin/SetAuditRetention. Sets how long the app's audit records and resolved reports are kept.
 // In a cluster with an operator, only the operator may. Refused with BAD_TIME or OPERATOR_ONLY.
 func (s AdminService) SetAuditRetention(ctx context.Context, request *stentorv1.SetAuditRetentionRequest) (*stentorv1.SetAuditRetentionResponse, error) {
-	return call[stentorv1.SetAuditRetentionRequest, stentorv1.SetAuditRetentionResponse](ctx, s.client, "/stentor.v1.Admin/SetAuditRetention", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/SetAuditRetention", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SetAuditRetentionResponse))
 }
 
 // GetHold calls Admin/GetHold. Returns whether a conversation is under a legal hold. Refused with NOT_BUILT below apply
 // level 5.
 func (s AdminService) GetHold(ctx context.Context, request *stentorv1.GetHoldRequest) (*stentorv1.GetHoldResponse, error) {
-	return call[stentorv1.GetHoldRequest, stentorv1.GetHoldResponse](ctx, s.client, "/stentor.v1.Admin/GetHold", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/GetHold", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetHoldResponse))
 }
 
 // GetAppConfig calls Admin/GetAppConfig. Returns the policy, token rules and limits of the caller's app.
 func (s AdminService) GetAppConfig(ctx context.Context, request *stentorv1.GetAppConfigRequest) (*stentorv1.AppConfig, error) {
-	return call[stentorv1.GetAppConfigRequest, stentorv1.AppConfig](ctx, s.client, "/stentor.v1.Admin/GetAppConfig", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/GetAppConfig", stentorv1.Retry_RETRY_READ, request, new(stentorv1.AppConfig))
 }
 
 // SetAppConfig calls Admin/SetAppConfig. Replaces the sections that are set, and returns the result. All nodes follow
 // it within 5 s. Refused with MALFORMED, with OPERATOR_ONLY for a change of `limits`, and with NOT_BUILT below apply
 // level 5.
 func (s AdminService) SetAppConfig(ctx context.Context, request *stentorv1.SetAppConfigRequest) (*stentorv1.AppConfig, error) {
-	return call[stentorv1.SetAppConfigRequest, stentorv1.AppConfig](ctx, s.client, "/stentor.v1.Admin/SetAppConfig", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/SetAppConfig", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.AppConfig))
 }
 
 // GetPushProviders calls Admin/GetPushProviders. Returns the push credentials of the caller's app, without their
 // private keys.
 func (s AdminService) GetPushProviders(ctx context.Context, request *stentorv1.GetPushProvidersRequest) (*stentorv1.PushProviders, error) {
-	return call[stentorv1.GetPushProvidersRequest, stentorv1.PushProviders](ctx, s.client, "/stentor.v1.Admin/GetPushProviders", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/GetPushProviders", stentorv1.Retry_RETRY_READ, request, new(stentorv1.PushProviders))
 }
 
 // SetPushProviders calls Admin/SetPushProviders. Sets or removes credentials for Web Push, APNs and FCM, and returns
 // the result. It contacts no provider. A section that is not set stays as it is.
 func (s AdminService) SetPushProviders(ctx context.Context, request *stentorv1.SetPushProvidersRequest) (*stentorv1.PushProviders, error) {
-	return call[stentorv1.SetPushProvidersRequest, stentorv1.PushProviders](ctx, s.client, "/stentor.v1.Admin/SetPushProviders", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/SetPushProviders", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.PushProviders))
 }
 
 // GetPushDelivery calls Admin/GetPushDelivery. Returns the delay of the app's push notifications, and its push webhook.
 func (s AdminService) GetPushDelivery(ctx context.Context, request *stentorv1.GetPushDeliveryRequest) (*stentorv1.PushDelivery, error) {
-	return call[stentorv1.GetPushDeliveryRequest, stentorv1.PushDelivery](ctx, s.client, "/stentor.v1.Admin/GetPushDelivery", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/GetPushDelivery", stentorv1.Retry_RETRY_READ, request, new(stentorv1.PushDelivery))
 }
 
 // SetPushDelivery calls Admin/SetPushDelivery. Unset fields are unchanged. Refused with BAD_TIME, MALFORMED or
 // ADDRESS_DENIED.
 func (s AdminService) SetPushDelivery(ctx context.Context, request *stentorv1.SetPushDeliveryRequest) (*stentorv1.PushDelivery, error) {
-	return call[stentorv1.SetPushDeliveryRequest, stentorv1.PushDelivery](ctx, s.client, "/stentor.v1.Admin/SetPushDelivery", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/SetPushDelivery", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.PushDelivery))
 }
 
 // GetContentChecks calls Admin/GetContentChecks. Returns the word filters and the hook of the caller's app.
 func (s AdminService) GetContentChecks(ctx context.Context, request *stentorv1.GetContentChecksRequest) (*stentorv1.ContentChecks, error) {
-	return call[stentorv1.GetContentChecksRequest, stentorv1.ContentChecks](ctx, s.client, "/stentor.v1.Admin/GetContentChecks", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/GetContentChecks", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ContentChecks))
 }
 
 // PutWordFilter calls Admin/PutWordFilter. Creates, replaces or removes a word filter. All nodes follow it within 5 s.
 // Refused with MALFORMED, also beyond 32 filters or 64 KiB in all.
 func (s AdminService) PutWordFilter(ctx context.Context, request *stentorv1.PutWordFilterRequest) (*stentorv1.ContentChecks, error) {
-	return call[stentorv1.PutWordFilterRequest, stentorv1.ContentChecks](ctx, s.client, "/stentor.v1.Admin/PutWordFilter", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/PutWordFilter", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.ContentChecks))
 }
 
 // SetSendHook calls Admin/SetSendHook. Sets or removes the hook that can refuse or rewrite users' messages. All nodes
 // follow it within 5 s. Refused with MALFORMED or ADDRESS_DENIED.
 func (s AdminService) SetSendHook(ctx context.Context, request *stentorv1.SetSendHookRequest) (*stentorv1.SetSendHookResponse, error) {
-	return call[stentorv1.SetSendHookRequest, stentorv1.SetSendHookResponse](ctx, s.client, "/stentor.v1.Admin/SetSendHook", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/SetSendHook", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.SetSendHookResponse))
 }
 
 // CreateWebhook calls Admin/CreateWebhook. Adds a webhook to the caller's app, and returns its secret. It gets the
 // events that are appended from now on. Refused with ADDRESS_DENIED or TOO_MANY_WEBHOOKS.
 func (s AdminService) CreateWebhook(ctx context.Context, request *stentorv1.CreateWebhookRequest) (*stentorv1.WebhookWithSecret, error) {
-	return call[stentorv1.CreateWebhookRequest, stentorv1.WebhookWithSecret](ctx, s.client, "/stentor.v1.Admin/CreateWebhook", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/CreateWebhook", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.WebhookWithSecret))
 }
 
 // ListWebhooks calls Admin/ListWebhooks. Lists the app's webhooks, without their secrets.
 func (s AdminService) ListWebhooks(ctx context.Context, request *stentorv1.ListWebhooksRequest) (*stentorv1.ListWebhooksResponse, error) {
-	return call[stentorv1.ListWebhooksRequest, stentorv1.ListWebhooksResponse](ctx, s.client, "/stentor.v1.Admin/ListWebhooks", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/ListWebhooks", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListWebhooksResponse))
 }
 
 // UpdateWebhook calls Admin/UpdateWebhook. Changes, pauses or resumes a webhook. Its failing deliveries are retried at
 // once. Refused with UNKNOWN_WEBHOOK or ADDRESS_DENIED.
 func (s AdminService) UpdateWebhook(ctx context.Context, request *stentorv1.UpdateWebhookRequest) (*stentorv1.Webhook, error) {
-	return call[stentorv1.UpdateWebhookRequest, stentorv1.Webhook](ctx, s.client, "/stentor.v1.Admin/UpdateWebhook", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/UpdateWebhook", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.Webhook))
 }
 
 // RemoveWebhook calls Admin/RemoveWebhook. Removes a webhook with its undelivered entries and dead letters.
 func (s AdminService) RemoveWebhook(ctx context.Context, request *stentorv1.RemoveWebhookRequest) (*stentorv1.RemoveWebhookResponse, error) {
-	return call[stentorv1.RemoveWebhookRequest, stentorv1.RemoveWebhookResponse](ctx, s.client, "/stentor.v1.Admin/RemoveWebhook", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/RemoveWebhook", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.RemoveWebhookResponse))
 }
 
 // RotateWebhookSecret calls Admin/RotateWebhookSecret. Gives a webhook a new secret. During the overlap, requests are
 // signed with the old secret too.
 func (s AdminService) RotateWebhookSecret(ctx context.Context, request *stentorv1.RotateWebhookSecretRequest) (*stentorv1.WebhookWithSecret, error) {
-	return call[stentorv1.RotateWebhookSecretRequest, stentorv1.WebhookWithSecret](ctx, s.client, "/stentor.v1.Admin/RotateWebhookSecret", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/RotateWebhookSecret", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.WebhookWithSecret))
 }
 
 // TestWebhook calls Admin/TestWebhook. Sends one request of the type `webhook.test`, and returns the result. After a
 // success, failing deliveries are retried at once.
 func (s AdminService) TestWebhook(ctx context.Context, request *stentorv1.TestWebhookRequest) (*stentorv1.TestWebhookResponse, error) {
-	return call[stentorv1.TestWebhookRequest, stentorv1.TestWebhookResponse](ctx, s.client, "/stentor.v1.Admin/TestWebhook", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/TestWebhook", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.TestWebhookResponse))
 }
 
 // ListDeadLetters calls Admin/ListDeadLetters. Lists the deliveries that a webhook has given up.
 func (s AdminService) ListDeadLetters(ctx context.Context, request *stentorv1.ListDeadLettersRequest) (*stentorv1.ListDeadLettersResponse, error) {
-	return call[stentorv1.ListDeadLettersRequest, stentorv1.ListDeadLettersResponse](ctx, s.client, "/stentor.v1.Admin/ListDeadLetters", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/ListDeadLetters", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListDeadLettersResponse))
 }
 
 // ListDeadLettersPages yields each response of ListDeadLetters, up to the last page.
@@ -1091,83 +1091,83 @@ func (s AdminService) ListDeadLettersAll(ctx context.Context, request *stentorv1
 
 // ResolveDeadLetters calls Admin/ResolveDeadLetters. Delivers dead letters again, or drops them.
 func (s AdminService) ResolveDeadLetters(ctx context.Context, request *stentorv1.ResolveDeadLettersRequest) (*stentorv1.ResolveDeadLettersResponse, error) {
-	return call[stentorv1.ResolveDeadLettersRequest, stentorv1.ResolveDeadLettersResponse](ctx, s.client, "/stentor.v1.Admin/ResolveDeadLetters", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/ResolveDeadLetters", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.ResolveDeadLettersResponse))
 }
 
 // GetKafkaSink calls Admin/GetKafkaSink. Returns the app's Kafka sink, without its password.
 func (s AdminService) GetKafkaSink(ctx context.Context, request *stentorv1.GetKafkaSinkRequest) (*stentorv1.GetKafkaSinkResponse, error) {
-	return call[stentorv1.GetKafkaSinkRequest, stentorv1.GetKafkaSinkResponse](ctx, s.client, "/stentor.v1.Admin/GetKafkaSink", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/GetKafkaSink", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetKafkaSinkResponse))
 }
 
 // SetKafkaSink calls Admin/SetKafkaSink. Sets or removes the app's Kafka sink. Only the operator may (OPERATOR_ONLY).
 func (s AdminService) SetKafkaSink(ctx context.Context, request *stentorv1.SetKafkaSinkRequest) (*stentorv1.SetKafkaSinkResponse, error) {
-	return call[stentorv1.SetKafkaSinkRequest, stentorv1.SetKafkaSinkResponse](ctx, s.client, "/stentor.v1.Admin/SetKafkaSink", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/SetKafkaSink", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SetKafkaSinkResponse))
 }
 
 // GetAppUsage calls Admin/GetAppUsage. Returns the storage that the caller's app uses, and its quota. Refused with
 // NOT_BUILT below apply level 5.
 func (s AdminService) GetAppUsage(ctx context.Context, request *stentorv1.GetAppUsageRequest) (*stentorv1.AppUsage, error) {
-	return call[stentorv1.GetAppUsageRequest, stentorv1.AppUsage](ctx, s.client, "/stentor.v1.Admin/GetAppUsage", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/GetAppUsage", stentorv1.Retry_RETRY_READ, request, new(stentorv1.AppUsage))
 }
 
 // ListConnected calls Admin/ListConnected. Lists up to 100 connected users of the caller's app.
 func (s AdminService) ListConnected(ctx context.Context, request *stentorv1.ListConnectedRequest) (*stentorv1.ListConnectedResponse, error) {
-	return call[stentorv1.ListConnectedRequest, stentorv1.ListConnectedResponse](ctx, s.client, "/stentor.v1.Admin/ListConnected", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/ListConnected", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListConnectedResponse))
 }
 
 // GetSearchStatus calls Admin/GetSearchStatus. Returns the state of the app's message search.
 func (s AdminService) GetSearchStatus(ctx context.Context, request *stentorv1.GetSearchStatusRequest) (*stentorv1.SearchStatus, error) {
-	return call[stentorv1.GetSearchStatusRequest, stentorv1.SearchStatus](ctx, s.client, "/stentor.v1.Admin/GetSearchStatus", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/GetSearchStatus", stentorv1.Retry_RETRY_READ, request, new(stentorv1.SearchStatus))
 }
 
 // ChangeSearch calls Admin/ChangeSearch. Switches the app's message search on or off, or rebuilds its part of the
 // index. Refused with MALFORMED unless a field is set, and with SEARCH_OFF for a rebuild while search is off.
 func (s AdminService) ChangeSearch(ctx context.Context, request *stentorv1.ChangeSearchRequest) (*stentorv1.ChangeSearchResponse, error) {
-	return call[stentorv1.ChangeSearchRequest, stentorv1.ChangeSearchResponse](ctx, s.client, "/stentor.v1.Admin/ChangeSearch", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/ChangeSearch", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.ChangeSearchResponse))
 }
 
 // CreateBot calls Admin/CreateBot. Adds a bot to the caller's app, and returns its token. Refused with BAD_ID,
 // ALREADY_EXISTS (a bot, or a user who has signed in), MALFORMED (an origin) or TOO_MANY_BOTS.
 func (s AdminService) CreateBot(ctx context.Context, request *stentorv1.CreateBotRequest) (*stentorv1.BotWithToken, error) {
-	return call[stentorv1.CreateBotRequest, stentorv1.BotWithToken](ctx, s.client, "/stentor.v1.Admin/CreateBot", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/CreateBot", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.BotWithToken))
 }
 
 // ListBots calls Admin/ListBots. Lists the app's bots, without their tokens.
 func (s AdminService) ListBots(ctx context.Context, request *stentorv1.ListBotsRequest) (*stentorv1.ListBotsResponse, error) {
-	return call[stentorv1.ListBotsRequest, stentorv1.ListBotsResponse](ctx, s.client, "/stentor.v1.Admin/ListBots", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/ListBots", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListBotsResponse))
 }
 
 // UpdateBot calls Admin/UpdateBot. Changes a bot's scopes or mini-app origins, or disables it. All nodes follow within
 // 5 s. Unset fields are unchanged. Refused with UNKNOWN_BOT, or as CreateBotRequest.
 func (s AdminService) UpdateBot(ctx context.Context, request *stentorv1.UpdateBotRequest) (*stentorv1.Bot, error) {
-	return call[stentorv1.UpdateBotRequest, stentorv1.Bot](ctx, s.client, "/stentor.v1.Admin/UpdateBot", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/UpdateBot", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.Bot))
 }
 
 // ReplaceBotToken calls Admin/ReplaceBotToken. Revokes a bot's token and its Slack addresses, removes its webhook, and
 // returns a new token.
 func (s AdminService) ReplaceBotToken(ctx context.Context, request *stentorv1.ReplaceBotTokenRequest) (*stentorv1.BotWithToken, error) {
-	return call[stentorv1.ReplaceBotTokenRequest, stentorv1.BotWithToken](ctx, s.client, "/stentor.v1.Admin/ReplaceBotToken", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/ReplaceBotToken", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.BotWithToken))
 }
 
 // RemoveBot calls Admin/RemoveBot. Removes a bot with its token and its inbox. Its messages stay.
 func (s AdminService) RemoveBot(ctx context.Context, request *stentorv1.RemoveBotRequest) (*stentorv1.RemoveBotResponse, error) {
-	return call[stentorv1.RemoveBotRequest, stentorv1.RemoveBotResponse](ctx, s.client, "/stentor.v1.Admin/RemoveBot", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/RemoveBot", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.RemoveBotResponse))
 }
 
 // GetBotAddress calls Admin/GetBotAddress. Returns what Slack and Telegram clients need to post to one conversation as
 // a bot. Refused with UNKNOWN_BOT, or with NOT_A_PARTICIPANT unless the bot is in the conversation.
 func (s AdminService) GetBotAddress(ctx context.Context, request *stentorv1.GetBotAddressRequest) (*stentorv1.BotAddress, error) {
-	return call[stentorv1.GetBotAddressRequest, stentorv1.BotAddress](ctx, s.client, "/stentor.v1.Admin/GetBotAddress", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/GetBotAddress", stentorv1.Retry_RETRY_READ, request, new(stentorv1.BotAddress))
 }
 
 // SetPaymentProvider calls Admin/SetPaymentProvider. Sets or removes the app's payment provider.
 func (s AdminService) SetPaymentProvider(ctx context.Context, request *stentorv1.SetPaymentProviderRequest) (*stentorv1.PaymentProvider, error) {
-	return call[stentorv1.SetPaymentProviderRequest, stentorv1.PaymentProvider](ctx, s.client, "/stentor.v1.Admin/SetPaymentProvider", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/SetPaymentProvider", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.PaymentProvider))
 }
 
 // GetPaymentProvider calls Admin/GetPaymentProvider. Returns the app's payment provider, without its secret.
 func (s AdminService) GetPaymentProvider(ctx context.Context, request *stentorv1.GetPaymentProviderRequest) (*stentorv1.PaymentProvider, error) {
-	return call[stentorv1.GetPaymentProviderRequest, stentorv1.PaymentProvider](ctx, s.client, "/stentor.v1.Admin/GetPaymentProvider", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Admin/GetPaymentProvider", stentorv1.Retry_RETRY_READ, request, new(stentorv1.PaymentProvider))
 }
 
 // FilesService calls stentor.v1.Files.
@@ -1175,12 +1175,12 @@ type FilesService struct{ client *Client }
 
 // Get calls Files/Get. Describes files and returns their download addresses.
 func (s FilesService) Get(ctx context.Context, request *stentorv1.GetFilesRequest) (*stentorv1.GetFilesResponse, error) {
-	return call[stentorv1.GetFilesRequest, stentorv1.GetFilesResponse](ctx, s.client, "/stentor.v1.Files/Get", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Files/Get", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetFilesResponse))
 }
 
 // List calls Files/List. Lists the sent files of a conversation that the caller may read, the newest first.
 func (s FilesService) List(ctx context.Context, request *stentorv1.ListFilesRequest) (*stentorv1.ListFilesResponse, error) {
-	return call[stentorv1.ListFilesRequest, stentorv1.ListFilesResponse](ctx, s.client, "/stentor.v1.Files/List", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Files/List", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListFilesResponse))
 }
 
 // ListPages yields each response of List, up to the last page.
@@ -1196,7 +1196,7 @@ func (s FilesService) ListAll(ctx context.Context, request *stentorv1.ListFilesR
 // Copy calls Files/Copy. Copies a file into a conversation as an unsent upload of the caller, for forwarding. Served by
 // gateways only. Refused with UNKNOWN_FILE, or as an upload to `to_conversation` would be.
 func (s FilesService) Copy(ctx context.Context, request *stentorv1.CopyFileRequest) (*stentorv1.File, error) {
-	return call[stentorv1.CopyFileRequest, stentorv1.File](ctx, s.client, "/stentor.v1.Files/Copy", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Files/Copy", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.File))
 }
 
 // FeedService calls stentor.v1.Feed.
@@ -1205,41 +1205,41 @@ type FeedService struct{ client *Client }
 // CreateGroup calls Feed/CreateGroup. Creates a consumer group, which gets the entries from now on, and returns its
 // token. Refused with ALREADY_EXISTS or TOO_MANY_GROUPS by CreateGroup, and with UNKNOWN_CONSUMER by ReplaceToken.
 func (s FeedService) CreateGroup(ctx context.Context, request *stentorv1.GroupTokenRequest) (*stentorv1.GroupTokenResponse, error) {
-	return call[stentorv1.GroupTokenRequest, stentorv1.GroupTokenResponse](ctx, s.client, "/stentor.v1.Feed/CreateGroup", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Feed/CreateGroup", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.GroupTokenResponse))
 }
 
 // ReplaceToken calls Feed/ReplaceToken. Returns a new token for a group. All nodes refuse the old one within 5 s.
 // Refused with ALREADY_EXISTS or TOO_MANY_GROUPS by CreateGroup, and with UNKNOWN_CONSUMER by ReplaceToken.
 func (s FeedService) ReplaceToken(ctx context.Context, request *stentorv1.GroupTokenRequest) (*stentorv1.GroupTokenResponse, error) {
-	return call[stentorv1.GroupTokenRequest, stentorv1.GroupTokenResponse](ctx, s.client, "/stentor.v1.Feed/ReplaceToken", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Feed/ReplaceToken", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.GroupTokenResponse))
 }
 
 // ListGroups calls Feed/ListGroups. Lists the groups and the built-in consumers with their lag.
 func (s FeedService) ListGroups(ctx context.Context, request *stentorv1.ListGroupsRequest) (*stentorv1.ListGroupsResponse, error) {
-	return call[stentorv1.ListGroupsRequest, stentorv1.ListGroupsResponse](ctx, s.client, "/stentor.v1.Feed/ListGroups", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Feed/ListGroups", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListGroupsResponse))
 }
 
 // ResetGroup calls Feed/ResetGroup. Moves a group to the oldest or the newest entry. Its consumers get FEED_TAKEN.
 // Refused with UNKNOWN_CONSUMER.
 func (s FeedService) ResetGroup(ctx context.Context, request *stentorv1.ResetGroupRequest) (*stentorv1.ResetGroupResponse, error) {
-	return call[stentorv1.ResetGroupRequest, stentorv1.ResetGroupResponse](ctx, s.client, "/stentor.v1.Feed/ResetGroup", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Feed/ResetGroup", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.ResetGroupResponse))
 }
 
 // DeleteGroup calls Feed/DeleteGroup. Deletes a group with its token and positions.
 func (s FeedService) DeleteGroup(ctx context.Context, request *stentorv1.DeleteGroupRequest) (*stentorv1.DeleteGroupResponse, error) {
-	return call[stentorv1.DeleteGroupRequest, stentorv1.DeleteGroupResponse](ctx, s.client, "/stentor.v1.Feed/DeleteGroup", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Feed/DeleteGroup", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.DeleteGroupResponse))
 }
 
 // Pull calls Feed/Pull. Waits for the next entries. It is not served on a device's connection. Refused with
 // UNKNOWN_CONSUMER, FEED_EXPIRED or FEED_TAKEN. After FEED_TAKEN, pull without a position.
 func (s FeedService) Pull(ctx context.Context, request *stentorv1.PullRequest) (*stentorv1.PullResponse, error) {
-	return call[stentorv1.PullRequest, stentorv1.PullResponse](ctx, s.client, "/stentor.v1.Feed/Pull", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Feed/Pull", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.PullResponse))
 }
 
 // Ack calls Feed/Ack. Saves a position durably. A later consumer starts there. Refused with UNKNOWN_CONSUMER, or with
 // FEED_TAKEN if another consumer has taken the part.
 func (s FeedService) Ack(ctx context.Context, request *stentorv1.AckRequest) (*stentorv1.AckResponse, error) {
-	return call[stentorv1.AckRequest, stentorv1.AckResponse](ctx, s.client, "/stentor.v1.Feed/Ack", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Feed/Ack", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.AckResponse))
 }
 
 // PushService calls stentor.v1.Push.
@@ -1248,42 +1248,42 @@ type PushService struct{ client *Client }
 // GetKey calls Push/GetKey. Returns the app's public VAPID key, which a browser needs to subscribe. The first call
 // creates it.
 func (s PushService) GetKey(ctx context.Context, request *stentorv1.GetPushKeyRequest) (*stentorv1.GetPushKeyResponse, error) {
-	return call[stentorv1.GetPushKeyRequest, stentorv1.GetPushKeyResponse](ctx, s.client, "/stentor.v1.Push/GetKey", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Push/GetKey", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.GetPushKeyResponse))
 }
 
 // Register calls Push/Register. Sets a device's push token. Call it at each start of the app. Refused with
 // BAD_PUSH_TOKEN, ADDRESS_DENIED, BAD_TIME (`time_zone`) or PUSH_NOT_CONFIGURED. A user has up to 16 tokens; a further
 // one replaces the oldest.
 func (s PushService) Register(ctx context.Context, request *stentorv1.RegisterPushRequest) (*stentorv1.PushSettings, error) {
-	return call[stentorv1.RegisterPushRequest, stentorv1.PushSettings](ctx, s.client, "/stentor.v1.Push/Register", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Push/Register", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.PushSettings))
 }
 
 // Unregister calls Push/Unregister. Removes a device's push token.
 func (s PushService) Unregister(ctx context.Context, request *stentorv1.UnregisterPushRequest) (*stentorv1.PushSettings, error) {
-	return call[stentorv1.UnregisterPushRequest, stentorv1.PushSettings](ctx, s.client, "/stentor.v1.Push/Unregister", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Push/Unregister", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.PushSettings))
 }
 
 // GetSettings calls Push/GetSettings.
 func (s PushService) GetSettings(ctx context.Context, request *stentorv1.GetPushSettingsRequest) (*stentorv1.PushSettings, error) {
-	return call[stentorv1.GetPushSettingsRequest, stentorv1.PushSettings](ctx, s.client, "/stentor.v1.Push/GetSettings", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Push/GetSettings", stentorv1.Retry_RETRY_READ, request, new(stentorv1.PushSettings))
 }
 
 // SetPreferences calls Push/SetPreferences. Replaces the preferences of the user, of one device or of one conversation.
 // Refused with MALFORMED, or with BAD_TIME (`quiet_hours`).
 func (s PushService) SetPreferences(ctx context.Context, request *stentorv1.SetPushPreferencesRequest) (*stentorv1.PushSettings, error) {
-	return call[stentorv1.SetPushPreferencesRequest, stentorv1.PushSettings](ctx, s.client, "/stentor.v1.Push/SetPreferences", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Push/SetPreferences", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.PushSettings))
 }
 
 // Explain calls Push/Explain. Returns for each device whether a message notifies it, and why not. Refused with
 // UNKNOWN_EVENT for a message that the user may not see.
 func (s PushService) Explain(ctx context.Context, request *stentorv1.ExplainPushRequest) (*stentorv1.ExplainPushResponse, error) {
-	return call[stentorv1.ExplainPushRequest, stentorv1.ExplainPushResponse](ctx, s.client, "/stentor.v1.Push/Explain", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Push/Explain", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ExplainPushResponse))
 }
 
 // Test calls Push/Test. Sends a test notification, whatever the preferences are. A retry can deliver it twice. Served
 // by gateways only. Refused with UNKNOWN_DEVICE if there is no token.
 func (s PushService) Test(ctx context.Context, request *stentorv1.TestPushRequest) (*stentorv1.TestPushResponse, error) {
-	return call[stentorv1.TestPushRequest, stentorv1.TestPushResponse](ctx, s.client, "/stentor.v1.Push/Test", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Push/Test", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.TestPushResponse))
 }
 
 // SearchService calls stentor.v1.Search.
@@ -1292,7 +1292,7 @@ type SearchService struct{ client *Client }
 // Messages calls Search/Messages. Finds messages that the caller can read now. Refused with NO_SEARCH_INDEX, SEARCH_OFF
 // or SEARCH_UNAVAILABLE.
 func (s SearchService) Messages(ctx context.Context, request *stentorv1.SearchRequest) (*stentorv1.SearchResponse, error) {
-	return call[stentorv1.SearchRequest, stentorv1.SearchResponse](ctx, s.client, "/stentor.v1.Search/Messages", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Search/Messages", stentorv1.Retry_RETRY_READ, request, new(stentorv1.SearchResponse))
 }
 
 // MessagesPages yields each response of Messages, up to the last page.
@@ -1312,7 +1312,7 @@ type ModerationService struct{ client *Client }
 // nothing about other reports. Refused with UNKNOWN_EVENT (the message is deleted or hidden from the caller), BAD_KIND
 // (the event is no message), TOO_MANY_REPORTS or MALFORMED.
 func (s ModerationService) Report(ctx context.Context, request *stentorv1.ReportRequest) (*stentorv1.ReportResponse, error) {
-	return call[stentorv1.ReportRequest, stentorv1.ReportResponse](ctx, s.client, "/stentor.v1.Moderation/Report", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Moderation/Report", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.ReportResponse))
 }
 
 // CallsService calls stentor.v1.Calls.
@@ -1322,42 +1322,42 @@ type CallsService struct{ client *Client }
 // a token with a device (UNKNOWN_DEVICE) and the send permission (PERMISSION_DENIED, MUTED, MESSAGE_REQUEST_PENDING).
 // Also refused like JoinCallRequest, and with NO_TURN_SERVER (`relay_only`) or MALFORMED (a time out of range).
 func (s CallsService) Start(ctx context.Context, request *stentorv1.StartCallRequest) (*stentorv1.JoinCallResponse, error) {
-	return call[stentorv1.StartCallRequest, stentorv1.JoinCallResponse](ctx, s.client, "/stentor.v1.Calls/Start", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Calls/Start", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.JoinCallResponse))
 }
 
 // Join calls Calls/Join. Answers a call, or joins it late. Needs a device and the send permission. Refused with
 // CALL_ENDED, CALL_FULL, CALL_ANSWERED (in a direct conversation, another device of the caller is in the call) or
 // MEDIA_UNAVAILABLE. A device that is in the call already gets a new `joined_seq`.
 func (s CallsService) Join(ctx context.Context, request *stentorv1.JoinCallRequest) (*stentorv1.JoinCallResponse, error) {
-	return call[stentorv1.JoinCallRequest, stentorv1.JoinCallResponse](ctx, s.client, "/stentor.v1.Calls/Join", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Calls/Join", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.JoinCallResponse))
 }
 
 // Decline calls Calls/Decline. Stops the ringing on all devices of the caller. It changes nothing if the call has ended
 // or does not ring for the caller.
 func (s CallsService) Decline(ctx context.Context, request *stentorv1.DeclineCallRequest) (*stentorv1.CallResponse, error) {
-	return call[stentorv1.DeclineCallRequest, stentorv1.CallResponse](ctx, s.client, "/stentor.v1.Calls/Decline", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Calls/Decline", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.CallResponse))
 }
 
 // Leave calls Calls/Leave. It changes nothing if the call has ended or the device is not in it.
 func (s CallsService) Leave(ctx context.Context, request *stentorv1.LeaveCallRequest) (*stentorv1.CallResponse, error) {
-	return call[stentorv1.LeaveCallRequest, stentorv1.CallResponse](ctx, s.client, "/stentor.v1.Calls/Leave", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Calls/Leave", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.CallResponse))
 }
 
 // End calls Calls/End. Ends a call for everybody. Allowed for admins, owners, admin tokens and both users of a direct
 // conversation (PERMISSION_DENIED).
 func (s CallsService) End(ctx context.Context, request *stentorv1.EndCallRequest) (*stentorv1.CallResponse, error) {
-	return call[stentorv1.EndCallRequest, stentorv1.CallResponse](ctx, s.client, "/stentor.v1.Calls/End", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Calls/End", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.CallResponse))
 }
 
 // Renew calls Calls/Renew. Extends the lease of the caller's device, and returns new credentials for the present room.
 // Refused with CALL_ENDED or NOT_IN_CALL.
 func (s CallsService) Renew(ctx context.Context, request *stentorv1.RenewCallRequest) (*stentorv1.JoinCallResponse, error) {
-	return call[stentorv1.RenewCallRequest, stentorv1.JoinCallResponse](ctx, s.client, "/stentor.v1.Calls/Renew", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Calls/Renew", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.JoinCallResponse))
 }
 
 // Get calls Calls/Get. Returns the running call of a conversation.
 func (s CallsService) Get(ctx context.Context, request *stentorv1.GetCallRequest) (*stentorv1.CallResponse, error) {
-	return call[stentorv1.GetCallRequest, stentorv1.CallResponse](ctx, s.client, "/stentor.v1.Calls/Get", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Calls/Get", stentorv1.Retry_RETRY_READ, request, new(stentorv1.CallResponse))
 }
 
 // EncryptionService calls stentor.v1.Encryption.
@@ -1368,81 +1368,81 @@ type EncryptionService struct{ client *Client }
 // public, a space or has `history_full`), BAD_KIND (a channel) or TOO_MANY_PARTICIPANTS (above 500). If it is
 // encrypted, nothing changes.
 func (s EncryptionService) Enable(ctx context.Context, request *stentorv1.EnableEncryptionRequest) (*stentorv1.UpdateResponse, error) {
-	return call[stentorv1.EnableEncryptionRequest, stentorv1.UpdateResponse](ctx, s.client, "/stentor.v1.Encryption/Enable", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Encryption/Enable", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.UpdateResponse))
 }
 
 // Commit calls Encryption/Commit. Begins the next epoch. Every participant can commit, also a reader or a muted one.
 // Needs a device (UNKNOWN_DEVICE). Refused with NOT_ENCRYPTED, WRONG_EPOCH, COMMIT_NEEDED (`expect_changes` is out of
 // date), BODY_TOO_LARGE, TOO_MANY_DEVICES (above 500 in `added`), or RATE_LIMITED (a reset within 5 s of the last one).
 func (s EncryptionService) Commit(ctx context.Context, request *stentorv1.CommitRequest) (*stentorv1.CommitResponse, error) {
-	return call[stentorv1.CommitRequest, stentorv1.CommitResponse](ctx, s.client, "/stentor.v1.Encryption/Commit", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Encryption/Commit", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.CommitResponse))
 }
 
 // Annotate calls Encryption/Annotate. Appends an encrypted reaction, vote or end of a poll. Needs the permission to
 // react. Refused like a send to an encrypted conversation, with NOT_ENCRYPTED, with UNKNOWN_EVENT as in ReactRequest,
 // and with BODY_TOO_LARGE above 4 KiB.
 func (s EncryptionService) Annotate(ctx context.Context, request *stentorv1.AnnotateRequest) (*stentorv1.RelateResponse, error) {
-	return call[stentorv1.AnnotateRequest, stentorv1.RelateResponse](ctx, s.client, "/stentor.v1.Encryption/Annotate", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Encryption/Annotate", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.RelateResponse))
 }
 
 // GetGroup calls Encryption/GetGroup. Returns the present state of a conversation's group. The read is linearizable.
 func (s EncryptionService) GetGroup(ctx context.Context, request *stentorv1.GetGroupRequest) (*stentorv1.GetGroupResponse, error) {
-	return call[stentorv1.GetGroupRequest, stentorv1.GetGroupResponse](ctx, s.client, "/stentor.v1.Encryption/GetGroup", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Encryption/GetGroup", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetGroupResponse))
 }
 
 // GetWelcome calls Encryption/GetWelcome. GetWelcome is refused with UNKNOWN_WELCOME if it is not for the caller's
 // device, or is no longer stored. A former participant gets those from before its removal, since an open stream still
 // brings the messages of that time.
 func (s EncryptionService) GetWelcome(ctx context.Context, request *stentorv1.WelcomeRequest) (*stentorv1.GetWelcomeResponse, error) {
-	return call[stentorv1.WelcomeRequest, stentorv1.GetWelcomeResponse](ctx, s.client, "/stentor.v1.Encryption/GetWelcome", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Encryption/GetWelcome", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetWelcomeResponse))
 }
 
 // ConfirmWelcome calls Encryption/ConfirmWelcome. Reports that the caller's device no longer needs the Welcomes up to
 // this epoch. GetWelcome is refused with UNKNOWN_WELCOME if it is not for the caller's device, or is no longer stored.
 // A former participant gets those from before its removal, since an open stream still brings the messages of that time.
 func (s EncryptionService) ConfirmWelcome(ctx context.Context, request *stentorv1.WelcomeRequest) (*stentorv1.ConfirmWelcomeResponse, error) {
-	return call[stentorv1.WelcomeRequest, stentorv1.ConfirmWelcomeResponse](ctx, s.client, "/stentor.v1.Encryption/ConfirmWelcome", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Encryption/ConfirmWelcome", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.ConfirmWelcomeResponse))
 }
 
 // ListGroupKeys calls Encryption/ListGroupKeys. Returns the keys of all participants. The read is linearizable.
 func (s EncryptionService) ListGroupKeys(ctx context.Context, request *stentorv1.ListGroupKeysRequest) (*stentorv1.ListGroupKeysResponse, error) {
-	return call[stentorv1.ListGroupKeysRequest, stentorv1.ListGroupKeysResponse](ctx, s.client, "/stentor.v1.Encryption/ListGroupKeys", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Encryption/ListGroupKeys", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListGroupKeysResponse))
 }
 
 // ClaimKeyPackages calls Encryption/ClaimKeyPackages. Takes one key package of each of these devices of participants.
 // Refused with NOT_ENCRYPTED, or TOO_MANY_DEVICES above 500. A repeat within 10 minutes returns the same packages.
 func (s EncryptionService) ClaimKeyPackages(ctx context.Context, request *stentorv1.ClaimKeyPackagesRequest) (*stentorv1.ClaimKeyPackagesResponse, error) {
-	return call[stentorv1.ClaimKeyPackagesRequest, stentorv1.ClaimKeyPackagesResponse](ctx, s.client, "/stentor.v1.Encryption/ClaimKeyPackages", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Encryption/ClaimKeyPackages", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.ClaimKeyPackagesResponse))
 }
 
 // GetKeys calls Encryption/GetKeys. Returns the public keys of a user of the caller's app.
 func (s EncryptionService) GetKeys(ctx context.Context, request *stentorv1.GetKeysRequest) (*stentorv1.GetKeysResponse, error) {
-	return call[stentorv1.GetKeysRequest, stentorv1.GetKeysResponse](ctx, s.client, "/stentor.v1.Encryption/GetKeys", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Encryption/GetKeys", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetKeysResponse))
 }
 
 // PublishKeys calls Encryption/PublishKeys. Stores the keys of the caller's device. Needs a device (UNKNOWN_DEVICE).
 // Refused with WRONG_USER_KEY, MALFORMED, TOO_MANY_DEVICES, DEVICE_SIGNED_OUT, or ENCRYPTION_FORBIDDEN if the app has
 // never set its encryption policy.
 func (s EncryptionService) PublishKeys(ctx context.Context, request *stentorv1.PublishKeysRequest) (*stentorv1.PublishKeysResponse, error) {
-	return call[stentorv1.PublishKeysRequest, stentorv1.PublishKeysResponse](ctx, s.client, "/stentor.v1.Encryption/PublishKeys", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Encryption/PublishKeys", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.PublishKeysResponse))
 }
 
 // ShareSecrets calls Encryption/ShareSecrets. Leaves the user's secrets, encrypted, for another device of the caller or
 // for the recovery key. Refused with WRONG_USER_KEY, UNKNOWN_DEVICE (no such device awaits approval), or BODY_TOO_LARGE
 // above 1 KiB.
 func (s EncryptionService) ShareSecrets(ctx context.Context, request *stentorv1.ShareSecretsRequest) (*stentorv1.ShareSecretsResponse, error) {
-	return call[stentorv1.ShareSecretsRequest, stentorv1.ShareSecretsResponse](ctx, s.client, "/stentor.v1.Encryption/ShareSecrets", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Encryption/ShareSecrets", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.ShareSecretsResponse))
 }
 
 // PutArchivePart calls Encryption/PutArchivePart. Stores or removes a part of the caller's encrypted history archive.
 // Refused with WRONG_USER_KEY, BODY_TOO_LARGE above 256 KiB, or ARCHIVE_FULL above 64 MiB or 20,000 parts.
 func (s EncryptionService) PutArchivePart(ctx context.Context, request *stentorv1.PutArchivePartRequest) (*stentorv1.PutArchivePartResponse, error) {
-	return call[stentorv1.PutArchivePartRequest, stentorv1.PutArchivePartResponse](ctx, s.client, "/stentor.v1.Encryption/PutArchivePart", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Encryption/PutArchivePart", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.PutArchivePartResponse))
 }
 
 // ListArchiveParts calls Encryption/ListArchiveParts.
 func (s EncryptionService) ListArchiveParts(ctx context.Context, request *stentorv1.ListArchivePartsRequest) (*stentorv1.ListArchivePartsResponse, error) {
-	return call[stentorv1.ListArchivePartsRequest, stentorv1.ListArchivePartsResponse](ctx, s.client, "/stentor.v1.Encryption/ListArchiveParts", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Encryption/ListArchiveParts", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListArchivePartsResponse))
 }
 
 // ListArchivePartsPages yields each response of ListArchiveParts, up to the last page.
@@ -1457,7 +1457,7 @@ func (s EncryptionService) ListArchivePartsAll(ctx context.Context, request *ste
 
 // GetArchivePart calls Encryption/GetArchivePart.
 func (s EncryptionService) GetArchivePart(ctx context.Context, request *stentorv1.GetArchivePartRequest) (*stentorv1.GetArchivePartResponse, error) {
-	return call[stentorv1.GetArchivePartRequest, stentorv1.GetArchivePartResponse](ctx, s.client, "/stentor.v1.Encryption/GetArchivePart", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Encryption/GetArchivePart", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetArchivePartResponse))
 }
 
 // BotsService calls stentor.v1.Bots.
@@ -1466,74 +1466,74 @@ type BotsService struct{ client *Client }
 // ListInConversation calls Bots/ListInConversation. Lists the bots among a conversation's participants, with their
 // commands.
 func (s BotsService) ListInConversation(ctx context.Context, request *stentorv1.ListConversationBotsRequest) (*stentorv1.ListConversationBotsResponse, error) {
-	return call[stentorv1.ListConversationBotsRequest, stentorv1.ListConversationBotsResponse](ctx, s.client, "/stentor.v1.Bots/ListInConversation", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Bots/ListInConversation", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListConversationBotsResponse))
 }
 
 // PressButton calls Bots/PressButton. Presses a button of a bot's message. The bot's answer arrives as a signal.
 // Refused with UNKNOWN_EVENT, UNKNOWN_BUTTON (the message has no button with this data), UNKNOWN_BOT (its sender is no
 // bot, or has left) or INBOX_FULL.
 func (s BotsService) PressButton(ctx context.Context, request *stentorv1.PressButtonRequest) (*stentorv1.QueuedUpdate, error) {
-	return call[stentorv1.PressButtonRequest, stentorv1.QueuedUpdate](ctx, s.client, "/stentor.v1.Bots/PressButton", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Bots/PressButton", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.QueuedUpdate))
 }
 
 // Invoke calls Bots/Invoke. Sends a command to a bot alone. It is no message of the conversation. Refused with
 // UNKNOWN_BOT, INBOX_FULL, or like a Send.
 func (s BotsService) Invoke(ctx context.Context, request *stentorv1.InvokeRequest) (*stentorv1.QueuedUpdate, error) {
-	return call[stentorv1.InvokeRequest, stentorv1.QueuedUpdate](ctx, s.client, "/stentor.v1.Bots/Invoke", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Bots/Invoke", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.QueuedUpdate))
 }
 
 // LaunchMiniApp calls Bots/LaunchMiniApp. Returns the address of a button's mini-app, with signed launch data for the
 // caller and the conversation. Refused as PressButtonRequest, and with ORIGIN_DENIED.
 func (s BotsService) LaunchMiniApp(ctx context.Context, request *stentorv1.LaunchMiniAppRequest) (*stentorv1.LaunchMiniAppResponse, error) {
-	return call[stentorv1.LaunchMiniAppRequest, stentorv1.LaunchMiniAppResponse](ctx, s.client, "/stentor.v1.Bots/LaunchMiniApp", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Bots/LaunchMiniApp", stentorv1.Retry_RETRY_READ, request, new(stentorv1.LaunchMiniAppResponse))
 }
 
 // SendMiniAppResult calls Bots/SendMiniAppResult. Passes a mini-app's result to its bot. Refused as
 // LaunchMiniAppRequest.
 func (s BotsService) SendMiniAppResult(ctx context.Context, request *stentorv1.MiniAppResultRequest) (*stentorv1.QueuedUpdate, error) {
-	return call[stentorv1.MiniAppResultRequest, stentorv1.QueuedUpdate](ctx, s.client, "/stentor.v1.Bots/SendMiniAppResult", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Bots/SendMiniAppResult", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.QueuedUpdate))
 }
 
 // GetMe calls Bots/GetMe. Returns the calling bot with its commands and the state of its inbox.
 func (s BotsService) GetMe(ctx context.Context, request *stentorv1.GetMeRequest) (*stentorv1.GetMeResponse, error) {
-	return call[stentorv1.GetMeRequest, stentorv1.GetMeResponse](ctx, s.client, "/stentor.v1.Bots/GetMe", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Bots/GetMe", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetMeResponse))
 }
 
 // GetUpdates calls Bots/GetUpdates. Confirms updates, and returns the next ones. It waits if there are none. Refused
 // with WEBHOOK_ACTIVE while the bot has a webhook, unless it only drops updates.
 func (s BotsService) GetUpdates(ctx context.Context, request *stentorv1.GetUpdatesRequest) (*stentorv1.GetUpdatesResponse, error) {
-	return call[stentorv1.GetUpdatesRequest, stentorv1.GetUpdatesResponse](ctx, s.client, "/stentor.v1.Bots/GetUpdates", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Bots/GetUpdates", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.GetUpdatesResponse))
 }
 
 // SetCommands calls Bots/SetCommands. Replaces the commands that clients suggest. Refused with MALFORMED; at most 100
 // commands.
 func (s BotsService) SetCommands(ctx context.Context, request *stentorv1.SetCommandsRequest) (*stentorv1.SetCommandsResponse, error) {
-	return call[stentorv1.SetCommandsRequest, stentorv1.SetCommandsResponse](ctx, s.client, "/stentor.v1.Bots/SetCommands", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Bots/SetCommands", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SetCommandsResponse))
 }
 
 // SetWebhook calls Bots/SetWebhook. Sets or removes the address to which the inbox is delivered. Refused with
 // ADDRESS_DENIED or MALFORMED.
 func (s BotsService) SetWebhook(ctx context.Context, request *stentorv1.SetBotWebhookRequest) (*stentorv1.SetBotWebhookResponse, error) {
-	return call[stentorv1.SetBotWebhookRequest, stentorv1.SetBotWebhookResponse](ctx, s.client, "/stentor.v1.Bots/SetWebhook", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Bots/SetWebhook", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SetBotWebhookResponse))
 }
 
 // Answer calls Bots/Answer. Answers a press or a command so that only its user sees the answer. It is not stored. The
 // user's connected devices get a signal of type application/vnd.stentor.bot-answer+json with the body {"update":…,
 // "text":…, "alert":…, "url":…}.
 func (s BotsService) Answer(ctx context.Context, request *stentorv1.BotAnswerRequest) (*stentorv1.BotAnswerResponse, error) {
-	return call[stentorv1.BotAnswerRequest, stentorv1.BotAnswerResponse](ctx, s.client, "/stentor.v1.Bots/Answer", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Bots/Answer", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.BotAnswerResponse))
 }
 
 // StreamText calls Bots/StreamText. Shows the text of an answer so far. A message with the field `stentor.stream` ends
 // it. Connected devices get a signal of type application/vnd.stentor.stream+json with the body {"stream":…, "text":…}.
 func (s BotsService) StreamText(ctx context.Context, request *stentorv1.StreamTextRequest) (*stentorv1.StreamTextResponse, error) {
-	return call[stentorv1.StreamTextRequest, stentorv1.StreamTextResponse](ctx, s.client, "/stentor.v1.Bots/StreamText", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Bots/StreamText", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.StreamTextResponse))
 }
 
 // ResolveNumber calls Bots/ResolveNumber. Returns the conversation or the user that a number stands for. Telegram's Bot
 // API names users and chats by numbers. Refused with UNKNOWN_CONVERSATION if the bot has not met this one.
 func (s BotsService) ResolveNumber(ctx context.Context, request *stentorv1.ResolveNumberRequest) (*stentorv1.ResolveNumberResponse, error) {
-	return call[stentorv1.ResolveNumberRequest, stentorv1.ResolveNumberResponse](ctx, s.client, "/stentor.v1.Bots/ResolveNumber", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Bots/ResolveNumber", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ResolveNumberResponse))
 }
 
 // CardsService calls stentor.v1.Cards.
@@ -1541,25 +1541,25 @@ type CardsService struct{ client *Client }
 
 // Get calls Cards/Get. Returns the states of cards. Those that the caller cannot see are left out.
 func (s CardsService) Get(ctx context.Context, request *stentorv1.GetCardsRequest) (*stentorv1.GetCardsResponse, error) {
-	return call[stentorv1.GetCardsRequest, stentorv1.GetCardsResponse](ctx, s.client, "/stentor.v1.Cards/Get", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Cards/Get", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetCardsResponse))
 }
 
 // ChangeTask calls Cards/ChangeTask. Ticks or assigns a task. Unset fields are unchanged. Refused with UNKNOWN_EVENT,
 // BAD_KIND (no task list), BAD_CARD (no such task), NOT_A_PARTICIPANT (the assignee), or like a Send.
 func (s CardsService) ChangeTask(ctx context.Context, request *stentorv1.ChangeTaskRequest) (*stentorv1.RelateResponse, error) {
-	return call[stentorv1.ChangeTaskRequest, stentorv1.RelateResponse](ctx, s.client, "/stentor.v1.Cards/ChangeTask", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Cards/ChangeTask", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.RelateResponse))
 }
 
 // Respond calls Cards/Respond. Accepts or declines a calendar event. Readers can respond too. Refused with
 // UNKNOWN_EVENT or BAD_KIND (no calendar event).
 func (s CardsService) Respond(ctx context.Context, request *stentorv1.RespondRequest) (*stentorv1.RelateResponse, error) {
-	return call[stentorv1.RespondRequest, stentorv1.RelateResponse](ctx, s.client, "/stentor.v1.Cards/Respond", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Cards/Respond", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.RelateResponse))
 }
 
 // GetCalendarFile calls Cards/GetCalendarFile. Returns a calendar event as an iCalendar file. Refused as
 // RespondRequest.
 func (s CardsService) GetCalendarFile(ctx context.Context, request *stentorv1.GetCalendarFileRequest) (*stentorv1.CalendarFile, error) {
-	return call[stentorv1.GetCalendarFileRequest, stentorv1.CalendarFile](ctx, s.client, "/stentor.v1.Cards/GetCalendarFile", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Cards/GetCalendarFile", stentorv1.Retry_RETRY_READ, request, new(stentorv1.CalendarFile))
 }
 
 // PaymentsService calls stentor.v1.Payments.
@@ -1569,19 +1569,19 @@ type PaymentsService struct{ client *Client }
 // with UNKNOWN_EVENT, BAD_KIND (no invoice), NO_PAYMENT_PROVIDER, ALREADY_PAID or CHECKOUT_REFUSED (the seller has
 // refused, or has not answered within 10 s).
 func (s PaymentsService) Checkout(ctx context.Context, request *stentorv1.CheckoutRequest) (*stentorv1.CheckoutResponse, error) {
-	return call[stentorv1.CheckoutRequest, stentorv1.CheckoutResponse](ctx, s.client, "/stentor.v1.Payments/Checkout", stentorv1.Retry_RETRY_KEYED, request)
+	return call(ctx, s.client, "/stentor.v1.Payments/Checkout", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.CheckoutResponse))
 }
 
 // Confirm calls Payments/Confirm. Lets the invoice's sender accept or refuse a checkout, if the invoice asks for that.
 // Refused with UNKNOWN_PAYMENT, also if the caller is not its seller. Only the first response to a checkout counts.
 func (s PaymentsService) Confirm(ctx context.Context, request *stentorv1.ConfirmCheckoutRequest) (*stentorv1.Payment, error) {
-	return call[stentorv1.ConfirmCheckoutRequest, stentorv1.Payment](ctx, s.client, "/stentor.v1.Payments/Confirm", stentorv1.Retry_RETRY_IDEMPOTENT, request)
+	return call(ctx, s.client, "/stentor.v1.Payments/Confirm", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.Payment))
 }
 
 // List calls Payments/List. Lists the caller's payments of an invoice. The invoice's sender and admin tokens get those
 // of all users.
 func (s PaymentsService) List(ctx context.Context, request *stentorv1.ListPaymentsRequest) (*stentorv1.ListPaymentsResponse, error) {
-	return call[stentorv1.ListPaymentsRequest, stentorv1.ListPaymentsResponse](ctx, s.client, "/stentor.v1.Payments/List", stentorv1.Retry_RETRY_READ, request)
+	return call(ctx, s.client, "/stentor.v1.Payments/List", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListPaymentsResponse))
 }
 
 // ListPages yields each response of List, up to the last page.

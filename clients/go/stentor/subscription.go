@@ -74,14 +74,13 @@ func (s *Subscription) follow(ctx context.Context, f *failures, gateway int32, y
 	defer cancel()
 	silence := time.AfterFunc(maxSilence, cancel)
 	defer silence.Stop()
-	token, err := f.token(ctx)
-	if err != nil {
-		return errorOf(err, false)
-	}
 	s.request.Cursors = s.Cursors()
+	request, failure := f.request(ctx, s.request)
+	if failure != nil {
+		return failure
+	}
 	url := s.client.backend.config.Gateways[gateway] + "/stentor.v1.Messages/Subscribe"
-	stream, err := connectTo[stentorv1.SubscribeRequest, stentorv1.SubscribeResponse](s.client, url).
-		CallServerStream(ctx, authorized(s.request, token))
+	stream, err := s.client.connectTo(url).CallServerStream(ctx, request)
 	if err != nil {
 		return errorOf(err, false)
 	}
@@ -89,7 +88,10 @@ func (s *Subscription) follow(ctx context.Context, f *failures, gateway int32, y
 	defer func() { cancel(); _ = stream.Close() }()
 	for ; stream.Receive(); silence.Reset(maxSilence) {
 		silence.Stop() // a slow reader is not a silent gateway
-		response := stream.Msg()
+		response := &stentorv1.SubscribeResponse{}
+		if failure := decode(stream.Msg(), response); failure != nil {
+			return failure
+		}
 		if refusal := response.Refusal; refusal.GetRetryable() {
 			return &Error{Reason: refusal.Reason, Message: refusal.Message, Retryable: true}
 		}

@@ -84,7 +84,7 @@ def test_final_refusals_come_at_once(sdk):
     assert not failure_of(sdk.call, "Messages/Send", {**send, "text": "a" * 5_000_000}).retryable
     assert failure_of(sdk.call, "Messages/Send", send, "a/b").reason == "BAD_ID"
     assert failure_of(sdk.call, "Messages/Send", send, url=["chat.example:7443"]).reason == "MALFORMED"
-    assert failure_of(sdk.call, "Messages/Send", send, {"token": "line\nbreak"}).unknown is not True
+    assert failure_of(sdk.call, "Messages/Send", send, {"token": "tökén"}).reason == "UNAUTHENTICATED"
     assert time.monotonic() - began < 20
 
 

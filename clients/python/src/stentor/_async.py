@@ -22,7 +22,7 @@ from ._positions import (
     log_error,
     turn_history,
 )
-from ._retry import CHANNEL_OPTIONS, Call, Failures, Gateway, Gateways, Method, Request, Response
+from ._retry import CHANNEL_OPTIONS, Call, Failures, Gateway, Gateways, Method, Request, Response, authorization
 from ._signer import ShortTokens, Signer
 
 
@@ -95,7 +95,7 @@ class AsyncClient(AsyncServices):
                     token = await token
         except Exception as error:
             raise token_unavailable(error) from error
-        return self._backend._channel(gateway), gateway.prefix, (("authorization", f"Bearer {token}"),)
+        return self._backend._channel(gateway), gateway.prefix, authorization(token)
 
     async def _call(
         self, method: Method[Request, Response], request: Request | None, timeout: float | None

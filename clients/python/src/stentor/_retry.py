@@ -1,6 +1,7 @@
 """Decides whether, when and where a call is repeated (docs/backends.md, "Retries"). It does no I/O."""
 
 import random
+import re
 import time
 import uuid
 from collections.abc import Sequence
@@ -48,6 +49,12 @@ class Method(Generic[Request, Response]):
         if request is not None:
             copied.CopyFrom(request)
         return copied
+
+
+def authorization(token: str) -> tuple[tuple[str, str]]:
+    if not re.fullmatch("[!-~]*", token := token.strip()):
+        raise StentorError("UNAUTHENTICATED", "the token has characters that no token has")
+    return (("authorization", f"Bearer {token}"),)
 
 
 class Gateway(NamedTuple):

@@ -21,7 +21,7 @@ from ._positions import (
     log_error,
     turn_history,
 )
-from ._retry import CHANNEL_OPTIONS, Call, Failures, Gateway, Gateways, Method, Request, Response
+from ._retry import CHANNEL_OPTIONS, Call, Failures, Gateway, Gateways, Method, Request, Response, authorization
 from ._services import Services
 from ._signer import ShortTokens, Signer
 
@@ -110,7 +110,7 @@ class Client(Services):
             token = self._token(renew)
         except Exception as error:
             raise token_unavailable(error) from error
-        return self._backend._channel(gateway), gateway.prefix, (("authorization", f"Bearer {token}"),)
+        return self._backend._channel(gateway), gateway.prefix, authorization(token)
 
     def _call(
         self,

@@ -75,7 +75,10 @@ export class Transport {
   }
 
   async *#post(attempt: Attempt, contentType: string, body: Uint8Array): AsyncGenerator<Buffer> {
-    const { gateway, method, token, timeoutMs, signal } = attempt;
+    const { gateway, method, timeoutMs, signal } = attempt;
+    const token = String(attempt.token).trim();
+    if (/[^!-~]/.test(token))
+      throw new CallError(refusal("UNAUTHENTICATED", "the token has characters that no token has"));
     const url = `${this.urls[gateway]}/${method.parent.typeName}/${method.name}`;
     const isSecure = url.startsWith("https:");
     const headers = { authorization: `Bearer ${token}`, "content-type": contentType, "connect-protocol-version": 1 };
