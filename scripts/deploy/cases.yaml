@@ -143,6 +143,7 @@ upgrades:
     has:
       - 'xmpp.domains."im.shop.example" = "shop"'
       - 'xmpp.listen = "[::]:5222"'
+      - 'xmpp.files_url = "https://chat.example"'
       - xmpp.max_stanza_bytes = 1048576
       - "{ name: xmpp, port: 5222, targetPort: xmpp, nodePort: 30222 }"
       - "{ name: xmpp-tls, port: 443, targetPort: xmpp-tls }"
@@ -154,6 +155,12 @@ upgrades:
     cluster: []
     has: ['xmpp.domains."chat.example" = "my-app"', chat.example]
     lacks: ["5222", "5223", stentor-xmpp]
+  XMPP names the node port in the addresses of files:
+    values:
+      gateway: { hostnames: [192.0.2.1, a.example], service: { type: NodePort, nodePort: 30443 } }
+      xmpp: { enabled: true, domains: { chat.example: my-app } }
+    cluster: []
+    has: ['xmpp.files_url = "https://a.example:30443"']
   XMPP is off by default:
     values: { xmpp: { domains: { chat.example: my-app } } }
     cluster: []

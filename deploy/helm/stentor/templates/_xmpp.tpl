@@ -11,8 +11,26 @@
 {{- range list $starttls $tls -}}{{- if .port -}}{{- $listeners = append $listeners . -}}{{- end -}}{{- end -}}
 {{- if and $tls.port (eq (int $tls.port) (int $starttls.port)) -}}{{- fail "xmpp.service.port and tlsPort must differ" -}}{{- end -}}
 {{- if and $tls.nodePort (eq (int $tls.nodePort) (int $starttls.nodePort)) -}}{{- fail "xmpp.service.nodePort and tlsNodePort must differ" -}}{{- end -}}
-{{- toJson (dict "domains" $xmpp.domains "listeners" $listeners "service" $service "settings" ($xmpp.settings | default dict)) -}}
+{{- $settings := deepCopy ($xmpp.settings | default dict) -}}
+{{- if not $settings.files_url -}}{{- $_ := set $settings "files_url" (include "stentor.gatewayUrl" .) -}}{{- end -}}
+{{- toJson (dict "domains" $xmpp.domains "listeners" $listeners "service" $service "settings" $settings) -}}
 {{- else -}}{}{{- end -}}
+{{- end }}
+
+{{/* Where clients reach the gateways by HTTPS: the first DNS name of gateway.hostnames, or else the Service's name. */}}
+{{- define "stentor.gatewayUrl" -}}
+{{- $gateway := .Values.gateway -}}
+{{- $host := include "stentor.routeHosts" . | fromJsonArray | first -}}
+{{- $api := .Values.gatewayApi | default dict -}}
+{{- $port := $gateway.service.port -}}
+{{- if not $host -}}
+{{- $host = include "stentor.gatewayDomain" . -}}
+{{- else if or (.Values.ingress | default dict).enabled (dig "http" "parentRefs" list $api) (dig "tls" "parentRefs" list $api) -}}
+{{- $port = 443 -}}
+{{- else if ne $gateway.service.type "LoadBalancer" -}}
+{{- $port = $gateway.hostPort | default (and (eq $gateway.service.type "NodePort") $gateway.service.nodePort) | default $port -}}
+{{- end -}}
+https://{{ $host }}{{ if ne (int $port) 443 }}:{{ int $port }}{{ end }}
 {{- end }}
 
 {{/* The keys of the gateways' configuration. Domains are quoted, since their dots would nest tables. */}}
