@@ -22,7 +22,7 @@ use super::{
     state::{self, RecentMessage, Stream},
     typing,
 };
-use crate::{error::StanzaError, rooms, session::Session, xml::Element};
+use crate::{error::StanzaError, rooms, xml::Element};
 
 const PAGE_EVENTS: u32 = 200;
 /// A longer backlog is not streamed. A catch-up reads the part of it that the client needs.

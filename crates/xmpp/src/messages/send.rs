@@ -83,7 +83,8 @@ pub(crate) async fn message(
         Box::pin(create(session, user, &conversation)).await?;
     }
     let mut draft = Draft { text, reply_to: 0, files: Vec::new() };
-    if stanza.children().any(|child| child.ns == ns::REPLY || child.ns == ns::OOB) {
+    if draft.text.contains(upload::PATH) || stanza.children().any(|child| child.ns == ns::REPLY || child.ns == ns::OOB)
+    {
         Box::pin(draft.resolve(chat, stanza)).await?;
     }
     Ok(Some(send(session, &conversation, stanza, draft)))
@@ -121,7 +122,12 @@ impl Draft {
             }
         }
         let key = stored_ids(session, stanza).client_id;
-        for url in attachment_urls(stanza) {
+        let mut urls = attachment_urls(stanza);
+        if urls.is_empty() && !self.text.trim().contains(char::is_whitespace) {
+            // Some clients send an upload's URL as the body alone.
+            urls.extend(Some(self.text.trim().to_owned()).filter(|text| text.contains(upload::PATH)));
+        }
+        for url in urls {
             if let Some(file) = upload::attach(session, chat.id, &url, &key).await? {
                 self.text = self.text.replace(&url, "").trim().to_owned();
                 self.files.push(file);
