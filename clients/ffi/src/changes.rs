@@ -164,15 +164,14 @@ pub(crate) async fn pump(core: Arc<Core>) {
 
 async fn pass_on(core: &Core, incoming: Arc<Incoming>) {
     match &*incoming {
+        Incoming::Connected { .. } if core.client.is_connected() => {
+            set_connection(&core.connection, Connection::Online)
+        }
         Incoming::Disconnected { reason } => {
             set_connection(&core.connection, Connection::Offline { cause: Some(reason.clone()) });
         }
         Incoming::SendFinished { .. } => core.outbox.send_modify(|_| ()),
         _ => {}
-    }
-    // Not only after `Connected`, which the session leaves out when the pump is behind.
-    if core.client.is_connected() {
-        set_connection(&core.connection, Connection::Online);
     }
     if changes_inbox(&incoming) {
         core.inbox_changed.send_replace(());
