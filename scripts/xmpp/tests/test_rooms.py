@@ -298,14 +298,12 @@ def test_a_user_leaves_for_good_and_an_owner_destroys(tea, ann, bob, carol):
     assert condition(c.iq("get", f"<query xmlns='{DISCO}#info'/>", room)) == "item-not-found"
 
 
-def test_an_erased_user_leaves_the_room(cluster, tea, ann, bob):
+def test_an_erased_user_leaves_the_room(tea, ann, bob):
     _, room = tea
     a = enter(ann, room)
     bob.connect()
     a.expect(of(room, bob))
-    after = ""
-    while after := cluster.admin("Admin/EraseUser", user=bob.id, after=after).get("next"):
-        pass
+    bob.erase()
     a.expect(GONE, of(room, bob))
     until(lambda: bob.jid not in listed(a, room, "member"))
 

@@ -147,6 +147,10 @@ fn event_in(session: &Session, room: &mut Room, event: &record::Event) -> Follow
     let (actor, user) = (text(&header.sender), text(&header.subject));
     match (header.kind(), header.relation()) {
         (EventKind::ParticipantAdded, _) => return added(session, room, user, header.role()),
+        // The id of an erased user is gone from the event.
+        (EventKind::ParticipantRemoved, _) if user.is_empty() && room.listing != Listing::Concealed => {
+            return FollowUp::ListAgain;
+        }
         (EventKind::ParticipantRemoved, _) => return removed(session, room, actor, user),
         (EventKind::RoleChanged, _) => {
             let Some(member) = room.members.get_mut(user) else { return FollowUp::Nothing };
