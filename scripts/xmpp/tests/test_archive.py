@@ -3,7 +3,6 @@
 import datetime
 
 import pytest
-
 from cluster import until
 from test_messages import join, said, send, stanza_id
 from wire import condition

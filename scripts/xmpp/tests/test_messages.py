@@ -5,7 +5,6 @@ import json
 import uuid
 
 import pytest
-
 from cluster import until
 from wire import condition
 
@@ -71,7 +70,10 @@ def test_the_first_message_creates_the_chat(ann, bob):
     b.expect(said("/me waves"))
     chat = ann.direct(bob)
     events = bob.history(chat, messagesOnly=True)
-    assert [(it["kind"], it["text"]) for it in events] == [("EVENT_KIND_MESSAGE", "1 < 2"), ("EVENT_KIND_ACTION", "waves")]
+    assert [(it["kind"], it["text"]) for it in events] == [
+        ("EVENT_KIND_MESSAGE", "1 < 2"),
+        ("EVENT_KIND_ACTION", "waves"),
+    ]
     bob.say(chat, "native")
     assert a.expect(said("native")).find("delay") is None
     assert bodies(a) == []
@@ -258,7 +260,7 @@ def test_reactions_are_whole_sets(cluster, ann, bob, carol, in_room):
         return {it["reaction"] for it in bob.history(chat, seqs=[seq])[0].get("reactions", []) if it.get("own")}
 
     for wanted in ({"👍", "🍵"}, {"🍵", "🎉"}):
-        send(b, to, extra=reactions(name, *wanted))
+        send(b, to, "a fallback", reactions(name, *wanted))
         until(lambda wanted=wanted: stored() == wanted)
     if in_room:
         carol.call("Messages/React", conversation=chat, seq=seq, reaction="🐢")
@@ -266,6 +268,7 @@ def test_reactions_are_whole_sets(cluster, ann, bob, carol, in_room):
         ann.call("Messages/React", conversation=chat, seq=seq, reaction=reaction, remove=remove)
         shown = b.expect(f"message[@from='{message.get('from')}']/reactions[@id='{name}']")
         assert {it.text for it in shown.iter("reaction")} == wanted
+    assert texts(ann, chat) == ["tea"]
 
 
 def test_a_room_reflects_corrects_and_moderates(cluster, ann, bob):
