@@ -39,7 +39,11 @@ public final class StentorClient: Sendable {
   /// What happens during the loop. It begins with the state of the connection. A loop that falls 256 changes behind
   /// holds up all streams of the client.
   public var changes: Updates<Change> {
-    Updates(open: { self.native.changes() }) { if case .ofChanges(let changes) = $0 { changes } else { [] } }
+    Updates {
+      self.native.changes()
+    } elements: {
+      if case .ofChanges(let changes) = $0 { changes } else { [] }
+    }
   }
 
   /// The state of the connection, and then each new one.
@@ -52,7 +56,9 @@ public final class StentorClient: Sendable {
 
   /// The first `limit` conversations: from the store at once, and then after each change.
   public func inbox(_ filter: InboxFilter = .all, limit: Int = 50) -> Updates<Inbox> {
-    Updates(open: { try self.native.inbox(filter, Int32(clamping: limit)) }) {
+    Updates {
+      try self.native.inbox(filter, Int32(clamping: limit))
+    } elements: {
       if case .ofInbox(let inbox) = $0 { [inbox] } else { [] }
     }
   }

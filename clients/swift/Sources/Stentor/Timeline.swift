@@ -9,7 +9,11 @@ public final class Timeline: Sendable {
 
   /// The present state, and then each new one. A slow loop skips states.
   public var states: Updates<TimelineState> {
-    Updates(open: { self.native.states() }) { if case .ofTimeline(let state) = $0 { [state] } else { [] } }
+    Updates {
+      self.native.states()
+    } elements: {
+      if case .ofTimeline(let state) = $0 { [state] } else { [] }
+    }
   }
 
   /// Adds a page at the start.
