@@ -17,6 +17,9 @@ use crate::{
     xml::Element,
 };
 
+/// What the paths of the file service's URLs begin with.
+pub const PATH: &str = "/files/xmpp/";
+
 /// The device of a running session.
 #[derive(Debug, Clone, Copy)]
 pub struct Uploader<'a> {

@@ -13,6 +13,7 @@ use stentor_transport::{
         grant::{self, SignedGrant},
     },
 };
+use stentor_xmpp::FILES_PATH;
 use tokio::time::timeout;
 
 use super::{
@@ -21,7 +22,6 @@ use super::{
     tus,
 };
 
-const PREFIX: &str = "/files/xmpp/";
 /// The time within which a slot's `PUT` must begin.
 const PUT_LIFETIME_S: u64 = 15 * 60;
 const DAY_S: u64 = 24 * 60 * 60;
@@ -36,7 +36,7 @@ pub(super) struct Link<'a> {
 impl<'a> Link<'a> {
     /// From a path or a whole URL. Each gateway can have a base URL of its own, so that part is ignored.
     pub(super) fn parse(url: &'a str) -> Option<Self> {
-        let mut parts = url.split_once(PREFIX)?.1.split('/');
+        let mut parts = url.split_once(FILES_PATH)?.1.split('/');
         let (target, grant) = (Target::parse(parts.next()?)?, parts.next()?);
         Some(Self { target, grant })
     }
@@ -61,7 +61,7 @@ pub(super) fn path(caller: &Caller, method: &Method, conversation: &str, row: &F
     // Clients and proxies resolve dots and slashes in a path.
     let name = name.rsplit(['/', '\\']).next().filter(|it| !it.trim_matches('.').is_empty()).unwrap_or("file");
     let file = grant::path(conversation, id);
-    format!("{PREFIX}{}/{grant}/{}", file.trim_start_matches("files/"), utf8_percent_encode(name, ESCAPED))
+    format!("{FILES_PATH}{}/{grant}/{}", file.trim_start_matches("files/"), utf8_percent_encode(name, ESCAPED))
 }
 
 /// Verifies a link and charges its user's rates. Until the signature is verified, every final refusal is `UNKNOWN_FILE`.

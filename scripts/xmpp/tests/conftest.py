@@ -52,12 +52,11 @@ def carol(user):
 @pytest.fixture
 def policy(cluster):
     """Sets the app's policy until the test ends. The gateway hears of it a moment later."""
-    before = cluster.admin("Admin/GetAppConfig").get("config", {})
-    yield lambda **policy: cluster.admin("Admin/SetAppConfig", config=before | {"policy": policy})
+    yield lambda **policy: cluster.admin("Admin/SetAppConfig", config={"policy": policy})
     # Guests are the sign that the gateway has each change.
     guest = cluster.token("guest", gst=True)
     for guests in (True, False):
-        cluster.admin("Admin/SetAppConfig", config=before | ({"policy": {"guests": True}} if guests else {}))
+        cluster.admin("Admin/SetAppConfig", config={"policy": {"guests": guests}})
         until(lambda guests=guests: guests == accepts(cluster, guest))
 
 

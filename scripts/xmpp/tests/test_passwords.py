@@ -4,7 +4,6 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-
 from cluster import ApiError, until
 from wire import Closed, show
 

@@ -7,7 +7,6 @@ from urllib.parse import urlsplit
 from xml.sax.saxutils import escape, quoteattr
 
 import pytest
-
 from cluster import until
 from wire import condition
 
@@ -15,9 +14,10 @@ UPLOAD = "urn:xmpp:http:upload:0"
 PNG = base64.b64decode(
     "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mP8z8BQDwAEhQGAhKmMIQAAAABJRU5ErkJggg=="
 )
+PNG_SIZE = len(PNG)
 
 
-def request(cluster, client, name="dot.png", size=len(PNG), kind="image/png"):
+def request(cluster, client, name="dot.png", size=PNG_SIZE, kind="image/png"):
     payload = f"<request xmlns='{UPLOAD}' filename={quoteattr(name)} size='{size}' content-type='{kind}'/>"
     return client.iq("get", payload, cluster.uploads)
 
@@ -89,6 +89,12 @@ def test_a_resend_makes_one_file_and_a_forward_makes_a_copy(cluster, ann, bob, c
     [copy] = until(lambda: files(carol, second))
     ann.call("Messages/Delete", conversation=first, seq=original["seq"])
     assert cluster.http("GET", f"/{copy['url']}")[2] == PNG
+
+
+def test_a_url_as_the_whole_body_becomes_an_attachment(cluster, ann, bob):
+    conversation, client = ann.direct(bob), ann.connect()
+    client.send(f"<message type='chat' to='{bob.jid}'><body>{upload(cluster, client)}</body></message>")
+    assert until(lambda: files(bob, conversation))[0]["name"] == "dot.png"
 
 
 def test_the_url_of_somebody_elses_file_is_only_text(cluster, ann, bob, carol):
@@ -167,7 +173,9 @@ def test_a_page_may_upload(cluster, ann):
     origin = {"Origin": "http://localhost:3000"}
     asked = {"Access-Control-Request-Method": "PUT", "Access-Control-Request-Headers": "content-type"}
     headers = fetch(cluster, put, "OPTIONS", **origin, **asked)[1]
-    assert "PUT" in headers["access-control-allow-methods"] and "content-type" in headers["access-control-allow-headers"]
+    assert (
+        "PUT" in headers["access-control-allow-methods"] and "content-type" in headers["access-control-allow-headers"]
+    )
     code, headers, _ = fetch(cluster, put, "PUT", PNG, **origin)
     assert (code, headers["access-control-allow-origin"]) == (201, origin["Origin"])
 
