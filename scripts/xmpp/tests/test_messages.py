@@ -171,7 +171,7 @@ def test_receipts_and_markers_follow_the_cursors(ann, bob):
     seq = until(lambda: bob.history(chat, messagesOnly=True))[0]["seq"]
     a.absent("message/received")
     bob.call("Users/MoveCursors", delivered=[{"conversation": chat, "seq": seq}])
-    a.expect(f"message/received[@xmlns='urn:xmpp:receipts'][@id='{name}']")
+    a.expect(f"message[@from='{bob.jid}']/received[@xmlns='urn:xmpp:receipts'][@id='{name}']")
     bob.call("Users/MoveCursors", read=[{"conversation": chat, "seq": seq}])
     a.expect(f"message/displayed[@id='{name}']")
     a.auto_ack = False

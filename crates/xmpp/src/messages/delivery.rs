@@ -163,7 +163,14 @@ pub(super) fn emit_message(chat: Chat<'_>, message: Element) {
 
 /// Emits the events after `position` up to `end`, or up to the head that the first read finds. The caller holds
 /// `lock_emitting`.
-async fn catch_up(chat: Chat<'_>, mut position: u64, mut end: u64, is_history: bool) -> Result<(), StanzaError> {
+/// `lead` is emitted just before the first event, if there is one.
+async fn catch_up(
+    chat: Chat<'_>,
+    mut position: u64,
+    mut end: u64,
+    is_history: bool,
+    lead: &mut Vec<Element>,
+) -> Result<(), StanzaError> {
     let at_least_seq = with_stream(chat, |stream| stream.head).unwrap_or_default();
     while position < end {
         let page =
@@ -173,6 +180,9 @@ async fn catch_up(chat: Chat<'_>, mut position: u64, mut end: u64, is_history: b
         position = last.min(end);
         let events = page.entries.into_iter().map(|entry| entry.event);
         let events: Vec<_> = events.filter(|event| event.header.seq <= position && admit(chat, event)).collect();
+        if !events.is_empty() {
+            lead.drain(..).for_each(|stanza| chat.session.emit(stanza));
+        }
         emit(chat, &events, is_history).await?;
         advance(chat, position);
         chat.session.flush().await;
@@ -195,7 +205,7 @@ pub(super) async fn resume_chat(chat: Chat<'_>) -> Result<(), StanzaError> {
         advance(chat, given);
     }
     if given < head {
-        Box::pin(catch_up(chat, given, u64::MAX, true)).await?;
+        Box::pin(catch_up(chat, given, u64::MAX, true, &mut Vec::new())).await?;
     }
     let is_available = is_available();
     with_stream(chat, |stream| stream.is_live = is_available && !stream.is_declined);
@@ -231,8 +241,14 @@ async fn first_position(chat: Chat<'_>, read: u64) -> Result<u64, Refusal> {
     Ok(registered.min(read.max(answered).max(oldest)))
 }
 
-/// Emits the history of a join and then the subject, and makes the room live.
-pub(super) async fn enter_room(chat: Chat<'_>, limits: HistoryLimits, subject: Element) -> Result<(), StanzaError> {
+/// Emits the occupants, the history and the subject of a join, and makes the room live. The occupants wait for the reads,
+/// because clients take their own presence for the end of the join.
+pub(super) async fn enter_room(
+    chat: Chat<'_>,
+    limits: HistoryLimits,
+    mut occupants: Vec<Element>,
+    subject: Element,
+) -> Result<(), StanzaError> {
     let session = chat.session;
     let is_started = |state: &super::State| state.streams.get(chat.id).is_some_and(|stream| stream.is_started);
     select(pin!(state::wait_until(session, is_started)), session.environment.sleep(START_TIMEOUT_MS)).await;
@@ -242,7 +258,7 @@ pub(super) async fn enter_room(chat: Chat<'_>, limits: HistoryLimits, subject: E
     }
     let reconnected_at = with_stream(chat, |it| (!it.is_new && !it.was_joined).then_some(it.given)).flatten();
     if limits.max_stanzas.is_some() || limits.max_chars.is_some() {
-        limited_history(chat, limits).await?;
+        limited_history(chat, limits, occupants).await?;
         session.emit(subject);
     } else {
         let (start, mut end) = (join_position(chat, limits.since_ms).await?, u64::MAX);
@@ -251,10 +267,10 @@ pub(super) async fn enter_room(chat: Chat<'_>, limits: HistoryLimits, subject: E
                 history::position_at(chat, session.environment.wall_ms().saturating_sub(IN_FLIGHT_MS)).await?;
             end = just_now.max(given).max(start);
         }
-        catch_up(chat, start, end, true).await?;
-        session.emit(subject);
+        catch_up(chat, start, end, true, &mut occupants).await?;
+        occupants.into_iter().chain([subject]).for_each(|stanza| session.emit(stanza));
         if reconnected_at.is_some() {
-            catch_up(chat, end, u64::MAX, false).await?;
+            catch_up(chat, end, u64::MAX, false, &mut Vec::new()).await?;
         }
     }
     let is_joined = rooms::is_joined(session, chat.id);
@@ -282,7 +298,7 @@ async fn join_position(chat: Chat<'_>, since_ms: Option<u64>) -> Result<u64, Ref
 }
 
 /// The newest messages within the client's limits. It has asked to go without the others, so the cursor passes them.
-async fn limited_history(chat: Chat<'_>, limits: HistoryLimits) -> Result<(), StanzaError> {
+async fn limited_history(chat: Chat<'_>, limits: HistoryLimits, occupants: Vec<Element>) -> Result<(), StanzaError> {
     let count = limits.max_stanzas.unwrap_or(usize::MAX).min(MAX_ROOM_HISTORY as usize);
     let count = if limits.max_chars == Some(0) { 0 } else { count };
     let page = history::page(chat, last_messages(count.max(1) as u32)).await?;
@@ -303,7 +319,7 @@ async fn limited_history(chat: Chat<'_>, limits: HistoryLimits) -> Result<(), St
         }
         messages.push(message);
     }
-    messages.into_iter().rev().for_each(|message| chat.session.emit(message));
+    occupants.into_iter().chain(messages.into_iter().rev()).for_each(|stanza| chat.session.emit(stanza));
     advance(chat, page.head);
     Ok(())
 }

@@ -133,14 +133,15 @@ pub(crate) fn became_unavailable(session: &Session) {
     state.streams.iter_mut().filter(|(id, _)| id.direct_users().is_some()).for_each(|(_, it)| it.is_live = false);
 }
 
-/// Emits the history of a join and then `subject`. The live messages of the room follow without a gap or a repeat.
+/// Emits `occupants`, the history of a join and `subject`. The live messages of the room follow without a gap or a repeat.
 pub(crate) async fn enter_room(
     session: &Arc<Session>,
     conversation: &ConversationId,
     limits: HistoryLimits,
+    occupants: Vec<Element>,
     subject: Element,
 ) -> Result<(), StanzaError> {
-    Box::pin(delivery::enter_room(Chat::new(session, conversation), limits, subject)).await
+    Box::pin(delivery::enter_room(Chat::new(session, conversation), limits, occupants, subject)).await
 }
 
 /// Ends the live messages of a room.

@@ -27,16 +27,18 @@ const MARKED_SEARCH: u32 = 20;
 
 #[derive(Debug)]
 pub(super) struct Requested {
-    conversation: ConversationId,
-    seq: u64,
-    id: String,
+    pub(super) conversation: ConversationId,
+    pub(super) seq: u64,
+    pub(super) id: String,
+    /// The message's `to`. Some clients accept a receipt only from that very address.
+    pub(super) to: String,
 }
 
-pub(super) fn request(state: &mut State, conversation: ConversationId, seq: u64, id: String) {
+pub(super) fn request(state: &mut State, requested: Requested) {
     if state.requested.len() >= MAX_REQUESTED {
         state.requested.pop_front();
     }
-    state.requested.push_back(Requested { conversation, seq, id });
+    state.requested.push_back(requested);
 }
 
 /// The receipt or marker of a client's stanza.
@@ -102,11 +104,14 @@ pub(super) async fn moved(chat: Chat<'_>, positions: &[ReceivedPosition]) -> Res
                 |it: &Requested| it.conversation == *chat.id && it.seq <= position.delivered.max(position.read);
             let due: Vec<_> = {
                 let requested = &mut chat.session.messages.lock().requested;
-                let due = requested.iter().filter(|it| is_due(it)).map(|it| it.id.clone()).collect();
+                let due = requested.iter().filter(|it| is_due(it)).map(|it| (it.id.clone(), it.to.clone())).collect();
                 requested.retain(|it| !is_due(it));
                 due
             };
-            due.into_iter().for_each(|id| emit(chat, &position.user, "received", ns::RECEIPTS, id));
+            for (id, to) in due {
+                let message = chat.message(&position.user).with("from", to).with("id", chat.session.new_id());
+                chat.session.emit(message.with_child(Element::new("received", ns::RECEIPTS).with("id", id)));
+            }
         }
         let is_live = chat.session.messages.lock().is_live(chat.id);
         if is_live

@@ -196,6 +196,7 @@ fn send(session: &Arc<Session>, conversation: &ConversationId, stanza: &Element,
     let send = v1::Send { client_id, kind, body: text.into(), reply_to, fields, files, ..v1::Send::default() };
     let ids = SenderIds::of_stanza(stanza).map(|ids| (ids.id.to_owned(), ids.origin.map(str::to_owned)));
     let wants_receipt = conversation.direct_users().is_some() && stanza.child("request", ns::RECEIPTS).is_some();
+    let receipt_from = stanza.attribute("to").filter(|_| wants_receipt).map(str::to_owned);
     let answer = session.send(conversation, send.clone());
     {
         let mut state = session.messages.lock();
@@ -220,8 +221,8 @@ fn send(session: &Arc<Session>, conversation: &ConversationId, stanza: &Element,
             state.changed.notify_waiters();
         }
         let seq = result?;
-        if let Some((id, _)) = ids.filter(|_| wants_receipt) {
-            receipts::request(&mut state, conversation, seq.0, id);
+        if let Some(((id, _), to)) = ids.zip(receipt_from) {
+            receipts::request(&mut state, receipts::Requested { conversation, seq: seq.0, id, to });
         }
         Ok(())
     })
