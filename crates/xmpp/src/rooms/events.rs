@@ -256,7 +256,7 @@ pub(super) fn set_presence(session: &Session, room: &mut Room, users: &[v1::User
         member.text.clone_from(&presence.text);
         member.has_exited &= member.is_online();
         if is_new_text && member.is_shown() && member.is_online() && room.backlog.is_none() {
-            room.announce(session, &presence.user, None, &[]);
+            room.announce(session, &presence.user, None);
         }
         room.show(session, &presence.user);
     }

@@ -66,7 +66,7 @@ fn change(session: &Session, room: &mut Room, stanza: &Element, name: &str) -> R
     let is_alias = room.members.get(own).is_some_and(|member| member.alias.is_some());
     if name == room.nick(own) || name == room.requested_nick && !is_alias {
         set_status(session, room, stanza);
-        room.announce(session, own, stanza.attribute("id"), &[]);
+        room.announce(session, own, stanza.attribute("id"));
         return Ok(());
     }
     if !signals::can_send(session, room) || !(nick::is_alias(name) || name == nick::of(own)) {
@@ -147,23 +147,24 @@ async fn enter(
     shown: &v1::Conversation,
 ) -> Result<(), StanzaError> {
     list(session, id, shown.participants as usize).await?;
-    with_room(session, id, |room| {
+    let occupants = with_room(session, id, |room| {
         let own = session.user.as_str();
         let online = room.members.iter().filter(|(user, member)| *user != own && member.is_online());
-        for user in online.map(|(user, _)| user.clone()).collect::<Vec<_>>() {
-            room.announce(session, &user, None, &[]);
-        }
+        let online: Vec<_> = online.map(|(user, _)| user.clone()).collect();
+        let mut occupants: Vec<_> = online.iter().filter_map(|user| room.available(session, user, &[])).collect();
         let codes = [
             (room.listing != Listing::Concealed && !shown.conceal_subscribers).then_some(status::NON_ANONYMOUS),
             shown.permissions.as_ref().is_some_and(|it| it.public()).then_some(status::LOGGED),
             room.created_seq.map(|_| status::CREATED),
             (room.requested_nick != room.nick(own)).then_some(status::NICK_ASSIGNED),
         ];
-        room.announce(session, own, stanza.attribute("id"), &codes.into_iter().flatten().collect::<Vec<_>>());
+        let own = room.available(session, own, &codes.into_iter().flatten().collect::<Vec<_>>());
+        occupants.extend(own.map(|presence| presence.with_optional("id", stanza.attribute("id"))));
+        occupants
     });
     let description = shown.details.as_ref().map_or("", |details| details.description());
     let subject = subject(session, session.domain.room_jid(id.as_str()), description);
-    messages::enter_room(session, id, history_limits(session, stanza), subject).await
+    messages::enter_room(session, id, history_limits(session, stanza), occupants.unwrap_or_default(), subject).await
 }
 
 /// Makes the user a participant if possible. Returns the conversation, and whether it was created.

@@ -179,7 +179,7 @@ impl Room {
         }
         let role = self.role(member, session.environment.wall_ms());
         if member.shown != Some((affiliation(member.role), role, member.state)) {
-            self.announce(session, user, None, &[]);
+            self.announce(session, user, None);
         }
     }
 
@@ -190,8 +190,15 @@ impl Room {
     }
 
     /// Emits an occupant's presence. `id` is that of the client's presence to which it responds.
-    pub(super) fn announce(&mut self, session: &Session, user: &str, id: Option<&str>, codes: &[u16]) {
-        let Some(member) = self.members.get(user) else { return };
+    pub(super) fn announce(&mut self, session: &Session, user: &str, id: Option<&str>) {
+        if let Some(presence) = self.available(session, user, &[]) {
+            session.emit(presence.with_optional("id", id));
+        }
+    }
+
+    /// An occupant's presence, which the caller emits.
+    pub(super) fn available(&mut self, session: &Session, user: &str, codes: &[u16]) -> Option<Element> {
+        let member = self.members.get(user)?;
         let (affiliation, role) = (affiliation(member.role), self.role(member, session.environment.wall_ms()));
         let show = match member.state {
             PresenceState::Away => Some("away"),
@@ -200,13 +207,11 @@ impl Room {
         };
         let presence = self
             .presence(session, user, item(session, user, affiliation, role), codes, None)
-            .with_optional("id", id)
             .with_children(show.map(|show| Element::client("show").with_text(show)))
             .with_children((!member.text.is_empty()).then(|| Element::client("status").with_text(&member.text)));
-        session.emit(presence);
-        if let Some(member) = self.members.get_mut(user) {
-            member.shown = Some((affiliation, role, member.state));
-        }
+        let member = self.members.get_mut(user)?;
+        member.shown = Some((affiliation, role, member.state));
+        Some(presence)
     }
 
     /// Emits that an occupant has gone, which ends an alias.
@@ -232,7 +237,7 @@ impl Room {
         if let Some(member) = self.members.get_mut(user) {
             member.alias = (name != nick::of(user)).then(|| name.to_owned());
         }
-        self.announce(session, user, None, &[]);
+        self.announce(session, user, None);
     }
 
     fn presence(&self, session: &Session, user: &str, item: Element, codes: &[u16], more: Option<Element>) -> Element {
