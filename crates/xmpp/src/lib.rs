@@ -19,4 +19,4 @@ mod xml;
 pub use jid::Domain;
 pub use session::Environment;
 pub use stream::server::{Count, Gateway, Login, Pipe, Server, Settings, Socket};
-pub use upload::{Slot, Uploader, Uploads};
+pub use upload::{PATH as FILES_PATH, Slot, Uploader, Uploads};
