@@ -21,7 +21,6 @@ pub(crate) type Update = Output<(), ()>;
 
 /// An `<iq/>` of type `get` or `set`.
 pub(crate) struct Iq<'a> {
-    pub(crate) stanza: &'a Element,
     pub(crate) to: &'a Target,
     pub(crate) is_set: bool,
     pub(crate) payload: &'a Element,
@@ -31,13 +30,11 @@ pub(crate) struct Iq<'a> {
 pub(crate) async fn stanza(session: &Arc<Session>, stanza: &Element) -> Result<Option<Pending>, StanzaError> {
     let to = session.domain.target(stanza.attribute("to"), &session.user)?;
     match (&*stanza.name, &to) {
-        ("message", Target::Room { .. }) if rooms::handles_message(stanza, &to) => {
-            Box::pin(rooms::message(session, stanza, &to)).await.map(|()| None)
-        }
+        ("message", _) if rooms::handles_message(stanza, &to) => Box::pin(rooms::message(session, stanza, &to)).await,
         ("message", _) => messages::message(session, stanza, &to).await,
         ("presence", Target::Room { .. }) => Box::pin(rooms::presence(session, stanza, &to)).await.map(|()| None),
-        ("presence", _) => Box::pin(contacts::presence(session, stanza, &to)).await.map(|()| None),
-        (_, Target::User { resource: Some(_), .. }) => Box::pin(contacts::route_iq(session, stanza, &to)).await,
+        ("presence", _) => Box::pin(contacts::presence(session, stanza, &to)).await,
+        (_, Target::User { resource: Some(_), .. }) => contacts::route_iq(session, stanza, &to),
         _ => Box::pin(iq(session, stanza, &to)).await.map(|()| None),
     }
 }
@@ -53,14 +50,14 @@ async fn iq(session: &Arc<Session>, stanza: &Element, to: &Target) -> Result<(),
     let (Some(payload), None, Some(_)) = (children.next(), children.next(), stanza.attribute("id")) else {
         return Err(StanzaError::bad_request("an iq needs an id and exactly one child"));
     };
-    let iq = Iq { stanza, to, is_set, payload };
+    let iq = Iq { to, is_set, payload };
     let result = match (to, &*payload.ns) {
-        (_, ns::MAM | ns::CARBONS) => messages::iq(session, &iq).await,
+        (_, ns::MAM | ns::CARBONS | ns::MODERATE) => messages::iq(session, &iq).await,
         (Target::Room { .. } | Target::RoomService, _) | (Target::Account, ns::PRIVATE | ns::PUBSUB) => {
             rooms::iq(session, &iq).await
         }
         (Target::UploadService, _) => upload::iq(session, &iq).await,
-        (_, ns::DISCO_INFO | ns::DISCO_ITEMS | ns::PING) => disco::iq(session, &iq).await,
+        (_, ns::DISCO_INFO | ns::DISCO_ITEMS | ns::PING) => disco::iq(session, &iq),
         _ => contacts::iq(session, &iq).await,
     };
     session.emit(response(stanza, "result").with_children(result?));

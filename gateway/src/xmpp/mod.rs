@@ -10,6 +10,7 @@ use std::{
     net::IpAddr,
     sync::Arc,
     task::{Context, Poll},
+    time::Duration,
 };
 
 use bytes::Bytes;
@@ -30,6 +31,9 @@ use tokio_util::sync::CancellationToken;
 
 use self::login::Services;
 use crate::{GatewayConfig, StartError, capacity::WebSocket, core::Core};
+
+/// Unread input makes the kernel reset a closed connection. The client gets this long to read the stream error first.
+const LINGER: Duration = Duration::from_secs(1);
 
 /// The XMPP service of a gateway; cheap to clone.
 #[derive(Clone)]
@@ -95,7 +99,8 @@ impl Xmpp {
         core.metrics.xmpp_connections.inc();
         core.metrics.refused_connections.inc_by(is_full.into());
         let client = self.admission.client(socket.address());
-        let mut socket = Box::new(Connection { socket, client, core: core.clone(), _descriptor: descriptor });
+        let mut socket =
+            Box::new(Connection { socket, client, is_unreadable: false, core: core.clone(), _descriptor: descriptor });
         let server = self.server.clone();
         // A token of its own, so that connections share no lock when they are polled.
         tokio::spawn(self.cut.child_token().run_until_cancelled_owned(async move {
@@ -135,6 +140,8 @@ fn draining(core: &Core) -> impl Future<Output = ()> + Send + use<> {
 struct Connection {
     socket: XmppSocket,
     client: Option<IpAddr>,
+    /// A WebSocket takes no input after a bad message.
+    is_unreadable: bool,
     core: Arc<Core>,
     _descriptor: WebSocket,
 }
@@ -164,7 +171,7 @@ impl Socket for Connection {
     }
 
     fn poll_read(&mut self, context: &mut Context<'_>) -> Poll<io::Result<Option<Bytes>>> {
-        self.socket.poll_read(context)
+        self.socket.poll_read(context).map(|read| read.inspect_err(|_| self.is_unreadable = true))
     }
 
     fn poll_write(&mut self, context: &mut Context<'_>, chunks: &mut VecDeque<Bytes>) -> Poll<io::Result<()>> {
@@ -172,6 +179,12 @@ impl Socket for Connection {
     }
 
     fn close(&mut self, chunks: VecDeque<Bytes>) -> BoxFuture<'_, ()> {
-        Box::pin(self.socket.close(chunks))
+        Box::pin(async move {
+            let lingers = self.is_unreadable;
+            self.socket.close(chunks).await;
+            if lingers {
+                tokio::time::sleep(LINGER).await;
+            }
+        })
     }
 }

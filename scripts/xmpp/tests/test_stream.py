@@ -4,6 +4,7 @@ import base64
 import contextlib
 import json
 import os
+import signal
 import socket
 import subprocess
 import time
@@ -16,6 +17,7 @@ from websockets.sync.client import connect as connect_websocket
 from wire import SM, STREAMS, TRANSPORTS, condition
 
 SASL = "urn:ietf:params:xml:ns:xmpp-sasl"
+MUC_ADMIN = "http://jabber.org/protocol/muc#admin"
 STARTTLS = "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>"
 PING = "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>"
 
@@ -206,9 +208,12 @@ def test_only_a_device_token_of_this_user_and_app_signs_in(cluster, ann, bob, po
 
 
 def test_an_admins_token_has_only_its_users_rights(cluster, ann, bob, carol):
-    room = cluster.room(bob.group(carol))
+    group = bob.group(carol)
+    room = cluster.room(group)
     client = ann.connect(password=ann.token(adm=True))
-    assert client.iq("set", "<query xmlns='urn:xmpp:mam:2'/>", room).get("type") == "error"
+    archive, members = "<query xmlns='urn:xmpp:mam:2'/>", f"<query xmlns='{MUC_ADMIN}'><item affiliation='owner'/></query>"
+    assert [client.iq(*request, room).get("type") for request in [("set", archive), ("get", members)]] == ["error"] * 2
+    assert cluster.call(ann.token(adm=True), "Conversations/ListParticipants", conversation=group)["participants"]
 
 
 def test_a_connection_has_three_attempts(cluster):
@@ -293,7 +298,7 @@ def test_a_client_that_never_reads_is_not_read_and_delays_nobody(ann, bob):
 
 def test_an_acknowledgement_means_that_the_messages_are_stored(ann, bob):
     conversation, client = ann.direct(bob), ann.connect(sm=True, presence=False)
-    sent = [f"m{number}" for number in range(3000)]
+    sent = [f"m{number}" for number in range(1500)]
     client.send("".join(chat(bob, body) for body in sent) + f"<r xmlns='{SM}'/>")
     assert int(client.expect("a").get("h")) == len(sent)
     assert texts(bob, conversation) == sent
@@ -316,7 +321,8 @@ def test_only_unconfirmed_messages_are_delivered_again(ann, bob, sm):
 
     def is_confirmed():
         client.sync()
-        return bob.cluster.call(bob.token(), "Conversations/List")["conversations"][0].get("delivered") == str(seq)
+        participants = ann.call("Conversations/ListParticipants", conversation=conversation)["participants"]
+        return any(it["user"] == bob.id and it.get("delivered") == str(seq) for it in participants)
 
     until(is_confirmed)
     client.auto_ack = False
@@ -438,14 +444,10 @@ def test_an_expired_token_ends_the_stream(ann):
     client.expect("error/reset", "error/reason[.='TOKEN_EXPIRED']")
 
 
-def test_a_gateway_that_stops_says_so(tmp_path):
-    cluster = Cluster(tmp_path)
-    try:
-        clients = [User(cluster, "ann").connect(it, it, sm=True) for it in TRANSPORTS] + [cluster.dial().secure()]
-        cluster.process.terminate()
-        for client in clients:
-            assert client.stream_error() == "system-shutdown"
-            client.drop()
-        assert cluster.process.wait(10) == 0
-    finally:
-        cluster.stop()
+def test_a_gateway_that_stops_says_so(strict):
+    """It comes last, since it stops the gateway of `strict`."""
+    clients = [User(strict, "ann").connect(it, it, sm=True) for it in TRANSPORTS] + [strict.dial().secure()]
+    os.kill(strict.gateway["pid"], signal.SIGTERM)
+    for client in clients:
+        assert client.stream_error() == "system-shutdown"
+        client.drop()

@@ -200,10 +200,9 @@ impl Driver {
             self.server.note_ended((id, self.credential), self.inbound.handled_count());
         }
         self.move_cursors();
-        if let State::Attached(stream) = &mut self.state
-            && self.is_managed
-        {
-            stream.send(&Element::new("a", SM).with("h", self.inbound.handled_count().to_string()));
+        self.send_outgoing();
+        if self.is_managed {
+            self.acknowledge();
         }
         let mut last_frames = BytesMut::new();
         let mut device = self.session.device.lock();
@@ -362,8 +361,21 @@ impl Driver {
         true
     }
 
+    /// Acknowledgements follow the queued stanzas, among which are the errors for the stanzas that they count.
     fn take_outgoing(&mut self) -> bool {
-        let outgoing = if self.keeps_up() { mem::take(&mut *self.session.outgoing.lock()) } else { VecDeque::new() };
+        if !self.keeps_up() {
+            return false;
+        }
+        let mut has_progressed = self.send_outgoing();
+        while self.inbound.take_request() {
+            self.acknowledge();
+            has_progressed = true;
+        }
+        has_progressed
+    }
+
+    fn send_outgoing(&mut self) -> bool {
+        let outgoing = mem::take(&mut *self.session.outgoing.lock());
         if outgoing.is_empty() {
             return false;
         }
@@ -375,6 +387,10 @@ impl Driver {
         }
         self.session.drained.notify_waiters();
         true
+    }
+
+    fn acknowledge(&mut self) {
+        self.send(&Element::new("a", SM).with("h", self.inbound.handled_count().to_string()));
     }
 
     fn send_stanza(&mut self, stanza: &Element) {
@@ -409,10 +425,6 @@ impl Driver {
 
     /// True if that has made room for more.
     fn write_stream(&mut self, context: &mut Context<'_>, now_ms: u64) -> bool {
-        let (kept_up, had_room) = (self.keeps_up(), self.inbound.has_room());
-        while self.inbound.take_request() {
-            self.send(&Element::new("a", SM).with("h", self.inbound.handled_count().to_string()));
-        }
         if self.times.timeout_ms.take_if(|at| *at <= now_ms).is_some() {
             let silent = StreamCondition::ConnectionTimeout.with("the client does not answer");
             self.end(if self.resumption.is_some() { End::Lost } else { silent.into() }, now_ms);
@@ -424,12 +436,13 @@ impl Driver {
         } else if self.confirmation_ms().is_some_and(|at| at <= now_ms) {
             self.probe(now_ms);
         }
+        let kept_up = self.keeps_up();
         let State::Attached(stream) = &mut self.state else { return false };
         if let Poll::Ready(Err(end)) = stream.poll_flush(context) {
             self.end(end, now_ms);
             return true;
         }
-        (!kept_up && self.keeps_up()) || (!had_room && self.inbound.has_room())
+        !kept_up && self.keeps_up()
     }
 
     /// Asks the client to confirm what it was sent.

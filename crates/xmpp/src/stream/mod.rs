@@ -211,3 +211,6 @@ fn handled_count(element: &Element) -> Result<u32, End> {
     let count = element.attribute("h").and_then(|count| count.parse().ok());
     count.ok_or_else(|| StreamCondition::BadFormat.with("`h` must be a 32-bit count").into())
 }
+
+#[cfg(test)]
+mod tests;
