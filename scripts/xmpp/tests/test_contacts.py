@@ -197,6 +197,17 @@ def test_an_erased_contact_leaves_and_the_others_are_still_watched(cluster, ann,
     available(client, carol)
 
 
+def test_one_refused_user_does_not_end_the_watch(cluster, ann, bob, carol):
+    befriend(ann, carol)
+    client, stranger = ann.connect(), bob.connect()
+    stranger.send(f"<presence to='{ann.jid}'/>")
+    client.expect(f"presence[@from='{stranger.jid}']")
+    cluster.admin("Conversations/Delete", conversation=ann.conversations()[0])
+    client.expect(f"presence[@from='{stranger.jid}'][@type='unavailable']")
+    carol.connect()
+    available(client, carol)
+
+
 def test_show_and_status_reach_contacts_and_end_with_the_session(ann, bob):
     befriend(ann, bob)
     first, second = ann.connect(), bob.connect()
@@ -230,8 +241,8 @@ def test_a_user_is_away_only_if_all_devices_are(ann, bob):
     phone.sync()
     desktop.send("<presence><status>here</status></presence>")
     available(watcher, bob, None, "here")
-    desktop.close()
-    available(watcher, bob, "away")
+    desktop.send("<inactive xmlns='urn:xmpp:csi:0'/>")
+    available(watcher, bob, "away", "here")
 
 
 def test_presence_is_sent_only_to_an_available_client(ann, bob):
@@ -384,6 +395,24 @@ def test_absent_and_hidden_devices_give_the_same_error(ann, bob, carol):
     client.expect("iq[@id='own']")
     client.send(f"<iq type='get' id='again' to='{hidden.jid}'>{QUERY}</iq>")
     hidden.expect("iq[@id='again']")
+
+
+def test_the_policy_of_the_app_holds_for_relayed_stanzas(policy, user, ann, bob, carol):
+    def is_in_force():
+        try:
+            user().call("Conversations/Create", kind="CONVERSATION_KIND_DIRECT", participants=[user().id])
+        except ApiError as error:
+            return error.reason == "NOT_A_CONTACT"
+        return False
+
+    befriend(ann, bob)
+    policy(directMessages="REACH_CONTACTS")
+    until(is_in_force)
+    client, contact, stranger = ann.connect(), bob.connect(), carol.connect()
+    assert condition(stranger.iq("get", QUERY, client.jid)) == "service-unavailable"
+    contact.send(f"<iq type='get' id='q' to='{client.jid}'>{QUERY}</iq>")
+    client.expect("iq[@id='q']")
+    client.absent(f"iq[@from='{stranger.jid}']")
 
 
 def test_an_oversized_iq_is_refused(ann, bob):

@@ -133,6 +133,7 @@ pub(crate) async fn update(session: &Arc<Session>, update: &Update) -> Result<()
         Output::Ended { conversation, .. } => {
             if let Some(user) = partner(session, conversation) {
                 Box::pin(roster::check_partner(session, conversation, user)).await?;
+                watch::restart_if_watched(session, user);
             }
         }
         Output::Contacts(_) => {

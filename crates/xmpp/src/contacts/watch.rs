@@ -131,6 +131,14 @@ pub(super) fn changed(session: &Session, users: &[UserPresence]) {
     }
 }
 
+/// A user may no longer be visible. A running watch would end silently for that; a new one reports its refusal.
+pub(super) fn restart_if_watched(session: &Session, user: &str) {
+    let selection = &session.contacts.lock().watch.selection;
+    if selection.users.iter().any(|watched| watched == user) {
+        session.device.lock().watch_presence(selection.request());
+    }
+}
+
 async fn is_allowed(session: &Session, selection: &Selection) -> Result<bool, Refusal> {
     match call::<presence::Get>(session, selection.request()).await {
         Err(refusal) if refusal.retryable => Err(refusal),
@@ -152,7 +160,9 @@ pub(super) async fn narrow(session: &Session) -> Result<(), Refusal> {
     while let Some(users) = unchecked.pop() {
         if is_allowed(session, &Selection { users: users.to_vec(), rooms: Vec::new() }).await? {
             allowed.users.extend_from_slice(users);
-        } else if users.len() > 1 {
+        } else if let [user] = users {
+            directed::went_offline(session, &mut session.contacts.lock().directed, user);
+        } else if !users.is_empty() {
             unchecked.extend(<[_; 2]>::from(users.split_at(users.len() / 2)));
         }
     }
