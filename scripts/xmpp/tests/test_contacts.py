@@ -99,7 +99,9 @@ def test_the_roster_has_contacts_requests_and_partners_with_their_names(user, an
     member.say(member.group(ann), "hi")
     until(lambda: asking.id in contacts(ann))
     client = ann.connect()
-    items = {it.get("jid"): (it.get("subscription"), it.get("ask"), it.get("name")) for it in client.roster.iter("item")}
+    items = {
+        it.get("jid"): (it.get("subscription"), it.get("ask"), it.get("name")) for it in client.roster.iter("item")
+    }
     assert items == {
         bob.jid: ("both", None, "Bob <&'>"),
         asked.jid: ("none", "subscribe", None),
@@ -439,7 +441,9 @@ def test_a_forged_signal_cannot_pose_as_the_server_or_as_a_message(cluster, ann,
     bob.say(group, "hi")
     client.expect("message/body[.='hi']")
     pushed_roster = f"<query xmlns='jabber:iq:roster'><item jid='evil@{cluster.domain}'/></query>"
-    forwarded = "<forwarded xmlns='urn:xmpp:forward:0'><message xmlns='jabber:client'><body>x</body></message></forwarded>"
+    forwarded = (
+        "<forwarded xmlns='urn:xmpp:forward:0'><message xmlns='jabber:client'><body>x</body></message></forwarded>"
+    )
     for xml in [
         f"<iq xmlns='jabber:client' id='forged' type='set'>{pushed_roster}</iq>",
         f"<iq xmlns='jabber:client' id='forged' type='set'>{blocking('unblock')}</iq>",
