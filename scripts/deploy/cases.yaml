@@ -63,7 +63,7 @@ good:
       enabled: true
       domains: { chat.example: my-app, im.shop.example: shop }
       service: { type: LoadBalancer, tlsPort: 443, nodePort: 30222, externalTrafficPolicy: Local, loadBalancerSourceRanges: [10.0.0.0/8] }
-      settings: { max_stanza_bytes: 1048576, resume_timeout_ms: 1200000 }
+      settings: { max_stanza_bytes: 1048576, resume_timeout_ms: 1200000, failed_logins_per_minute: 50 }
   XMPP by WebSocket alone: &xmpp-websocket
     xmpp: { enabled: true, domains: { chat.example: my-app }, service: { port: 0, tlsPort: 0 } }
   search in OpenSearch: &opensearch

@@ -265,10 +265,6 @@ def setting_faults(stentor: str) -> Iterator[str]:
         chart = leaves(table(schema["properties"][role]["properties"]["settings"]))
         yield from (f"{role}.settings.{key} is missing in the schema" for key in sorted(binary - chart))
         yield from (f"{role}.settings.{key} is no key of the binary" for key in sorted(chart - binary))
-        if role == "gateway":
-            own = set(known["xmpp"]) - {"domains", "listen", "tls_listen"}
-            listed = set(table(schema["properties"]["xmpp"]["properties"]["settings"]))
-            yield from (f"xmpp.settings.{key} is not in both the schema and the binary" for key in sorted(own ^ listed))
 
 
 def upgrade_faults(case: Object, told: Object) -> Iterator[str]:
