@@ -178,7 +178,7 @@ install_swift() {
 }
 
 prints_example() {
-  in_root env "$@" consumer/.build/debug/Example | tee /dev/stderr | grep -x 'ann: Hello 👋 @bob, with @bob marked' >/dev/null
+  in_root env "$@" timeout 180 consumer/.build/debug/Example | diff - <(example text)
 }
 
 swift() {
@@ -203,6 +203,10 @@ swift() {
   field() { python3 -c "import json, sys; c = json.load(sys.stdin); print($1)" <"$STENTOR_DIR/cluster.json"; }
   cp "$(field 'c["ca"]')" "$scratch/ca.pem"
   settings=(CA=ca.pem "GATEWAY=$(field 'next(n["quic"] for n in c["nodes"] if n["role"] == "gateway")')")
+  # A device can register only with a provider that the app has. Its address stays on this machine.
+  openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out "$scratch/AuthKey_KEY1234567.p8"
+  "$stentor" admin push set-apns "$scratch/AuthKey_KEY1234567.p8" --team-id TEAM123456 --topic org.example.chat \
+    --url "https://${settings[1]#GATEWAY=}" >/dev/null
   step "Swift example" prints_example "${settings[@]}" "TOKEN=$("$stentor" token --user ann --device phone)"
   for user in carol dave; do settings+=("TOKEN_$user=$("$stentor" token --user "$user" --device phone)"); done
   step "Swift checks" in_root env "${settings[@]}" timeout 180 consumer/.build/debug/Checks

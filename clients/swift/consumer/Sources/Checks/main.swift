@@ -60,6 +60,7 @@ func exchange(_ carol: StentorClient, _ dave: StentorClient) async throws -> Str
   }
   try await dave.registerPush(deviceToken: Data(repeating: 0x0a, count: 32), sandbox: true)
   same(try await dave.call("Push/GetSettings").contains("PUSH_PROVIDER_APNS"), true)
+  try await dave.unregisterPush()
   return chat
 }
 

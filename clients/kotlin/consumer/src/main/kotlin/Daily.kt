@@ -104,10 +104,10 @@ private suspend fun signals(carol: StentorClient, dave: StentorClient, tea: Stri
     carol.setPresence(PresenceState.BUSY, "at tea")
     same(busy.await().users.single { it.user == "carol" }.text, "at tea")
 
-    dave.registerPush(PushProvider.FCM, "a-token", "Europe/Berlin")
+    dave.registerPush(PushProvider.APNS, "0a".repeat(32), "Europe/Berlin")
     check("Europe/Berlin" in dave.call("Push/GetSettings"))
     dave.unregisterPush()
-    check("PUSH_PROVIDER_FCM" !in dave.call("Push/GetSettings"))
+    check("Europe/Berlin" !in dave.call("Push/GetSettings"))
 }
 
 private suspend fun files(carol: StentorClient, dave: StentorClient, tea: String) {

@@ -60,7 +60,7 @@ suspend fun calls() = open("ann_kotlin").use { client ->
     }
 }
 
-fun main(arguments: Array<String>) = runBlocking {
+fun main(arguments: Array<String>): Unit = runBlocking {
     when (arguments.single()) {
         "calls" -> calls()
         "daily" -> daily()
