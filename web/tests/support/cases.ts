@@ -40,6 +40,7 @@ export async function runCases(
   way: string,
   ofHttp: RegExp,
   byDevice: (call: string, request: JsonObject) => Promise<JsonValue>,
+  skips: (it: Case) => boolean = () => false,
 ): Promise<number> {
   const cases: Case[] = JSON.parse(
     readFileSync(process.env.STENTOR_CASES ?? "cases.json", "utf8").replaceAll("$c", `of-${way}`),
@@ -50,7 +51,7 @@ export async function runCases(
   const wrong: string[] = [];
   const unavailable = new Set<JsonObject>();
   let byDeviceCount = 0;
-  for (const { call: whole, request, answer: wanted, isEventual } of cases) {
+  for (const { call: whole, request, answer: wanted, isEventual } of cases.filter((it) => !skips(it))) {
     const [call = "", who = ofHttp.test(call) ? "ann" : undefined] = whole.split(":").reverse();
     const ask = (): Promise<JsonValue> => (who ? byHttp(url, tokens[who], call, request) : byDevice(call, request));
     const until = Date.now() + 15_000;
