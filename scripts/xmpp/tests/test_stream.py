@@ -211,7 +211,10 @@ def test_an_admins_token_has_only_its_users_rights(cluster, ann, bob, carol):
     group = bob.group(carol)
     room = cluster.room(group)
     client = ann.connect(password=ann.token(adm=True))
-    archive, members = "<query xmlns='urn:xmpp:mam:2'/>", f"<query xmlns='{MUC_ADMIN}'><item affiliation='owner'/></query>"
+    archive, members = (
+        "<query xmlns='urn:xmpp:mam:2'/>",
+        f"<query xmlns='{MUC_ADMIN}'><item affiliation='owner'/></query>",
+    )
     assert [client.iq(*request, room).get("type") for request in [("set", archive), ("get", members)]] == ["error"] * 2
     assert cluster.call(ann.token(adm=True), "Conversations/ListParticipants", conversation=group)["participants"]
 
