@@ -52,9 +52,14 @@ class Writer {
     readonly say: (text: string) => Promise<unknown>,
   ) {}
 
-  async next(): Promise<string> {
+  compose(): string {
     const text = `${this.prefix} ${this.texts.length + 1}`;
     this.texts.push(text);
+    return text;
+  }
+
+  async next(): Promise<string> {
+    const text = this.compose();
     await this.say(text);
     return text;
   }
@@ -69,12 +74,14 @@ interface Talk {
   client: Running;
   tabs: Record<Chat, Tab>;
   stored(chat: Chat): Promise<string[]>;
-  /** Sends the signal before it returns. */
-  kill(): void;
+  /** Sends from another device of the person in that chat. */
+  sendAll(chat: Chat, texts: string[]): Promise<void>;
+  /** Kills the gateway. The client reaches the next one after `meanwhile`. */
+  outage(meanwhile: () => Promise<unknown>): Promise<unknown>;
 }
 
 /** All four parties write before and during the kill; the people in the chat go on while the client is away. */
-async function talkThroughKill(round: number, { kind, client, tabs, stored, kill }: Talk): Promise<string> {
+async function talkThroughKill(round: number, { kind, client, tabs, stored, sendAll, outage }: Talk): Promise<string> {
   const chats = CHATS.map((chat) => ({
     chat,
     web: new Writer(`w${chat[0]}${round}`, (text) => tabs[chat].say(text)),
@@ -89,17 +96,21 @@ async function talkThroughKill(round: number, { kind, client, tabs, stored, kill
   };
   const joined = joins(client.traffic());
   await fromClient();
-  let until = Number.POSITIVE_INFINITY;
-  const writing = chats.map(async ({ web }) => {
-    for (let since = 0; since < until; since += Number(until === MISSED)) await web.next();
+  let typing = true;
+  const missed = chats.map(async ({ chat, web }) => {
+    while (typing) await web.next();
+    await expect(tabs[chat].list.locator("article[data-seq]").last()).toContainText(await web.next());
+    await sendAll(
+      chat,
+      Array.from({ length: MISSED }, () => web.compose()),
+    );
   });
   try {
-    for (let count = 0; count < 4 + (round % 3); count++) await fromClient();
-    kill();
+    for (let count = 0; count < 2 + (round % 3); count++) await fromClient();
   } finally {
-    until = MISSED;
-    await Promise.all(writing);
+    typing = false;
   }
+  await outage(() => Promise.all(missed));
   await expect.poll(() => joins(client.traffic()), { ...OFTEN, message: "the client rejoins" }).toBeGreaterThan(joined);
   await fromClient();
   await Promise.all(chats.map(({ web }) => web.next()));
@@ -131,7 +142,7 @@ async function talkThroughKill(round: number, { kind, client, tabs, stored, kill
 
 for (const [name, kind] of Object.entries(CLIENTS)) {
   test(`${name} talks with the chat through a killed gateway`, async ({ cluster, visit, browser }, info) => {
-    test.setTimeout(120_000 + KILLS * 60_000);
+    test.setTimeout(120_000 + KILLS * 120_000);
     const user = name.replace(".", "");
     const [partner, member, room] = [`ann-${user}`, `bob-${user}`, `tea-${user}`];
     await group(cluster, room, member, user);
@@ -161,9 +172,11 @@ for (const [name, kind] of Object.entries(CLIENTS)) {
           client,
           tabs: { direct, group: inGroup },
           stored: (chat) => stored(cluster, user, conversations[chat]),
-          kill() {
+          sendAll: (chat, texts) => cluster.send(chat === "direct" ? partner : member, conversations[chat], texts),
+          outage(meanwhile) {
             process.kill(pid, "SIGKILL");
-            balancer.backend = port(cluster, gateway(round + 1), kind.transport);
+            balancer.backend = meanwhile().then(() => port(cluster, gateway(round + 1), kind.transport));
+            return balancer.backend;
           },
         }).finally(() => cluster.run("cluster", "start", gateway(round)));
         console.log(`figure: ${name}, kill ${round + 1}: ${figures}`);

@@ -185,7 +185,7 @@ def advertised(user, other):
     """The features that a client discovers, by the kind of entity."""
     cluster = user.cluster
     room = cluster.room(user.group(other))
-    user.direct(other)
+    user.say(user.direct(other), "hello")
     other.connect()
     client = user.connect()
     contact = client.expect("presence", where=lambda it: it.get("from").startswith(f"{other.jid}/")).get("from")

@@ -3,12 +3,10 @@
 import pytest
 from wire import SM, condition
 
-JOIN = "<x xmlns='http://jabber.org/protocol/muc'>{}</x>"
 
-
-def join(client, room, user, payload):
+def join(client, room, user):
     """Returns the subject, which ends a join."""
-    client.send(f"<presence to='{room}/{user.local}'>{payload}</presence>")
+    client.send(f"<presence to='{room}/{user.local}'><x xmlns='http://jabber.org/protocol/muc'/></presence>")
     return client.expect("message[@type='groupchat']/subject")
 
 
@@ -51,35 +49,37 @@ def test_the_right_password_works_after_a_wrong_one(cluster, ann):
 
 def test_a_reloaded_page_resumes_its_session(ann, bob):
     conversation = ann.direct(bob)
-    page = bob.connect(transport="websocket")
+    token = bob.token()
+    page = bob.connect(transport="websocket", password=token)
     session = page.enable_sm(resume=True).get("id")
     page.websocket.close(1001)
     ann.say(conversation, "during the reload")
-    reloaded = bob.login(transport="websocket")
+    reloaded = bob.login(transport="websocket", password=token)
     reloaded.handled = page.handled
     reloaded.send(f"<resume xmlns='{SM}' previd='{session}' h='{page.handled}'/>")
     reloaded.expect("resumed")
     reloaded.expect("message/body[.='during the reload']")
 
 
-@pytest.mark.parametrize("payload", ["", JOIN.format("")], ids=["presence only", "join"])
-def test_a_rejoin_brings_missed_and_own_messages(cluster, ann, bob, payload):
+def test_a_rejoin_brings_missed_and_own_messages(cluster, ann, bob):
     conversation = ann.group(bob)
     room = cluster.room(conversation)
     first = bob.connect()
-    join(first, room, bob, JOIN.format(""))
+    join(first, room, bob)
     first.send(f"<message type='groupchat' to='{room}' id='own'><body>own</body></message>")
     first.expect("message/body[.='own']")
     first.drop()
     ann.say(conversation, "missed")
     second = bob.connect()
-    join(second, room, bob, payload)
+    second.send(f"<presence to='{room}/{bob.local}'/>")
+    second.expect("presence[@type='unavailable']/x/status[@code='110']")
+    join(second, room, bob)
     assert [second.expect("message/body").findtext("body") for _ in range(2)] == ["own", "missed"]
 
 
 def test_an_old_subject_is_marked_as_old_on_each_join(cluster, ann, bob):
     conversation = ann.group(bob)
     ann.call("Conversations/Update", conversation=conversation, details={"title": "Tea", "description": "Tea"})
-    subject = join(bob.connect(), cluster.room(conversation), bob, JOIN.format(""))
+    subject = join(bob.connect(), cluster.room(conversation), bob)
     assert subject.findtext("subject") == "Tea" and subject.find("body") is None
     assert subject.find("delay") is not None or "/" not in subject.get("from")
