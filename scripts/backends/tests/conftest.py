@@ -88,9 +88,19 @@ def cluster(tmp_path_factory):
 
 @pytest.fixture(scope="session")
 def sdks(cluster):
-    with contextlib.ExitStack() as stack:
-        drivers = {name: stack.enter_context(contextlib.closing(Driver(name))) for name in LANGUAGES}
-        yield {name: Sdk(cluster, name, driver) for name, driver in drivers.items()}
+    sdks = {name: Sdk(cluster, name, Driver(name)) for name in LANGUAGES}
+    yield sdks
+    for sdk in sdks.values():
+        sdk.driver.close()
+
+
+@pytest.fixture(autouse=True)
+def idle_drivers(sdks):
+    """A failed test can leave a driver in the middle of a command."""
+    for sdk in sdks.values():
+        if sdk.driver.unanswered:
+            sdk.driver.close()
+            sdk.driver = Driver(sdk.language)
 
 
 @pytest.fixture(params=LANGUAGES)

@@ -14,7 +14,7 @@ from pathlib import Path
 
 LANGUAGES = ["go", "python", "asyncio", "node"]
 PROJECTS = Path(os.environ["STENTOR_PROJECTS"])
-TIMEOUT_S = 60
+TIMEOUT_S = int(os.environ.get("BACKENDS_TIMEOUT_S", "60"))
 
 
 def command_of(language):
@@ -58,14 +58,16 @@ class Process:
 class Driver(Process):
     def __init__(self, language):
         super().__init__(command_of(language))
-        self.items, self.recovered = [], []
+        self.items, self.recovered, self.unanswered = [], [], 0
 
     def begin(self, op, **fields):
         print(json.dumps({"op": op, **fields}), file=self.child.stdin, flush=True)
+        self.unanswered += 1
         return self
 
     def _next(self):
         line = json.loads(self.line())
+        self.unanswered -= "error" in line or "result" in line
         if "error" in line:
             raise Failure(line["error"])
         if "item" in line:

@@ -17,6 +17,7 @@ from ._errors import StentorError
 Request = TypeVar("Request", bound=Message)
 Response = TypeVar("Response", bound=Message)
 
+_MAX_REQUEST_BYTES = 4 << 20
 _MIN_ATTEMPT_S = 10
 _FIRST_BACKOFF_S, _MAX_BACKOFF_S = 0.05, 2
 # Retryable only with another send number.
@@ -141,7 +142,11 @@ class Call(Generic[Request, Response]):
 
     @property
     def request(self) -> bytes:
-        return bytes(self._request.SerializeToString())
+        encoded: bytes = self._request.SerializeToString()
+        # By gRPC, the server's refusal would look like a lost connection.
+        if len(encoded) > _MAX_REQUEST_BYTES:
+            raise StentorError("BODY_TOO_LARGE", f"the request has {len(encoded)} bytes; the limit is 4 MiB")
+        return encoded
 
     @property
     def attempt_timeout(self) -> float:
