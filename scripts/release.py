@@ -137,13 +137,15 @@ def chart_archive(out: Path) -> None:
 
 
 def sdk_archives(out: Path) -> Path:
-    """Writes those of TypeScript, of the proto files and of Rust, and returns the last."""
+    """Writes those of all SDKs and of the proto files, and returns that of Rust."""
     # npm packs a licence only from the package's own folder.
     licence = Path(shutil.copy(ROOT / "LICENSE", ROOT / "clients/web"))
     try:
         run("scripts/web.sh", "npm", "pack", "--workspace", "clients/web", "--pack-destination", out)
     finally:
         licence.unlink()
+    run("scripts/backends.sh", "package", out)
+    run("scripts/phones.sh", "package", out)
     protos = tracked("proto/proto/stentor/v1", "LICENSE", below="proto/proto/")
     pack(out / f"stentor-proto-{VERSION}.tar.gz", f"stentor-proto-{VERSION}", protos)
     # The SDK's crates inherit from the workspace, and the client's build reads the proto files of its neighbour.

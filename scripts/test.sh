@@ -70,6 +70,8 @@ if stage build cargo_test --no-run; then
   stage "doc tests" scripts/cargo.sh test --doc
   stage demo demo
   stage "other languages" scripts/clients.sh
+  stage "backend SDKs" scripts/backends.sh test
+  stage XMPP scripts/xmpp.sh scenarios
   stage "OpenID Connect" scripts/oidc.sh
   stage "released programs" scripts/released.sh
   stage "TypeScript and browser" scripts/web.sh test

@@ -182,7 +182,7 @@ impl Peer for Bare {
                         echo.once(&frame(GREETING_BYTES)).await?;
                         Ok(echo)
                     };
-                    idle::hold(&self.servers, connections, timing, greeted).await
+                    idle::hold(&Gauge::of(&self.servers), connections, timing, greeted).await
                 }
                 _ => Err(PeerError::unable("bare QUIC", load)),
             }

@@ -4,41 +4,23 @@
 use std::{
     path::{Path, PathBuf},
     process::Command,
-    sync::Arc,
-    time::{Duration, Instant},
 };
 
-use futures_util::{StreamExt, TryStreamExt, future::LocalBoxFuture, future::try_join, stream};
+use futures_util::future::LocalBoxFuture;
 use tempfile::TempDir;
-use tokio::{runtime::Handle, time::timeout};
-use tokio_xmpp::{
-    Client, Event, Stanza,
-    connect::DnsConfig,
-    jid::{FullJid, Jid},
-    parsers::message::{Lang, Message, MessageType},
-    parsers::presence::{Presence, Type},
-    xmlstream::Timeouts,
-};
+use tokio_xmpp::{Client, connect::DnsConfig, xmlstream::Timeouts};
 
 use super::{
-    Gauge, Load, MESSAGE_BYTES, Peer, PeerError, idle,
+    Gauge, Load, Peer, PeerError, idle,
     server::{Server, folder, free_ports, local, need, write},
+    xmpp::{self, Chat},
 };
-use crate::{Outcome, Timing, meter::Meters, scenario::Stop};
+use crate::{Outcome, Timing};
 
 /// Where Debian puts its code.
 const CODE: &str = "/usr/lib";
 /// Where Debian puts the libraries of Erlang.
 const LIBRARIES: &str = "/usr/lib/erlang/lib";
-const CONNECTING: usize = 8;
-/// A login that takes longer has failed.
-const ONLINE_WITHIN: Duration = Duration::from_secs(20);
-/// Now and then it never answers one of many that come at once.
-const ATTEMPTS: usize = 3;
-/// A message that takes longer is lost.
-const ARRIVES_WITHIN: Duration = Duration::from_secs(30);
-/// The end of a session is not waited for longer.
-const LEAVES_WITHIN: Duration = Duration::from_secs(5);
 
 /// A server that runs.
 #[derive(Debug)]
@@ -68,23 +50,6 @@ fn has_sqlite() -> bool {
     libraries.map(|library| library.file_name()).any(|name| name.to_string_lossy().starts_with("p1_sqlite3"))
 }
 
-/// A client that takes its leave: dropped without, its own task panics, and it connects again and again.
-struct XmppSession(Option<Client>);
-
-impl XmppSession {
-    fn client(&mut self) -> Result<&mut Client, PeerError> {
-        self.0.as_mut().ok_or_else(|| PeerError::failed("use a session", "it has ended"))
-    }
-}
-
-impl Drop for XmppSession {
-    fn drop(&mut self) {
-        if let (Some(client), Ok(runtime)) = (self.0.take(), Handle::try_current()) {
-            runtime.spawn(async move { drop(timeout(LEAVES_WITHIN, client.send_end()).await) });
-        }
-    }
-}
-
 impl Ejabberd {
     /// Starts one server; `archive` keeps every message for both sides before it goes on.
     pub async fn start(archive: bool) -> Result<Self, PeerError> {
@@ -108,97 +73,9 @@ impl Ejabberd {
         Ok(Self { servers: [server], port, runs: 0, _folder: dir })
     }
 
-    /// A session that the server delivers to.
-    async fn online(&self, name: &str) -> Result<XmppSession, PeerError> {
-        for _ in 0..ATTEMPTS {
-            if let Ok(online) = timeout(ONLINE_WITHIN, self.log_in(name)).await {
-                return online;
-            }
-        }
-        Err(PeerError::failed(format!("log {name} in"), "no answer"))
-    }
-
-    async fn log_in(&self, name: &str) -> Result<XmppSession, PeerError> {
-        let failed = |why: String| PeerError::failed(format!("log {name} in"), why);
-        let jid: FullJid = format!("{name}@localhost/phone").parse().map_err(|error| failed(format!("{error}")))?;
+    fn client(&self, name: &str) -> Result<Client, PeerError> {
         let address = DnsConfig::addr(&local(self.port).to_string());
-        let mut session = XmppSession(Some(Client::new_plaintext(jid, "any", address, Timeouts::default())));
-        let client = session.client()?;
-        loop {
-            match client.next().await {
-                Some(Event::Online { .. }) => {
-                    let available = client.send_stanza(Presence::new(Type::None).into()).await;
-                    available.map_err(|error| failed(error.to_string()))?;
-                }
-                // Its own presence comes back: before that, messages for it are dropped.
-                Some(Event::Stanza(Stanza::Presence(_))) => return Ok(session),
-                Some(Event::Stanza(_)) => {}
-                Some(Event::Disconnected(error)) => return Err(failed(error.to_string())),
-                None => return Err(failed("the connection ended".into())),
-            }
-        }
-    }
-
-    async fn chat(&self, run: &str, pairs: usize, timing: Timing) -> Result<Outcome, PeerError> {
-        let connected = stream::iter(0..pairs).map(|n| async move {
-            let (one, other) = (format!("{run}-{n}-a"), format!("{run}-{n}-b"));
-            try_join(self.online(&one), self.online(&other)).await
-        });
-        let connected: Vec<_> = connected.buffered(CONNECTING).try_collect().await?;
-        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
-        let tasks: Vec<_> = connected
-            .into_iter()
-            .enumerate()
-            .map(|(n, (one, other))| tokio::spawn(talk(n, one, other, Arc::clone(&meters), stop.clone())))
-            .collect();
-        let outcome = Gauge::of(&self.servers).measure(timing, &meters).await;
-        stop.now();
-        for task in tasks {
-            task.await.map_err(|error| PeerError::failed("chat", error))??;
-        }
-        outcome
-    }
-}
-
-/// One says something, and when the other has it, answers. Each message that arrived counts.
-async fn talk(
-    n: usize,
-    one: XmppSession,
-    other: XmppSession,
-    meters: Arc<Meters>,
-    stop: Stop,
-) -> Result<(), PeerError> {
-    let (mut from, mut to) = (one, other);
-    let mut body = "*".repeat(MESSAGE_BYTES);
-    while !stop.is_set() {
-        let began = Instant::now();
-        let address: Option<Jid> = to.client()?.bound_jid().cloned().map(Into::into);
-        let mut message = Message::new_with_type(MessageType::Chat, address);
-        message.bodies.insert(Lang::default(), std::mem::take(&mut body));
-        from.client()?.send_stanza(message.into()).await.map_err(|error| PeerError::failed("send", error))?;
-        body = timeout(ARRIVES_WITHIN, next_body(to.client()?))
-            .await
-            .map_err(|_| PeerError::failed("deliver a message", "it did not come"))??;
-        meters.units.note_one(n, began.elapsed());
-        std::mem::swap(&mut from, &mut to);
-    }
-    Ok(())
-}
-
-async fn next_body(client: &mut Client) -> Result<String, PeerError> {
-    loop {
-        match client.next().await {
-            Some(Event::Stanza(Stanza::Message(message))) => match (message.type_, message.bodies.into_values().next())
-            {
-                (MessageType::Error, _) => return Err(PeerError::failed("deliver a message", "it was refused")),
-                // The server adds the language of the stream.
-                (_, Some(body)) => return Ok(body),
-                (_, None) => {}
-            },
-            Some(Event::Disconnected(error)) => return Err(PeerError::failed("stay connected", error)),
-            Some(_) => {}
-            None => return Err(PeerError::failed("stay connected", "the connection ended")),
-        }
+        Ok(Client::new_plaintext(xmpp::jid(name)?, "any", address, Timeouts::default()))
     }
 }
 
@@ -222,17 +99,13 @@ impl Peer for Ejabberd {
         Box::pin(async move {
             self.servers.iter_mut().try_for_each(Server::lives)?;
             self.runs += 1;
-            let run = format!("run{}", self.runs);
+            let (server, run) = (&*self, &format!("run{}", self.runs));
+            let online = |n| xmpp::online(move || server.client(&format!("{run}-{n}")));
             match *load {
-                Load::Chat { pairs } => self.chat(&run, pairs, timing).await,
-                Load::Idle { connections } => {
-                    let server = &*self;
-                    let online = |n| {
-                        let name = format!("{run}-{n}");
-                        async move { server.online(&name).await }
-                    };
-                    idle::hold(&server.servers, connections, timing, online).await
+                Load::Chat { pairs } => {
+                    Chat::connect(pairs, online).await?.run(&Gauge::of(&self.servers), timing).await
                 }
+                Load::Idle { connections } => idle::hold(&Gauge::of(&self.servers), connections, timing, online).await,
                 _ => Err(PeerError::unable("ejabberd", load)),
             }
         })

@@ -10,7 +10,7 @@ use tokio::time::sleep;
 
 use super::{PeerError, server::Server};
 use crate::{
-    BenchError, Outcome, Spent, Timing, Usage,
+    BenchError, Outcome, Spent, Target, Timing, Usage,
     fsyncs::Fsyncs,
     measure::Cost,
     meter::Meters,
@@ -38,6 +38,16 @@ impl Gauge {
     /// Of these servers.
     pub(crate) fn of(servers: &[Server]) -> Self {
         Self { processes: servers.iter().map(|server| (server.name().to_owned(), server.pid())).collect() }
+    }
+
+    /// Of all nodes of our cluster.
+    pub(crate) fn of_cluster(target: &Target) -> Self {
+        Self { processes: target.nodes().iter().filter_map(|node| Some((node.name.clone(), node.pid?))).collect() }
+    }
+
+    /// The anonymous memory of all processes.
+    pub(crate) fn anonymous_kib(&self) -> Result<u64, PeerError> {
+        Ok(self.now()?.servers.iter().map(|usage| usage.anonymous_kib).sum())
     }
 
     /// Lets a load that was measured run on while its fsyncs are counted, where that is allowed: every call into the kernel

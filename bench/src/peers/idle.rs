@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use tokio::time::sleep;
 
-use super::{PeerError, server::Server};
-use crate::{BenchError, Histogram, Outcome, Timing, Usage};
+use super::{Gauge, PeerError};
+use crate::{Histogram, Outcome, Timing};
 
 /// Connections that are made at the same time.
 const CONNECTING: usize = 16;
@@ -20,7 +20,7 @@ pub(crate) const BYTES: &str = "bytes_per_connection";
 
 /// Makes connections, waits for memory to settle, and gives them up.
 pub(crate) async fn hold<C, F>(
-    servers: &[Server],
+    servers: &Gauge,
     connections: usize,
     timing: Timing,
     connect: impl Fn(usize) -> F,
@@ -52,23 +52,15 @@ where
     Ok(outcome)
 }
 
-async fn settled(servers: &[Server]) -> Result<u64, PeerError> {
+async fn settled(servers: &Gauge) -> Result<u64, PeerError> {
     let deadline = Instant::now() + SETTLED_WITHIN;
-    let mut memory = anonymous_kib(servers)?;
+    let mut memory = servers.anonymous_kib()?;
     loop {
         sleep(STILL_FOR).await;
-        let now = anonymous_kib(servers)?;
+        let now = servers.anonymous_kib()?;
         if now == memory || Instant::now() > deadline {
             return Ok(now);
         }
         memory = now;
     }
-}
-
-fn anonymous_kib(servers: &[Server]) -> Result<u64, PeerError> {
-    let of = |server: &Server| {
-        let usage = Usage::of(server.pid()).map_err(BenchError::io("read a server's memory"))?;
-        Ok(usage.anonymous_kib)
-    };
-    servers.iter().map(of).sum()
 }

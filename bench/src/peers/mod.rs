@@ -18,6 +18,7 @@ mod settled;
 mod spread;
 pub mod table;
 pub mod works;
+mod xmpp;
 
 use futures_util::future::LocalBoxFuture;
 use serde::{Deserialize, Serialize};

@@ -8,7 +8,7 @@ use tempfile::TempDir;
 use tokio::task::JoinSet;
 
 use super::{
-    Load, Peer, PeerError, idle,
+    Gauge, Load, Peer, PeerError, idle,
     server::{Server, folder, free_ports, need, write},
 };
 use crate::{Outcome, Timing};
@@ -56,7 +56,9 @@ impl Peer for Mosquitto {
     fn run<'a>(&'a mut self, load: &'a Load, timing: Timing) -> LocalBoxFuture<'a, Result<Outcome, PeerError>> {
         Box::pin(async move {
             match *load {
-                Load::Idle { connections } => idle::hold(&self.servers, connections, timing, |n| self.connect(n)).await,
+                Load::Idle { connections } => {
+                    idle::hold(&Gauge::of(&self.servers), connections, timing, |n| self.connect(n)).await
+                }
                 _ => Err(PeerError::unable("mosquitto", load)),
             }
         })

@@ -12,7 +12,7 @@ use futures_util::{StreamExt, TryStreamExt, future::LocalBoxFuture, stream};
 use stentor_client::{Client, ConversationId, Create, From, Incoming, Message};
 use tokio::time::timeout;
 
-use super::{FLOOD_WINDOW, Load, MESSAGE_BYTES, Peer, PeerError, idle, parked, settled};
+use super::{FLOOD_WINDOW, Gauge, Load, MESSAGE_BYTES, Peer, PeerError, idle, parked, settled, xmpp};
 use crate::{
     BenchError, Local, Observer, Outcome, Pace, Size, Target, Timing,
     body::{Bodies, BodySize},
@@ -46,6 +46,8 @@ pub enum Door {
     Sessions,
     /// The send stream of the brokers' gRPC API.
     Api,
+    /// XMPP at the gateway, with the client that ejabberd gets.
+    Xmpp,
 }
 
 /// A cluster that runs.
@@ -63,7 +65,8 @@ pub struct Ours {
 impl Ours {
     /// Starts three brokers and a gateway with so many data shards.
     pub async fn start(binary: &Path, shards: u32, door: Door) -> Result<Self, PeerError> {
-        let local = Local::start(binary, Size { brokers: 3, gateways: 1, shards }).await?;
+        let flags: &[&str] = if door == Door::Xmpp { &["--xmpp"] } else { &[] };
+        let local = Local::start_with(binary, Size { brokers: 3, gateways: 1, shards }, flags).await?;
         let target = local.target()?;
         Ok(Self { local, target, shards, door, kept: None })
     }
@@ -96,6 +99,24 @@ impl Ours {
                 let mut load = ApiLoad::prepare(&self.target, &settings, Self::bodies()).await?;
                 self.measure(&mut load, Pace::Closed, timing).await
             }
+            Door::Xmpp => Err(PeerError::Unable("XMPP has no window of sends".into())),
+        }
+    }
+
+    /// CPU and memory are those of all four processes.
+    async fn by_xmpp(&self, load: &Load, timing: Timing) -> Result<Outcome, PeerError> {
+        let (target, gauge) = (&self.target, Gauge::of_cluster(&self.target));
+        let online = |n| xmpp::online(move || xmpp::our_client(target, n));
+        match *load {
+            Load::Chat { pairs } => {
+                let chat = xmpp::Chat::connect(pairs, online).await?;
+                settled::settle(target, self.shards).await?;
+                let mut outcome = chat.run(&gauge, timing).await?;
+                settled::charge(&mut outcome, timing, &settled::settle(target, self.shards).await?);
+                Ok(outcome)
+            }
+            Load::Idle { connections } => idle::hold(&gauge, connections, timing, online).await,
+            _ => Err(PeerError::unable("XMPP", load)),
         }
     }
 
@@ -256,6 +277,9 @@ impl Peer for Ours {
         Box::pin(async move {
             let timing = Timing { repeats: 1, ..timing };
             self.target = self.local.target()?;
+            if self.door == Door::Xmpp {
+                return self.by_xmpp(load, timing).await;
+            }
             let one = FanoutSettings { body: BodySize::Bytes(MESSAGE_BYTES), ..FanoutSettings::default() };
             let outcomes = match *load {
                 Load::Append { conversations, window } => self.append((conversations, window, 1), timing).await?,

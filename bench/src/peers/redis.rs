@@ -157,7 +157,7 @@ impl Peer for Redis {
                 Load::Idle { connections } => {
                     let connect =
                         |_| async { self.client.get_async_pubsub().await.map_err(failed("connect to Redis")) };
-                    idle::hold(&self.servers, connections, timing, connect).await
+                    idle::hold(&Gauge::of(&self.servers), connections, timing, connect).await
                 }
                 _ => Err(PeerError::unable("Redis", load)),
             }

@@ -194,7 +194,7 @@ impl Work {
 /// All works, in the order of the table. `shards` is for those without a number of their own.
 pub fn all(shards: u32) -> Vec<Work> {
     let mut works =
-        [one_conversation(), many_conversations(), steady(), deliveries(), baselines(), ourselves()].concat();
+        [one_conversation(), many_conversations(), steady(), deliveries(), xmpp(), baselines(), ourselves()].concat();
     works.iter_mut().filter(|work| work.shards == UNSET).for_each(|work| work.shards = shards);
     works
 }
@@ -276,6 +276,19 @@ fn deliveries() -> Vec<Work> {
             .beside(EjabberdArchive, &[Rate, Cpu, P99])
             .beside(Ejabberd, &[Rate, Cpu, P99]),
     ]
+}
+
+fn xmpp() -> Vec<Work> {
+    use Against::{Ejabberd, EjabberdArchive};
+    use Metric::{Cpu, IdleBytes, P99, Rate, ServerCpu};
+    let chat = work("xmpp-chat", "archived 1:1 chat by XMPP, 100 pairs", Load::Chat { pairs: 100 })
+        .beside(EjabberdArchive, &[Rate, Cpu, ServerCpu, P99])
+        .within(&[(Rate, Limit::AtLeast(5.0))])
+        .beside(Ejabberd, &[Rate, Cpu, P99]);
+    let idle = work("xmpp-idle", "idle XMPP connection, 1,000 of them", Load::Idle { connections: 1_000 })
+        .beside(Ejabberd, &[IdleBytes])
+        .within(&[(IdleBytes, Limit::AtMost(1.0))]);
+    [chat, idle].map(|work| Work { door: Door::Xmpp, ..work }).into()
 }
 
 fn baselines() -> Vec<Work> {

@@ -42,6 +42,11 @@ pub struct Local {
 impl Local {
     /// Starts one with the binary `stentor`; returns when all nodes are ready.
     pub async fn start(binary: &Path, size: Size) -> Result<Self, BenchError> {
+        Self::start_with(binary, size, &[]).await
+    }
+
+    /// The same with more flags of `cluster up`.
+    pub(crate) async fn start_with(binary: &Path, size: Size, flags: &[&str]) -> Result<Self, BenchError> {
         // Whose it is can be seen from outside.
         let prefix = format!("stentor-bench-{}-", std::process::id());
         let folder = tempfile::Builder::new().prefix(&prefix).tempdir();
@@ -53,7 +58,7 @@ impl Local {
         let numbers = [size.brokers, size.gateways, size.shards].map(|number| number.to_string());
         let [brokers, gateways, shards] = &numbers;
         let mut command = tokio::process::Command::from(local.command(&["cluster", "up", "--no-search"]));
-        command.args(["--brokers", brokers, "--gateways", gateways, "--shards", shards]);
+        command.args(["--brokers", brokers, "--gateways", gateways, "--shards", shards]).args(flags);
         command.stdout(Stdio::null()).stderr(said.try_clone().map_err(io)?);
         let starting = local.starting.insert(command.spawn().map_err(io)?);
         let ended = starting.wait().await.map_err(io)?;

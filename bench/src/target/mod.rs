@@ -64,6 +64,15 @@ pub struct Node {
     pub http: Option<SocketAddr>,
     /// A broker's data.
     pub data_dir: Option<PathBuf>,
+    /// A gateway's listeners for XMPP.
+    pub xmpp: Option<XmppListeners>,
+}
+
+/// Where XMPP clients connect.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct XmppListeners {
+    /// Direct TLS.
+    pub tls: SocketAddr,
 }
 
 impl Node {

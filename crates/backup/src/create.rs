@@ -25,7 +25,7 @@ use crate::{
     lineage::Lineage,
     manifest::{App, Cursor, Hex, Manifest, Piece, Shard, Totals, What},
     place::{BackupError, Place},
-    run::{Store, Writer, entity_of, parts_of},
+    run::{Store, Writer, entity_of, is_staged, parts_of},
 };
 
 /// Shards that are read at a time.
@@ -300,6 +300,7 @@ async fn full(
             let parts = parts_of(key).map_err(bad_rows)?;
             match parts.kind.policy().backup {
                 _ if unfinished.last().is_some_and(|entity| key.starts_with(&entity.0)) => {}
+                _ if is_staged(&parts) => {}
                 Backup::Events => {
                     let run = periods.next(first_stamp(key, value).map_err(bad_rows)?, now_ms);
                     let run = events.entry(run).or_insert_with(|| Writer::new(store, What::Events, shard, run));

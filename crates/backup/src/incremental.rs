@@ -26,7 +26,7 @@ use crate::{
     cutter::Rows,
     manifest::{Hex, Piece, What},
     place::BackupError,
-    run::{Patcher, Store, Writer, damaged, entity_of, parts_of},
+    run::{Patcher, Store, Writer, damaged, entity_of, is_staged, parts_of},
 };
 
 /// With more rewritten events than this, the shard is read whole instead: they are held in memory.
@@ -108,6 +108,7 @@ impl Changes<'_> {
         let entity = entity_of(key, &parts);
         match parts.kind.policy().backup {
             _ if self.unfinished.last().is_some_and(|unfinished| unfinished.0 == entity) => Ok(()),
+            _ if is_staged(&parts) => Ok(()),
             Backup::Events => self.block(entity, key, value).await,
             Backup::Rows => {
                 if let Row::Conversation(head) = Row::decode(key, value).map_err(|error| bad_rows(error.to_string()))? {

@@ -7,7 +7,10 @@ use std::{
 };
 
 use bytes::Bytes;
-use stentor_engine::key::{Kind, Parts};
+use stentor_engine::{
+    conversation::files::staging,
+    key::{Class, Kind, Parts},
+};
 use stentor_raft_store::{blocks, snapshot::rows_of};
 
 use crate::{
@@ -28,6 +31,11 @@ pub(crate) fn entity_of<'k>(key: &'k [u8], parts: &Parts<'_>) -> &'k [u8] {
 
 pub(crate) fn parts_of(key: &[u8]) -> Result<Parts<'_>, String> {
     Parts::of(key).ok_or_else(|| "a row has an invalid key".to_owned())
+}
+
+/// Whether a row belongs to staged uploads. Backups leave them out: they have no head, so their restore would never end.
+pub(crate) fn is_staged(parts: &Parts<'_>) -> bool {
+    parts.kind.class() == Some(Class::Conversation) && parts.id.starts_with(staging::PREFIX.as_bytes())
 }
 
 /// The error for rows of a backup that are not as expected.

@@ -39,7 +39,9 @@ pub fn beside(
         ready(upgrade(request, &origins, max_message_bytes, accepted.clone()).unwrap_or_else(Refused::into_response))
     };
     let router = routes.into_axum_router().route(PATH, get(connect));
-    Routes::from(router.route("/.well-known/host-meta", get(host_meta)).route("/.well-known/host-meta.json", get(host_meta)))
+    Routes::from(
+        router.route("/.well-known/host-meta", get(host_meta)).route("/.well-known/host-meta.json", get(host_meta)),
+    )
 }
 
 fn upgrade(
