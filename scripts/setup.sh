@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Makes sure that everything a build needs is there: cargo, a C++ compiler, libclang (for the bindings of RocksDB).
-# `setup.sh test` also looks for what the clients of the tests need: curl, Chromium, iproute2, and Python with its virtual environments.
+# `setup.sh test` also looks for what the clients of the tests need: curl, Chromium, iproute2, Java, and Python with its virtual environments.
 # coturn is not installed, since its package starts a server: the tests unpack it with coturn.sh.
 # Installs what is missing on Debian and its kin when run as root; otherwise names the packages and fails.
 # Must never touch anything when nothing is missing.
@@ -31,10 +31,12 @@ have_libclang || packages+=(libclang-dev clang)
 if [ "${1:-}" = test ]; then
   command -v curl >/dev/null || packages+=(curl ca-certificates)
   command -v chromium >/dev/null || packages+=(chromium fonts-dejavu-core)
+  command -v javac >/dev/null || packages+=(default-jdk-headless)
   PATH=$PATH:/usr/sbin:/sbin command -v ip >/dev/null || packages+=(iproute2)
 fi
 if [ "${1:-}" = test ] || [ "${1:-}" = verify ]; then
   python3 -c 'import ensurepip' 2>/dev/null || packages+=(python3-venv)
+  command -v mvn >/dev/null || packages+=(maven)
   command -v shellcheck >/dev/null || packages+=(shellcheck)
 fi
 [ ${#packages[@]} -eq 0 ] && exit 0

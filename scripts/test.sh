@@ -53,9 +53,9 @@ demo() {
   echo "$report"
 }
 
-# The tests often wait, so the lints and one more build use the idle CPU.
+# The tests often wait, so the lints and two more builds use the idle CPU.
 tests_and_lints() {
-  { nice -n 19 scripts/released.sh build; nice -n 19 scripts/verify.sh; } >"$lints" 2>&1 &
+  { nice -n 19 scripts/released.sh build; nice -n 19 scripts/phones.sh kotlin >/dev/null; nice -n 19 scripts/verify.sh; } >"$lints" 2>&1 &
   local job=$! status=0
   tests_in_parallel || status=1
   wait "$job" || status=1

@@ -21,5 +21,6 @@ step "format, lints and types of TypeScript" scripts/web.sh check
 step "WebAssembly module is current" scripts/wasm.sh check
 step "one feature set" scripts/features.sh
 scripts/lint-scripts.sh || failed=$((failed + 1))
+scripts/phones.sh check || failed=$((failed + 1))
 step dependencies scripts/deny.sh
 exit "$failed"
