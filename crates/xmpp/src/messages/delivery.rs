@@ -257,15 +257,21 @@ pub(super) async fn enter_room(
         stream.is_new = stream.given == 0;
     }
     let reconnected_at = with_stream(chat, |it| (!it.is_new && !it.was_joined).then_some(it.given)).flatten();
-    if limits.max_stanzas.is_some() || limits.max_chars.is_some() {
+    let just_now = || history::position_at(chat, session.environment.wall_ms().saturating_sub(IN_FLIGHT_MS));
+    // A client that wants no history reads the archive from its last message on, by its own clock. That can pass over
+    // what was in flight, so a short gap is delivered anyway.
+    if let Some(given) = reconnected_at.filter(|_| limits.max_stanzas == Some(0) || limits.max_chars == Some(0))
+        && just_now().await? <= given
+    {
+        occupants.into_iter().chain([subject]).for_each(|stanza| session.emit(stanza));
+        catch_up(chat, given, u64::MAX, false, &mut Vec::new()).await?;
+    } else if limits.max_stanzas.is_some() || limits.max_chars.is_some() {
         limited_history(chat, limits, occupants).await?;
         session.emit(subject);
     } else {
         let (start, mut end) = (join_position(chat, limits.since_ms).await?, u64::MAX);
         if let Some(given) = reconnected_at {
-            let just_now =
-                history::position_at(chat, session.environment.wall_ms().saturating_sub(IN_FLIGHT_MS)).await?;
-            end = just_now.max(given).max(start);
+            end = just_now().await?.max(given).max(start);
         }
         catch_up(chat, start, end, true, &mut occupants).await?;
         occupants.into_iter().chain([subject]).for_each(|stanza| session.emit(stanza));

@@ -129,16 +129,16 @@ private suspend fun files(carol: StentorClient, dave: StentorClient, tea: String
 }
 
 private suspend fun paging(carol: StentorClient, dave: StentorClient, tea: String) = coroutineScope {
-    // Concurrent sends keep their order, and none is ever shown twice or missing.
+    // Concurrent sends keep their order, and none is shown twice or disappears.
     val texts = List(40) { "burst $it" }
     val sent = carol.timeline(tea).use { view ->
         view.states.until("page") { it.loaded }
-        var most = 0
+        var before = emptyList<String>()
         val watching = async(start = CoroutineStart.UNDISPATCHED) {
             view.states.until("all sent") { state ->
                 val shown = (state.texts + state.pending.map { it.message.text }).filter { it in texts }
-                same(shown, texts.take(maxOf(most, shown.size)))
-                most = shown.size
+                same(shown, texts.filter { it in shown || it in before })
+                before = shown
                 state.texts.containsAll(texts)
             }
         }
