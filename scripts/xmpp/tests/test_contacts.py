@@ -7,7 +7,6 @@ import struct
 import zlib
 
 import pytest
-
 from cluster import ApiError, until
 from wire import condition
 

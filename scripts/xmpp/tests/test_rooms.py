@@ -4,7 +4,6 @@ import base64
 import json
 
 import pytest
-
 from cluster import ApiError, User, until
 from wire import condition, matches, show
 
@@ -61,8 +60,12 @@ def listed(client, room, affiliation):
 
 
 def configure(client, room, **fields):
-    values = "".join(f"<field var='muc#roomconfig_{name}'><value>{value}</value></field>" for name, value in fields.items())
-    return client.iq("set", f"<query xmlns='{MUC}#owner'><x xmlns='jabber:x:data' type='submit'>{values}</x></query>", room)
+    values = "".join(
+        f"<field var='muc#roomconfig_{name}'><value>{value}</value></field>" for name, value in fields.items()
+    )
+    return client.iq(
+        "set", f"<query xmlns='{MUC}#owner'><x xmlns='jabber:x:data' type='submit'>{values}</x></query>", room
+    )
 
 
 def roles(user, group):
@@ -89,7 +92,9 @@ def publish(client, room, autojoin):
 
 
 def private(client, kind, content=""):
-    return client.iq(kind, f"<query xmlns='jabber:iq:private'><storage xmlns='storage:bookmarks'>{content}</storage></query>")
+    return client.iq(
+        kind, f"<query xmlns='jabber:iq:private'><storage xmlns='storage:bookmarks'>{content}</storage></query>"
+    )
 
 
 def archived(user):
@@ -118,7 +123,11 @@ def test_a_join_has_occupants_own_presence_history_and_subject_in_this_order(tea
         assert matches(own, of(room, bob), "*[@id='join']/x/item[@affiliation='member'][@role='participant']")
         assert codes(own) == {100, 110, 210}
         assert history.findtext("body") == "earlier" and history.find("delay") is not None
-        assert history.find("occupant-id").get("id") == other.find("occupant-id").get("id") != own.find("occupant-id").get("id")
+        assert (
+            history.find("occupant-id").get("id")
+            == other.find("occupant-id").get("id")
+            != own.find("occupant-id").get("id")
+        )
         assert subject.findtext("subject") == ""
     assert listed(b, room, "member") == [bob.jid, carol.jid]
 
@@ -351,7 +360,11 @@ def test_a_large_room_lists_a_bounded_number_of_occupants(cluster, ann, bob, use
     late = user("zoe")
     others = [bob.id, late.id, *(f"m{number}-{ann.id}" for number in range(600))]
     made = cluster.admin(
-        "Conversations/Create", kind=CHANNEL, participants=[ann.id, *others], withoutCaller=True, roles={ann.id: "ROLE_OWNER"}
+        "Conversations/Create",
+        kind=CHANNEL,
+        participants=[ann.id, *others],
+        withoutCaller=True,
+        roles={ann.id: "ROLE_OWNER"},
     )
     room = cluster.room(made["conversation"])
     z = enter(late, room)
@@ -377,7 +390,10 @@ def test_discovery_tells_outsiders_nothing_of_a_private_room(cluster, ann, bob):
     assert "muc_membersonly" in foreign and not [word for word in ("Plans", "Takeover", ann.id) if word in foreign]
     assert condition(admin(b, secret, "affiliation='owner'", kind="get")) == "forbidden"
     for client, expected in ((a, {secret, public}), (b, {public})):
-        assert {item.get("jid") for item in client.get(items, cluster.rooms).iterfind("query/item")} & {secret, public} == expected
+        assert {item.get("jid") for item in client.get(items, cluster.rooms).iterfind("query/item")} & {
+            secret,
+            public,
+        } == expected
     reserved = a.get(f"<query xmlns='{DISCO}#info' node='x-roomuser-item'/>", secret)
     assert reserved.find("query/identity").get("name") == ann.id
     assert condition(a.iq("get", "<vCard xmlns='vcard-temp'/>", secret)) == "item-not-found"
@@ -400,7 +416,9 @@ def test_invitations_add_the_user_and_a_decline_leaves(cluster, ann, bob, carol,
     a, b, c, d = enter(ann, room), bob.connect(), carol.connect(), dave.connect()
 
     def invite(client, invitee, reason=""):
-        client.send(f"<message to='{room}'><x xmlns='{MUC}#user'><invite to='{invitee.jid}'>{reason}</invite></x></message>")
+        client.send(
+            f"<message to='{room}'><x xmlns='{MUC}#user'><invite to='{invitee.jid}'>{reason}</invite></x></message>"
+        )
 
     invite(a, bob, "<reason>Tea?</reason>")
     assert b.expect(f"message[@from='{room}']/x/invite[@from='{ann.jid}']").findtext("x/invite/reason") == "Tea?"
