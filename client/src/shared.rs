@@ -113,6 +113,8 @@ pub(crate) struct Shared {
     on_failure: Option<OnFailure>,
     /// The application is in the foreground.
     is_foreground: AtomicBool,
+    /// A revocation then ends the session, although the token source has more tokens.
+    pub(crate) is_signing_out: AtomicBool,
     pub(crate) host: Host,
     pub(crate) identity: OnceLock<Identity>,
     pub(crate) ended: OnceLock<Refusal>,
@@ -141,6 +143,7 @@ impl Shared {
             connection: Mutex::new(ConnectionState::new(Instant::now())),
             on_failure,
             is_foreground: AtomicBool::new(false),
+            is_signing_out: AtomicBool::new(false),
             host,
             identity: OnceLock::new(),
             ended: OnceLock::new(),

@@ -254,6 +254,7 @@ impl Client {
     /// # Errors
     /// The store is deleted even if the token could not be revoked, as when the client is offline. That is then the error.
     pub async fn sign_out(&self, token: &str) -> Result<()> {
+        self.shared.is_signing_out.store(true, std::sync::atomic::Ordering::Relaxed);
         let revoked = match self.is_connected() {
             true => self
                 .call::<rpc::users::SignOut>(rpc::SignOutRequest { token: token.into(), ..default() })

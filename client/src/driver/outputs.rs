@@ -105,6 +105,10 @@ impl Driver {
 
     fn needs_new_token(&self, refusal: &v1::Refusal) -> bool {
         let reason = Reason::from_code(&refusal.reason);
+        if reason == Some(Reason::TokenRevoked) && self.shared.is_signing_out.load(std::sync::atomic::Ordering::Relaxed)
+        {
+            return false;
+        }
         matches!(reason, Some(Reason::TokenExpired | Reason::TokenRevoked)) && self.token.gives_fresh_ones()
     }
 

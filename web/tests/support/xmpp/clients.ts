@@ -111,7 +111,11 @@ async function converse(account: Account, { browser }: Surroundings): Promise<Ru
       await box[chat].locator(".chat-textarea").fill(text);
       await box[chat].locator(".chat-textarea").press("Enter");
     },
-    shown: (chat) => box[chat].locator(".chat-msg__text").allInnerTexts(),
+    // It draws only the 100 messages around the scroll position.
+    shown: (chat) =>
+      box[chat].evaluate((view: Element & { model?: { messages: Map<string, string>[] } }) =>
+        (view.model?.messages ?? []).map((message) => message.get("message") ?? ""),
+      ),
     traffic: () => traffic,
     stop: () => page.close().finally(() => site.close().closeAllConnections()),
   };
