@@ -173,8 +173,8 @@ private suspend fun leaving(carol: StentorClient, dave: StentorClient, tea: Stri
     dave.signOut()
     check(!File("dave_phone.db").exists())
     open("dave_phone").use { again ->
-        val ended = again.connection.until("end") { it is Connection.Ended } as Connection.Ended
-        same(ended.failure.reason, "TOKEN_REVOKED")
+        // The client keeps asking the callback for another token.
+        again.connection.until("refusal") { it is Connection.Offline && it.cause == "TOKEN_REVOKED" }
     }
     StentorClient.deleteStore("dave_phone.db")
 }
