@@ -9,6 +9,7 @@ use tokio::sync::{broadcast, mpsc, watch};
 use crate::{
     changes::{self, Change},
     error::{Failure, Result, unsigned},
+    messages::PendingSend,
     runtime::{self, Task},
 };
 
@@ -104,6 +105,8 @@ pub(crate) struct Core {
     pub(crate) inbox_changed: watch::Sender<()>,
     /// Tells of each change of the outbox. It holds the client ids of the last sends that left it without an event.
     pub(crate) outbox: watch::Sender<VecDeque<String>>,
+    /// Each new send before it enters the outbox, since it can leave the outbox before a timeline has looked.
+    pub(crate) enqueued: broadcast::Sender<PendingSend>,
     pub(crate) typed: Mutex<Option<(ConversationId, Instant)>>,
     tokens: Arc<Tokens>,
 }
@@ -219,6 +222,7 @@ async fn open(
         timelines: broadcast::Sender::new(TIMELINE_BACKLOG),
         inbox_changed: watch::Sender::default(),
         outbox: watch::Sender::default(),
+        enqueued: broadcast::Sender::new(TIMELINE_BACKLOG),
         typed: Mutex::default(),
         tokens,
     });

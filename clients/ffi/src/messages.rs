@@ -14,6 +14,7 @@ use crate::{
     event::text_of,
     runtime,
     text::{self, TextEntity},
+    timeline::now_ms,
 };
 
 pub(crate) const TYPING: &str = "application/x-typing";
@@ -73,12 +74,22 @@ pub struct PendingSend {
 impl From<sdk::store::PendingSend> for PendingSend {
     fn from(pending: sdk::store::PendingSend) -> Self {
         let sdk::store::PendingSend { conversation, message, options, extras, failure, .. } = pending;
+        Self::new(&conversation, Outgoing(message, options, extras), failure.map(Into::into))
+    }
+}
+
+impl PendingSend {
+    fn new(
+        conversation: &ConversationId,
+        Outgoing(message, options, extras): Outgoing,
+        failure: Option<Failure>,
+    ) -> Self {
         let text = text_of(&message.content_type, &message.body);
         Self {
             conversation: conversation.to_string(),
             client_id: message.client_id.as_ref().map(ToString::to_string).unwrap_or_default(),
             time_ms: signed(message.sent_at_ms),
-            failure: failure.map(Into::into),
+            failure,
             message: Message {
                 text: text.unwrap_or_default().into(),
                 entities: text::from_utf8(text.unwrap_or_default(), &options.entities),
@@ -97,6 +108,7 @@ impl From<sdk::store::PendingSend> for PendingSend {
 }
 
 /// A send in the types of the Rust SDK.
+#[derive(Clone)]
 pub(crate) struct Outgoing(pub(crate) sdk::Message, pub(crate) SendOptions, pub(crate) Extras);
 
 impl TryFrom<Message> for Outgoing {
@@ -128,13 +140,25 @@ fn client_id_of(handle: &SendHandle) -> String {
 }
 
 impl Core {
-    async fn enqueue(self: &Arc<Self>, conversation: ConversationId, send: Outgoing) -> Result<SendHandle> {
+    async fn enqueue(self: &Arc<Self>, conversation: ConversationId, mut send: Outgoing) -> Result<SendHandle> {
         self.check_open()?;
+        let client_id = match &send.0.client_id {
+            Some(id) => id.to_string(),
+            None => format!("{:032x}", rand::random::<u128>()),
+        };
+        send.0.client_id = Some(ClientId::from_field("clientId", &client_id)?);
+        if send.0.sent_at_ms == 0 {
+            send.0.sent_at_ms = now_ms();
+        }
+        let _ = self.enqueued.send(PendingSend::new(&conversation, send.clone(), None));
         let (core, Outgoing(message, options, extras)) = (Arc::clone(self), send);
         runtime::finish(async move {
-            let handle = core.client.send_pipelined_with_extras(&conversation, message, options, extras).await?;
-            core.outbox.send_modify(|_| ());
-            Ok(handle)
+            let queued = core.client.send_pipelined_with_extras(&conversation, message, options, extras).await;
+            match queued {
+                Ok(_) => core.outbox.send_modify(|_| ()),
+                Err(_) => core.withdraw(client_id),
+            }
+            Ok(queued?)
         })
         .await
     }

@@ -2,7 +2,7 @@
 //! appear also while a load waits for the network.
 
 use std::{
-    collections::VecDeque,
+    collections::{HashMap, HashSet, VecDeque},
     sync::Arc,
     time::{Duration, SystemTime},
 };
@@ -146,44 +146,66 @@ pub(crate) fn is_temporary(failure: &Failure) -> bool {
 
 /// The wait for a Unix time. It is at most a minute, because timers stand still while a phone sleeps.
 pub(crate) fn until(time_ms: u64) -> Duration {
-    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-    Duration::from_millis(time_ms).saturating_sub(now).clamp(Duration::from_millis(50), Duration::from_secs(60))
+    Duration::from_millis(time_ms.saturating_sub(now_ms()).clamp(50, 60_000))
+}
+
+pub(crate) fn now_ms() -> u64 {
+    SystemTime::UNIX_EPOCH.elapsed().map_or(0, |now| now.as_millis() as u64)
 }
 
 struct States {
     of: Arc<NativeTimeline>,
     window: watch::Receiver<TimelineState>,
     outbox: watch::Receiver<VecDeque<String>>,
-    /// Sends that have left the outbox before their event has come, and until when they are shown.
-    echoes: Vec<(PendingSend, Instant)>,
+    enqueued: broadcast::Receiver<PendingSend>,
+    /// The sends in their order. One that is not in the outbox waits for its event until a deadline.
+    sends: Vec<(PendingSend, Option<Instant>)>,
     last: Option<TimelineState>,
 }
 
 impl States {
+    fn is_here(&self, send: &PendingSend) -> bool {
+        send.conversation == self.of.conversation.as_str()
+            && self.of.thread.is_none_or(|root| send.message.reply_to == Some(signed(root.0)))
+    }
+
+    /// Adds the new sends, and returns those in the outbox by client id.
+    fn read_outbox(&mut self) -> HashMap<String, PendingSend> {
+        let queued = self.of.session.0.client.pending_sends().into_iter();
+        let queued = queued.filter(|send| send.conversation == self.of.conversation).map(PendingSend::from);
+        let queued: Vec<_> = queued.filter(|send| self.is_here(send)).collect();
+        let mut enqueued: Vec<_> = (0..self.enqueued.len()).filter_map(|_| self.enqueued.try_recv().ok()).collect();
+        enqueued.retain(|send| self.is_here(send));
+
+        let announced: HashSet<_> = enqueued.iter().map(|send| &send.client_id).collect();
+        let older = queued.iter().filter(|send| !announced.contains(&send.client_id));
+        let mut known: HashSet<_> = self.sends.iter().map(|(send, _)| send.client_id.clone()).collect();
+        let new = older.chain(&enqueued).filter(|send| known.insert(send.client_id.clone()));
+        self.sends.extend(new.map(|send| (send.clone(), None)));
+        queued.into_iter().map(|send| (send.client_id.clone(), send)).collect()
+    }
+
     fn current(&mut self) -> TimelineState {
-        let (withdrawn, client) = (self.outbox.borrow_and_update().clone(), &self.of.session.0.client);
-        let is_here = |send: &sdk::store::PendingSend| {
-            send.conversation == self.of.conversation
-                && self.of.thread.is_none_or(|root| send.options.reply_to == Some(root))
-        };
-        let queued: Vec<PendingSend> = client.pending_sends().into_iter().filter(is_here).map(Into::into).collect();
+        let withdrawn = self.outbox.borrow_and_update().clone();
+        let mut queued = self.read_outbox();
         let mut state = self.window.borrow_and_update().clone();
-        let me = client.identity().map_or("", |me| me.user.as_str());
+        let me = self.of.session.0.client.identity().map_or("", |me| me.user.as_str());
         let has_event = |id: &str| state.events.iter().any(|event| event.client_id == id && event.sender == me);
 
-        let known: std::collections::HashSet<_> =
-            queued.iter().chain(self.echoes.iter().map(|(send, _)| send)).map(|send| send.client_id.clone()).collect();
-        let shown = self.last.iter().flat_map(|last| &last.pending);
-        let left = shown.filter(|send| send.failure.is_none() && !known.contains(&send.client_id));
-        let now = Instant::now();
-        self.echoes.extend(left.map(|send| (send.clone(), now + ECHO_TIMEOUT)));
         // The outbox is in order, so an event of a later send means that the window has moved past the earlier ones.
-        let arrived = self.echoes.iter().rposition(|(send, _)| has_event(&send.client_id));
-        self.echoes.drain(..arrived.map_or(0, |last| last + 1));
-        self.echoes.retain(|(send, until)| *until > now && !state.has_newer && !withdrawn.contains(&send.client_id));
-
-        let echoes = self.echoes.iter().map(|(send, _)| send.clone());
-        state.pending = echoes.chain(queued.into_iter().filter(|send| !has_event(&send.client_id))).collect();
+        let arrived = self.sends.iter().rposition(|(send, _)| has_event(&send.client_id)).map_or(0, |last| last + 1);
+        let (now, mut position) = (Instant::now(), 0);
+        self.sends.retain_mut(|(send, deadline)| {
+            position += 1;
+            if let Some(stored) = queued.remove(&send.client_id) {
+                (*send, *deadline) = (stored, None);
+                return true;
+            }
+            let expects_event = position > arrived && send.failure.is_none() && !withdrawn.contains(&send.client_id);
+            expects_event && !state.has_newer && *deadline.get_or_insert(now + ECHO_TIMEOUT) > now
+        });
+        let pending = self.sends.iter().map(|(send, _)| send).filter(|send| !has_event(&send.client_id));
+        state.pending = pending.cloned().collect();
         state
     }
 }
@@ -196,7 +218,7 @@ impl Source for States {
                 self.last = Some(state.clone());
                 return Ok(Some(NativeItem::OfTimeline { state }));
             }
-            let expires = self.echoes.first().map(|(_, until)| *until);
+            let expires = self.sends.iter().filter_map(|(_, deadline)| *deadline).min();
             tokio::select! {
                 _ = self.window.changed() => {}
                 _ = self.outbox.changed() => {}
@@ -254,7 +276,8 @@ impl NativeTimeline {
             of: Arc::clone(&self),
             window: self.window.clone(),
             outbox: self.session.0.outbox.subscribe(),
-            echoes: Vec::new(),
+            enqueued: self.session.0.enqueued.subscribe(),
+            sends: Vec::new(),
             last: None,
         };
         NativeStream::new(&self.session, states)

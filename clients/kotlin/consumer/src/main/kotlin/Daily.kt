@@ -133,12 +133,12 @@ private suspend fun paging(carol: StentorClient, dave: StentorClient, tea: Strin
     val texts = List(40) { "burst $it" }
     val sent = carol.timeline(tea).use { view ->
         view.states.until("page") { it.loaded }
-        var before = emptyList<String>()
+        var most = 0
         val watching = async(start = CoroutineStart.UNDISPATCHED) {
             view.states.until("all sent") { state ->
                 val shown = (state.texts + state.pending.map { it.message.text }).filter { it in texts }
-                same(shown, texts.filter { it in shown || it in before })
-                before = shown
+                same(shown, texts.take(maxOf(most, shown.size)))
+                most = shown.size
                 state.texts.containsAll(texts)
             }
         }
