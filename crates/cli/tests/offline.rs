@@ -284,6 +284,17 @@ async fn removed_content_leaves_the_disks_of_present_absent_and_offline_devices(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_sign_out_ends_a_session_that_has_a_token_source() {
+    let cluster = cluster();
+    let token = cluster.token("ann", "phone");
+    let supplied = token.clone();
+    let builder = cluster.client("ann", "phone").token_source(move || std::future::ready(Ok(supplied.clone())));
+    let ann = builder.store(cluster.dir.join("ann/device.db")).connect().await.unwrap();
+    ann.sign_out(&token).await.unwrap();
+    assert!(cluster.client("ann", "phone").token(token).connect().await.is_err());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_store_and_a_timeline_agree_with_the_server() {
     let cluster = cluster();
     let store = cluster.dir.join("ann/device.db");

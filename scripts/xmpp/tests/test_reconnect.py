@@ -1,12 +1,14 @@
 """What users of other servers and clients have reported about reconnecting and signing in."""
 
 import pytest
+from cluster import until
 from wire import SM, condition
 
 
-def join(client, room, user):
+def join(client, room, user, history=""):
     """Returns the subject, which ends a join."""
-    client.send(f"<presence to='{room}/{user.local}'><x xmlns='http://jabber.org/protocol/muc'/></presence>")
+    muc = f"<x xmlns='http://jabber.org/protocol/muc'>{history}</x>"
+    client.send(f"<presence to='{room}/{user.local}'>{muc}</presence>")
     return client.expect("message[@type='groupchat']/subject")
 
 
@@ -75,6 +77,29 @@ def test_a_rejoin_brings_missed_and_own_messages(cluster, ann, bob):
     second.expect("presence[@type='unavailable']/x/status[@code='110']")
     join(second, room, bob)
     assert [second.expect("message/body").findtext("body") for _ in range(2)] == ["own", "missed"]
+
+
+def test_a_rejoin_without_history_brings_what_was_in_flight(cluster, ann, bob):
+    conversation = ann.group(bob)
+    room = cluster.room(conversation)
+    first = bob.connect(sm=True)
+    join(first, room, bob)
+    seq = ann.say(conversation, "confirmed")
+    first.expect("message/body[.='confirmed']")
+
+    def delivered():
+        participants = ann.call("Conversations/ListParticipants", conversation=conversation)["participants"]
+        first.sync()
+        return any(it["user"] == bob.id and int(it.get("delivered", 0)) == seq for it in participants)
+
+    until(delivered)
+    first.auto_ack = False
+    ann.say(conversation, "in flight")
+    first.expect("message/body[.='in flight']")
+    first.drop()
+    second = bob.connect(sm=True)
+    join(second, room, bob, "<history maxstanzas='0'/>")
+    assert second.expect("message/body[.='in flight']").find("delay") is None
 
 
 def test_an_old_subject_is_marked_as_old_on_each_join(cluster, ann, bob):
