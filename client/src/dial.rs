@@ -218,6 +218,11 @@ impl Dialer {
         self.at_once = true;
     }
 
+    /// The next attempt starts immediately, at the gateway whose turn it is.
+    pub(crate) fn skip_backoff(&mut self) {
+        (self.failures, self.at_once) = (0, true);
+    }
+
     pub(crate) fn seed(&mut self) -> u64 {
         self.draws.draw()
     }
@@ -319,6 +324,15 @@ mod tests {
     /// The gateway that would be tried next.
     fn next(dialer: &Dialer) -> &str {
         &dialer.gateways[dialer.next % dialer.gateways.len()]
+    }
+
+    #[test]
+    fn skipping_the_backoff_skips_no_gateway() {
+        let mut dialer = dialer(&["dead:1", "live:1"]);
+        dialer.next = 0;
+        dialer.failed();
+        dialer.skip_backoff();
+        assert_eq!(next(&dialer), "live:1");
     }
 
     #[test]

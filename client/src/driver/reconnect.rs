@@ -85,7 +85,7 @@ impl Driver {
                     command = self.commands.recv() => match command {
                         // An attempt that has begun goes on, so that frequent calls cannot keep the client offline.
                         Some(Command::Reconnect) if Instant::now() < begins_at => {
-                            self.dialer.leave();
+                            self.dialer.skip_backoff();
                             (begins_at, attempt) = self.dial();
                             self.shared.connection.lock().retry_at = begins_at;
                         }

@@ -223,8 +223,31 @@ impl Source for Listener {
     }
 }
 
+/// Has only the latest state, so a slow reader holds up nothing.
+struct Connections(Option<watch::Receiver<Connection>>);
+
+impl Source for Connections {
+    async fn next(&mut self) -> Result<Option<NativeItem>> {
+        let Some(states) = &mut self.0 else { return Ok(None) };
+        if states.changed().await.is_err() {
+            return Ok(None);
+        }
+        let connection = states.borrow_and_update().clone();
+        if matches!(connection, Connection::Ended { .. }) {
+            self.0 = None;
+        }
+        Ok(Some(NativeItem::OfConnection { connection }))
+    }
+}
+
 #[uniffi::export]
 impl NativeClient {
+    pub fn connection(&self) -> Arc<NativeStream> {
+        let mut states = self.core().connection.subscribe();
+        states.mark_changed();
+        NativeStream::new(&self.session, Connections(Some(states)))
+    }
+
     pub fn changes(&self) -> Arc<NativeStream> {
         let ((listener, changes), mut connection) = (mpsc::channel(BACKLOG), self.core().connection.subscribe());
         connection.mark_changed();

@@ -48,12 +48,12 @@ pub struct Identity {
 
 #[derive(Debug, Clone, PartialEq, Eq, uniffi::Enum)]
 pub enum Connection {
-    /// The client keeps trying. `cause` describes the last failed attempt, for logs.
+    /// The client keeps trying. `cause` describes the last failed attempt, and names `TOKEN_REVOKED` if the token was revoked.
     Offline {
         cause: Option<String>,
     },
     Online,
-    /// The session is over, as after `CLOSED`, `TOKEN_REVOKED` or `SESSION_SUPERSEDED`.
+    /// The session is over, as after `CLOSED` or `SESSION_SUPERSEDED`.
     Ended {
         failure: Failure,
     },

@@ -13,6 +13,7 @@ use crate::{
     error::{Failure, Result, signed, unsigned},
     event::text_of,
     runtime,
+    stream::{NativeItem, NativeStream, Source},
     text::{self, TextEntity},
     timeline::now_ms,
 };
@@ -165,7 +166,11 @@ impl Core {
 
     /// Returns the result with the client id.
     pub(crate) async fn send(self: &Arc<Self>, to: ConversationId, send: Outgoing) -> Result<(sdk::Sent, String)> {
-        let handle = self.enqueue(to, send).await?;
+        self.result_of(self.enqueue(to, send).await?).await
+    }
+
+    /// If this is dropped, a refusal stays in the outbox.
+    async fn result_of(&self, handle: SendHandle) -> Result<(sdk::Sent, String)> {
         let client_id = client_id_of(&handle);
         match handle.await {
             Ok(sent) => {
@@ -174,7 +179,9 @@ impl Core {
             }
             Err(error) => {
                 self.withdraw(client_id);
-                Err(error.into())
+                // A repeat could double it: the next client of the store sends what a closed one has left.
+                let failure = Failure::of_client(&error);
+                Err(Failure { retryable: failure.retryable && !failure.outcome_unknown, ..failure }.into())
             }
         }
     }
@@ -187,11 +194,27 @@ impl Core {
     }
 }
 
+struct Sending(Arc<Core>, Option<SendHandle>);
+
+impl Source for Sending {
+    async fn next(&mut self) -> Result<Option<NativeItem>> {
+        let Some(handle) = self.1.take() else { return Ok(None) };
+        let (sent, client_id) = self.0.result_of(handle).await?;
+        Ok(Some(NativeItem::Acknowledged { sent: Sent { seq: signed(sent.seq.0), client_id } }))
+    }
+}
+
 #[uniffi::export]
 impl NativeClient {
     pub async fn send(&self, conversation: String, message: Message) -> Result<Sent> {
         let (sent, client_id) = self.core().send(conversation_id(&conversation)?, message.try_into()?).await?;
         Ok(Sent { seq: signed(sent.seq.0), client_id })
+    }
+
+    /// Like `send`, for Swift, which can cancel only a stream.
+    pub async fn start_send(&self, conversation: String, message: Message) -> Result<Arc<NativeStream>> {
+        let handle = self.core().enqueue(conversation_id(&conversation)?, message.try_into()?).await?;
+        Ok(NativeStream::new(&self.session, Sending(Arc::clone(self.core()), Some(handle))))
     }
 
     pub async fn enqueue(&self, conversation: String, message: Message) -> Result<String> {

@@ -6,17 +6,25 @@ use futures_util::{StreamExt, stream::BoxStream};
 use tokio::sync::{Mutex, watch};
 
 use crate::{
-    changes::Change, client::Session, error::Result, files::TransferProgress, inbox::Inbox, runtime::Task,
+    changes::Change,
+    client::{Connection, Session},
+    error::Result,
+    files::TransferProgress,
+    inbox::Inbox,
+    messages::Sent,
+    runtime::Task,
     timeline::TimelineState,
 };
 
 #[derive(Debug, uniffi::Enum)]
 pub enum NativeItem {
     OfChanges { changes: Vec<Change> },
+    OfConnection { connection: Connection },
     OfInbox { inbox: Inbox },
     OfTimeline { state: TimelineState },
     OfTransfer { progress: TransferProgress },
     Transferred { id: String },
+    Acknowledged { sent: Sent },
 }
 
 /// The state of a stream.

@@ -48,7 +48,7 @@ impl Condition {
     fn of(reason: Reason) -> Self {
         use Reason::*;
         match reason {
-            Overloaded | RateLimited | SlowMode | StorageQuota => Self::ResourceConstraint,
+            Overloaded | RateLimited | SlowMode | StorageQuota | DeletionUnderWay => Self::ResourceConstraint,
             UnknownConversation | UnknownEvent | UnknownFile | UnknownRequest | UnknownInvitation | RecipientErased => {
                 Self::ItemNotFound
             }

@@ -109,9 +109,11 @@ impl Session {
     }
 
     /// How the user keeps a conversation. At the beginning the device reads the list itself; then it only has to know of marks
-    /// that reading ends, as far as there is room.
+    /// that reading ends, as far as there is room, and of declined requests, which XMPP holds back.
     fn tell_view(&mut self, listed: &internal::UserConversationState, resuming: bool) {
-        let is_wanted = |view: &v1::ConversationView| !resuming || (view.unread || view.request) && !self.is_full();
+        let is_wanted = |view: &v1::ConversationView| {
+            !resuming || view.request && view.declined || (view.unread || view.request) && !self.is_full()
+        };
         if let Some(view) = listed.view.clone().filter(is_wanted) {
             let conversation = listed.conversation.clone();
             self.out.push(v1::ViewChanged { conversation, view: Some(view) });

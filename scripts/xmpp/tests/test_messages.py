@@ -61,6 +61,13 @@ def send_content(user, conversation, content_type, body):
     return int(user.call("Messages/Send", conversation=conversation, contentType=content_type, body=encoded)["seq"])
 
 
+@pytest.mark.parametrize("resource", ["phone", "Stentor"])
+def test_a_message_to_another_own_device_is_refused(ann, resource):
+    a = ann.connect()
+    name = send(a, f"{ann.jid}/{resource}", "a note")
+    assert condition(a.expect(f"message[@type='error'][@id='{name}']")) == "service-unavailable"
+
+
 def test_the_first_message_creates_the_chat(ann, bob):
     a, b = ann.connect(), bob.connect()
     a.send(f"<message type='chat' to='{bob.jid}/any' id='1'><body xml:lang='de'>1 &lt; 2</body></message>")

@@ -440,6 +440,16 @@ def test_invitations_add_the_user_and_a_decline_leaves(cluster, ann, bob, carol,
     d.absent("message/x/invite")
 
 
+def test_declining_the_invitation_of_an_outsider_leaves_no_group(cluster, ann, bob, carol):
+    group = ann.group(bob)
+    room, b = cluster.room(group), bob.connect()
+    carol.say(carol.direct(bob), "Come", fields={"xmpp.invitation": group})
+    b.expect(f"message[@from='{room}']/x/invite[@from='{carol.jid}']")
+    b.send(f"<message to='{room}'><x xmlns='{MUC}#user'><decline to='{carol.jid}'/></x></message>")
+    b.absent("message[@type='error']")
+    assert bob.id in roles(ann, group)
+
+
 def test_an_invitation_that_needs_consent_is_accepted_by_joining(cluster, ann, bob):
     group = ann.group()
     room = cluster.room(group)

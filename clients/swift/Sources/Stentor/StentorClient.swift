@@ -48,9 +48,10 @@ public final class StentorClient: Sendable {
 
   /// The state of the connection, and then each new one.
   public var connection: Updates<Connection> {
-    let all = changes
-    return Updates(open: all.open) { item in
-      all.elements(item).compactMap { if case .connectionChanged(let state) = $0 { state } else { nil } }
+    Updates {
+      self.native.connection()
+    } elements: {
+      if case .ofConnection(let state) = $0 { [state] } else { [] }
     }
   }
 
@@ -92,7 +93,14 @@ public final class StentorClient: Sendable {
   /// Like `enqueue`, and waits for the server, without a timeout. Cancelling the wait does not take the send back.
   @discardableResult
   public func send(_ message: Message, to conversation: String) async throws -> Sent {
-    try await cancellable { try await self.native.send(conversation, message) }
+    let stream = try await cancellable { try await self.native.startSend(conversation, message) }
+    let results = Updates<Sent> {
+      stream
+    } elements: {
+      if case .acknowledged(let sent) = $0 { [sent] } else { [] }
+    }
+    for try await sent in results { return sent }
+    throw CancellationError()
   }
 
   /// The outbox, with the sends of earlier runs and those that have failed.

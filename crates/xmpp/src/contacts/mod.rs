@@ -145,7 +145,7 @@ pub(crate) async fn update(session: &Arc<Session>, update: &Update) -> Result<()
         Output::Presence(users) => watch::changed(session, users),
         Output::PresenceEnded(_) => Box::pin(watch::narrow(session)).await?,
         Output::Signaled { conversation, signaled } if relay::handles(signaled) => {
-            Box::pin(relay::receive(session, conversation, signaled)).await;
+            relay::receive(session, conversation, signaled);
         }
         _ => {}
     }

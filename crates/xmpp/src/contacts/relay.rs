@@ -37,7 +37,7 @@ const ACK_TYPE: &str = "application/vnd.stentor.xmpp-ack";
 /// The wait after each attempt. The first ones are short, because both sessions follow a new conversation only a moment
 /// after its creation.
 const ACK_TIMEOUTS_MS: [u64; 7] = [50, 100, 200, 400, 750, 1_000, 1_500];
-/// Of each: unacknowledged stanzas, recent recipients, and ids that are kept to drop duplicates.
+/// Of each: unacknowledged stanzas, recent recipients, acknowledgements in flight, and ids that are kept to drop duplicates.
 const CAPACITY: usize = 64;
 
 /// Prefixes of the namespaces in which only a server or a stored message speaks.
@@ -69,6 +69,9 @@ const RESERVED: &[&str] = &[
     "urn:xmpp:sid:",
 ];
 
+/// No element may have one of these as its default namespace.
+const XML_NAMESPACES: [&str; 2] = ["http://www.w3.org/XML/1998/namespace", "http://www.w3.org/2000/xmlns/"];
+
 type Id = [u8; 16];
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -84,6 +87,7 @@ pub(super) struct Relay {
     recipients: Vec<(Address, oneshot::Receiver<bool>)>,
     unacknowledged: Vec<(Id, Option<oneshot::Sender<()>>)>,
     received: VecDeque<Id>,
+    acks_in_flight: usize,
 }
 
 impl Address {
@@ -107,6 +111,14 @@ fn is_response(stanza: &Element) -> bool {
     matches!(stanza.attribute("type"), Some("result" | "error"))
 }
 
+/// Whether the parsers of all clients accept the names. Some end the stream at a name or a namespace that ours accepts.
+fn is_portable(element: &Element) -> bool {
+    let is_uri =
+        element.ns.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~:/?#[]@!$&'()*+,;=%".contains(&byte));
+    let is_ascii = element.name.is_ascii() && element.attributes.iter().all(|(name, _)| name.is_ascii());
+    is_uri && is_ascii && !XML_NAMESPACES.contains(&&*element.ns) && element.children().all(is_portable)
+}
+
 /// The stanza without its addresses and reserved children. `None` if it cannot pass between clients.
 fn sanitized(mut stanza: Element) -> Option<Element> {
     let is_message = stanza.name == "message";
@@ -126,7 +138,7 @@ fn sanitized(mut stanza: Element) -> Option<Element> {
         ("presence", None | Some("unavailable")) => true,
         _ => false,
     };
-    (passes && stanza.ns == ns::CLIENT).then_some(stanza)
+    (passes && stanza.ns == ns::CLIENT && is_portable(&stanza)).then_some(stanza)
 }
 
 /// An `<iq/>` of any type to a full JID.
@@ -147,7 +159,11 @@ pub(crate) fn route_message(
     stanza: &Element,
     to: &Target,
 ) -> Result<Option<Pending>, StanzaError> {
-    address(to).map_or(Ok(None), |to| send(session, stanza, to))
+    match address(to) {
+        Some(to) => send(session, stanza, to),
+        None if stanza.child("body", ns::CLIENT).is_some() => Err(unreachable()),
+        None => Ok(None),
+    }
 }
 
 fn address(to: &Target) -> Option<Address> {
@@ -184,7 +200,7 @@ pub(super) fn send(session: &Arc<Session>, stanza: &Element, to: Address) -> Res
         // A user has no conversation with themselves, so nothing can carry a stanza to their other devices.
         if to.device == session.device_id {
             session.emit(stanza.clone().with("from", &session.full_jid));
-        } else if is_iq {
+        } else if is_iq || stanza.child("body", ns::CLIENT).is_some() {
             return Err(unreachable());
         }
         return Ok(None);
@@ -255,7 +271,7 @@ pub(super) fn handles(signaled: &Signaled) -> bool {
     signaled.content_type == STANZA_TYPE || signaled.content_type == ACK_TYPE
 }
 
-pub(super) async fn receive(session: &Session, conversation: &ConversationId, signaled: &Signaled) {
+pub(super) fn receive(session: &Arc<Session>, conversation: &ConversationId, signaled: &Signaled) {
     let Some((id, xml)) = signaled.body.split_first_chunk() else { return };
     let Ok(user) = UserId::new(&signaled.user) else { return };
     // In a group, a blocked user can still signal.
@@ -280,8 +296,23 @@ pub(super) async fn receive(session: &Session, conversation: &ConversationId, si
         }
         session.emit(stanza.with("from", from.jid(session)));
     }
-    // The sender repeats the stanza if this is lost.
-    let _ = session.call::<messages::Signal>(signal(session, &from, ACK_TYPE, Bytes::copy_from_slice(id))).await;
+    acknowledge(session, signal(session, &from, ACK_TYPE, Bytes::copy_from_slice(id)));
+}
+
+/// Runs in the background, so that no message waits for it. The sender repeats a stanza whose acknowledgement is lost.
+fn acknowledge(session: &Arc<Session>, ack: Signal) {
+    {
+        let relay = &mut session.contacts.lock().relay;
+        if relay.acks_in_flight >= CAPACITY {
+            return;
+        }
+        relay.acks_in_flight += 1;
+    }
+    let shared = session.clone();
+    session.spawn(Box::pin(async move {
+        let _ = shared.call::<messages::Signal>(ack).await;
+        shared.contacts.lock().relay.acks_in_flight -= 1;
+    }));
 }
 
 fn accepts(session: &Session, stanza: &Element, from: &Address, is_to_bare_jid: bool) -> bool {

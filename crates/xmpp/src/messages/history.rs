@@ -140,7 +140,7 @@ pub(super) async fn pick(
     Ok(())
 }
 
-async fn one(chat: Chat<'_>, seq: u64) -> Result<Option<Entry>, Refusal> {
+pub(super) async fn one(chat: Chat<'_>, seq: u64) -> Result<Option<Entry>, Refusal> {
     let mut found = None;
     pick(chat, &[seq], 0, |entry| found = Some(entry)).await?;
     Ok(found)

@@ -18,7 +18,7 @@ mod typing;
 use std::sync::Arc;
 
 use stentor_engine::session::client::{Output, Step};
-use stentor_proto::{ids::ConversationId, record};
+use stentor_proto::{Bytes, ids::ConversationId, record};
 
 use self::chat::Chat;
 pub(crate) use self::{send::message, state::State};
@@ -142,6 +142,20 @@ pub(crate) async fn enter_room(
     subject: Element,
 ) -> Result<(), StanzaError> {
     Box::pin(delivery::enter_room(Chat::new(session, conversation), limits, occupants, subject)).await
+}
+
+/// Whether the conversation is a message request that the user has declined.
+pub(crate) fn is_declined(session: &Session, conversation: &ConversationId) -> bool {
+    session.messages.lock().streams.get(conversation).is_some_and(|stream| stream.is_declined)
+}
+
+/// The sender of the event with this seq.
+pub(crate) async fn sender_of(
+    session: &Arc<Session>,
+    conversation: &ConversationId,
+    seq: u64,
+) -> Result<Option<Bytes>, StanzaError> {
+    Ok(history::one(Chat::new(session, conversation), seq).await?.map(|entry| entry.event.header.sender))
 }
 
 /// Ends the live messages of a room.

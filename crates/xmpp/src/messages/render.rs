@@ -26,8 +26,8 @@ const ENCRYPTED_TYPE: &[u8] = b"application/vnd.stentor.encrypted";
 const ENCRYPTION_NOTICE: &str =
     "[This conversation is end-to-end encrypted. Reading and writing in it need another app.]";
 const RETRACTION_FALLBACK: &str = "[A message was deleted.]";
-/// A message has up to 1,000 reactions, and a page 100.
-const MAX_REACTION_PAGES: usize = 10;
+/// One page of reactions. Beyond it, each reaction in a room would cost each occupant several calls.
+const MAX_ROOM_REACTIONS: u64 = 100;
 
 /// What is needed of the message that an event refers to.
 #[derive(Debug)]
@@ -263,6 +263,9 @@ impl<'a> Renderer<'a> {
         let possible = target.reactions.iter().filter(|it| if is_own { it.own } else { it.count > u32::from(it.own) });
         let mut set: Vec<String> = possible.map(|it| it.reaction.clone()).collect();
         if self.chat.is_room() && !is_own && !set.is_empty() {
+            if target.reactions.iter().map(|it| u64::from(it.count)).sum::<u64>() > MAX_ROOM_REACTIONS {
+                return Ok(None);
+            }
             set = self.list_reactions(header.about_seq, &reactor).await?;
         }
         let children = set.into_iter().map(|reaction| Element::new("reaction", ns::REACTIONS).with_text(reaction));
@@ -271,19 +274,9 @@ impl<'a> Renderer<'a> {
     }
 
     async fn list_reactions(&self, seq: u64, reactor: &str) -> Result<Vec<String>, Refusal> {
-        let (mut set, mut after) = (Vec::new(), String::new());
-        for _ in 0..MAX_REACTION_PAGES {
-            let request =
-                ListReactionsRequest { conversation: self.chat.id.as_str().into(), seq, after, ..Default::default() };
-            let page = history::read::<ListReactions>(self.chat.session, request).await?;
-            let has_votes = page.reactions.iter().any(|it| it.choice.is_some());
-            let own = page.reactions.into_iter().filter(|it| it.user == reactor && it.choice.is_none());
-            set.extend(own.map(|it| it.reaction));
-            if page.next.is_empty() || has_votes {
-                break;
-            }
-            after = page.next;
-        }
-        Ok(set)
+        let request = ListReactionsRequest { conversation: self.chat.id.as_str().into(), seq, ..Default::default() };
+        let page = history::read::<ListReactions>(self.chat.session, request).await?;
+        let own = page.reactions.into_iter().filter(|it| it.user == reactor && it.choice.is_none());
+        Ok(own.map(|it| it.reaction).collect())
     }
 }

@@ -2,9 +2,11 @@
 
 use std::{
     collections::{HashMap, VecDeque},
+    pin::pin,
     sync::Arc,
 };
 
+use futures_util::future::select;
 use stentor_engine::limits::{DEVICE_SPARE_CONVERSATIONS, SESSION_SUBSCRIPTIONS};
 use stentor_proto::ids::ConversationId;
 use tokio::sync::{Mutex, Notify, OwnedMutexGuard};
@@ -14,6 +16,7 @@ use crate::session::Session;
 
 const MAX_STREAMS: usize = SESSION_SUBSCRIPTIONS + DEVICE_SPARE_CONVERSATIONS;
 const MAX_RECENT: usize = 64;
+const SENDS_TIMEOUT_MS: u64 = 5_000;
 
 #[derive(Debug, Default)]
 pub(crate) struct State {
@@ -119,7 +122,11 @@ pub(super) async fn wait_until(session: &Session, is_done: impl Fn(&State) -> bo
     }
 }
 
-/// Waits until the messages of earlier stanzas are stored or refused.
+/// Waits until the messages of earlier stanzas are stored or refused. The client is not read meanwhile, and a send can be
+/// retried for ever, as on a full disk, so the wait has a timeout.
 pub(super) async fn sends_answered(session: &Session) {
-    wait_until(session, |state| state.sends_in_flight == 0).await;
+    if session.messages.lock().sends_in_flight > 0 {
+        let answered = pin!(wait_until(session, |state| state.sends_in_flight == 0));
+        select(answered, session.environment.sleep(SENDS_TIMEOUT_MS)).await;
+    }
 }

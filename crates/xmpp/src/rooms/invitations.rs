@@ -1,6 +1,8 @@
 //! Mediated (XEP-0045, 7.8.2) and direct (XEP-0249) invitations. Inviting adds the user, as far as the app's policy
 //! allows. An addition has no text, so an invitation's reason is sent as a direct message that names the room.
 
+use std::sync::Arc;
+
 use stentor_proto::{
     ids::{ConversationId, UserId},
     method::{conversations, users},
@@ -12,6 +14,7 @@ use super::{MUC_USER, admin, is_joined, is_room, show, text, user_of_jid};
 use crate::{
     error::{Condition, StanzaError},
     jid::Target,
+    messages,
     session::Session,
     xml::Element,
 };
@@ -27,9 +30,9 @@ const MAX_INVITEES: usize = 100;
 const MAX_PAGES: usize = 4;
 
 /// A message to a room with `<invite/>` or `<decline/>`.
-pub(super) async fn mediated(session: &Session, id: &ConversationId, x: &Element) -> Result<(), StanzaError> {
-    if x.child("decline", MUC_USER).is_some() {
-        return decline(session, id).await;
+pub(super) async fn mediated(session: &Arc<Session>, id: &ConversationId, x: &Element) -> Result<(), StanzaError> {
+    if let Some(declined) = x.child("decline", MUC_USER) {
+        return decline(session, id, declined.attribute("to")).await;
     }
     let invites: Vec<_> = x.children().filter(|child| child.is("invite", MUC_USER)).collect();
     if invites.len() > MAX_INVITEES {
@@ -96,14 +99,24 @@ async fn send_direct(session: &Session, user: &UserId, send: v1::Send) -> Result
     Ok(session.send(&ConversationId::direct(&session.user, user), send).await.map(drop)?)
 }
 
-/// A user who was added without being asked declines by leaving.
-async fn decline(session: &Session, id: &ConversationId) -> Result<(), StanzaError> {
+/// A user who was added without being asked declines by leaving. Anybody can send an invitation, so only that of the
+/// user who has added them counts.
+async fn decline(session: &Arc<Session>, id: &ConversationId, inviter: Option<&str>) -> Result<(), StanzaError> {
     let request = v1::AnswerInvitationRequest { conversation: id.to_string(), decline: true };
     session.call::<conversations::AnswerInvitation>(request).await?;
     if is_joined(session, id) {
         return Ok(());
     }
-    match admin::leave(session, id).await {
+    let leave = async {
+        let since_seq = show(session, id).await?.since_seq;
+        let added_by = messages::sender_of(session, id, since_seq).await?.unwrap_or_default();
+        let inviter = inviter.and_then(|jid| user_of_jid(session, jid).ok());
+        match inviter.is_none_or(|inviter| inviter.as_str() == text(&added_by)) {
+            true => admin::leave(session, id).await,
+            false => Ok(()),
+        }
+    };
+    match leave.await {
         Err(error) if error.is(Reason::NotAParticipant) => Ok(()),
         other => other,
     }

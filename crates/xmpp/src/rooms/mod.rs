@@ -242,7 +242,8 @@ pub(crate) async fn update(session: &Arc<Session>, update: &Update) -> Result<()
         Output::Step { conversation, step: Step::Event(event), .. } => {
             let (header, is_news) = (&event.header, event.header.shown_ms() >= news_ms);
             if !is_room(conversation) {
-                if is_news && !header.fields.is_empty() && header.kind() == EventKind::Message {
+                let may_invite = is_news && !header.fields.is_empty() && header.kind() == EventKind::Message;
+                if may_invite && !messages::is_declined(session, conversation) {
                     invitations::received(session, header, &event.body);
                 }
             } else if matches!(header.kind(), EventKind::Message | EventKind::Action) {
@@ -303,10 +304,11 @@ async fn ended(session: &Session, id: &ConversationId, refusal: &v1::Refusal) {
     let reason = Reason::from_code(&refusal.reason);
     if matches!(reason, Some(Reason::UnknownConversation | Reason::NotAParticipant | Reason::Banned)) {
         // The stream of an earlier participation can end after the user has joined again.
-        if is_joined(session, id) && show(session, id).await.is_ok_and(|it| it.role() != v1::Role::Unspecified) {
-            return;
+        let is_back =
+            is_joined(session, id) && show(session, id).await.is_ok_and(|it| it.role() != v1::Role::Unspecified);
+        if !is_back {
+            bookmarks::changed(session, id, bookmarks::Change::Removed).await;
         }
-        bookmarks::changed(session, id, bookmarks::Change::Removed).await;
     }
     events::apply(session, id, Change::Ended).await;
 }

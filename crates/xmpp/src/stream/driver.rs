@@ -271,6 +271,9 @@ impl Driver {
         }
         let ending = self.ending.as_mut()?;
         if ending.farewell.is_none() && (is_idle || ending.deadline_ms <= now_ms) {
+            if !is_idle && ending.end == End::Closed {
+                ending.end = StreamCondition::ResourceConstraint.with("the last stanzas may not be stored").into();
+            }
             let session = self.session.clone();
             ending.farewell = Some(Box::pin(async move { contacts::end(&session).await }));
             ending.deadline_ms = now_ms + CLOSE_TIMEOUT_MS;

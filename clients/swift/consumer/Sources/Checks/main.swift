@@ -93,15 +93,32 @@ func offline(_ chat: String) async throws {
   await client.close()
 }
 
+func refusalAfterCancellation() async throws {
+  let (tokens, supply) = AsyncStream<String>.makeStream()
+  let client = try await StentorClient(options("carol")) { await tokens.first { _ in true } ?? env("TOKEN_carol") }
+  let send = Task { try await client.send(Message(text: "x"), to: "nowhere") }
+  try await client.timeline("nowhere").states.until { $0.pending.count == 1 }
+  send.cancel()
+  await refused("CancellationError") { _ = try await send.value }
+  supply.finish()
+  try await client.flush()
+  let failed = try await client.pendingSends()
+  same(failed.map(\.failure?.reason), ["UNKNOWN_CONVERSATION"])
+  try await client.cancelSend(clientId: failed[0].clientId)
+  await client.close()
+}
+
 func run() async throws {
   let (carol, dave) = (try await open("carol"), try await open("dave"))
   let chat = try await exchange(carol, dave)
   try await misuse(carol, chat)
+  try await refusalAfterCancellation()
   try await offline(chat)
   let again = try await open("carol")
   try await dave.timeline(chat).states.until { $0.events.last?.text == "written offline" }
   try await again.signOut()
   same(FileManager.default.fileExists(atPath: "carol.db"), false)
+  try await open("carol").connection.until { $0 == .offline(cause: "TOKEN_REVOKED") }
 
   // The platform's authorities do not include the cluster's.
   let stranger = try await StentorClient(Options(gateways: [env("GATEWAY")], store: "stranger.db")) { "" }

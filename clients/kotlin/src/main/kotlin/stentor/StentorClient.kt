@@ -8,7 +8,6 @@ import kotlinx.coroutines.SupervisorJob
 import kotlinx.coroutines.cancel
 import kotlinx.coroutines.flow.Flow
 import kotlinx.coroutines.flow.distinctUntilChanged
-import kotlinx.coroutines.flow.filterIsInstance
 import kotlinx.coroutines.flow.last
 import kotlinx.coroutines.flow.map
 import kotlinx.coroutines.flow.onEach
@@ -63,7 +62,7 @@ class StentorClient private constructor(private val native: NativeClient, privat
 
     /** The state of the connection, and then each new one. */
     val connection: Flow<Connection> =
-        changes.filterIsInstance<Change.ConnectionChanged>().map { it.connection }.distinctUntilChanged()
+        items(native::connection).map { (it as NativeItem.OfConnection).connection }.distinctUntilChanged()
 
     /** The first [limit] conversations: from the store at once, and then after each change. */
     fun inbox(filter: InboxFilter = InboxFilter.ALL, limit: Int = 50): Flow<Inbox> =
