@@ -3,14 +3,19 @@ package stentor
 import (
 	"context"
 	"iter"
+	"slices"
 	"sync"
 	"time"
 
 	"stentor.invalid/stentor.git/clients/go/stentorv1"
 )
 
-// The gateway sends a keep-alive after 20 s.
-const maxSilence = 45 * time.Second
+const (
+	// The gateway sends a keep-alive after 20 s.
+	maxSilence = 45 * time.Second
+	// The most cursors of a request, and the most of refused conversations among them.
+	maxCursors, maxRefused = 10_000, 1_000
+)
 
 // Subscription is a stream of events that continues from its cursors after a lost gateway or an expired token.
 type Subscription struct {
@@ -20,7 +25,11 @@ type Subscription struct {
 	request *stentorv1.SubscribeRequest
 	mutex   sync.Mutex
 	cursors map[string]uint64
+	refused []refused // oldest first
 }
+
+// refused is a conversation whose stream has ended. Its cursor stays, since the user may return.
+type refused struct{ conversation, reason string }
 
 // Subscribe prepares a subscription. [Subscription.All] connects.
 func (c *Client) Subscribe(request *stentorv1.SubscribeRequest) *Subscription {
@@ -55,6 +64,10 @@ func (s *Subscription) All(ctx context.Context) iter.Seq2[*stentorv1.SubscribeRe
 				return
 			}
 			failure.OutcomeUnknown = false
+			// A stream that waits for its only shard sends nothing, not even keep-alives.
+			if failure.Reason == "UNAVAILABLE" {
+				failures.hasRenewed = false
+			}
 			pause, again := failures.add(failure, gateway)
 			if !again {
 				yield(nil, failure)
@@ -88,6 +101,7 @@ func (s *Subscription) follow(ctx context.Context, f *failures, gateway int32, y
 	defer func() { cancel(); _ = stream.Close() }()
 	for ; stream.Receive(); silence.Reset(maxSilence) {
 		silence.Stop() // a slow reader is not a silent gateway
+		f.hasRenewed = false
 		response := &stentorv1.SubscribeResponse{}
 		if failure := decode(stream.Msg(), response); failure != nil {
 			return failure
@@ -101,8 +115,7 @@ func (s *Subscription) follow(ctx context.Context, f *failures, gateway int32, y
 		if response.Conversation == "" && !response.UpToDate && response.Contacts == nil {
 			continue // a keep-alive
 		}
-		s.advance(response)
-		if !yield(response, nil) {
+		if s.advance(response) && !yield(response, nil) {
 			return nil
 		}
 	}
@@ -112,9 +125,12 @@ func (s *Subscription) follow(ctx context.Context, f *failures, gateway int32, y
 	return &Error{Reason: "UNAVAILABLE", Message: "the gateway has ended the stream", Retryable: true}
 }
 
-func (s *Subscription) advance(response *stentorv1.SubscribeResponse) {
+// advance returns false for a refusal that the caller has had.
+func (s *Subscription) advance(response *stentorv1.SubscribeResponse) bool {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
+	_, hasCursor := s.cursors[response.Conversation]
+	isSame := func(other refused) bool { return other.conversation == response.Conversation }
 	switch {
 	case response.UpToDate:
 		// All conversations have cursors now. One that is joined during an outage must not start at its head.
@@ -123,5 +139,17 @@ func (s *Subscription) advance(response *stentorv1.SubscribeResponse) {
 		s.cursors[response.Conversation] = lastSeq(response.Events)
 	case response.AfterSeq != nil:
 		s.cursors[response.Conversation] = *response.AfterSeq
+		s.refused = slices.DeleteFunc(s.refused, isSame)
+	case response.Refusal != nil && hasCursor:
+		ended := refused{response.Conversation, response.Refusal.Reason}
+		if slices.Contains(s.refused, ended) {
+			return false
+		}
+		s.refused = append(slices.DeleteFunc(s.refused, isSame), ended)
 	}
+	for len(s.refused) > maxRefused || (len(s.refused) > 0 && len(s.cursors) > maxCursors) {
+		delete(s.cursors, s.refused[0].conversation)
+		s.refused = s.refused[1:]
+	}
+	return true
 }

@@ -16,6 +16,9 @@ import (
 	"stentor.invalid/stentor.git/clients/go/stentorv1"
 )
 
+// No secret of the server is shorter. Words such as "null" are valid base64.
+const minKeyBytes = 24
+
 // WebhookEvent is a verified request.
 type WebhookEvent struct {
 	// ID is equal in every attempt: drop repeats by it.
@@ -43,8 +46,8 @@ func NewWebhookVerifier(secrets ...string) (*WebhookVerifier, error) {
 	verifier := &WebhookVerifier{Tolerance: 5 * time.Minute}
 	for _, secret := range secrets {
 		key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(secret, "whsec_"))
-		if err != nil || len(key) == 0 {
-			return nil, malformed("a secret is `whsec_` and base64")
+		if err != nil || len(key) < minKeyBytes {
+			return nil, malformed("a secret is `whsec_` and at least 24 bytes in base64")
 		}
 		verifier.keys = append(verifier.keys, key)
 	}

@@ -2,6 +2,7 @@
 
 import { create, type DescMethodUnary, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { describe, refusal, StentorError } from "./error.js";
+import { type FeedCalls, runFeed } from "./feed-loop.js";
 import type { Http } from "./files/http.js";
 import { Feed, type FeedEntry } from "./gen/stentor/v1/api_pb.js";
 
@@ -32,9 +33,7 @@ export interface FeedOptions {
 
 export type FeedHandler = (entries: FeedEntry[]) => void | Promise<void>;
 
-const WAIT_MS = 5_000;
 const CALL_TIMEOUT_MS = 30_000;
-const [FIRST_PAUSE_MS, LONGEST_PAUSE_MS] = [100, 15_000];
 const TRANSIENT = [408, 429, 502, 503, 504];
 
 const fetchHttp: Http = async ({ method, url, headers, body, signal }) => {
@@ -50,114 +49,50 @@ const fetchHttp: Http = async ({ method, url, headers, body, signal }) => {
  * It retries transient errors without a limit. It rejects with a final refusal, or with the error of `handle`.
  */
 export async function consumeFeed(options: FeedOptions, handle: FeedHandler): Promise<void> {
-  const consumer = new Consumer(options);
-  while (!options.signal?.aborted) {
-    const pulled = await consumer.pull();
-    if (!pulled) continue;
-    try {
-      if (pulled.entries.length > 0) await handle(pulled.entries);
-    } catch (error) {
-      await consumer.ack().catch(() => {});
-      throw error;
-    }
-    consumer.position = pulled.position;
-  }
-  await consumer.ack();
+  const { signal } = options;
+  let turn = 0;
+  const calls: FeedCalls = {
+    pull: (request) => post(options, turn, Feed.method.pull, request, signal),
+    ack: (request, isLast) => post(options, turn, Feed.method.ack, request, isLast ? undefined : signal),
+    failed() {
+      turn += 1;
+      return 0;
+    },
+  };
+  await runFeed(calls, options, handle);
 }
 
-class Consumer {
-  /** After the batches that are handled. */
-  position = "";
-  readonly #options: FeedOptions;
-  #acked = "";
-  #ackedAt = Date.now();
-  /** Since the last call that succeeded; a lost part counts until the next acknowledgement. */
-  #failures = 0;
-  #losses = 0;
-  #turn = 0;
-
-  constructor(options: FeedOptions) {
-    this.#options = options;
-  }
-
-  /** Acknowledges if that is due, and pulls. It returns nothing after an error that is worth a retry. */
-  async pull(): Promise<{ entries: FeedEntry[]; position: string } | undefined> {
-    const { group, part, parts, maxEntries, withoutContent, skipExpired, signal, ackEveryMs = 5_000 } = this.#options;
-    try {
-      if (Date.now() - this.#ackedAt >= ackEveryMs) await this.ack(signal);
-      const request = { group, part, parts, maxEntries, withoutContent, skipExpired, position: this.position };
-      const pulled = await this.#call(Feed.method.pull, { ...request, waitMs: WAIT_MS }, signal);
-      if (pulled.missed) this.#options.onError?.(new StentorError(refusal("FEED_EXPIRED", "entries were skipped")));
-      this.#failures = 0;
-      return pulled;
-    } catch (error) {
-      if (!signal?.aborted) await this.#recover(error);
-      return undefined;
-    }
-  }
-
-  async ack(signal?: AbortSignal): Promise<void> {
-    const { position } = this;
-    try {
-      if (position === this.#acked) return;
-      await this.#call(Feed.method.ack, { group: this.#options.group, position }, signal);
-      [this.#acked, this.#losses] = [position, 0];
-    } finally {
-      // Also after a failure, so that one unavailable shard does not stop the pulls from the others.
-      this.#ackedAt = Date.now();
-    }
-  }
-
-  async #recover(error: unknown): Promise<void> {
-    if (!(error instanceof StentorError)) throw error;
-    if (error.reason === "FEED_TAKEN") [this.position, this.#acked, this.#losses] = ["", "", this.#losses + 1];
-    else if (error.retryable) [this.#failures, this.#turn] = [this.#failures + 1, this.#turn + 1];
-    else throw error;
-    const { onError, signal } = this.#options;
-    onError?.(error);
-    const pauseMs = Math.min(FIRST_PAUSE_MS * 2 ** (this.#failures + this.#losses), LONGEST_PAUSE_MS);
-    await new Promise<void>((resolve) => {
-      const end = (): void => {
-        clearTimeout(timer);
-        signal?.removeEventListener("abort", end);
-        resolve();
-      };
-      const timer = setTimeout(end, signal?.aborted ? 0 : pauseMs * (0.5 + Math.random() / 2));
-      signal?.addEventListener("abort", end);
+async function post<Method extends DescMethodUnary>(
+  { url, token, http = fetchHttp }: FeedOptions,
+  turn: number,
+  method: Method,
+  fields: MessageInitShape<Method["input"]>,
+  stop?: AbortSignal,
+): Promise<ReturnType<typeof fromBinary<Method["output"]>>> {
+  const urls = [url].flat().map((base) => new URL(base.replace(/\/*$/, "/")));
+  const request = {
+    method: "POST",
+    url: new URL(`${Feed.typeName}/${method.name}`, urls[turn % urls.length]).href,
+    headers: {
+      authorization: `Bearer ${typeof token === "string" ? token : await token()}`,
+      "content-type": "application/proto",
+    },
+    body: new Blob([toBinary(method.input, create(method.input, fields))]),
+    onProgress: (): void => {},
+  };
+  const cancel = new AbortController();
+  const abort = (): void => cancel.abort();
+  const timer = setTimeout(abort, stop?.aborted ? 0 : CALL_TIMEOUT_MS);
+  stop?.addEventListener("abort", abort);
+  try {
+    const { status, body } = await http({ ...request, signal: cancel.signal }).catch((error) => {
+      throw new StentorError(refusal("UNAVAILABLE", describe(error), true));
     });
-  }
-
-  async #call<Method extends DescMethodUnary>(
-    method: Method,
-    fields: MessageInitShape<Method["input"]>,
-    stop?: AbortSignal,
-  ): Promise<ReturnType<typeof fromBinary<Method["output"]>>> {
-    const { url, token, http = fetchHttp } = this.#options;
-    const urls = [url].flat().map((base) => new URL(base.replace(/\/*$/, "/")));
-    const request = {
-      method: "POST",
-      url: new URL(`${Feed.typeName}/${method.name}`, urls[this.#turn % urls.length]).href,
-      headers: {
-        authorization: `Bearer ${typeof token === "string" ? token : await token()}`,
-        "content-type": "application/proto",
-      },
-      body: new Blob([toBinary(method.input, create(method.input, fields))]),
-      onProgress: (): void => {},
-    };
-    const cancel = new AbortController();
-    const abort = (): void => cancel.abort();
-    const timer = setTimeout(abort, stop?.aborted ? 0 : CALL_TIMEOUT_MS);
-    stop?.addEventListener("abort", abort);
-    try {
-      const { status, body } = await http({ ...request, signal: cancel.signal }).catch((error) => {
-        throw new StentorError(refusal("UNAVAILABLE", describe(error), true));
-      });
-      if (status !== 200) throw errorOf(status, await body.text());
-      return fromBinary<Method["output"]>(method.output, new Uint8Array(await body.arrayBuffer()));
-    } finally {
-      clearTimeout(timer);
-      stop?.removeEventListener("abort", abort);
-    }
+    if (status !== 200) throw errorOf(status, await body.text());
+    return fromBinary<Method["output"]>(method.output, new Uint8Array(await body.arrayBuffer()));
+  } finally {
+    clearTimeout(timer);
+    stop?.removeEventListener("abort", abort);
   }
 }
 

@@ -68,6 +68,31 @@ def test_a_subscription_misses_nothing_of_an_outage(sdk, relay, subscribe):
     assert driver.texts() == ["later"]
 
 
+def test_a_left_conversation_is_refused_once_and_continues_after_a_return(sdk, relay, subscribe):
+    user = fresh()
+    group = sdk.group("ann", user)
+    listed(sdk, user, 1)
+    driver = subscribe(sdk, {}, user, url=[relay.url])
+    sdk.say(group, "before")
+    read_text(driver, "before")
+    catch_up(driver)
+    sdk.user("ann", "Conversations/RemoveParticipant", conversation=group, user=user)
+    driver.read_until(lambda: "refusal" in driver.items[-1])
+    relay.cut()
+    relay.mend()
+    catch_up(driver, 2)
+    assert sum("refusal" in item for item in driver.items) == 1
+    relay.cut()
+    sdk.user("ann", "Conversations/AddParticipant", conversation=group, user=user)
+    sdk.say(group, "back")
+    relay.mend()
+    read_text(driver, "back")
+    events = [event for item in driver.items for event in item.get("events", [])]
+    spans = [event.get("hidden") or {"from": event["seq"], "to": event["seq"]} for event in events]
+    seqs = [seq for span in spans for seq in range(int(span["from"]), int(span["to"]) + 1)]
+    assert seqs == list(range(1, len(seqs) + 1))
+
+
 def test_subscriptions_outlive_their_tokens_and_end_with_a_ban(sdks, subscribe):
     groups = {sdk: sdk.group("ann", "bob") for sdk in sdks.values()}
     drivers = {sdk: subscribe(sdk, {"conversation": group}, tokenLifetimeMs=2000) for sdk, group in groups.items()}
@@ -111,6 +136,15 @@ def test_the_feed_acknowledges_only_what_was_handled(sdk, consume):
     driver.stop()
     assert driver.texts() == ["poison", "b"]
     assert "entries" not in sdk.admin("Feed/Pull", group=group["name"])
+
+
+def test_a_consumer_gets_its_tokens_as_a_call_does(sdk, consume):
+    conversation = sdk.group()
+    group = feed_group(sdk)
+    sdk.say(conversation, "a")
+    driver = consume(sdk, {**group, "token": f"fail {sdk.token('ann', -3600)} {group['token']}\n"})
+    read_text(driver, "a")
+    driver.stop()
 
 
 def test_a_consumer_takes_its_part_back_and_ends_with_its_group(sdk, consume):

@@ -44,6 +44,13 @@ def test_webhook_vectors(sdk):
         assert result == vector["result"], vector["name"]
 
 
+def test_an_unset_secret_is_no_key(sdk):
+    vector = VECTORS["webhooks"][0]
+    fields = {"body": base64.b64encode(vector["body"].encode()).decode(), "headers": vector["headers"], "nowMs": 0}
+    for unset in None, "", "null", "None", "whsec_" + base64.b64encode(bytes(23)).decode():
+        assert outcome(sdk, "verify", secrets=[*vector["secrets"], unset], **fields) == "MALFORMED", unset
+
+
 def test_the_server_takes_each_key_type(sdk):
     older = {name: pem(KEYS[name], PrivateFormat.TraditionalOpenSSL) for name in ("ES256", "RS256")}
     keys = [(name, pem(key)) for name, key in KEYS.items()]

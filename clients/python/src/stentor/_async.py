@@ -15,11 +15,13 @@ from ._errors import StentorError, error_of, token_unavailable
 from ._positions import (
     ACK_TIMEOUT_S,
     LAST_ACK_TIMEOUT_S,
+    MAX_SILENCE_S,
     SUBSCRIBE,
     FeedPosition,
     OnError,
     StreamPosition,
     log_error,
+    silent_gateway,
     turn_history,
 )
 from ._retry import CHANNEL_OPTIONS, Call, Failures, Gateway, Gateways, Method, Request, Response, authorization
@@ -181,6 +183,14 @@ class AsyncClient(AsyncServices):
             return None
 
 
+async def _read(stream: Any) -> Any:
+    try:
+        async with asyncio.timeout(MAX_SILENCE_S):
+            return await stream.read()
+    except TimeoutError:
+        raise silent_gateway() from None
+
+
 class AsyncSubscription:
     """`Subscription` for `async for`. Leave the loop or cancel its task to end it."""
 
@@ -200,7 +210,7 @@ class AsyncSubscription:
                 rpc: Any = channel.unary_stream(prefix + SUBSCRIBE, None, v1.SubscribeResponse.FromString)
                 stream = rpc(self._position.request(), metadata=metadata)
                 try:
-                    async for response in stream:
+                    while (response := await _read(stream)) is not grpc.aio.EOF:
                         if self._position.advance(response):
                             yield response
                 finally:

@@ -14,12 +14,20 @@ SUBSCRIBE = "/stentor.v1.Messages/Subscribe"
 # Short, so that one unavailable shard does not stop the pulls from the others.
 ACK_TIMEOUT_S = 5
 LAST_ACK_TIMEOUT_S = 15
+# The gateway sends a keep-alive after 20 s. gRPC's pings do not replace it: they end at a proxy.
+MAX_SILENCE_S = 45
+# The most cursors of a request, and the most of refused conversations among them.
+_MAX_CURSORS, _MAX_REFUSED = 10_000, 1_000
 _PULL_WAIT_MS = 5_000
 _MAX_FEED_PAUSE_S = 15
 
 
 def log_error(error: StentorError) -> None:
     logging.getLogger("stentor").warning("continuing after %s", error)
+
+
+def silent_gateway() -> StentorError:
+    return StentorError("UNAVAILABLE", f"no response within {MAX_SILENCE_S} s", retryable=True)
 
 
 def _last_seq(events: Sequence[v1.Event]) -> int:
@@ -45,6 +53,8 @@ class StreamPosition:
         self._request = v1.SubscribeRequest(keep_alive=True)
         self._request.MergeFrom(request or v1.SubscribeRequest())
         self._cursors = {cursor.conversation: cursor.seq for cursor in self._request.cursors}
+        # The reasons of refused conversations, oldest first. Their cursors stay, since the user may return.
+        self._refused: dict[str, str] = {}
         self._on_error = on_error
 
     def cursors(self) -> list[v1.Cursor]:
@@ -56,7 +66,8 @@ class StreamPosition:
         return self._request.SerializeToString()
 
     def advance(self, response: v1.SubscribeResponse) -> bool:
-        """Returns false for a keep-alive."""
+        """Returns false for a keep-alive, and for a refusal that the caller has had."""
+        self.failures.allow_renewal()
         if response.refusal.retryable:
             raise StentorError(response.refusal.reason, response.refusal.message, retryable=True)
         if response.up_to_date:
@@ -68,11 +79,22 @@ class StreamPosition:
             self.failures.reset()
         elif response.HasField("after_seq"):
             self._cursors[response.conversation] = response.after_seq
+            self._refused.pop(response.conversation, None)
+        elif response.HasField("refusal") and response.conversation in self._cursors:
+            if self._refused.get(response.conversation) == response.refusal.reason:
+                return False
+            self._refused[response.conversation] = response.refusal.reason
+        while len(self._refused) > _MAX_REFUSED or (self._refused and len(self._cursors) > _MAX_CURSORS):
+            oldest = next(iter(self._refused))
+            del self._refused[oldest], self._cursors[oldest]
         return bool(response.ListFields())
 
     def failed(self, error: StentorError) -> float:
         """Returns the seconds before the next attempt, or raises the error."""
         error.outcome_unknown = False
+        # A stream that waits for its only shard sends nothing, not even keep-alives.
+        if error.reason == "UNAVAILABLE":
+            self.failures.allow_renewal()
         pause = self.failures.add(error)
         if pause is None:
             raise error

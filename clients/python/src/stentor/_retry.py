@@ -96,6 +96,10 @@ class Failures:
 
     def reset(self) -> None:
         self._count = self._bad_certificates = 0
+        self.allow_renewal()
+
+    def allow_renewal(self) -> None:
+        """The next refusal of a token is not one in a row."""
         self._has_renewed = False
 
     def begin(self) -> tuple[Gateway, bool]:

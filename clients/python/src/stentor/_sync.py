@@ -1,6 +1,7 @@
 """The blocking clients. `_async.py` has the same for asyncio."""
 
 import contextlib
+import inspect
 import os
 import threading
 import time
@@ -14,11 +15,13 @@ from ._errors import StentorError, error_of, token_unavailable
 from ._positions import (
     ACK_TIMEOUT_S,
     LAST_ACK_TIMEOUT_S,
+    MAX_SILENCE_S,
     SUBSCRIBE,
     FeedPosition,
     OnError,
     StreamPosition,
     log_error,
+    silent_gateway,
     turn_history,
 )
 from ._retry import CHANNEL_OPTIONS, Call, Failures, Gateway, Gateways, Method, Request, Response, authorization
@@ -176,6 +179,7 @@ class Client(Services):
         """Passes each batch to `handle`, and acknowledges it after that has returned. Entries come at least once.
 
         It raises a final refusal or the exception of `handle`. `stop` ends it after the current batch.
+        An `async def` handler needs `AsyncBackend`, and is refused with `MALFORMED`.
         """
         pull = v1.PullRequest(group=group, part=part, parts=parts, max_entries=max_entries)
         pull.without_content, pull.skip_expired = without_content, skip_expired
@@ -184,7 +188,7 @@ class Client(Services):
             while not stop.is_set():
                 if pulled := self._pull(feed, stop):
                     if entries := feed.entries(pulled):
-                        handle(entries)
+                        _check_done(handle(entries))
                     pull.position = pulled.position
         except BaseException:
             with contextlib.suppress(StentorError):
@@ -213,6 +217,14 @@ class Client(Services):
                 raise
 
 
+def _check_done(result: object) -> None:
+    """Refuses the result of a handler that has returned before its work, which would lose the batch."""
+    if inspect.iscoroutine(result):
+        result.close()
+    if inspect.isawaitable(result) or inspect.isasyncgen(result) or inspect.isgenerator(result):
+        raise StentorError("MALFORMED", "`handle` must finish before it returns; for `async def`, use `AsyncBackend`")
+
+
 def _result(future: "grpc.Future[Response]", stop: threading.Event) -> Response:
     try:
         while not stop.is_set():
@@ -221,6 +233,42 @@ def _result(future: "grpc.Future[Response]", stop: threading.Event) -> Response:
         raise StentorError("CANCELLED", "the call was cancelled")
     finally:
         future.cancel()
+
+
+class _Reader:
+    """Reads a stream. gRPC has no timeout for a single read, so a thread cancels one that takes too long."""
+
+    def __init__(self, stream: Any) -> None:
+        self._stream = stream
+        self._waiting_since: float | None = None
+        self._is_silent = False
+        self._closed = threading.Event()
+        threading.Thread(target=self._watch, name="stentor-silence", daemon=True).start()
+
+    def read(self) -> v1.SubscribeResponse | None:
+        self._waiting_since = time.monotonic()
+        try:
+            return next(self._stream, None)
+        except grpc.RpcError:
+            if self._is_silent:
+                raise silent_gateway() from None
+            raise
+        finally:
+            # A slow caller is not a silent gateway.
+            self._waiting_since = None
+
+    def close(self) -> None:
+        self._closed.set()
+        self._stream.cancel()
+
+    def _watch(self) -> None:
+        waited = 0.0
+        while not self._closed.wait(MAX_SILENCE_S - waited):
+            since = self._waiting_since
+            waited = 0 if since is None else time.monotonic() - since
+            if waited >= MAX_SILENCE_S:
+                self._is_silent = True
+                self.close()
 
 
 class Subscription:
@@ -262,10 +310,8 @@ class Subscription:
     def _follow(self) -> Iterator[v1.SubscribeResponse]:
         channel, prefix, metadata = self._client._begin(self._position.failures)
         rpc: Any = channel.unary_stream(prefix + SUBSCRIBE, None, v1.SubscribeResponse.FromString)
-        self._stream = stream = rpc(self._position.request(), metadata=metadata)
-        try:
-            while not self._closed.is_set() and (response := next(stream, None)) is not None:
+        self._stream = rpc(self._position.request(), metadata=metadata)
+        with contextlib.closing(_Reader(self._stream)) as reader:
+            while not self._closed.is_set() and (response := reader.read()) is not None:
                 if self._position.advance(response):
                     yield response
-        finally:
-            stream.cancel()

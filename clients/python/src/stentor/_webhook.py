@@ -1,6 +1,7 @@
 """Verifies requests that are signed by the Standard Webhooks specification (docs/webhooks.md)."""
 
 import base64
+import contextlib
 import hmac
 import json
 import re
@@ -13,6 +14,9 @@ from google.protobuf import json_format
 
 from . import v1
 from ._errors import StentorError
+
+# No secret of the server is shorter. Words such as `None` are valid base64.
+_MIN_KEY_BYTES = 24
 
 
 class Headers(Protocol):
@@ -39,12 +43,9 @@ class WebhookVerifier:
     """During a rotation, pass the old and the new secret. `tolerance` limits a request's age, in seconds."""
 
     def __init__(self, *secrets: str, tolerance: float = 300) -> None:
-        try:
-            self._keys = [base64.b64decode(secret.removeprefix("whsec_"), validate=True) for secret in secrets]
-        except ValueError:
-            self._keys = []
-        if not self._keys or not all(self._keys):
-            raise StentorError("MALFORMED", "a verifier needs a secret, which is `whsec_` and base64")
+        if not secrets:
+            raise StentorError("MALFORMED", "a verifier needs a secret")
+        self._keys = [_key(secret) for secret in secrets]
         self._tolerance = tolerance
 
     def verify(self, body: bytes, headers: Headers, *, now: float | None = None) -> WebhookEvent:
@@ -64,6 +65,14 @@ class WebhookVerifier:
             return _event(webhook_id, json.loads(body))
         except (ValueError, json_format.ParseError) as error:
             raise StentorError("MALFORMED", f"the body is not a webhook's JSON: {error}") from error
+
+
+def _key(secret: object) -> bytes:
+    if isinstance(secret, str):
+        with contextlib.suppress(ValueError):
+            if len(key := base64.b64decode(secret.removeprefix("whsec_"), validate=True)) >= _MIN_KEY_BYTES:
+                return key
+    raise StentorError("MALFORMED", "a secret is `whsec_` and at least 24 bytes in base64")
 
 
 def _header(headers: Headers, name: str) -> str:

@@ -2,14 +2,19 @@
 
 import type { DescMessage, DescMethodUnary, DescService, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { failure, StentorError } from "../error.js";
-import { consumeFeed, type FeedHandler, type FeedOptions } from "../feed.js";
-import { nodeHttp } from "../files/node.js";
+import type { FeedHandler } from "../feed.js";
+import { type FeedCalls, type LoopOptions, runFeed } from "../feed-loop.js";
 import * as api from "../gen/stentor/v1/api_pb.js";
 import type { Event } from "../gen/stentor/v1/event_pb.js";
+import { CallError } from "./errors.js";
 import { type Caller, type CallOptions, call, type TokenSource } from "./retry.js";
 import type { Claims, Signer } from "./signer.js";
 import { type SubscribeOptions, Subscription } from "./subscription.js";
 import { Transport } from "./transport.js";
+
+/** Short, so that one unavailable shard does not stop the pulls from the others. */
+const ACK_TIMEOUT_MS = 5_000;
+const LAST_ACK_TIMEOUT_MS = 15_000;
 
 export interface BackendOptions {
   /** A gateway's URL. With several, a failed attempt goes to the next one. */
@@ -188,14 +193,20 @@ export class BackendClient {
   }
 
   /** Passes each batch of a feed group to `handle`, and acknowledges it after that has succeeded. */
-  async consumeFeed(options: Omit<FeedOptions, "url" | "token" | "http">, handle: FeedHandler): Promise<void> {
-    const { transport, token } = this.#caller;
-    const access = { url: transport.urls, token: () => token(false), http: nodeHttp(transport.ca) };
+  async consumeFeed(options: LoopOptions, handle: FeedHandler): Promise<void> {
+    const { pull, ack } = this.feed;
+    const { signal } = options;
+    const calls: FeedCalls = {
+      pull: (request) => pull(request, { signal }),
+      ack: (request, isLast) =>
+        ack(request, isLast ? { timeoutMs: LAST_ACK_TIMEOUT_MS } : { timeoutMs: ACK_TIMEOUT_MS, signal }),
+      failed: (error) => (error instanceof CallError ? error.retryAfterMs : 0),
+    };
     try {
-      await consumeFeed({ ...options, ...access }, handle);
+      await runFeed(calls, options, handle);
     } catch (error) {
       // A successor has taken the part before the last acknowledgement, and repeats those entries.
-      if (!(options.signal?.aborted && error instanceof StentorError && error.reason === "FEED_TAKEN")) throw error;
+      if (!(signal?.aborted && error instanceof StentorError && error.reason === "FEED_TAKEN")) throw error;
     }
   }
 }

@@ -80,6 +80,11 @@ export class Failures {
     return error.retryAfterMs + this.backoffMs();
   }
 
+  /** The next refusal of a token is not one in a row. */
+  allowRenewal(): void {
+    this.#hasRenewed = false;
+  }
+
   backoffMs(): number {
     return Math.min(FIRST_BACKOFF_MS * 2 ** this.#count++, MAX_BACKOFF_MS) * (0.5 + Math.random() / 2);
   }

@@ -22,10 +22,14 @@ export interface SubscribeOptions {
 
 /** The gateway sends a keep-alive after 20 s. */
 const SILENCE_MS = 45_000;
+/** The most cursors of a request, and the most of refused conversations among them. */
+const [MAX_CURSORS, MAX_REFUSED] = [10_000, 1_000];
 
 export class Subscription implements AsyncIterable<SubscribeResponse> {
   readonly #request: SubscribeRequest;
   readonly #cursors: Map<string, bigint>;
+  /** The reasons of refused conversations, oldest first. Their cursors stay, since the user may return. */
+  readonly #refused = new Map<string, string>();
 
   constructor(
     private readonly caller: Caller,
@@ -60,11 +64,12 @@ export class Subscription implements AsyncIterable<SubscribeResponse> {
           timeoutMs: SILENCE_MS,
           signal,
         })) {
+          failures.allowRenewal();
           if (bytes.length === 0) continue;
           const response = decode(SubscribeResponseSchema, bytes);
           if (response.refusal?.retryable) throw new CallError(response.refusal);
           if (response.upToDate || response.events.length > 0) failures = new Failures(this.caller);
-          this.#advance(response);
+          if (!this.#advance(response)) continue;
           yield response;
           if (signal?.aborted) return;
         }
@@ -73,6 +78,8 @@ export class Subscription implements AsyncIterable<SubscribeResponse> {
         if (signal?.aborted) return;
         if (!(error instanceof CallError)) throw error;
         error.maybeDone = false;
+        // A stream that waits for its only shard sends nothing, not even keep-alives.
+        if (error.reason === "UNAVAILABLE") failures.allowRenewal();
         const pauseMs = failures.add(error, gateway);
         if (pauseMs === undefined) throw error;
         onError?.(error);
@@ -81,11 +88,23 @@ export class Subscription implements AsyncIterable<SubscribeResponse> {
     }
   }
 
-  #advance({ conversation, events, afterSeq, upToDate }: SubscribeResponse): void {
+  /** Returns false for a refusal that the caller has had. */
+  #advance({ conversation, events, afterSeq, upToDate, refusal }: SubscribeResponse): boolean {
     // All conversations have cursors now. One that is joined during an outage must not start at its head.
     if (upToDate) this.#request.fromHead = false;
     const last = events.at(-1);
     const seq = last ? (last.hidden?.to ?? last.seq) : afterSeq;
     if (seq !== undefined) this.#cursors.set(conversation, seq);
+    if (afterSeq !== undefined) this.#refused.delete(conversation);
+    if (refusal && this.#cursors.has(conversation)) {
+      if (this.#refused.get(conversation) === refusal.reason) return false;
+      this.#refused.set(conversation, refusal.reason);
+    }
+    for (const oldest of this.#refused.keys()) {
+      if (this.#refused.size <= MAX_REFUSED && this.#cursors.size <= MAX_CURSORS) break;
+      this.#refused.delete(oldest);
+      this.#cursors.delete(oldest);
+    }
+    return true;
   }
 }

@@ -27,10 +27,7 @@ export class Transport {
   readonly #plain = new PlainAgent({ keepAlive: true, timeout: 5_000 });
   readonly #secure: SecureAgent;
 
-  constructor(
-    urls: string[],
-    readonly ca: string | undefined,
-  ) {
+  constructor(urls: string[], ca: string | undefined) {
     const bad = urls.find((url) => !/^https?:\/\//.test(url) || !URL.canParse(url));
     if (urls.length === 0 || bad !== undefined) throw failure("MALFORMED", "a gateway's URL is https://HOST:PORT");
     this.urls = urls.map((url) => url.replace(/\/+$/, ""));

@@ -18,6 +18,9 @@ export interface WebhookEvent {
 
 export type WebhookHeaders = Pick<Headers, "get"> | Record<string, string | string[] | undefined>;
 
+/** No secret of the server is shorter. Words such as `null` are valid base64. */
+const MIN_KEY_BYTES = 24;
+
 export class WebhookVerifier {
   readonly #keys: Buffer[];
   readonly #toleranceMs: number;
@@ -53,11 +56,11 @@ export class WebhookVerifier {
   }
 }
 
-function keyOf(secret: string): Buffer {
-  const encoded = String(secret).replace(/^whsec_/, "");
+function keyOf(secret: unknown): Buffer {
+  const encoded = typeof secret === "string" ? secret.replace(/^whsec_/, "") : "";
   const key = Buffer.from(encoded, "base64");
-  if (key.length === 0 || key.toString("base64") !== encoded)
-    throw failure("MALFORMED", "a secret is `whsec_` and base64");
+  if (key.length < MIN_KEY_BYTES || key.toString("base64") !== encoded)
+    throw failure("MALFORMED", "a secret is `whsec_` and at least 24 bytes in base64");
   return key;
 }
 
