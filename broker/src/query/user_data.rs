@@ -198,8 +198,11 @@ impl Search<'_> {
         let user = Entity::user(self.app.as_str(), self.user.as_str());
         let after = place.row.as_ref().and_then(|row| user.named(row));
         let rows = self.hosted.reader.scan(user.as_bytes(), after.as_ref(), AT_ONCE).await?;
+        // A revocation leaves this row for any id, so it is no sign of a user.
+        let is_data = |row: &Row| !matches!(row, Row::DevicePasswords(row) if row.passwords.is_empty());
+        let count = rows.iter().filter(|(_, row)| is_data(row)).count();
+        let found = Some(EraseUserResponse { rows: count as u64, ..Default::default() });
         let mut rows: Vec<_> = rows.iter().map(|(key, _)| key.name()).collect();
-        let found = Some(EraseUserResponse { rows: rows.len() as u64, ..Default::default() });
         let next = (rows.len() == AT_ONCE).then(|| ErasurePlace { row: rows.last().cloned(), ..place.clone() });
         // The `User` row goes with the last page: without it, the pending blocks of an interrupted erasure never finish.
         let own = user.key(Kind::User, &[]).name();

@@ -768,6 +768,8 @@ internal object IntegrityCheckingUniffiLib {
     ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativeclient_changes(
     ): Int
+    external fun uniffi_stentor_ffi_checksum_method_nativeclient_connection(
+    ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativeclient_identity(
     ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativeclient_reconnect(
@@ -831,6 +833,8 @@ internal object IntegrityCheckingUniffiLib {
     external fun uniffi_stentor_ffi_checksum_method_nativeclient_send(
     ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativeclient_set_draft(
+    ): Int
+    external fun uniffi_stentor_ffi_checksum_method_nativeclient_start_send(
     ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativeclient_typing(
     ): Int
@@ -898,6 +902,8 @@ internal object UniffiLib {
     ): Long
     external fun uniffi_stentor_ffi_fn_method_nativeclient_changes(`ptr`: Long,uniffi_out_err: Pointer, 
     ): Long
+    external fun uniffi_stentor_ffi_fn_method_nativeclient_connection(`ptr`: Long,uniffi_out_err: Pointer, 
+    ): Long
     external fun uniffi_stentor_ffi_fn_method_nativeclient_identity(`ptr`: Long,uniffi_out_err: Pointer, 
     ): RustBuffer.ByValue
     external fun uniffi_stentor_ffi_fn_method_nativeclient_reconnect(`ptr`: Long,uniffi_out_err: Pointer, 
@@ -961,6 +967,8 @@ internal object UniffiLib {
     external fun uniffi_stentor_ffi_fn_method_nativeclient_send(`ptr`: Long,`conversation`: RustBuffer.ByValue,`message`: RustBuffer.ByValue,
     ): Long
     external fun uniffi_stentor_ffi_fn_method_nativeclient_set_draft(`ptr`: Long,`conversation`: RustBuffer.ByValue,`text`: RustBuffer.ByValue,
+    ): Long
+    external fun uniffi_stentor_ffi_fn_method_nativeclient_start_send(`ptr`: Long,`conversation`: RustBuffer.ByValue,`message`: RustBuffer.ByValue,
     ): Long
     external fun uniffi_stentor_ffi_fn_method_nativeclient_typing(`ptr`: Long,`conversation`: RustBuffer.ByValue,uniffi_out_err: Pointer, 
     ): Unit
@@ -1142,6 +1150,9 @@ private fun uniffiCheckApiChecksums(lib: IntegrityCheckingUniffiLib) {
     if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_changes() and 0xFFFF) != 46935) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
+    if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_connection() and 0xFFFF) != 60284) {
+        throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
+    }
     if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_identity() and 0xFFFF) != 56865) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
@@ -1236,6 +1247,9 @@ private fun uniffiCheckApiChecksums(lib: IntegrityCheckingUniffiLib) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
     if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_set_draft() and 0xFFFF) != 64597) {
+        throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
+    }
+    if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_start_send() and 0xFFFF) != 31731) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
     if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_typing() and 0xFFFF) != 28783) {
@@ -1741,6 +1755,8 @@ public interface NativeClientInterface {
     
     fun `changes`(): NativeStream
     
+    fun `connection`(): NativeStream
+    
     fun `identity`(): Identity?
     
     fun `reconnect`()
@@ -1807,6 +1823,11 @@ public interface NativeClientInterface {
     suspend fun `send`(`conversation`: kotlin.String, `message`: Message): Sent
     
     suspend fun `setDraft`(`conversation`: kotlin.String, `text`: kotlin.String)
+    
+    /**
+     * Like `send`, for Swift, which can cancel only a stream.
+     */
+    suspend fun `startSend`(`conversation`: kotlin.String, `message`: Message): NativeStream
     
     fun `typing`(`conversation`: kotlin.String)
     
@@ -1964,6 +1985,19 @@ open class NativeClient: Disposable, AutoCloseable, NativeClientInterface
     callWithHandle {
     uniffiRustCall() { _status ->
     UniffiLib.uniffi_stentor_ffi_fn_method_nativeclient_changes(
+        it,
+        _status)
+}
+    }
+    )
+    }
+    
+
+    override fun `connection`(): NativeStream {
+            return FfiConverterTypeNativeStream.lift(
+    callWithHandle {
+    uniffiRustCall() { _status ->
+    UniffiLib.uniffi_stentor_ffi_fn_method_nativeclient_connection(
         it,
         _status)
 }
@@ -2639,6 +2673,32 @@ open class NativeClient: Disposable, AutoCloseable, NativeClientInterface
         // lift function
         { },
         
+        // Error FFI converter
+        NativeException.ErrorHandler,
+    )
+    }
+
+    
+    /**
+     * Like `send`, for Swift, which can cancel only a stream.
+     */
+    @Throws(NativeException::class)
+    @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
+    override suspend fun `startSend`(`conversation`: kotlin.String, `message`: Message) : NativeStream {
+        return uniffiRustCallAsync(
+        callWithHandle { uniffiHandle ->
+            UniffiLib.uniffi_stentor_ffi_fn_method_nativeclient_start_send(
+                uniffiHandle,
+                
+        FfiConverterString.lower(`conversation`),
+        FfiConverterTypeMessage.lower(`message`),
+            )
+        },
+        { future, callback, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_poll_u64(future, callback, continuation) },
+        { future, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_complete_u64(future, continuation) },
+        { future -> UniffiLib.ffi_stentor_ffi_rust_future_free_u64(future) },
+        // lift function
+        { FfiConverterTypeNativeStream.lift(it) },
         // Error FFI converter
         NativeException.ErrorHandler,
     )
@@ -6062,7 +6122,7 @@ public object FfiConverterTypeChange : FfiConverterRustBuffer<Change>{
 sealed class Connection {
     
     /**
-     * The client keeps trying. `cause` describes the last failed attempt, for logs.
+     * The client keeps trying. `cause` describes the last failed attempt, and names `TOKEN_REVOKED` if the token was revoked.
      */
     data class Offline(
         val `cause`: kotlin.String?) : Connection()
@@ -6077,7 +6137,7 @@ sealed class Connection {
     
     
     /**
-     * The session is over, as after `CLOSED`, `TOKEN_REVOKED` or `SESSION_SUPERSEDED`.
+     * The session is over, as after `CLOSED` or `SESSION_SUPERSEDED`.
      */
     data class Ended(
         val `failure`: stentor.Failure) : Connection()
@@ -6560,6 +6620,15 @@ sealed class NativeItem {
         companion object
     }
     
+    data class OfConnection(
+        val `connection`: stentor.Connection) : NativeItem()
+        
+    {
+        
+
+        companion object
+    }
+    
     data class OfInbox(
         val `inbox`: stentor.Inbox) : NativeItem()
         
@@ -6596,6 +6665,15 @@ sealed class NativeItem {
         companion object
     }
     
+    data class Acknowledged(
+        val `sent`: stentor.Sent) : NativeItem()
+        
+    {
+        
+
+        companion object
+    }
+    
 
     
 
@@ -6615,17 +6693,23 @@ public object FfiConverterTypeNativeItem : FfiConverterRustBuffer<NativeItem>{
             1 -> NativeItem.OfChanges(
                 FfiConverterSequenceTypeChange.read(buf),
                 )
-            2 -> NativeItem.OfInbox(
+            2 -> NativeItem.OfConnection(
+                FfiConverterTypeConnection.read(buf),
+                )
+            3 -> NativeItem.OfInbox(
                 FfiConverterTypeInbox.read(buf),
                 )
-            3 -> NativeItem.OfTimeline(
+            4 -> NativeItem.OfTimeline(
                 FfiConverterTypeTimelineState.read(buf),
                 )
-            4 -> NativeItem.OfTransfer(
+            5 -> NativeItem.OfTransfer(
                 FfiConverterTypeTransferProgress.read(buf),
                 )
-            5 -> NativeItem.Transferred(
+            6 -> NativeItem.Transferred(
                 FfiConverterString.read(buf),
+                )
+            7 -> NativeItem.Acknowledged(
+                FfiConverterTypeSent.read(buf),
                 )
             else -> throw RuntimeException("invalid enum value, something is very wrong!!")
         }
@@ -6637,6 +6721,13 @@ public object FfiConverterTypeNativeItem : FfiConverterRustBuffer<NativeItem>{
             (
                 4UL
                 + FfiConverterSequenceTypeChange.allocationSize(value.`changes`)
+            )
+        }
+        is NativeItem.OfConnection -> {
+            // Add the size for the Int that specifies the variant plus the size needed for all fields
+            (
+                4UL
+                + FfiConverterTypeConnection.allocationSize(value.`connection`)
             )
         }
         is NativeItem.OfInbox -> {
@@ -6667,6 +6758,13 @@ public object FfiConverterTypeNativeItem : FfiConverterRustBuffer<NativeItem>{
                 + FfiConverterString.allocationSize(value.`id`)
             )
         }
+        is NativeItem.Acknowledged -> {
+            // Add the size for the Int that specifies the variant plus the size needed for all fields
+            (
+                4UL
+                + FfiConverterTypeSent.allocationSize(value.`sent`)
+            )
+        }
     }
 
     override fun write(value: NativeItem, buf: ByteBuffer) {
@@ -6676,24 +6774,34 @@ public object FfiConverterTypeNativeItem : FfiConverterRustBuffer<NativeItem>{
                 FfiConverterSequenceTypeChange.write(value.`changes`, buf)
                 Unit
             }
-            is NativeItem.OfInbox -> {
+            is NativeItem.OfConnection -> {
                 buf.putInt(2)
+                FfiConverterTypeConnection.write(value.`connection`, buf)
+                Unit
+            }
+            is NativeItem.OfInbox -> {
+                buf.putInt(3)
                 FfiConverterTypeInbox.write(value.`inbox`, buf)
                 Unit
             }
             is NativeItem.OfTimeline -> {
-                buf.putInt(3)
+                buf.putInt(4)
                 FfiConverterTypeTimelineState.write(value.`state`, buf)
                 Unit
             }
             is NativeItem.OfTransfer -> {
-                buf.putInt(4)
+                buf.putInt(5)
                 FfiConverterTypeTransferProgress.write(value.`progress`, buf)
                 Unit
             }
             is NativeItem.Transferred -> {
-                buf.putInt(5)
+                buf.putInt(6)
                 FfiConverterString.write(value.`id`, buf)
+                Unit
+            }
+            is NativeItem.Acknowledged -> {
+                buf.putInt(7)
+                FfiConverterTypeSent.write(value.`sent`, buf)
                 Unit
             }
         }.let { /* this makes the `when` an expression, which ensures it is exhaustive */ }

@@ -619,6 +619,8 @@ public protocol NativeClientProtocol: AnyObject, Sendable {
     
     func changes()  -> NativeStream
     
+    func connection()  -> NativeStream
+    
     func identity()  -> Identity?
     
     func reconnect() 
@@ -685,6 +687,11 @@ public protocol NativeClientProtocol: AnyObject, Sendable {
     func send(_ conversation: String, _ message: Message) async throws  -> Sent
     
     func setDraft(_ conversation: String, _ text: String) async throws 
+    
+    /**
+     * Like `send`, for Swift, which can cancel only a stream.
+     */
+    func startSend(_ conversation: String, _ message: Message) async throws  -> NativeStream
     
     func typing(_ conversation: String) throws 
     
@@ -792,6 +799,15 @@ open func changes() -> NativeStream  {
     return try!  FfiConverterTypeNativeStream_lift(try! rustCall() {
         uniffiCallStatus in
     uniffi_stentor_ffi_fn_method_nativeclient_changes(
+            self.uniffiCloneHandle(),uniffiCallStatus
+    )
+})
+}
+    
+open func connection() -> NativeStream  {
+    return try!  FfiConverterTypeNativeStream_lift(try! rustCall() {
+        uniffiCallStatus in
+    uniffi_stentor_ffi_fn_method_nativeclient_connection(
             self.uniffiCloneHandle(),uniffiCallStatus
     )
 })
@@ -1267,6 +1283,25 @@ open func setDraft(_ conversation: String, _ text: String)async throws   {
             completeFunc: ffi_stentor_ffi_rust_future_complete_void,
             freeFunc: ffi_stentor_ffi_rust_future_free_void,
             liftFunc: { $0 },
+            errorHandler: FfiConverterTypeNativeError_lift
+        )
+}
+    
+    /**
+     * Like `send`, for Swift, which can cancel only a stream.
+     */
+open func startSend(_ conversation: String, _ message: Message)async throws  -> NativeStream  {
+    return
+        try  await uniffiRustCallAsync(
+            rustFutureFunc: {
+                uniffi_stentor_ffi_fn_method_nativeclient_start_send(
+                        self.uniffiCloneHandle(),FfiConverterString.lower(conversation),FfiConverterTypeMessage_lower(message)
+                )
+            },
+            pollFunc: ffi_stentor_ffi_rust_future_poll_u64,
+            completeFunc: ffi_stentor_ffi_rust_future_complete_u64,
+            freeFunc: ffi_stentor_ffi_rust_future_free_u64,
+            liftFunc: FfiConverterTypeNativeStream_lift,
             errorHandler: FfiConverterTypeNativeError_lift
         )
 }
@@ -4277,13 +4312,13 @@ public func FfiConverterTypeChange_lift(_ buf: RustBuffer) throws -> Change {
 public enum Connection: Equatable, Hashable {
     
     /**
-     * The client keeps trying. `cause` describes the last failed attempt, for logs.
+     * The client keeps trying. `cause` describes the last failed attempt, and names `TOKEN_REVOKED` if the token was revoked.
      */
     case offline(cause: String?
     )
     case online
     /**
-     * The session is over, as after `CLOSED`, `TOKEN_REVOKED` or `SESSION_SUPERSEDED`.
+     * The session is over, as after `CLOSED` or `SESSION_SUPERSEDED`.
      */
     case ended(failure: Failure
     )
@@ -5076,6 +5111,8 @@ public enum NativeItem: Equatable, Hashable {
     
     case ofChanges(changes: [Change]
     )
+    case ofConnection(connection: Connection
+    )
     case ofInbox(inbox: Inbox
     )
     case ofTimeline(state: TimelineState
@@ -5083,6 +5120,8 @@ public enum NativeItem: Equatable, Hashable {
     case ofTransfer(progress: TransferProgress
     )
     case transferred(id: String
+    )
+    case acknowledged(sent: Sent
     )
 
 
@@ -5108,16 +5147,22 @@ public struct FfiConverterTypeNativeItem: FfiConverterRustBuffer {
         case 1: return .ofChanges(changes: try FfiConverterSequenceTypeChange.read(from: &buf)
         )
         
-        case 2: return .ofInbox(inbox: try FfiConverterTypeInbox.read(from: &buf)
+        case 2: return .ofConnection(connection: try FfiConverterTypeConnection.read(from: &buf)
         )
         
-        case 3: return .ofTimeline(state: try FfiConverterTypeTimelineState.read(from: &buf)
+        case 3: return .ofInbox(inbox: try FfiConverterTypeInbox.read(from: &buf)
         )
         
-        case 4: return .ofTransfer(progress: try FfiConverterTypeTransferProgress.read(from: &buf)
+        case 4: return .ofTimeline(state: try FfiConverterTypeTimelineState.read(from: &buf)
         )
         
-        case 5: return .transferred(id: try FfiConverterString.read(from: &buf)
+        case 5: return .ofTransfer(progress: try FfiConverterTypeTransferProgress.read(from: &buf)
+        )
+        
+        case 6: return .transferred(id: try FfiConverterString.read(from: &buf)
+        )
+        
+        case 7: return .acknowledged(sent: try FfiConverterTypeSent.read(from: &buf)
         )
         
         default: throw UniffiInternalError.unexpectedEnumCase
@@ -5133,24 +5178,34 @@ public struct FfiConverterTypeNativeItem: FfiConverterRustBuffer {
             FfiConverterSequenceTypeChange.write(changes, into: &buf)
             
         
-        case let .ofInbox(inbox):
+        case let .ofConnection(connection):
             writeInt(&buf, Int32(2))
+            FfiConverterTypeConnection.write(connection, into: &buf)
+            
+        
+        case let .ofInbox(inbox):
+            writeInt(&buf, Int32(3))
             FfiConverterTypeInbox.write(inbox, into: &buf)
             
         
         case let .ofTimeline(state):
-            writeInt(&buf, Int32(3))
+            writeInt(&buf, Int32(4))
             FfiConverterTypeTimelineState.write(state, into: &buf)
             
         
         case let .ofTransfer(progress):
-            writeInt(&buf, Int32(4))
+            writeInt(&buf, Int32(5))
             FfiConverterTypeTransferProgress.write(progress, into: &buf)
             
         
         case let .transferred(id):
-            writeInt(&buf, Int32(5))
+            writeInt(&buf, Int32(6))
             FfiConverterString.write(id, into: &buf)
+            
+        
+        case let .acknowledged(sent):
+            writeInt(&buf, Int32(7))
+            FfiConverterTypeSent.write(sent, into: &buf)
             
         }
     }
@@ -6123,6 +6178,9 @@ private let initializationResult: InitializationResult = {
     if (uniffi_stentor_ffi_checksum_method_nativeclient_changes() != 46935) {
         return InitializationResult.apiChecksumMismatch
     }
+    if (uniffi_stentor_ffi_checksum_method_nativeclient_connection() != 60284) {
+        return InitializationResult.apiChecksumMismatch
+    }
     if (uniffi_stentor_ffi_checksum_method_nativeclient_identity() != 56865) {
         return InitializationResult.apiChecksumMismatch
     }
@@ -6217,6 +6275,9 @@ private let initializationResult: InitializationResult = {
         return InitializationResult.apiChecksumMismatch
     }
     if (uniffi_stentor_ffi_checksum_method_nativeclient_set_draft() != 64597) {
+        return InitializationResult.apiChecksumMismatch
+    }
+    if (uniffi_stentor_ffi_checksum_method_nativeclient_start_send() != 31731) {
         return InitializationResult.apiChecksumMismatch
     }
     if (uniffi_stentor_ffi_checksum_method_nativeclient_typing() != 28783) {

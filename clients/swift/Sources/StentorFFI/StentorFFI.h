@@ -284,6 +284,11 @@ uint64_t uniffi_stentor_ffi_fn_method_nativeclient_call(uint64_t ptr, RustBuffer
 uint64_t uniffi_stentor_ffi_fn_method_nativeclient_changes(uint64_t ptr, RustCallStatus *_Nonnull out_status
 );
 #endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_CONNECTION
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_CONNECTION
+uint64_t uniffi_stentor_ffi_fn_method_nativeclient_connection(uint64_t ptr, RustCallStatus *_Nonnull out_status
+);
+#endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_IDENTITY
 #define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_IDENTITY
 RustBuffer uniffi_stentor_ffi_fn_method_nativeclient_identity(uint64_t ptr, RustCallStatus *_Nonnull out_status
@@ -442,6 +447,11 @@ uint64_t uniffi_stentor_ffi_fn_method_nativeclient_send(uint64_t ptr, RustBuffer
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_SET_DRAFT
 #define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_SET_DRAFT
 uint64_t uniffi_stentor_ffi_fn_method_nativeclient_set_draft(uint64_t ptr, RustBuffer conversation, RustBuffer text
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_START_SEND
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_START_SEND
+uint64_t uniffi_stentor_ffi_fn_method_nativeclient_start_send(uint64_t ptr, RustBuffer conversation, RustBuffer message
 );
 #endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_TYPING
@@ -852,6 +862,12 @@ uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_changes(void
     
 );
 #endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_CONNECTION
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_CONNECTION
+uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_connection(void
+    
+);
+#endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_IDENTITY
 #define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_IDENTITY
 uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_identity(void
@@ -1041,6 +1057,12 @@ uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_send(void
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_SET_DRAFT
 #define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_SET_DRAFT
 uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_set_draft(void
+    
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_START_SEND
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_START_SEND
+uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_start_send(void
     
 );
 #endif

@@ -162,6 +162,8 @@ mod tests {
     fn missing<T: DeserializeOwned>(file: &Value, path: &str) -> Vec<String> {
         let (mut missing, mut asked) = (Vec::new(), file.clone());
         let below: Vec<String> = match file.pointer(path).unwrap() {
+            // The operator chooses its keys.
+            Value::Object(_) if path == "/xmpp/domains" => Vec::new(),
             Value::Object(table) => {
                 // Whoever meets a key that he does not know lists those that he does.
                 asked.pointer_mut(path).unwrap()["zzz"] = json!(1);

@@ -144,7 +144,7 @@ fn code(reason: Reason) -> Code {
         UnknownWelcome => Code::NotFound,
         UnknownBot | UnknownButton | UnknownPayment => Code::NotFound,
         NotABot | MissingScope | OriginDenied => Code::PermissionDenied,
-        TooManyBots | InboxFull => Code::ResourceExhausted,
+        TooManyBots | InboxFull | TooManyPasswords => Code::ResourceExhausted,
         WebhookActive | NoPaymentProvider | AlreadyPaid | CheckoutRefused | PaymentMismatch => Code::FailedPrecondition,
         BadCard => Code::InvalidArgument,
         MediaUnavailable => Code::Unavailable,
