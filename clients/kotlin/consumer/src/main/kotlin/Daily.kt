@@ -72,7 +72,7 @@ private suspend fun inbox(carol: StentorClient, dave: StentorClient, tea: String
     dave.inbox().until("two conversations") { it.conversations.size == 2 }
     val counted = async {
         dave.inbox().until("counts") { inbox ->
-            if (inbox.conversations.first { it.id == direct }.unread == steps.first()) steps.removeFirst()
+            if (inbox.conversations.find { it.id == direct }?.unread == steps.first()) steps.removeFirst()
             steps.isEmpty()
         }
     }
