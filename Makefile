@@ -95,7 +95,7 @@ compose-test: $(if $(STENTOR_BIN),,dev)
 	@scripts/web.sh sdk && . scripts/env.sh && scripts/deploy/compose.py $(or $(STENTOR_BIN),$(DEV)) $(ARGS)
 
 release: $(if $(STENTOR_BIN),,build)
-	@. scripts/env.sh && scripts/release.py $(or $(STENTOR_BIN),$(DIST)) $(ARGS)
+	@scripts/setup.sh verify && . scripts/env.sh && scripts/release.py $(or $(STENTOR_BIN),$(DIST)) $(ARGS)
 
 soak: setup
 	@STENTOR_SEEDS=$${STENTOR_SEEDS:-0..1000} scripts/cargo.sh test --test simulation -- --nocapture

@@ -18,7 +18,7 @@ have_libclang() {
 }
 
 if ! command -v cargo >/dev/null; then
-  echo "setup: cargo is missing; install Rust 1.90 or newer with rustup (https://rustup.rs)" >&2
+  echo "setup: cargo is missing; install Rust 1.91 or newer with rustup (https://rustup.rs)" >&2
   exit 1
 fi
 
@@ -31,11 +31,11 @@ have_libclang || packages+=(libclang-dev clang)
 if [ "${1:-}" = test ]; then
   command -v curl >/dev/null || packages+=(curl ca-certificates)
   command -v chromium >/dev/null || packages+=(chromium fonts-dejavu-core)
-  command -v javac >/dev/null || packages+=(default-jdk-headless)
   PATH=$PATH:/usr/sbin:/sbin command -v ip >/dev/null || packages+=(iproute2)
 fi
 if [ "${1:-}" = test ] || [ "${1:-}" = verify ]; then
   python3 -c 'import ensurepip' 2>/dev/null || packages+=(python3-venv)
+  command -v javac >/dev/null || packages+=(default-jdk-headless)
   command -v mvn >/dev/null || packages+=(maven)
   command -v shellcheck >/dev/null || packages+=(shellcheck)
 fi
