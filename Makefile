@@ -102,6 +102,7 @@ soak: setup
 	@STENTOR_SEEDS=0..500 scripts/cargo.sh test --test store operations::
 	@scripts/fuzz.sh
 	@scripts/oldest-rust.sh
+	@scripts/setup.sh test && scripts/web.sh browser --grep @soak
 	@$(MAKE) chaos
 	@$(MAKE) split-test
 	@$(MAKE) files-test

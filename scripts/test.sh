@@ -5,16 +5,16 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . scripts/env.sh || exit 1
-log=$(mktemp) lints=$(mktemp)
-trap 'rm -f "$log" "$lints"' EXIT
+log=$(mktemp) aside=$(mktemp) times=$(mktemp)
+trap 'rm -f "$log" "$aside" "$times"' EXIT
 
-stages_ok=0 times=
+stages_ok=0
 stage() {
   local began=$SECONDS status
   echo "== $1"
   "${@:2}" 2>&1 | tee -a "$log"
   status=${PIPESTATUS[0]}
-  times+=$(printf '%6d s  %s' $((SECONDS - began)) "$1")$'\n'
+  printf '%6d s  %s\n' $((SECONDS - began)) "$1" >>"$times"
   [ "$status" = 0 ] || stages_ok=1
   return "$status"
 }
@@ -55,31 +55,44 @@ demo() {
 
 # The tests often wait, so the lints and two more builds use the idle CPU.
 tests_and_lints() {
-  { nice -n 19 scripts/released.sh build; nice -n 19 scripts/phones.sh kotlin >/dev/null; nice -n 19 scripts/verify.sh; } >"$lints" 2>&1 &
+  { nice -n 19 scripts/released.sh build; nice -n 19 scripts/phones.sh kotlin >/dev/null; nice -n 19 scripts/verify.sh; } >"$aside" 2>&1 &
   local job=$! status=0
   tests_in_parallel || status=1
   wait "$job" || status=1
-  cat "$lints"
+  cat "$aside"
   return "$status"
+}
+
+# Each of these stages leaves a core idle, so they run in two lanes. Those that write the TypeScript SDK share one.
+sdks_and_deploy_files() {
+  {
+    local log=/dev/null
+    stage "deploy files" scripts/deploy-check.sh
+    stage XMPP scripts/xmpp.sh scenarios
+    stage "other languages" scripts/clients.sh
+    exit "$stages_ok"
+  } >"$aside" 2>&1 &
+  local job=$!
+  stage "doc tests" scripts/cargo.sh test --doc
+  stage demo demo
+  stage "uploads and downloads" scripts/files.sh --small
+  stage "backend SDKs" scripts/backends.sh test
+  stage "OpenID Connect" scripts/oidc.sh
+  stage "released programs" scripts/released.sh
+  wait "$job" || stages_ok=1
+  tee -a "$log" <"$aside"
 }
 
 if stage build cargo_test --no-run; then
   stage "Rust tests and lints" tests_and_lints
   stage "deadline tests" tests_alone
   stage "fsync counter" fsync_counter
-  stage "doc tests" scripts/cargo.sh test --doc
-  stage demo demo
-  stage "other languages" scripts/clients.sh
-  stage "backend SDKs" scripts/backends.sh test
-  stage XMPP scripts/xmpp.sh scenarios
-  stage "OpenID Connect" scripts/oidc.sh
-  stage "released programs" scripts/released.sh
+  sdks_and_deploy_files
   stage "TypeScript and browser" scripts/web.sh test
-  stage "uploads and downloads" scripts/files.sh --small
-  stage "deploy files" scripts/deploy-check.sh
 fi
 
-printf '%s%6d s  in all\n' "$times" "$SECONDS"
+cat "$times"
+printf '%6d s  in all\n' "$SECONDS"
 # The end of the output is often all that a reader of CI has.
 [ "$stages_ok" = 0 ] || grep -aE -A1 --no-group-separator "^thread '.*panicked at|^ +Error: " "$log" | cut -c-300 | tail -n 10
 [ "$stages_ok" = 0 ] || grep -aE '^ +(Locator:|Expected|Received|[-+]   "|> +[0-9]+ \|)' "$log" | cut -c-200 | tail -n 8

@@ -4,7 +4,7 @@
 #   sdk, node ARGS…  compiles the SDK into clients/web/dist; runs Node
 #   npm ARGS…        runs npm
 #   check, fix       format, lints and types
-#   test             compares web/dist with a new build, and runs the unit tests and the browser tests
+#   test             compares web/dist with a new build, and runs the unit tests and the browser tests without the tag @soak
 #   browser [ARGS…]  the browser tests alone; ARGS go to Playwright
 #   figures [ARGS…]  the same at full size and with time limits; writes docs/images
 set -euo pipefail
@@ -60,7 +60,7 @@ case ${1:-} in
   test)
     step "built pages are committed" is_committed
     step "unit tests of TypeScript" npm test --silent
-    step "browser tests" browser
+    step "browser tests" browser --grep-invert @soak
     exit "$failed"
     ;;
   *) sed -n '2,9s/^# //p' scripts/web.sh >&2 && exit 2 ;;

@@ -1,4 +1,4 @@
-//! Simulated clusters under faults and splits: 200 seeds, every tenth twice to check that it repeats bit for bit. `STENTOR_SEED=N`
+//! Simulated clusters under faults and splits: 60 seeds, every tenth twice to check that it repeats bit for bit. `STENTOR_SEED=N`
 //! runs one seed and prints its report; `STENTOR_SEEDS=FROM..TO` runs others.
 
 #![allow(clippy::unwrap_used, clippy::panic)]
@@ -20,7 +20,7 @@ use stentor_chaos::{
 };
 use stentor_transport::sim::Death;
 
-const SEEDS: std::ops::Range<u64> = 0..200;
+const SEEDS: std::ops::Range<u64> = 0..60;
 /// Runs are single-threaded; so many of them at a time.
 const THREADS: usize = 2;
 

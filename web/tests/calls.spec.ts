@@ -264,7 +264,11 @@ test("old calls do not ring; history has them, and a running call rings after a 
   await expectAccessible(flo.page);
 });
 
-test("a group call has a banner, a limit, a speaker and a moderator", async ({ cluster, visit, connect }) => {
+test("a group call has a banner, a limit, a speaker and a moderator", { tag: "@soak" }, async ({
+  cluster,
+  visit,
+  connect,
+}) => {
   const conversation = "standup";
   await group(cluster, conversation, "gil", "hal", "ida", "jo");
   const [gil, hal, ida] = (await Promise.all(

@@ -62,7 +62,7 @@ test("thread replies stay out of the main list, and are found there", async ({ c
   await expect(cal.room("plans")).not.toContainText("unread");
 });
 
-test("a long thread hides neither the main list nor a mention, and links lead into it", async ({
+test("a long thread hides neither the main list nor a mention, and links lead into it", { tag: "@soak" }, async ({
   cluster,
   visit,
   connect,

@@ -52,7 +52,7 @@ test("the repository's root describes the same package as clients/web", () => {
   expect(JSON.stringify(root.exports).replaceAll("./clients/web/", "./")).toBe(JSON.stringify(own.exports));
 });
 
-test("the SDK installs from a git URL, with its types", async ({ cluster }) => {
+test("the SDK installs from a git URL, with its types", { tag: "@soak" }, async ({ cluster }) => {
   // npm installs the development dependencies first.
   test.setTimeout(600_000);
   const repository = join(cluster.dir, "stentor.git");

@@ -80,7 +80,7 @@ async function leaderOf(cluster: Cluster, conversation: string): Promise<string>
   return JSON.parse(await cluster.run("admin", "explain", conversation, "--json")).leader;
 }
 
-test("four tabs talk peer to peer, a fifth is refused, and a banned one loses its media", async ({
+test("four tabs talk peer to peer, a fifth is refused, and a banned one loses its media", { tag: "@soak" }, async ({
   cluster,
   caller,
 }) => {

@@ -29,7 +29,7 @@ async function scroll(
   return { seen: seen.size, most, faults };
 }
 
-test("many long conversations scroll", async ({ cluster, visit }) => {
+test("many long conversations scroll", { tag: "@soak" }, async ({ cluster, visit }) => {
   test.setTimeout(900_000);
   const lines = numbered("line", MESSAGES).map((line, at) => line + WORDS.repeat(at % 4));
   const ids = numbered("room", CONVERSATIONS).map((name) => `${name.replace(" ", "-")}-x`);

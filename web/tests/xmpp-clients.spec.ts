@@ -141,7 +141,8 @@ async function talkThroughKill(round: number, { kind, client, tabs, stored, send
 }
 
 for (const [name, kind] of Object.entries(CLIENTS)) {
-  test(`${name} talks with the chat through a killed gateway`, async ({ cluster, visit, browser }, info) => {
+  const tag = name === "converse.js" ? ["@soak"] : [];
+  test(`${name} talks with the chat through a killed gateway`, { tag }, async ({ cluster, visit, browser }, info) => {
     test.setTimeout(120_000 + KILLS * 120_000);
     const user = name.replace(".", "");
     const [partner, member, room] = [`ann-${user}`, `bob-${user}`, `tea-${user}`];
