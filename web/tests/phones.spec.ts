@@ -118,7 +118,7 @@ test("two users do the daily work", async () => {
   );
   const [probe, token] = [await cluster.token("probe"), { provider: "PUSH_PROVIDER_APNS", token: "0b".repeat(32) }];
   await expect.poll(() => byHttp(cluster.url(), probe, "Push/Register", { token })).not.toBe("PUSH_NOT_CONFIGURED");
-  await (await scenario("daily", ["carol_phone", "dave_phone", "dave_tablet"])).finished();
+  await (await scenario("daily", ["clara_phone", "dora_phone", "dora_tablet"])).finished();
 });
 
 test("bad input, throwing callbacks and calls after close give typed errors", async () => {

@@ -26,112 +26,112 @@ import stentor.range
 import java.io.File
 import kotlin.random.Random
 
-suspend fun daily() = open("carol_phone").use { carol ->
-    open("dave_phone").use { dave ->
-        dave.connection.until("connection") { it == Connection.Online }
-        same(dave.identity?.user, "dave")
-        val tea = carol.createGroup(listOf("dave"), "Tea")
-        messages(carol, dave, tea)
-        inbox(carol, dave, tea)
-        signals(carol, dave, tea)
-        files(carol, dave, tea)
-        paging(carol, dave, tea)
-        leaving(carol, dave, tea)
+suspend fun daily() = open("clara_phone").use { clara ->
+    open("dora_phone").use { dora ->
+        dora.connection.until("connection") { it == Connection.Online }
+        same(dora.identity?.user, "dora")
+        val tea = clara.createGroup(listOf("dora"), "Tea")
+        messages(clara, dora, tea)
+        inbox(clara, dora, tea)
+        signals(clara, dora, tea)
+        files(clara, dora, tea)
+        paging(clara, dora, tea)
+        leaving(clara, dora, tea)
     }
 }
 
-private suspend fun messages(carol: StentorClient, dave: StentorClient, tea: String) = dave.timeline(tea).use { view ->
-    val text = "é👩‍👩‍👧\u0000 @dave 🇩🇪"
-    val mention = TextEntity(EntityKind.MENTION, text.indexOf('@') until text.lastIndexOf(' '), "dave")
-    val (seq) = carol.send(tea, Message(text, listOf(mention), fields = mapOf("order" to "17")))
+private suspend fun messages(clara: StentorClient, dora: StentorClient, tea: String) = dora.timeline(tea).use { view ->
+    val text = "é👩‍👩‍👧\u0000 @dora 🇩🇪"
+    val mention = TextEntity(EntityKind.MENTION, text.indexOf('@') until text.lastIndexOf(' '), "dora")
+    val (seq) = clara.send(tea, Message(text, listOf(mention), fields = mapOf("order" to "17")))
     val shown = view.states.until("message") { text in it.texts }.events.last()
-    same(shown.entities.map { shown.text.substring(it.range) }, listOf("@dave"))
+    same(shown.entities.map { shown.text.substring(it.range) }, listOf("@dora"))
     same(shown.fields, mapOf("order" to "17"))
     // Other SDKs count bytes.
-    val history = dave.call("Messages/History", """{"conversation":"$tea","limit":1}""")
+    val history = dora.call("Messages/History", """{"conversation":"$tea","limit":1}""")
     check(""""start":22,"length":5""" in history) { history }
 
-    carol.edit(tea, seq, Message("😀 new", listOf(TextEntity(EntityKind.BOLD, 3..5))))
-    dave.react(tea, seq, "👍")
+    clara.edit(tea, seq, Message("😀 new", listOf(TextEntity(EntityKind.BOLD, 3..5))))
+    dora.react(tea, seq, "👍")
     val changed = view.states.until("reaction") { it.events.last().reactions.isNotEmpty() }.events.last()
     same(listOf(changed.edited, changed.text.substring(changed.entities.single().range)), listOf(true, "new"))
     same(changed.reactions, listOf(Reaction("👍", 1, true)))
-    dave.unreact(tea, seq, "👍")
+    dora.unreact(tea, seq, "👍")
     view.states.until("removal") { it.events.last().reactions.isEmpty() }
 
-    dave.send(tea, Message("a reply", replyTo = seq))
-    dave.timeline(tea, thread = seq).use { thread -> thread.states.until("thread") { it.texts == listOf("a reply") } }
-    carol.delete(tea, seq)
+    dora.send(tea, Message("a reply", replyTo = seq))
+    dora.timeline(tea, thread = seq).use { thread -> thread.states.until("thread") { it.texts == listOf("a reply") } }
+    clara.delete(tea, seq)
     same(view.states.until("deletion") { state -> state.events.any { it.deleted } }.texts, listOf("", "a reply"))
 }
 
-private suspend fun inbox(carol: StentorClient, dave: StentorClient, tea: String) = coroutineScope {
+private suspend fun inbox(clara: StentorClient, dora: StentorClient, tea: String) = coroutineScope {
     // One collector sees the count rise, and fall when another device reads.
     val steps = ArrayDeque(listOf(2, 0))
-    val direct = carol.direct("dave")
-    dave.inbox().until("two conversations") { it.conversations.size == 2 }
+    val direct = clara.direct("dora")
+    dora.inbox().until("two conversations") { it.conversations.size == 2 }
     val counted = async {
-        dave.inbox().until("counts") { inbox ->
+        dora.inbox().until("counts") { inbox ->
             if (inbox.conversations.find { it.id == direct }?.unread == steps.first()) steps.removeFirst()
             steps.isEmpty()
         }
     }
-    carol.send(direct, Message("one"))
-    val (seq) = carol.send(direct, Message("two"))
-    val entry = dave.inbox(InboxFilter.UNREAD).until("unread") { it.unreadMessages == 2 }.conversations.single()
-    same(listOf(entry.peer, entry.lastMessage?.text), listOf("carol", "two"))
+    clara.send(direct, Message("one"))
+    val (seq) = clara.send(direct, Message("two"))
+    val entry = dora.inbox(InboxFilter.UNREAD).until("unread") { it.unreadMessages == 2 }.conversations.single()
+    same(listOf(entry.peer, entry.lastMessage?.text), listOf("clara", "two"))
     while (steps.size == 2 && counted.isActive) delay(20)
-    val receipt = expect<Change.Receipt>(carol) { it.user == "dave" && it.read == seq }
-    open("dave_tablet").use { tablet ->
+    val receipt = expect<Change.Receipt>(clara) { it.user == "dora" && it.read == seq }
+    open("dora_tablet").use { tablet ->
         tablet.read(direct, seq)
         awaitAll(counted, receipt)
     }
 
-    dave.setDraft(tea, "half a thought")
-    val drafted = dave.inbox().until("draft") { inbox -> inbox.conversations.any { it.draft == "half a thought" } }
+    dora.setDraft(tea, "half a thought")
+    val drafted = dora.inbox().until("draft") { inbox -> inbox.conversations.any { it.draft == "half a thought" } }
     same(drafted.conversations.map { it.title }, listOf("", "Tea"))
-    dave.inbox(limit = 1).until("one of two") { it.hasMore && it.conversations.size == 1 }
+    dora.inbox(limit = 1).until("one of two") { it.hasMore && it.conversations.size == 1 }
 }
 
-private suspend fun signals(carol: StentorClient, dave: StentorClient, tea: String) = coroutineScope {
-    val typing = expect<Change.Typing>(dave)
-    carol.typing(tea)
-    same(typing.await(), Change.Typing(tea, "carol"))
+private suspend fun signals(clara: StentorClient, dora: StentorClient, tea: String) = coroutineScope {
+    val typing = expect<Change.Typing>(dora)
+    clara.typing(tea)
+    same(typing.await(), Change.Typing(tea, "clara"))
 
-    val busy = expect<Change.PresenceChanged>(dave) { change -> change.users.any { it.state == PresenceState.BUSY } }
-    dave.watchPresence(listOf(tea))
-    carol.setForeground(true)
-    carol.setPresence(PresenceState.BUSY, "at tea")
-    same(busy.await().users.single { it.user == "carol" }.text, "at tea")
+    val busy = expect<Change.PresenceChanged>(dora) { change -> change.users.any { it.state == PresenceState.BUSY } }
+    dora.watchPresence(listOf(tea))
+    clara.setForeground(true)
+    clara.setPresence(PresenceState.BUSY, "at tea")
+    same(busy.await().users.single { it.user == "clara" }.text, "at tea")
 
-    dave.registerPush(PushProvider.APNS, "0a".repeat(32), "Europe/Berlin")
-    check("Europe/Berlin" in dave.call("Push/GetSettings"))
-    dave.unregisterPush()
-    check("Europe/Berlin" !in dave.call("Push/GetSettings"))
+    dora.registerPush(PushProvider.APNS, "0a".repeat(32), "Europe/Berlin")
+    check("Europe/Berlin" in dora.call("Push/GetSettings"))
+    dora.unregisterPush()
+    check("Europe/Berlin" !in dora.call("Push/GetSettings"))
 }
 
-private suspend fun files(carol: StentorClient, dave: StentorClient, tea: String) {
+private suspend fun files(clara: StentorClient, dora: StentorClient, tea: String) {
     val source = File("notes.bin").apply { writeBytes(Random.nextBytes(300_000)) }
     val progress = mutableListOf<TransferProgress>()
-    val id = carol.upload(tea, source) { progress += it }
+    val id = clara.upload(tea, source) { progress += it }
     same(progress.last(), TransferProgress(300_000, 300_000))
-    carol.send(tea, Message(files = listOf(id)))
-    same(dave.files(tea, listOf(id)).map { it.name to it.size }, listOf("notes.bin" to 300_000L))
+    clara.send(tea, Message(files = listOf(id)))
+    same(dora.files(tea, listOf(id)).map { it.name to it.size }, listOf("notes.bin" to 300_000L))
 
     val folder = File("downloads").apply { mkdir() }
-    dave.download(tea, id, folder.resolve("copy"))
+    dora.download(tea, id, folder.resolve("copy"))
     check(folder.resolve("copy").readBytes().contentEquals(source.readBytes()))
-    refused("UNKNOWN_FILE") { dave.download(tea, "0".repeat(32), folder.resolve("copy")) }
+    refused("UNKNOWN_FILE") { dora.download(tea, "0".repeat(32), folder.resolve("copy")) }
     same(folder.listFiles()?.map { it.name to it.length() }, listOf("copy" to 300_000L))
-    refused("LOCAL_FILE") { carol.upload(tea, File("missing")) }
-    val thrown = runCatching { carol.upload(tea, ByteArray(9), Upload("zeros")) { error("in the callback") } }
+    refused("LOCAL_FILE") { clara.upload(tea, File("missing")) }
+    val thrown = runCatching { clara.upload(tea, ByteArray(9), Upload("zeros")) { error("in the callback") } }
     same(thrown.exceptionOrNull()?.message, "in the callback")
 }
 
-private suspend fun paging(carol: StentorClient, dave: StentorClient, tea: String) = coroutineScope {
+private suspend fun paging(clara: StentorClient, dora: StentorClient, tea: String) = coroutineScope {
     // Concurrent sends keep their order, and none is shown twice or disappears.
     val texts = List(40) { "burst $it" }
-    val sent = carol.timeline(tea).use { view ->
+    val sent = clara.timeline(tea).use { view ->
         view.states.until("page") { it.loaded }
         var most = 0
         val watching = async(start = CoroutineStart.UNDISPATCHED) {
@@ -142,9 +142,9 @@ private suspend fun paging(carol: StentorClient, dave: StentorClient, tea: Strin
                 state.texts.containsAll(texts)
             }
         }
-        texts.map { async { carol.send(tea, Message(it)) } }.awaitAll().also { watching.await() }
+        texts.map { async { clara.send(tea, Message(it)) } }.awaitAll().also { watching.await() }
     }
-    dave.timeline(tea).use { view ->
+    dora.timeline(tea).use { view ->
         check(view.states.until("last page") { texts.last() in it.texts }.hasOlder)
         view.loadOlder()
         view.states.until("start") { !it.hasOlder && it.texts.containsAll(texts) }
@@ -155,26 +155,26 @@ private suspend fun paging(carol: StentorClient, dave: StentorClient, tea: Strin
     }
 }
 
-private suspend fun leaving(carol: StentorClient, dave: StentorClient, tea: String) = coroutineScope {
+private suspend fun leaving(clara: StentorClient, dora: StentorClient, tea: String) = coroutineScope {
     // A collector that has left holds up nothing.
-    launch(start = CoroutineStart.UNDISPATCHED) { dave.changes.collect() }.cancelAndJoin()
-    val arrived = expect<Change.EventAdded>(dave) { it.event.text == "after a reconnect" }
-    dave.reconnect()
-    carol.send(tea, Message("after a reconnect"))
+    launch(start = CoroutineStart.UNDISPATCHED) { dora.changes.collect() }.cancelAndJoin()
+    val arrived = expect<Change.EventAdded>(dora) { it.event.text == "after a reconnect" }
+    dora.reconnect()
+    clara.send(tea, Message("after a reconnect"))
     arrived.await()
 
-    carol.call("Conversations/RemoveParticipant", """{"conversation":"$tea","user":"dave"}""")
-    dave.inbox().until("removal") { inbox -> inbox.conversations.none { it.id == tea } }
-    val id = dave.enqueue(tea, Message("too late"))
-    dave.flush()
-    same(dave.pendingSends().map { it.clientId to it.failure?.reason }, listOf(id to "NOT_A_PARTICIPANT"))
-    check(dave.cancelSend(id) && dave.pendingSends().isEmpty())
+    clara.call("Conversations/RemoveParticipant", """{"conversation":"$tea","user":"dora"}""")
+    dora.inbox().until("removal") { inbox -> inbox.conversations.none { it.id == tea } }
+    val id = dora.enqueue(tea, Message("too late"))
+    dora.flush()
+    same(dora.pendingSends().map { it.clientId to it.failure?.reason }, listOf(id to "NOT_A_PARTICIPANT"))
+    check(dora.cancelSend(id) && dora.pendingSends().isEmpty())
 
-    dave.signOut()
-    check(!File("dave_phone.db").exists())
-    open("dave_phone").use { again ->
+    dora.signOut()
+    check(!File("dora_phone.db").exists())
+    open("dora_phone").use { again ->
         // The client keeps asking the callback for another token.
         again.connection.until("refusal") { it is Connection.Offline && it.cause == "TOKEN_REVOKED" }
     }
-    StentorClient.deleteStore("dave_phone.db")
+    StentorClient.deleteStore("dora_phone.db")
 }
