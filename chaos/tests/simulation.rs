@@ -96,7 +96,7 @@ fn seeds_keep_every_promise_and_repeat_bit_for_bit() {
     assert!(events > 0, "nothing was looked at");
     assert!(wrong.is_empty(), "these seeds failed (see above): {wrong:?}");
     let seeds = seeds.end - seeds.start;
-    assert!(seeds < 200 || counts.iter().all(|of_step| of_step.iter().any(|&n| n > 0)), "no crash has hit a step");
+    assert!(seeds < 60 || counts.iter().all(|of_step| of_step.iter().any(|&n| n > 0)), "no crash has hit a step");
     assert!(seeds < 1_000 || counts.iter().flatten().all(|&n| n > 0), "a victim or a kind of crash has missed a step");
 }
 
