@@ -9,9 +9,9 @@ from drivers import PROJECTS, TIMEOUT_S
 from scripted import SILENCE, ScriptedGateway
 
 PROGRAM = """
-import json, multiprocessing, sys
+import asyncio, json, multiprocessing, sys
 from concurrent.futures import ThreadPoolExecutor
-from stentor import Backend, Signer, StentorError, v1
+from stentor import AsyncBackend, Backend, Signer, StentorError, v1
 
 config, conversation = json.load(sys.stdin)
 backend = Backend(config["url"], ca=config["ca"], signer=Signer(**config["signer"]))
@@ -35,6 +35,11 @@ with ThreadPoolExecutor(8) as pool:
 assert in_worker("ann") + 1 == send("ann")
 backend.close()
 assert reason_of(lambda: send("ann")) == "CLOSED"
+
+backend = AsyncBackend(config["url"], ca=config["ca"], signer=Signer(**config["signer"]))
+for _ in range(3):
+    asyncio.run(backend.as_user("ann").users.count_unread())
+asyncio.run(backend.close())
 """
 
 LAZY_HANDLERS = """
@@ -93,7 +98,7 @@ def run(project, program, *given):
 
 
 @pytest.mark.parametrize("project", ["python", "asyncio"])
-def test_forks_threads_and_closing(sdks, project):
+def test_forks_threads_event_loops_and_closing(sdks, project):
     run(project, PROGRAM, sdks[project].command()["backend"], sdks[project].group())
 
 

@@ -29,7 +29,7 @@ from ._signer import ShortTokens, Signer
 
 
 class AsyncBackend:
-    """`Backend` for asyncio, with the same arguments. It belongs to the event loop of its first call."""
+    """`Backend` for asyncio, with the same arguments. Each event loop has its own channels."""
 
     def __init__(
         self,
@@ -43,7 +43,7 @@ class AsyncBackend:
         self._gateways = Gateways(url)
         self._ca = ca.encode() if isinstance(ca, str) else ca
         self._signer, self._timeout, self._token_lifetime = signer, timeout, token_lifetime
-        self._channels: dict[Gateway, grpc.aio.Channel] = {}
+        self._channels: dict[tuple[asyncio.AbstractEventLoop, Gateway], grpc.aio.Channel] = {}
         self._is_closed = False
 
     def as_user(self, user: str, device: str = "") -> "AsyncClient":
@@ -73,13 +73,18 @@ class AsyncBackend:
     def _channel(self, gateway: Gateway) -> grpc.aio.Channel:
         if self._is_closed:
             raise StentorError("CLOSED", "the backend is closed")
-        if gateway not in self._channels:
-            self._channels[gateway] = (
+        key = asyncio.get_running_loop(), gateway
+        if key not in self._channels:
+            # A channel works only in its own loop, and each `asyncio.run` leaves a closed one behind.
+            for loop, target in self._channels.copy():
+                if loop.is_closed():
+                    self._channels.pop((loop, target), None)
+            self._channels[key] = (
                 grpc.aio.secure_channel(gateway.target, grpc.ssl_channel_credentials(self._ca), CHANNEL_OPTIONS)
                 if gateway.is_secure
                 else grpc.aio.insecure_channel(gateway.target, CHANNEL_OPTIONS)
             )
-        return self._channels[gateway]
+        return self._channels[key]
 
 
 class AsyncClient(AsyncServices):
