@@ -200,6 +200,16 @@ def test_exiting_is_seen_and_removes_no_participant(tea, ann, bob):
     b.absent("message/subject")
 
 
+def test_a_user_who_has_exited_returns_from_another_device(tea, ann, bob):
+    _, room = tea
+    a, phone = enter(ann, room), enter(bob, room, "phone")
+    a.expect(of(room, bob))
+    phone.send(f"<presence to='{room}/{bob.id}' type='unavailable'/>")
+    a.expect(GONE, of(room, bob))
+    enter(bob, room, "laptop")
+    assert a.expect(of(room, bob)).get("type") is None
+
+
 def test_occupants_show_the_presence_of_their_users(tea, ann, bob):
     _, room = tea
     a = enter(ann, room)
