@@ -38,7 +38,7 @@ help:
 	@echo "make calls-test    the browser tests of calls, also those through a real LiveKit, which it builds once"
 	@echo "make bots-test     bots on python-telegram-bot and grammY; the time that Telegram's Bot API adds to a send"
 	@echo "make backends-test the Go and Python SDKs from a git URL; all backend SDKs at a gateway that goes silent"
-	@echo "make xmpp-test     aioxmpp's tests against Stentor and Prosody; three XMPP clients through 10 killed gateways each"
+	@echo "make xmpp-test     aioxmpp's tests against Stentor and Prosody; XMPP through splits, restores and killed nodes"
 	@echo "make encryption-test  20 encrypting devices under kills; the times to send, add and join at up to 500 devices"
 	@echo "make phones-test   compile and run the Swift SDK in a Debian 13 root, as root; it downloads the compiler once"
 	@echo "make presence-test simulate presence for 10 million users; needs 12 GB (STENTOR_PRESENCE_USERS=1000000: fewer)"
@@ -187,6 +187,7 @@ backends-test: setup
 .PHONY: xmpp-test
 xmpp-test: $(if $(STENTOR_BIN),,dev)
 	@scripts/setup.sh test && scripts/xmpp.sh conformance
+	@scripts/xmpp.sh scenarios test_operations.py
 	@STENTOR_XMPP_KILLS=10 scripts/web.sh browser xmpp-clients $(ARGS)
 
 .PHONY: encryption-test
@@ -240,9 +241,8 @@ fix: setup
 	@scripts/web.sh fix
 
 # One after the other: the binary under test is compiled as it is shipped, without what only chaos asks of libraries.
-chaos: setup
-	@($(SOURCE_ENV) && cargo build --profile dist --locked -p stentor-cli) && \
-	  . scripts/env.sh && scripts/cargo.sh build -p stentor-chaos --bin stentor-chaos && \
+chaos: $(if $(STENTOR_BIN),setup,build)
+	@. scripts/env.sh && scripts/cargo.sh build -p stentor-chaos --bin stentor-chaos && \
 	  STENTOR_BIN=$${STENTOR_BIN:-$(DIST)} exec "$$CARGO_TARGET_DIR/debug/stentor-chaos" $(ARGS)
 
 # The baselines are examples of the crates that own what they use; they lie beside the binary.

@@ -68,7 +68,7 @@ sdks_and_deploy_files() {
   {
     local log=/dev/null
     stage "deploy files" scripts/deploy-check.sh
-    stage XMPP scripts/xmpp.sh scenarios
+    stage XMPP scripts/xmpp.sh scenarios --ignore test_operations.py
     stage "other languages" scripts/clients.sh
     exit "$stages_ok"
   } >"$aside" 2>&1 &

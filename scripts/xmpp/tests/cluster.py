@@ -80,13 +80,13 @@ class Cluster:
         self.process.kill()
         self.process.communicate()
 
-    def token(self, user, device=None, **claims):
+    def token(self, user, device=None, kid=None, **claims):
         def encode(data):
             return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
 
         now = time.time()
         claims = {"app": self.app, "sub": user, "iat": now, "exp": int(now) + 3600} | claims
-        header = {"alg": "EdDSA", "typ": "JWT", "kid": self.file["signing_key"]["kid"]}
+        header = {"alg": "EdDSA", "typ": "JWT", "kid": kid or self.file["signing_key"]["kid"]}
         parts = (header, claims | ({"dev": device} if device else {}))
         signed = ".".join(encode(json.dumps(part).encode()) for part in parts)
         return f"{signed}.{encode(self.key.sign(signed.encode()))}"
@@ -118,6 +118,21 @@ class Cluster:
         """A connection on which nothing has been sent. It is dropped after the test."""
         self.clients.append(Client(self, transport))
         return self.clients[-1]
+
+
+class Processes(Cluster):
+    """A `stentor cluster`, whose nodes take their settings from the environment."""
+
+    def __init__(self, folder):
+        self.dir, self.clients = folder, []
+
+    def command(self, *words, **settings):
+        env = os.environ | {f"STENTOR__{key.upper()}": str(value) for key, value in settings.items()}
+        return subprocess.check_output([os.environ["STENTOR_BIN"], *words, "--dir", self.dir], env=env)
+
+    def run(self, *words, **settings):
+        self.command("cluster", *words, **settings)
+        self.describe(json.loads((self.dir / "cluster.json").read_text()))
 
 
 class User:

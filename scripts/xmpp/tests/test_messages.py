@@ -1,6 +1,7 @@
 """Message content between XMPP clients and native ones, in chats and in rooms."""
 
 import base64
+import itertools
 import json
 import uuid
 
@@ -278,6 +279,20 @@ def test_reactions_are_whole_sets(cluster, ann, bob, carol, in_room):
     assert texts(ann, chat) == ["tea"]
 
 
+def test_a_room_shows_the_first_100_reactions_of_a_message(cluster, ann, bob, user):
+    reactors = [user() for _ in range(10)]
+    group, b = ann.group(bob, *reactors), bob.connect()
+    seq = ann.say(group, "popular")
+    for reactor, reaction in list(itertools.product(reactors, "0123456789"))[1:]:
+        reactor.call("Messages/React", conversation=group, seq=seq, reaction=reaction)
+    join(b, cluster.room(group), "<history maxstanzas='0'/>")
+    for reaction, count in (("👍", 1), ("🍵", 0)):
+        ann.call("Messages/React", conversation=group, seq=seq, reaction=reaction)
+        ann.say(group, reaction)
+        b.expect(said(reaction))
+        assert len(b.take("message/reactions")) == count
+
+
 def test_a_room_reflects_corrects_and_moderates(cluster, ann, bob):
     group = ann.group(bob)
     room, a, b = cluster.room(group), ann.connect(), bob.connect()
@@ -333,6 +348,14 @@ def test_a_rejoin_has_everything_after_the_cursor(cluster, ann, bob):
     ann.say(group, "live")
     b.expect(said("live"))
     assert earlier + bodies(b) == missed
+
+
+def test_a_join_has_at_most_the_last_5000_events(cluster, ann, bob):
+    group, b = ann.group(bob), bob.connect()
+    sends = [{"sender": ann.id, "message": {"conversation": group, "text": str(number)}} for number in range(5100)]
+    for start in range(0, len(sends), 500):
+        cluster.admin("Messages/SendBatch", sends=sends[start : start + 500])
+    assert join(b, cluster.room(group)) == [str(number) for number in range(100, 5100)]
 
 
 def test_a_late_joiner_and_a_banned_user_get_only_their_part(cluster, ann, bob, carol):

@@ -6,12 +6,11 @@ import json
 import os
 import signal
 import socket
-import subprocess
 import time
 import urllib.request
 
 import pytest
-from cluster import Cluster, User, address, until
+from cluster import Processes, User, address, until
 from websockets.exceptions import InvalidStatus
 from websockets.sync.client import connect as connect_websocket
 from wire import SM, STREAMS, TRANSPORTS, condition
@@ -20,18 +19,6 @@ SASL = "urn:ietf:params:xml:ns:xmpp-sasl"
 MUC_ADMIN = "http://jabber.org/protocol/muc#admin"
 STARTTLS = "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>"
 PING = "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>"
-
-
-class Processes(Cluster):
-    """A `stentor cluster`, whose gateway takes its settings from the environment."""
-
-    def __init__(self, folder):
-        self.dir, self.clients = folder, []
-
-    def run(self, *words, **settings):
-        command = [os.environ["STENTOR_BIN"], "cluster", *words, "--dir", self.dir]
-        env = os.environ | {f"STENTOR__{key.upper()}": value for key, value in settings.items()}
-        subprocess.run(command, env=env, check=True, stdout=subprocess.DEVNULL)
 
 
 @pytest.fixture(scope="module")
@@ -48,7 +35,6 @@ def strict_cluster(tmp_path_factory):
             limits__connections_per_address="6",
             trusted_proxies='["127.0.0.1"]',
         )
-        cluster.describe(json.loads((cluster.dir / "cluster.json").read_text()))
         yield cluster
     finally:
         cluster.run("down")

@@ -31,7 +31,7 @@ const MAX_STREAMED_BACKLOG: u64 = 500;
 const NEW_DEVICE_EVENTS: u32 = 100;
 /// The messages of a join that sets no limit, besides those that the device has missed.
 const DEFAULT_ROOM_HISTORY: u32 = 20;
-const MAX_ROOM_HISTORY: u64 = 5_000;
+const MAX_ROOM_HISTORY: u32 = 5_000;
 /// After a reconnect, missed room messages of this age arrive as live ones. Some clients hide history that is older than
 /// the moment when they showed their last message, and would lose what was in flight when the connection broke.
 const IN_FLIGHT_MS: u64 = 60_000;
@@ -300,7 +300,23 @@ async fn join_position(chat: Chat<'_>, since_ms: Option<u64>) -> Result<u64, Ref
             position_at_registration(chat).await?.max(joined).min(before_recent)
         }
     };
-    Ok(position.max(recent.head.saturating_sub(MAX_ROOM_HISTORY)))
+    within_room_history(chat, position, recent.head).await
+}
+
+/// The first position from `position` on that at most [`MAX_ROOM_HISTORY`] events follow. The events are counted, because
+/// seqs jump at a restore or a rescue.
+async fn within_room_history(chat: Chat<'_>, position: u64, head: u64) -> Result<u64, Refusal> {
+    let (mut start, mut left) = (head, MAX_ROOM_HISTORY);
+    while start.saturating_sub(position) > u64::from(left) {
+        if left == 0 {
+            return Ok(start);
+        }
+        let request = history::before(start.saturating_add(1), left);
+        let page = history::page(chat, HistoryRequest { with_deleted: true, ..request }).await?;
+        let Some((first, _)) = page.range else { break };
+        (start, left) = (first.saturating_sub(1), left.saturating_sub(page.entries.len().max(1) as u32));
+    }
+    Ok(position)
 }
 
 /// The newest messages within the client's limits. It has asked to go without the others, so the cursor passes them.
