@@ -1,6 +1,10 @@
 //! Opens and closes a client, and holds what its streams share.
 
-use std::{collections::VecDeque, sync::Arc, time::Instant};
+use std::{
+    collections::VecDeque,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use parking_lot::Mutex;
 use stentor_client::{Client, ClientTls, ConversationId, Incoming};
@@ -15,6 +19,8 @@ use crate::{
 
 /// How far a timeline can fall behind the session before it has to read its window again.
 const TIMELINE_BACKLOG: usize = 512;
+/// How long a sign-out waits for a connection. An app that has just started or woken up has none yet.
+const SIGN_OUT_CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(uniffi::Record)]
 pub struct Options {
@@ -209,7 +215,7 @@ async fn open(
         .agent(concat!("stentor-ffi/", env!("CARGO_PKG_VERSION")))
         .device(options.device)
         .device_kind(options.device_kind)
-        .request_timeout(std::time::Duration::from_millis(unsigned("requestTimeoutMs", options.request_timeout_ms)?))
+        .request_timeout(Duration::from_millis(unsigned("requestTimeoutMs", options.request_timeout_ms)?))
         .cache_bytes(unsigned("cacheBytes", options.cache_bytes)?)
         .follow_all()
         .follow_reads()
@@ -267,8 +273,11 @@ impl NativeClient {
         if matches!(&*core.connection.borrow(), Connection::Ended { failure } if *failure == Failure::closed()) {
             return Err(Failure::closed().into());
         }
-        let token = core.tokens.last.lock().clone();
         runtime::finish(async move {
+            let is_settled = |it: &Connection| !matches!(it, Connection::Offline { .. });
+            let mut connection = core.connection.subscribe();
+            drop(tokio::time::timeout(SIGN_OUT_CONNECT_TIMEOUT, connection.wait_for(is_settled)).await);
+            let token = core.tokens.last.lock().clone();
             let result = core.client.sign_out(&token).await;
             core.end(Failure::closed());
             Ok(result?)

@@ -171,10 +171,14 @@ private suspend fun leaving(clara: StentorClient, dora: StentorClient, tea: Stri
     check(dora.cancelSend(id) && dora.pendingSends().isEmpty())
 
     dora.signOut()
-    check(!File("dora_phone.db").exists())
-    open("dora_phone").use { again ->
-        // The client keeps asking the callback for another token.
-        again.connection.until("refusal") { it is Connection.Offline && it.cause == "TOKEN_REVOKED" }
+    // A sign-out right after the start waits for the connection.
+    open("dora_tablet").use { it.signOut() }
+    for (device in listOf("dora_phone", "dora_tablet")) {
+        check(!File("$device.db").exists())
+        open(device).use { again ->
+            // The client keeps asking the callback for another token.
+            again.connection.until("refusal") { it is Connection.Offline && it.cause == "TOKEN_REVOKED" }
+        }
     }
     StentorClient.deleteStore("dora_phone.db")
 }
