@@ -200,13 +200,13 @@ def test_exiting_is_seen_and_removes_no_participant(tea, ann, bob):
     b.absent("message/subject")
 
 
-def test_a_user_who_has_exited_returns_from_another_device(tea, ann, bob):
-    _, room = tea
+def test_a_user_who_has_exited_returns_with_a_message_from_another_device(tea, ann, bob):
+    group, room = tea
     a, phone = enter(ann, room), enter(bob, room, "phone")
     a.expect(of(room, bob))
     phone.send(f"<presence to='{room}/{bob.id}' type='unavailable'/>")
     a.expect(GONE, of(room, bob))
-    enter(bob, room, "laptop")
+    bob.say(group, "back")
     assert a.expect(of(room, bob)).get("type") is None
 
 

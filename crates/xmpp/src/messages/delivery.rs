@@ -314,7 +314,10 @@ async fn within_room_history(chat: Chat<'_>, position: u64, head: u64) -> Result
         let request = history::before(start.saturating_add(1), left);
         let page = history::page(chat, HistoryRequest { with_deleted: true, ..request }).await?;
         let Some((first, _)) = page.range else { break };
-        (start, left) = (first.saturating_sub(1), left.saturating_sub(page.entries.len().max(1) as u32));
+        // Without a jump, each seq is an event, also if it is hidden from this user.
+        let seqs = start.saturating_sub(first) + 1;
+        let events = if seqs <= u64::from(left) { seqs as u32 } else { page.entries.len().max(1) as u32 };
+        (start, left) = (first.saturating_sub(1), left.saturating_sub(events));
     }
     Ok(position)
 }

@@ -95,6 +95,7 @@ fn set_status(session: &Session, room: &mut Room, stanza: &Element) {
 
 fn exit(session: &Session, id: &ConversationId, is_error: bool) {
     if with_room(session, id, |room| signals::send_exit(session, room, is_error)).is_some() {
+        session.rooms.lock().note_exit(id);
         close(session, id, &Departure { code: is_error.then_some(status::ERROR), ..Departure::default() });
     }
 }
@@ -120,7 +121,7 @@ async fn join(session: &Arc<Session>, stanza: &Element, id: &ConversationId, nic
     (room.created_seq, room.requested_nick) = (is_new.then_some(shown.head), nick.to_owned());
     set_status(session, &mut room, stanza);
     messages::exit_room(session, id);
-    session.rooms.lock().insert(room);
+    let needs_signal = session.rooms.lock().insert(room, &session.user);
     if let Err(error) = enter(session, stanza, id, &shown).await {
         close(session, id, &Departure { code: Some(status::ERROR), ..Departure::default() });
         return Err(error);
@@ -128,8 +129,9 @@ async fn join(session: &Arc<Session>, stanza: &Element, id: &ConversationId, nic
     events::replay(session, id).await;
     with_room(session, id, |room| {
         room.show_all(session);
-        // Any session of the user may have told the occupants of an exit or an alias.
-        signals::send_nick(session, room);
+        if needs_signal {
+            signals::send_nick(session, room);
+        }
     });
     if session.rooms.lock().rooms.len() <= MAX_RENEWING_ROOMS {
         contacts::renew_watch(session);

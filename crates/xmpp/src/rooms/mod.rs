@@ -49,6 +49,8 @@ const REGISTER: &str = "jabber:iq:register";
 
 /// Joined rooms of a session, and bookmarks.
 const MAX_ROOMS: usize = 500;
+/// Exits that a session remembers.
+const MAX_EXITS: usize = 16;
 
 pub(crate) const ACCOUNT_FEATURES: &[&str] = &[
     "urn:xmpp:bookmarks:1#compat",
@@ -60,6 +62,8 @@ pub(crate) const ACCOUNT_FEATURES: &[&str] = &[
 pub(crate) struct State {
     rooms: BTreeMap<ConversationId, Box<Room>>,
     joins: u64,
+    /// Rooms whose occupants were told of an exit, and so must be told of a return.
+    exits: Vec<ConversationId>,
     bookmarks: Option<Box<bookmarks::State>>,
     /// Events from this time on are news; earlier ones are catch-up. 0 once the catch-up has ended.
     news_ms: Option<u64>,
@@ -69,10 +73,21 @@ pub(crate) struct State {
 }
 
 impl State {
-    fn insert(&mut self, mut room: Room) {
+    /// Returns whether other occupants know the user as absent, or by an alias.
+    fn insert(&mut self, mut room: Room, own: &UserId) -> bool {
         self.joins += 1;
         room.join_no = self.joins;
-        self.rooms.insert(room.id.clone(), Box::new(room));
+        let has_exited = self.exits.contains(&room.id);
+        self.exits.retain(|id| *id != room.id);
+        let old = self.rooms.insert(room.id.clone(), Box::new(room));
+        has_exited || old.is_some_and(|old| old.nick(own.as_str()) != nick::of(own.as_str()))
+    }
+
+    fn note_exit(&mut self, id: &ConversationId) {
+        if self.exits.len() >= MAX_EXITS {
+            self.exits.remove(0);
+        }
+        self.exits.push(id.clone());
     }
 
     fn listed(&self) -> usize {
