@@ -115,6 +115,8 @@ pub(crate) struct Core {
     pub(crate) enqueued: broadcast::Sender<PendingSend>,
     pub(crate) typed: Mutex<Option<(ConversationId, Instant)>>,
     tokens: Arc<Tokens>,
+    /// Closing waits for a sign-out, which would otherwise delete the store of the next client.
+    closing: tokio::sync::Mutex<()>,
 }
 
 impl Core {
@@ -138,8 +140,29 @@ impl Core {
     }
 
     async fn close(&self) {
+        let _closing = self.closing.lock().await;
         self.end(Failure::closed());
         self.client.close().await;
+    }
+
+    /// Skips the backoff, and waits until the client is online or has ended.
+    async fn connect_now(&self) {
+        if !self.client.is_connected() && self.client.reconnect().await.is_ok() {
+            let _ = self.connection.subscribe().wait_for(|state| !matches!(state, Connection::Offline { .. })).await;
+        }
+    }
+
+    async fn sign_out(&self) -> Result<()> {
+        let _closing = self.closing.lock().await;
+        // After `shut_down`, the file may belong to another client.
+        if matches!(&*self.connection.borrow(), Connection::Ended { failure } if *failure == Failure::closed()) {
+            return Err(Failure::closed().into());
+        }
+        let _ = tokio::time::timeout(SIGN_OUT_CONNECT_TIMEOUT, self.connect_now()).await;
+        let token = self.tokens.last.lock().clone();
+        let result = self.client.sign_out(&token).await;
+        self.end(Failure::closed());
+        Ok(result?)
     }
 }
 
@@ -231,6 +254,7 @@ async fn open(
         enqueued: broadcast::Sender::new(TIMELINE_BACKLOG),
         typed: Mutex::default(),
         tokens,
+        closing: tokio::sync::Mutex::default(),
     });
     runtime::detach(changes::pump(Arc::clone(&core)));
     Ok(Arc::new(Session(core)))
@@ -269,20 +293,7 @@ impl NativeClient {
 
     pub async fn sign_out(&self) -> Result<()> {
         let core = Arc::clone(self.core());
-        // After `shut_down`, the file may belong to another client.
-        if matches!(&*core.connection.borrow(), Connection::Ended { failure } if *failure == Failure::closed()) {
-            return Err(Failure::closed().into());
-        }
-        runtime::finish(async move {
-            let is_settled = |it: &Connection| !matches!(it, Connection::Offline { .. });
-            let mut connection = core.connection.subscribe();
-            drop(tokio::time::timeout(SIGN_OUT_CONNECT_TIMEOUT, connection.wait_for(is_settled)).await);
-            let token = core.tokens.last.lock().clone();
-            let result = core.client.sign_out(&token).await;
-            core.end(Failure::closed());
-            Ok(result?)
-        })
-        .await
+        runtime::finish(async move { core.sign_out().await }).await
     }
 
     /// Returns when the store is released.

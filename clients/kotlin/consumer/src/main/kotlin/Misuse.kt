@@ -136,4 +136,9 @@ private suspend fun closing(client: StentorClient, notes: String) = coroutineSco
     // The store is free at once, also after an opening that was cancelled.
     launch(start = CoroutineStart.UNDISPATCHED) { open("erin_phone").close() }.cancelAndJoin()
     open("erin_phone").close()
+    // Closing waits for a sign-out that is still waiting for a connection.
+    StentorClient.open(options("erin_phone").copy(store = "offline.db")) { error("no network") }.use { offline ->
+        launch(start = CoroutineStart.UNDISPATCHED) { offline.signOut() }.cancelAndJoin()
+    }
+    check(!File("offline.db").exists())
 }
