@@ -20,6 +20,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import scenarios
+import xmpp
 from kube import Client, Failed, Release, Step, namespace
 
 CONVERSATION = "load"
@@ -136,7 +137,7 @@ def load(release: Release) -> Iterator[Step]:
         yield name, loaded
 
 
-SCENARIOS = {"load": load, **scenarios.ALL}
+SCENARIOS = {"load": load, **scenarios.ALL, "xmpp": xmpp.scenario}
 
 
 def play(scenario: str, args: argparse.Namespace) -> bool:
