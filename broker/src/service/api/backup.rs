@@ -10,9 +10,10 @@ use stentor_api::Answers;
 use stentor_engine::{
     command,
     effect::Outcome,
-    key::{Class, Parts},
+    key::{Class, Kind, Parts},
     ledger::{Ledger, upkeep},
     limits,
+    rows::Row,
 };
 use stentor_proto::{
     Bytes,
@@ -80,7 +81,7 @@ pub(super) async fn read(node: &Node, asked: &ReadShardRequest) -> Result<Rows, 
         let cut_short = || ReadError::Stopped;
         match rows.next_chunk().await.and_then(|chunk| chunk.ok_or_else(cut_short)) {
             Ok(chunk) => {
-                let sent = if with_ledgers { chunk.rows } else { without_ledgers(chunk.rows) };
+                let sent = if with_ledgers { chunk.rows } else { for_older_client(chunk.rows) };
                 let page = ReadShardResponse { rows: sent, position: position.encode(), ..Default::default() };
                 Some((Ok(page), Some(rows).filter(|_| !chunk.last)))
             }
@@ -109,12 +110,23 @@ fn check_end(node: &Node, hosted: &HostedShard, asked: &ReadShardRequest) -> Res
     Err(Reason::UnsupportedVersion.with(problem))
 }
 
-/// Leaves out reports and audit records. A damaged chunk stays as it is, for the caller to refuse.
-fn without_ledgers(chunk: Bytes) -> Bytes {
+/// Whether a client of 0.2.0, which fails on rows that it does not know, goes without this row: reports, audit records, and
+/// what a revocation leaves of a user without device passwords.
+fn is_omitted(key: &[u8], value: &[u8]) -> bool {
+    Parts::of(key).is_some_and(|parts| match parts.kind {
+        Kind::DevicePasswords => {
+            matches!(Row::decode(key, value), Ok(Row::DevicePasswords(row)) if row.passwords.is_empty())
+        }
+        kind => kind.class() == Some(Class::Ledger),
+    })
+}
+
+/// A damaged chunk stays as it is, for the caller to refuse.
+fn for_older_client(chunk: Bytes) -> Bytes {
     let mut kept = Vec::with_capacity(chunk.len());
     for row in rows_of(&chunk) {
         let Ok((key, value)) = row else { return chunk.clone() };
-        if Parts::of(key).is_none_or(|parts| parts.kind.class() != Some(Class::Ledger)) {
+        if !is_omitted(key, value) {
             put_row(key, value, &mut kept);
         }
     }
