@@ -58,6 +58,7 @@ pub(super) async fn check(setup: &Setup, nodes: &[&str]) {
     let (rebuilds, indexed) = (setup.metric("rebuilds_total"), setup.metric("indexed_total"));
     setup.run("admin search rebuild").well();
     eventually("the scan has begun", || (setup.metric("indexed_total") > indexed + 100.0).then_some(()));
+    let before_splits = setup.metric("rebuilds_total") - rebuilds;
     split(setup, &[2, 3, 4]);
     assert_eq!(setup.status()["state"], "building");
     until_ready(setup, 8);
@@ -65,5 +66,6 @@ pub(super) async fn check(setup: &Setup, nodes: &[&str]) {
     for n in 1..MESSAGES {
         setup.until_found("bob", &format!("w{n}x"), ROOMS).await;
     }
-    assert!(setup.metric("rebuilds_total") - rebuilds <= nodes.len() as f64);
+    let all = setup.metric("rebuilds_total") - rebuilds;
+    assert!(all <= nodes.len() as f64, "{all} rebuilds, {before_splits} of them before the splits");
 }
