@@ -96,20 +96,20 @@ async function talkThroughKill(round: number, { kind, client, tabs, stored, send
   };
   const joined = joins(client.traffic());
   await fromClient();
-  let typing = true;
+  // The people keep the client's pace. Otherwise a slow page gets more messages, which make it slower still.
+  let typed: Promise<unknown> = Promise.resolve();
+  for (let count = 0; count < 2 + (round % 3); count++) {
+    typed = typed.then(() => Promise.all(chats.map(({ web }) => web.next())));
+    await fromClient();
+  }
   const missed = chats.map(async ({ chat, web }) => {
-    while (typing) await web.next();
+    await typed;
     await expect(tabs[chat].list.locator("article[data-seq]").last()).toContainText(await web.next());
     await sendAll(
       chat,
       Array.from({ length: MISSED }, () => web.compose()),
     );
   });
-  try {
-    for (let count = 0; count < 2 + (round % 3); count++) await fromClient();
-  } finally {
-    typing = false;
-  }
   await outage(() => Promise.all(missed));
   await expect.poll(() => joins(client.traffic()), { ...OFTEN, message: "the client rejoins" }).toBeGreaterThan(joined);
   await fromClient();
