@@ -47,6 +47,12 @@ impl Gauge {
 
     /// The anonymous memory of all processes.
     pub(crate) fn anonymous_kib(&self) -> Result<u64, PeerError> {
+        if self.processes.is_empty() {
+            return Err(PeerError::failed(
+                "read the servers' memory",
+                "no process has a name that begins with `stentor`",
+            ));
+        }
         Ok(self.now()?.servers.iter().map(|usage| usage.anonymous_kib).sum())
     }
 
@@ -92,5 +98,15 @@ impl Gauge {
             servers.entry(name.clone()).and_modify(|sum| *sum = sum.plus(&spent)).or_insert(spent);
         }
         Cost { elapsed: now.at - before.at, threads: BTreeMap::new(), servers, fsyncs: None }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_memory_of_no_process_is_an_error() {
+        assert!(Gauge::of(&[]).anonymous_kib().is_err());
     }
 }

@@ -115,7 +115,7 @@ impl Chat {
             let (mut one, mut other) = try_join(online(2 * n), online(2 * n + 1)).await?;
             deliver(&mut one, &mut other).await.map(|()| (one, other))
         };
-        stream::iter(0..pairs).map(|n| pair(n)).buffered(CONNECTING).try_collect().await.map(Self)
+        stream::iter(0..pairs).map(pair).buffered(CONNECTING).try_collect().await.map(Self)
     }
 
     pub(super) async fn run(self, gauge: &Gauge, timing: Timing) -> Result<Outcome, PeerError> {
