@@ -1,6 +1,7 @@
 //! Message search on real processes. The first gateway holds the index, and the calls go to the second.
 
 mod access;
+mod opensearch;
 mod rebuilds;
 mod splits;
 mod upkeep;
@@ -198,11 +199,10 @@ async fn two_nodes_on_real_opensearch() {
     let setup = setup(&[HOLDER, "gateway-2"], &keys).await;
     results_are_right(&setup).await;
     Box::pin(rebuilds::switches(&setup)).await;
+    let index_url = format!("{}/{index}", address("url"));
+    Box::pin(opensearch::interrupted_removal(&setup, &index_url)).await;
     Box::pin(splits::check(&setup, &[HOLDER, "gateway-2"])).await;
-    let mut curl = std::process::Command::new("curl");
-    assert!(
-        curl.args(["-sf", "-X", "DELETE", &format!("{}/{index}", address("url"))]).output().unwrap().status.success()
-    );
+    opensearch::request("DELETE", &index_url);
     setup.until_found("admin", "merger", 62).await;
     setup.until_found("admin", "ancient", 38).await;
     setup.run("cluster kill gateway-1").well();

@@ -4,9 +4,12 @@
 //! random build id, and a shard's scan of history counts only for the build in which it began. An indexer that learns of
 //! another build scans again.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering},
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
 };
 
 use stentor_api::Cluster;
@@ -17,11 +20,17 @@ use stentor_proto::{
     internal::{SearchBuild, SearchShard},
 };
 use stentor_search::{Change, Epoch, Index, IndexError};
-use tokio::sync::{Mutex, watch};
+use tokio::{
+    sync::{Mutex, watch},
+    time::{Instant, sleep},
+};
 
 use super::{SearchNode, is_on};
 
 const BUILD_KEY: &str = "build";
+/// How long a node waits for the build that follows another node's removal, and how often it looks.
+const BUILD_TIMEOUT: Duration = Duration::from_secs(10);
+const BUILD_POLL: Duration = Duration::from_millis(200);
 
 /// The build of one app in one epoch of the index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,6 +60,19 @@ pub(super) async fn stored<T: Message + Default>(
     key: &str,
 ) -> Result<Option<T>, IndexError> {
     Ok(index.state(app, key).await?.map(|bytes| T::decode(&bytes[..]).unwrap_or_default()))
+}
+
+/// Waits for the build of the node that is removing the app. A removal of this node's own would delete that build, and the
+/// two nodes would restart each other. Returns `None` after the timeout, since the other node may have crashed.
+async fn wait_for_build(index: &Index, app: &AppId) -> Result<Option<SearchBuild>, IndexError> {
+    let deadline = Instant::now() + BUILD_TIMEOUT;
+    loop {
+        sleep(BUILD_POLL).await;
+        let build = stored(index, app, BUILD_KEY).await?;
+        if build.is_some() || Instant::now() >= deadline {
+            return Ok(build);
+        }
+    }
 }
 
 fn generation_of(cluster: &dyn Cluster, app: &AppId) -> u64 {
@@ -96,8 +118,15 @@ impl SearchNode {
     ) -> Result<Mark, IndexError> {
         let known = self.app(app);
         let _deciding = known.deciding.lock().await;
-        let (epoch, instance, generation) = (index.epoch().await?, cluster.instance(), generation_of(cluster, app));
-        let decided = match stored::<SearchBuild>(index, app, BUILD_KEY).await? {
+        let epoch = index.epoch().await?;
+        let had_build = known.mark.borrow().is_some_and(|mark| mark.epoch == epoch);
+        let mut current = stored::<SearchBuild>(index, app, BUILD_KEY).await?;
+        if current.is_none() && had_build && !index.is_embedded() {
+            known.is_built.store(false, Ordering::Relaxed);
+            current = wait_for_build(index, app).await?;
+        }
+        let (instance, generation) = (cluster.instance(), generation_of(cluster, app));
+        let decided = match current {
             None => Err("the index does not have the app"),
             Some(build) if build.instance != instance => Err("the index is that of another cluster"),
             Some(build) if build.generation < generation => Err("an admin has asked for it"),

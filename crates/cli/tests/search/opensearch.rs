@@ -1,0 +1,31 @@
+//! Two nodes that write to one index of OpenSearch.
+
+use std::process::Command;
+
+use serde_json::Value;
+
+use super::Setup;
+use crate::support::brokers::eventually;
+
+pub(super) fn request(method: &str, url: &str) -> Value {
+    let output = Command::new("curl").args(["-sf", "-X", method, url]).output().unwrap();
+    assert!(output.status.success(), "{method} {url}: {}", output.status);
+    serde_json::from_slice(&output.stdout).unwrap()
+}
+
+/// A third node removes the app, and crashes before it stores its build. The others wait for that build, and then take over.
+pub(super) async fn interrupted_removal(setup: &Setup, index_url: &str) {
+    let misses = || {
+        let stats = request("GET", &format!("{index_url}/_stats/get"));
+        stats["_all"]["total"]["get"]["missing_total"].as_u64().unwrap()
+    };
+    let rebuilds = || setup.metric("rebuilds_total") as u64;
+    request("POST", &format!("{index_url}/_refresh"));
+    let (misses_before, rebuilds_before) = (misses(), rebuilds());
+    request("POST", &format!("{index_url}/_delete_by_query?q=*:*&conflicts=proceed&refresh=true"));
+    eventually("a node has missed the build twice", || (misses() > misses_before + 2).then_some(()));
+    assert_eq!(rebuilds(), rebuilds_before, "a node has answered the removal with its own");
+    setup.until_found("bob", "ancient", 38).await;
+    setup.run("admin search status --wait").well();
+    assert!((1..=2).contains(&(rebuilds() - rebuilds_before)));
+}
