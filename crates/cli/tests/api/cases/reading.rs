@@ -12,7 +12,7 @@ pub(super) fn groups() -> Vec<Vec<Case>> {
     let case = |call, fields, told| within("reading", call, fields, told);
     let secret = |after_ms: u64| json!({ "text": "psst", "vanishAfterMs": after_ms, "vanishFromRead": true });
     let to = |seq: u64| json!([{ "conversation": "$c-reading", "seq": seq }]);
-    let counts = json!({ "counts": [{ "seq": "4", "delivered": 1, "read": null }, { "seq": "3", "read": 1 }] });
+    let counts = json!({ "counts": [{ "seq": "4", "delivered": 2, "read": null }, { "seq": "3", "read": 1 }] });
     let saved = |seqs: Value| case("Conversations/Show", json!({}), Fields(json!({ "view": { "saved": seqs } })));
     let view = |fields| case("Users/SetView", fields, Fields(json!({})));
     vec![vec![
@@ -21,6 +21,8 @@ pub(super) fn groups() -> Vec<Vec<Case>> {
         case("Messages/Send", secret(600_000), seq(4)),
         case("Messages/Send", secret(0), Refused("BAD_TIME")),
         shown("reading", 3, json!({ "vanishAfterReadMs": "600000" })),
+        // A device SDK moves this cursor by itself, at any time.
+        ("Users/MoveCursors", json!({ "delivered": to(4) }), Fields(json!({}))),
         ("bob:Users/MoveCursors", json!({ "delivered": to(4), "read": to(3) }), Fields(json!({}))),
         eventually(case("Messages/CountReceipts", json!({ "seqs": [4, 3] }), Fields(counts))),
         shown("reading", 5, json!({ "relation": "RELATION_OPENED", "sender": "bob", "fromSeq": "3", "aboutSeq": "3" })),
