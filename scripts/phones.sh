@@ -172,7 +172,7 @@ install_swift() {
   command -v debootstrap >/dev/null || apt-get install -y -qq --no-install-recommends debootstrap
   rm -rf --one-file-system "$root"
   debootstrap --variant=minbase trixie "$root" >/dev/null
-  in_root apt-get install -y -qq --no-install-recommends swiftlang swiftlang-dev libc6-dev libstdc++-14-dev >/dev/null
+  in_root apt-get install -y -qq --no-install-recommends ca-certificates swiftlang swiftlang-dev libc6-dev libstdc++-14-dev >/dev/null
   in_root apt-get clean
   touch "$root/complete"
 }
