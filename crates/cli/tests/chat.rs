@@ -93,7 +93,7 @@ fn stands_still_and_comes_back(cluster: &Cluster, ann: &mut Terminal, bob: &mut 
 }
 
 fn sizes(ann: &mut Terminal) {
-    ann.resize(20, 5);
+    ann.resize_without_signal(20, 5);
     ann.wait("a small screen", |screen| screen.contains("line 300") && screen.contains("> ") && !screen.contains('│'));
     ann.resize(200, 60);
     ann.wait("a large screen", |screen| {

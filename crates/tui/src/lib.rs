@@ -110,6 +110,9 @@ async fn turn(
     tokio::pin!(stop);
     let mut inputs = vec![Input::Tick(client.connection())];
     loop {
+        // The size is read before each frame, since crossterm can drop a resize event.
+        let size = screen.terminal.size().map_err(gone)?;
+        inputs.push(Input::Resize(size.width, size.height));
         let mut redraw = false;
         for input in inputs.drain(..) {
             for effect in model.update(now_ms(), input) {
@@ -159,10 +162,9 @@ fn input(event: Event) -> Option<Input> {
     match event {
         Event::Key(key) => Some(Input::Key(key)),
         Event::Paste(text) => Some(Input::Paste(text)),
-        Event::Resize(columns, rows) => Some(Input::Resize(columns, rows)),
         Event::FocusGained => Some(Input::Focus(true)),
         Event::FocusLost => Some(Input::Focus(false)),
-        Event::Mouse(_) => None,
+        Event::Mouse(_) | Event::Resize(..) => None,
     }
 }
 

@@ -83,9 +83,13 @@ impl Terminal {
         self.wait(text, |screen| screen.contains(text));
     }
 
-    pub(crate) fn resize(&mut self, columns: u16, rows: u16) {
+    pub(crate) fn resize_without_signal(&mut self, columns: u16, rows: u16) {
         self.screen.lock().unwrap().screen_mut().set_size(some(rows), some(columns));
         tcsetwinsize(&self.line, size(columns, rows)).unwrap();
+    }
+
+    pub(crate) fn resize(&mut self, columns: u16, rows: u16) {
+        self.resize_without_signal(columns, rows);
         // A terminal tells its own foreground programs; this one is not the test's.
         self.signal(Signal::WINCH);
     }
