@@ -22,15 +22,14 @@ use stentor_proto::{
 use stentor_search::{Change, Epoch, Index, IndexError};
 use tokio::{
     sync::{Mutex, watch},
-    time::{Instant, sleep},
+    time::Instant,
 };
 
 use super::{SearchNode, is_on};
 
 const BUILD_KEY: &str = "build";
-/// How long a node waits for the build that follows another node's removal, and how often it looks.
+/// How long a node waits for the build that follows another node's removal. That node may have crashed.
 const BUILD_TIMEOUT: Duration = Duration::from_secs(10);
-const BUILD_POLL: Duration = Duration::from_millis(200);
 
 /// The build of one app in one epoch of the index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,8 +41,8 @@ pub(super) struct Mark {
 /// What this node knows of one app's part of the index.
 #[derive(Default)]
 pub(super) struct AppIndex {
-    /// Held from reading the build until it is published.
-    deciding: Mutex<()>,
+    /// Held from reading the build until it is published. It holds the time since which the build is missing.
+    deciding: Mutex<Option<Instant>>,
     pub(super) mark: watch::Sender<Option<Mark>>,
     /// All shards have been scanned for `mark`.
     pub(super) is_built: AtomicBool,
@@ -60,19 +59,6 @@ pub(super) async fn stored<T: Message + Default>(
     key: &str,
 ) -> Result<Option<T>, IndexError> {
     Ok(index.state(app, key).await?.map(|bytes| T::decode(&bytes[..]).unwrap_or_default()))
-}
-
-/// Waits for the build of the node that is removing the app. A removal of this node's own would delete that build, and the
-/// two nodes would restart each other. Returns `None` after the timeout, since the other node may have crashed.
-async fn wait_for_build(index: &Index, app: &AppId) -> Result<Option<SearchBuild>, IndexError> {
-    let deadline = Instant::now() + BUILD_TIMEOUT;
-    loop {
-        sleep(BUILD_POLL).await;
-        let build = stored(index, app, BUILD_KEY).await?;
-        if build.is_some() || Instant::now() >= deadline {
-            return Ok(build);
-        }
-    }
 }
 
 fn generation_of(cluster: &dyn Cluster, app: &AppId) -> u64 {
@@ -117,15 +103,18 @@ impl SearchNode {
         broken: Option<u64>,
     ) -> Result<Mark, IndexError> {
         let known = self.app(app);
-        let _deciding = known.deciding.lock().await;
-        let epoch = index.epoch().await?;
-        let had_build = known.mark.borrow().is_some_and(|mark| mark.epoch == epoch);
-        let mut current = stored::<SearchBuild>(index, app, BUILD_KEY).await?;
-        if current.is_none() && had_build && !index.is_embedded() {
+        let mut missing_since = known.deciding.lock().await;
+        let (epoch, instance, generation) = (index.epoch().await?, cluster.instance(), generation_of(cluster, app));
+        let current = stored::<SearchBuild>(index, app, BUILD_KEY).await?;
+        let previous = known.mark.borrow().filter(|mark| mark.epoch == epoch && Some(mark.build) != broken);
+        // Another node is removing the app. A second removal would delete its new build, and both would restart each other.
+        if let (None, Some(previous)) = (&current, previous)
+            && !index.is_embedded()
+            && missing_since.get_or_insert_with(Instant::now).elapsed() < BUILD_TIMEOUT
+        {
             known.is_built.store(false, Ordering::Relaxed);
-            current = wait_for_build(index, app).await?;
+            return Ok(previous);
         }
-        let (instance, generation) = (cluster.instance(), generation_of(cluster, app));
         let decided = match current {
             None => Err("the index does not have the app"),
             Some(build) if build.instance != instance => Err("the index is that of another cluster"),
@@ -146,6 +135,7 @@ impl SearchNode {
                 build.id
             }
         };
+        *missing_since = None;
         let mark = Mark { epoch, build };
         if *known.mark.borrow() != Some(mark) {
             known.is_built.store(false, Ordering::Relaxed);
