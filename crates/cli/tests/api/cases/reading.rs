@@ -13,6 +13,7 @@ pub(super) fn groups() -> Vec<Vec<Case>> {
     let secret = |after_ms: u64| json!({ "text": "psst", "vanishAfterMs": after_ms, "vanishFromRead": true });
     let to = |seq: u64| json!([{ "conversation": "$c-reading", "seq": seq }]);
     let counts = json!({ "counts": [{ "seq": "4", "delivered": 2, "read": null }, { "seq": "3", "read": 1 }] });
+    let two_of_three = json!({ "counts": [{ "seq": "7", "delivered": 2 }] });
     let saved = |seqs: Value| case("Conversations/Show", json!({}), Fields(json!({ "view": { "saved": seqs } })));
     let view = |fields| case("Users/SetView", fields, Fields(json!({})));
     vec![vec![
@@ -35,5 +36,11 @@ pub(super) fn groups() -> Vec<Vec<Case>> {
         saved(json!(["4"])),
         case("Users/SetView", json!({ "save": 6 }), Refused("UNKNOWN_EVENT")),
         case("Users/SetView", json!({ "save": 5 }), Refused("BAD_KIND")),
+        // A participant without a device is not counted.
+        case("Conversations/AddParticipant", json!({ "user": "never-connected" }), seq(6)),
+        case("Messages/Send", json!({ "text": "for three" }), seq(7)),
+        ("Users/MoveCursors", json!({ "delivered": to(7) }), Fields(json!({}))),
+        ("bob:Users/MoveCursors", json!({ "delivered": to(7) }), Fields(json!({}))),
+        eventually(case("Messages/CountReceipts", json!({ "seqs": [7] }), Fields(two_of_three))),
     ]]
 }
