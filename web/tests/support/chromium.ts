@@ -11,7 +11,34 @@ function chromium(): string {
   return found;
 }
 
+// Chromium reads only the last `--disable-features`, so this list repeats the one that Playwright passes.
+const PLAYWRIGHT_DISABLED = [
+  "AimEnabled",
+  "AvoidCorsURLLoaderRestartOnRedirect",
+  "AvoidUnnecessaryBeforeUnloadCheckSync",
+  "DestroyProfileOnBrowserClose",
+  "HttpsFirstBalancedModeAutoEnable",
+  "HttpsUpgrades",
+  "LensOverlay",
+  "MediaRouter",
+  "NetworkTimeServiceQuerying",
+  "OptimizationHints",
+  "PaintHolding",
+  "PreconnectToSearch",
+  "SuppressFullscreenFromUnfocusedView",
+  "TcpPortRandomizationWin",
+  "ThirdPartyStoragePartitioning",
+];
+
+// Each window preloads the popups of its address bar and a spare renderer, which triples the CPU time of a new context.
+const PRELOADS = ["WebUIOmniboxPopup", "WebUIOmniboxAimPopup", "SpareRendererForSitePerProcess"];
+
 export const LAUNCH: LaunchOptions = {
   executablePath: chromium(),
-  args: ["--disable-gpu", "--no-proxy-server", "--use-fake-device-for-media-stream"],
+  args: [
+    "--disable-gpu",
+    "--no-proxy-server",
+    "--use-fake-device-for-media-stream",
+    `--disable-features=${[...PLAYWRIGHT_DISABLED, ...PRELOADS].join(",")}`,
+  ],
 };
