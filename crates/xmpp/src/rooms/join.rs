@@ -123,6 +123,10 @@ async fn join(session: &Arc<Session>, stanza: &Element, id: &ConversationId, nic
     messages::exit_room(session, id);
     let needs_signal = session.rooms.lock().insert(room, &session.user);
     if let Err(error) = enter(session, stanza, id, &shown).await {
+        if needs_signal {
+            // The next join sends the signal instead.
+            session.rooms.lock().note_exit(id);
+        }
         close(session, id, &Departure { code: Some(status::ERROR), ..Departure::default() });
         return Err(error);
     }
