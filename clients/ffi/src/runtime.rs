@@ -15,17 +15,18 @@ use tokio::{
     task::JoinHandle,
 };
 
-use crate::error::{NativeError, Result};
+use crate::error::{Failure, NativeError, Result};
 
 static RUNTIME: LazyLock<std::io::Result<Runtime>> =
     LazyLock::new(|| Builder::new_multi_thread().worker_threads(2).thread_name("stentor").enable_all().build());
 
 fn runtime() -> Result<&'static Runtime> {
-    RUNTIME.as_ref().map_err(|error| internal(format!("no threads could be started: {error}")))
+    RUNTIME.as_ref().map_err(|error| Reason::Internal.with(format!("no threads could be started: {error}")).into())
 }
 
-fn internal(message: impl Into<String>) -> NativeError {
-    Reason::Internal.with(message).into()
+/// Work that ends midway may have queued a message already, so a retry could send it twice.
+fn interrupted(cause: impl ToString) -> NativeError {
+    NativeError::Failed { failure: Failure { outcome_unknown: true, ..Failure::local(Reason::Internal.code(), cause) } }
 }
 
 /// A running task, which is cancelled when this is dropped.
@@ -45,7 +46,7 @@ impl<T> Future for Task<T> {
     type Output = Result<T>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        self.0.poll_unpin(cx).map(|joined| joined.unwrap_or_else(|error| Err(internal(error.to_string()))))
+        self.0.poll_unpin(cx).map(|joined| joined.unwrap_or_else(|error| Err(interrupted(error))))
     }
 }
 
@@ -66,7 +67,7 @@ pub(crate) fn detach(work: impl Future<Output = ()> + Send + 'static) {
 /// concurrent calls from one thread keep their order.
 pub(crate) async fn finish<T: Send + 'static>(work: impl Future<Output = Result<T>> + Send + 'static) -> Result<T> {
     let caught = AssertUnwindSafe(work).catch_unwind();
-    let mut work = caught.map(|result| result.unwrap_or_else(|_| Err(internal("the library has panicked")))).boxed();
+    let mut work = caught.map(|result| result.unwrap_or_else(|_| Err(interrupted("the library has panicked")))).boxed();
     let task = {
         let _context = runtime()?.enter();
         match (&mut work).now_or_never() {
@@ -74,7 +75,7 @@ pub(crate) async fn finish<T: Send + 'static>(work: impl Future<Output = Result<
             None => tokio::spawn(work),
         }
     };
-    task.await.unwrap_or_else(|error| Err(internal(error.to_string())))
+    task.await.unwrap_or_else(|error| Err(interrupted(error)))
 }
 
 #[cfg(test)]
@@ -91,6 +92,11 @@ mod tests {
         };
         let results: [Result<()>; 3] =
             [Task::spawn(panics(false)).unwrap().await, finish(panics(false)).await, finish(panics(true)).await];
-        assert_eq!(results.map(|result| result.unwrap_err().failure().reason), ["INTERNAL"; 3]);
+        for failure in results.map(|result| result.unwrap_err().failure()) {
+            assert_eq!(
+                (failure.reason.as_str(), failure.retryable, failure.outcome_unknown),
+                ("INTERNAL", false, true)
+            );
+        }
     }
 }
