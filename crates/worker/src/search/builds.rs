@@ -106,13 +106,16 @@ impl SearchNode {
         let mut missing_since = known.deciding.lock().await;
         let (epoch, instance, generation) = (index.epoch().await?, cluster.instance(), generation_of(cluster, app));
         let current = stored::<SearchBuild>(index, app, BUILD_KEY).await?;
-        let previous = known.mark.borrow().filter(|mark| mark.epoch == epoch && Some(mark.build) != broken);
+        let previous = known.mark.borrow().filter(|mark| mark.epoch == epoch);
         // Another node is removing the app. A second removal would delete its new build, and both would restart each other.
         if let (None, Some(previous)) = (&current, previous)
             && !index.is_embedded()
             && missing_since.get_or_insert_with(Instant::now).elapsed() < BUILD_TIMEOUT
         {
             known.is_built.store(false, Ordering::Relaxed);
+            if Some(previous.build) == broken {
+                return Err(IndexError::Unavailable("another node is removing the app".to_owned()));
+            }
             return Ok(previous);
         }
         let decided = match current {
