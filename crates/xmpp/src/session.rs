@@ -136,6 +136,19 @@ impl Session {
         M::from_result(result).ok_or_else(|| Reason::Internal.with("the response is of another method"))
     }
 
+    /// Calls a method that is safe to repeat, and waits out rate limits and elections.
+    pub(crate) async fn call_with_retries<M: Method>(&self, request: M::Request) -> Result<M::Response, Refusal> {
+        const RETRY_DELAYS_MS: [u64; 7] = [50, 100, 200, 400, 800, 1_600, 4_000];
+        for delay_ms in RETRY_DELAYS_MS {
+            match self.call::<M>(request.clone()).await {
+                Err(refusal) if refusal.retryable => {}
+                result => return result,
+            }
+            self.environment.sleep(delay_ms).await;
+        }
+        self.call::<M>(request).await
+    }
+
     /// Queues a message at once, so that sends keep the order of the calls. The future only waits for its seq.
     pub(crate) fn send(
         &self,

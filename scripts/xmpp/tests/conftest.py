@@ -50,6 +50,13 @@ def carol(user):
 
 
 @pytest.fixture
+def tea(cluster, ann, bob, carol):
+    """A group of ann, bob and carol, and its room."""
+    group = ann.group(bob, carol)
+    return group, cluster.room(group)
+
+
+@pytest.fixture
 def policy(cluster):
     """Sets the app's policy until the test ends. The gateway hears of it a moment later."""
     yield lambda **policy: cluster.admin("Admin/SetAppConfig", config={"policy": policy})

@@ -3,7 +3,6 @@
 import base64
 import json
 
-import pytest
 from cluster import ApiError, User, until
 from wire import condition, matches, show
 
@@ -99,13 +98,6 @@ def private(client, kind, content=""):
 
 def archived(user):
     return [entry["conversation"] for entry in user.call("Conversations/List", archived=True).get("conversations", [])]
-
-
-@pytest.fixture
-def tea(cluster, ann, bob, carol):
-    """A group of ann, bob and carol, and its room."""
-    group = ann.group(bob, carol)
-    return group, cluster.room(group)
 
 
 def test_a_join_has_occupants_own_presence_history_and_subject_in_this_order(tea, ann, bob, carol):

@@ -8,7 +8,7 @@ use stentor_proto::{
     v1::{BlockRequest, ListBlockedRequest, Refusal},
 };
 
-use super::{call, lock_lists, push, read, renew_watch};
+use super::{lock_lists, push, read, renew_watch};
 use crate::{
     dispatch::{Iq, IqResult},
     error::{Condition, StanzaError},
@@ -128,7 +128,7 @@ async fn change(session: &Session, items: Vec<Item>, change: Change) -> Result<(
 /// Returns the JID that is listed.
 async fn change_one(session: &Session, item: Item, remove: bool) -> Result<String, StanzaError> {
     if let Item::User(user) = &item {
-        call::<users::Block>(session, BlockRequest { user: user.clone(), remove }).await?;
+        session.call_with_retries::<users::Block>(BlockRequest { user: user.clone(), remove }).await?;
     }
     let known = &mut session.contacts.lock().blocklist;
     let (set, key, jid) = match item {

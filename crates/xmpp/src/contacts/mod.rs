@@ -36,9 +36,6 @@ use crate::{
 
 pub(crate) const SERVER_FEATURES: &[&str] = &[roster::ROSTER, blocking::BLOCKING, VCARD];
 
-/// The waits between the attempts of a call.
-const RETRY_DELAYS_MS: [u64; 5] = [100, 300, 900, 2_000, 4_000];
-
 #[derive(Debug, Default)]
 pub(crate) struct State {
     roster: roster::Roster,
@@ -57,21 +54,9 @@ async fn lock_lists(session: &Session) -> OwnedMutexGuard<()> {
     lists.lock_owned().await
 }
 
-/// Calls an idempotent method, and retries it for some seconds.
-async fn call<M: Method>(session: &Session, request: M::Request) -> Result<M::Response, Refusal> {
-    for delay_ms in RETRY_DELAYS_MS {
-        match session.call::<M>(request.clone()).await {
-            Err(refusal) if refusal.retryable => {}
-            result => return result,
-        }
-        session.environment.sleep(delay_ms).await;
-    }
-    session.call::<M>(request).await
-}
-
-/// As [`call`], but what the user may not read is empty.
+/// As [`Session::call_with_retries`], but what the user may not read is empty.
 async fn read<M: Method>(session: &Session, request: M::Request) -> Result<M::Response, Refusal> {
-    match call::<M>(session, request).await {
+    match session.call_with_retries::<M>(request).await {
         Err(refusal) if !refusal.retryable => Ok(M::Response::default()),
         result => result,
     }

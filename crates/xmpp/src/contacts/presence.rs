@@ -8,7 +8,7 @@ use stentor_proto::{
     v1::{GetPresenceRequest, PresenceState, Refusal, SetPresenceRequest},
 };
 
-use super::{call, directed, lock_lists, renew_watch, roster, subscriptions};
+use super::{directed, lock_lists, renew_watch, roster, subscriptions};
 use crate::{dispatch::Pending, error::StanzaError, messages, ns, rooms, session::Session, xml::Element};
 
 /// As in `SetPresenceRequest`.
@@ -94,7 +94,7 @@ async fn store(session: &Session, status: Status) -> Result<(), Refusal> {
     if status != Status::default() || is_stored(session, &before).await? {
         let state = if status.is_busy { PresenceState::Busy } else { PresenceState::Online };
         let request = SetPresenceRequest { state: state.into(), text: status.text.clone(), ..Default::default() };
-        call::<presence::Set>(session, request).await?;
+        session.call_with_retries::<presence::Set>(request).await?;
     }
     session.contacts.lock().own.status = status;
     Ok(())
@@ -103,6 +103,6 @@ async fn store(session: &Session, status: Status) -> Result<(), Refusal> {
 /// False if another device has replaced the status since.
 async fn is_stored(session: &Session, status: &Status) -> Result<bool, Refusal> {
     let request = GetPresenceRequest { users: vec![session.user.to_string()], ..Default::default() };
-    let found = call::<presence::Get>(session, request).await?.users;
+    let found = session.call_with_retries::<presence::Get>(request).await?.users;
     Ok(found.iter().any(|own| own.text == status.text && (own.state() == PresenceState::Busy) == status.is_busy))
 }

@@ -12,7 +12,7 @@ use stentor_proto::{
     },
 };
 
-use super::{call, lock_lists, partner, push, read, renew_watch};
+use super::{lock_lists, partner, push, read, renew_watch};
 use crate::{
     dispatch::IqResult,
     error::{Condition, StanzaError},
@@ -248,11 +248,11 @@ async fn remove(session: &Session, user: &UserId) -> Result<(), StanzaError> {
     if is_partner {
         let conversation = ConversationId::direct(&session.user, user).to_string();
         let hide = SetViewRequest { conversation, hidden: Some(true), ..Default::default() };
-        call::<users::SetView>(session, hide).await?;
+        session.call_with_retries::<users::SetView>(hide).await?;
     }
     if contact != ContactState::Unspecified {
         let request = RemoveContactRequest { user: user.to_string(), ..Default::default() };
-        call::<users::RemoveContact>(session, request).await?;
+        session.call_with_retries::<users::RemoveContact>(request).await?;
     }
     session.contacts.lock().roster.change(user.as_str(), |entry| *entry = Entry::default());
     Ok(())

@@ -12,7 +12,7 @@ use stentor_proto::{
     },
 };
 
-use super::{call, lock_lists, roster};
+use super::{lock_lists, roster};
 use crate::{error::StanzaError, session::Session, xml::Element};
 
 fn notify(session: &Session, kind: &str, user: &str) {
@@ -38,18 +38,25 @@ pub(super) async fn change(session: &Session, kind: &str, other: &UserId) -> Res
     let (user, before) = (other.to_string(), session.contacts.lock().roster.contact(other.as_str()));
     let now = match (kind, before) {
         ("subscribe", Unspecified | Incoming) => {
-            call::<users::RequestContact>(session, RequestContactRequest { user, ..Default::default() }).await?;
+            session
+                .call_with_retries::<users::RequestContact>(RequestContactRequest { user, ..Default::default() })
+                .await?;
             if before == Incoming { Contact } else { Outgoing }
         }
         ("subscribed", Incoming) => {
-            match call::<users::AnswerContact>(session, AnswerContactRequest { user, ..Default::default() }).await {
+            match session
+                .call_with_retries::<users::AnswerContact>(AnswerContactRequest { user, ..Default::default() })
+                .await
+            {
                 // It was withdrawn a moment ago.
                 Err(refusal) if refusal.reason == Reason::UnknownRequest.code() => return Ok(()),
                 result => result.map(|_| Contact)?,
             }
         }
         ("unsubscribe", Contact | Outgoing) | ("unsubscribed", Contact | Incoming) => {
-            call::<users::RemoveContact>(session, RemoveContactRequest { user, ..Default::default() }).await?;
+            session
+                .call_with_retries::<users::RemoveContact>(RemoveContactRequest { user, ..Default::default() })
+                .await?;
             Unspecified
         }
         _ => return Ok(()),

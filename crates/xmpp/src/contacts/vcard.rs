@@ -8,7 +8,7 @@ use stentor_proto::{
     },
 };
 
-use super::{call, read};
+use super::read;
 use crate::{
     dispatch::{Iq, IqResult},
     error::{Condition, StanzaError},
@@ -31,7 +31,8 @@ pub(super) async fn iq(session: &Session, iq: &Iq<'_>) -> IqResult {
 
 /// The avatar is empty unless the picture is an uploaded one.
 async fn profile(session: &Session, user: &str) -> Result<(Profile, Avatar), Refusal> {
-    let found = call::<users::GetProfiles>(session, GetProfilesRequest { users: vec![user.to_owned()] }).await?;
+    let found =
+        session.call_with_retries::<users::GetProfiles>(GetProfilesRequest { users: vec![user.to_owned()] }).await?;
     let profile = found.profiles.into_iter().find_map(|found| found.profile).unwrap_or_default();
     if !profile.picture().starts_with("avatar:") {
         return Ok((profile, Avatar::default()));
@@ -62,7 +63,9 @@ async fn set(session: &Session, vcard: &Element) -> Result<(), StanzaError> {
     let image = STANDARD.decode(encoded).map_err(|_| StanzaError::bad_request("BINVAL is not base64"))?;
     let (profile, avatar) = profile(session, session.user.as_str()).await?;
     if image != avatar.image {
-        call::<users::SetAvatar>(session, SetUserAvatarRequest { user: String::new(), image: image.into() }).await?;
+        session
+            .call_with_retries::<users::SetAvatar>(SetUserAvatarRequest { user: String::new(), image: image.into() })
+            .await?;
     }
     // Both fields show the name, so the one that differs is the one that the user has edited.
     let names = ["FN", "NICKNAME"].map(|field| vcard.child(field, VCARD).map(Element::text).unwrap_or_default());
@@ -70,7 +73,9 @@ async fn set(session: &Session, vcard: &Element) -> Result<(), StanzaError> {
     let name = names.iter().find(|name| **name != profile.name()).or(names.first()).copied().unwrap_or_default();
     if name != profile.name() {
         let profile = Some(Profile { name: Some(name.to_owned()), ..Profile::default() });
-        call::<users::UpdateProfile>(session, UpdateProfileRequest { user: String::new(), profile }).await?;
+        session
+            .call_with_retries::<users::UpdateProfile>(UpdateProfileRequest { user: String::new(), profile })
+            .await?;
     }
     Ok(())
 }

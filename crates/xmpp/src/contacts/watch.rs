@@ -8,7 +8,7 @@ use stentor_proto::{
     v1::{GetPresenceRequest, PresenceState, Refusal, UserPresence},
 };
 
-use super::{State, call, directed};
+use super::{State, directed};
 use crate::{disco, rooms, session::Session, xml::Element};
 
 /// No device has this resource, because an encoded id has no capital letter.
@@ -140,7 +140,7 @@ pub(super) fn restart_if_watched(session: &Session, user: &str) {
 }
 
 async fn is_allowed(session: &Session, selection: &Selection) -> Result<bool, Refusal> {
-    match call::<presence::Get>(session, selection.request()).await {
+    match session.call_with_retries::<presence::Get>(selection.request()).await {
         Err(refusal) if refusal.retryable => Err(refusal),
         result => Ok(result.is_ok()),
     }

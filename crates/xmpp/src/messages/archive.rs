@@ -12,7 +12,6 @@ use stentor_proto::{
 
 use super::{
     chat::Chat,
-    history,
     ids::{self, StanzaId},
     merge::{self, Query, Source},
     ns,
@@ -113,7 +112,7 @@ async fn query(session: &Session, room: Option<&ConversationId>, payload: &Eleme
     let sources = match (room, with) {
         (Some(room), None | Some(Ok(Target::Room { nick: None, .. }))) => {
             let request = ShowRequest { conversation: room.as_str().into(), linearizable: false };
-            let head = history::call::<Show>(session, request).await?.head;
+            let head = session.call_with_retries::<Show>(request).await?.head;
             if anchors().any(|id| id.tag != ids::tag(room.as_str()) || id.seq > head) {
                 return Err(unknown_id());
             }
@@ -158,7 +157,7 @@ async fn chats(session: &Session) -> Result<Vec<Source>, Refusal> {
         let mut after = String::new();
         for _ in 0..MAX_LIST_PAGES {
             let request = ListRequest { after, request: is_request.then_some(true), ..ListRequest::default() };
-            let page = history::call::<List>(session, request).await?;
+            let page = session.call_with_retries::<List>(request).await?;
             let listed = page.conversations.into_iter();
             chats.extend(listed.filter_map(|it| Some((ConversationId::new(it.conversation).ok()?, it.newest_ms))));
             if page.next.is_empty() {

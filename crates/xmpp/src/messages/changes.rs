@@ -65,7 +65,7 @@ pub(super) async fn moderate(chat: Chat<'_>, moderate: &Element) -> Result<(), S
 
 async fn delete(chat: Chat<'_>, target: &Entry, client_id: String) -> Result<(), Refusal> {
     let request = DeleteRequest { conversation: chat.id.as_str().into(), seq: target.event.header.seq, client_id };
-    history::call::<Delete>(chat.session, request).await.map(drop)
+    chat.session.call_with_retries::<Delete>(request).await.map(drop)
 }
 
 async fn correct(chat: Chat<'_>, target: &Entry, stanza: &Element, text: &str, stored: Stored) -> Result<(), Refusal> {
@@ -83,7 +83,7 @@ async fn correct(chat: Chat<'_>, target: &Entry, stanza: &Element, text: &str, s
     fields.extend(header.fields.clone().into_iter().filter(|(name, _)| !is_id_field(name)));
     let (conversation, seq) = (chat.id.as_str().into(), header.seq);
     let request = EditRequest { conversation, seq, text, client_id, fields, ..EditRequest::default() };
-    history::call::<Edit>(chat.session, request).await.map(drop)
+    chat.session.call_with_retries::<Edit>(request).await.map(drop)
 }
 
 /// The stanza has the whole set, so the difference to the stored one is applied.
@@ -106,7 +106,7 @@ async fn react(chat: Chat<'_>, target: &Entry, reactions: &Element, mut client_i
         let client_id = if at + 1 == count { std::mem::take(&mut client_id) } else { String::new() };
         let (conversation, seq) = (chat.id.as_str().into(), target.event.header.seq);
         let request = ReactRequest { conversation, seq, reaction, remove, client_id, ..ReactRequest::default() };
-        history::call::<React>(chat.session, request).await?;
+        chat.session.call_with_retries::<React>(request).await?;
     }
     Ok(())
 }

@@ -15,8 +15,6 @@ use super::{
 };
 use crate::session::Session;
 
-const MAX_ATTEMPTS: u32 = 8;
-const FIRST_RETRY_MS: u64 = 50;
 /// The sizes of the pages that are searched for a sender's id, from the newest event back.
 const SEARCH_PAGES: [u32; 4] = [50, 250, 350, 350];
 /// The most `seqs` of one request.
@@ -56,26 +54,14 @@ pub(super) fn is_message(event: &record::Event) -> bool {
     matches!(event.header.kind(), EventKind::Message | EventKind::Action)
 }
 
-/// Calls a method that is safe to repeat, and waits out rate limits and elections.
-pub(super) async fn call<M: Method>(session: &Session, request: M::Request) -> Result<M::Response, Refusal> {
-    let mut attempt = 0;
-    loop {
-        match session.call::<M>(request.clone()).await {
-            Err(refusal) if refusal.retryable && attempt + 1 < MAX_ATTEMPTS => {
-                session.environment.sleep(FIRST_RETRY_MS << attempt).await;
-            }
-            result => return result,
-        }
-        attempt += 1;
-    }
-}
-
-/// As [`call`], with an empty response for what the user cannot read any more.
+/// As [`Session::call_with_retries`], with an empty response for what the user cannot read any more.
 pub(super) async fn read<M: Method>(session: &Session, request: M::Request) -> Result<M::Response, Refusal> {
     use Reason::{NotAParticipant, PermissionDenied, UnknownConversation, UnknownEvent};
-    Box::pin(call::<M>(session, request)).await.or_else(|refusal| match Reason::from_code(&refusal.reason) {
-        Some(UnknownConversation | UnknownEvent | NotAParticipant | PermissionDenied) => Ok(M::Response::default()),
-        _ => Err(refusal),
+    Box::pin(session.call_with_retries::<M>(request)).await.or_else(|refusal| {
+        match Reason::from_code(&refusal.reason) {
+            Some(UnknownConversation | UnknownEvent | NotAParticipant | PermissionDenied) => Ok(M::Response::default()),
+            _ => Err(refusal),
+        }
     })
 }
 

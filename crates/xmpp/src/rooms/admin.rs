@@ -46,7 +46,7 @@ async fn list(session: &Session, id: &ConversationId, wanted: &Element) -> Resul
     match (wanted.attribute("affiliation"), wanted.attribute("role")) {
         (Some("outcast"), _) => {
             let request = v1::ListBansRequest { conversation: id.to_string(), limit: 0, after: String::new() };
-            let bans = session.call::<ListBans>(request).await?.bans;
+            let bans = session.call_with_retries::<ListBans>(request).await?.bans;
             Ok(bans.iter().take(MAX_LISTED).map(|ban| item(&ban.user, "outcast")).collect())
         }
         (Some(wanted @ ("owner" | "admin" | "member")), _) => {
@@ -131,7 +131,7 @@ impl Subject<'_> {
     /// Only admins and owners may ask about others.
     async fn role(&self) -> Result<Role, StanzaError> {
         let request = v1::ExplainRequest { conversation: self.id.to_string(), user: self.user.to_string() };
-        Ok(self.session.call::<Explain>(request).await?.role())
+        Ok(self.session.call_with_retries::<Explain>(request).await?.role())
     }
 
     async fn change_role(&self, old: Role, new: Role) -> Result<(), StanzaError> {

@@ -120,7 +120,7 @@ fn is_chat(group: &v1::Conversation) -> bool {
 pub(super) async fn groups(session: &Session) -> Result<Vec<Bookmark>, StanzaError> {
     let (mut groups, mut request) = (Vec::new(), v1::ListRequest::default());
     for _ in 0..MAX_PAGES {
-        let page = session.call::<conversations::List>(request.clone()).await?;
+        let page = session.call_with_retries::<conversations::List>(request.clone()).await?;
         for group in page.conversations.iter().filter(|group| is_chat(group)) {
             let Some(id) = ConversationId::new(&group.conversation).ok().filter(is_room) else { continue };
             groups.push(Bookmark::of(session, id, group, !group.view.as_ref().is_some_and(|view| view.archived)));

@@ -50,7 +50,7 @@ pub(super) async fn service_items(session: &Session, iq: &Iq<'_>) -> IqResult {
     let mut rooms: BTreeMap<_, _> = own.into_iter().map(|group| (group.jid, group.name)).collect();
     let mut request = v1::ListPublicRequest::default();
     for _ in 0..MAX_PUBLIC_PAGES {
-        let page = session.call::<ListPublic>(request.clone()).await?;
+        let page = session.call_with_retries::<ListPublic>(request.clone()).await?;
         for public in page.conversations.into_iter().take(MAX_ROOMS) {
             let name = if public.title.is_empty() { public.conversation.clone() } else { public.title };
             rooms.insert(session.domain.room_jid(&public.conversation), name);

@@ -161,7 +161,7 @@ pub(super) async fn list_pending(session: &Session) {
     let known_ms = session.rooms.lock().invited_ms;
     let mut request = v1::ListInvitationsRequest::default();
     for _ in 0..MAX_PAGES {
-        let Ok(page) = session.call::<users::ListInvitations>(request.clone()).await else { return };
+        let Ok(page) = session.call_with_retries::<users::ListInvitations>(request.clone()).await else { return };
         for invitation in page.invitations.iter().filter(|invitation| invitation.invited_ms > known_ms) {
             emit_mediated(session, &invitation.conversation, &invitation.inviter, "");
             let mut state = session.rooms.lock();

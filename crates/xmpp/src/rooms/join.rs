@@ -47,7 +47,9 @@ pub(super) async fn presence(
         (None, None) => return Err(StanzaError::new(Condition::JidMalformed, "a join needs a nickname")),
         (None, Some(nick)) if stanza.child("x", MUC).is_some() => return join(session, stanza, id, nick).await,
         (None, Some(nick)) => match with_room(session, id, |room| change(session, room, stanza, nick)) {
-            Some(result) => result?,
+            Some(Ok(true)) => session.rooms.lock().note_signal(id),
+            Some(Ok(false)) => {}
+            Some(Err(error)) => return Err(error),
             None => session.emit(not_joined(stanza)),
         },
     }
@@ -61,13 +63,14 @@ fn not_joined(stanza: &Element) -> Element {
     response(stanza, "unavailable").with_child(Element::new("x", MUC_USER).with_child(item).with_children(codes))
 }
 
-fn change(session: &Session, room: &mut Room, stanza: &Element, name: &str) -> Result<(), StanzaError> {
+/// Returns whether the nickname has changed.
+fn change(session: &Session, room: &mut Room, stanza: &Element, name: &str) -> Result<bool, StanzaError> {
     let own = session.user.as_str();
     let is_alias = room.members.get(own).is_some_and(|member| member.alias.is_some());
     if name == room.nick(own) || name == room.requested_nick && !is_alias {
         set_status(session, room, stanza);
         room.announce(session, own, stanza.attribute("id"));
-        return Ok(());
+        return Ok(false);
     }
     if !signals::can_send(session, room) || !(nick::is_alias(name) || name == nick::of(own)) {
         return Err(StanzaError::new(Condition::NotAcceptable, "this nickname is not possible here"));
@@ -78,7 +81,7 @@ fn change(session: &Session, room: &mut Room, stanza: &Element, name: &str) -> R
     set_status(session, room, stanza);
     room.rename(session, own, name);
     signals::send_nick(session, room);
-    Ok(())
+    Ok(true)
 }
 
 /// Only the client itself sees this status. Others see the user's presence.
@@ -95,7 +98,7 @@ fn set_status(session: &Session, room: &mut Room, stanza: &Element) {
 
 fn exit(session: &Session, id: &ConversationId, is_error: bool) {
     if with_room(session, id, |room| signals::send_exit(session, room, is_error)).is_some() {
-        session.rooms.lock().note_exit(id);
+        session.rooms.lock().note_signal(id);
         close(session, id, &Departure { code: is_error.then_some(status::ERROR), ..Departure::default() });
     }
 }
@@ -121,22 +124,16 @@ async fn join(session: &Arc<Session>, stanza: &Element, id: &ConversationId, nic
     (room.created_seq, room.requested_nick) = (is_new.then_some(shown.head), nick.to_owned());
     set_status(session, &mut room, stanza);
     messages::exit_room(session, id);
-    let needs_signal = session.rooms.lock().insert(room, &session.user);
+    session.rooms.lock().insert(room);
     if let Err(error) = enter(session, stanza, id, &shown).await {
-        if needs_signal {
-            // The next join sends the signal instead.
-            session.rooms.lock().note_exit(id);
-        }
         close(session, id, &Departure { code: Some(status::ERROR), ..Departure::default() });
         return Err(error);
     }
     events::replay(session, id).await;
-    with_room(session, id, |room| {
-        room.show_all(session);
-        if needs_signal {
-            signals::send_nick(session, room);
-        }
-    });
+    let is_joined = with_room(session, id, |room| room.show_all(session)).is_some();
+    if is_joined && session.rooms.lock().take_signaled(id) {
+        with_room(session, id, |room| signals::send_nick(session, room));
+    }
     if session.rooms.lock().rooms.len() <= MAX_RENEWING_ROOMS {
         contacts::renew_watch(session);
     }

@@ -49,8 +49,6 @@ const REGISTER: &str = "jabber:iq:register";
 
 /// Joined rooms of a session, and bookmarks.
 const MAX_ROOMS: usize = 500;
-/// Exits that a session remembers.
-const MAX_EXITS: usize = 16;
 
 pub(crate) const ACCOUNT_FEATURES: &[&str] = &[
     "urn:xmpp:bookmarks:1#compat",
@@ -62,8 +60,8 @@ pub(crate) const ACCOUNT_FEATURES: &[&str] = &[
 pub(crate) struct State {
     rooms: BTreeMap<ConversationId, Box<Room>>,
     joins: u64,
-    /// Rooms whose occupants were told of an exit, and so must be told of a return.
-    exits: Vec<ConversationId>,
+    /// Rooms whose occupants were told of an exit or an alias, and so must be told of the next join.
+    signaled: Vec<ConversationId>,
     bookmarks: Option<Box<bookmarks::State>>,
     /// Events from this time on are news; earlier ones are catch-up. 0 once the catch-up has ended.
     news_ms: Option<u64>,
@@ -73,21 +71,23 @@ pub(crate) struct State {
 }
 
 impl State {
-    /// Returns whether other occupants know the user as absent, or by an alias.
-    fn insert(&mut self, mut room: Room, own: &UserId) -> bool {
+    fn insert(&mut self, mut room: Room) {
         self.joins += 1;
         room.join_no = self.joins;
-        let has_exited = self.exits.contains(&room.id);
-        self.exits.retain(|id| *id != room.id);
-        let old = self.rooms.insert(room.id.clone(), Box::new(room));
-        has_exited || old.is_some_and(|old| old.nick(own.as_str()) != nick::of(own.as_str()))
+        self.rooms.insert(room.id.clone(), Box::new(room));
     }
 
-    fn note_exit(&mut self, id: &ConversationId) {
-        if self.exits.len() >= MAX_EXITS {
-            self.exits.remove(0);
+    fn note_signal(&mut self, id: &ConversationId) {
+        self.take_signaled(id);
+        if self.signaled.len() >= MAX_ROOMS {
+            self.signaled.remove(0);
         }
-        self.exits.push(id.clone());
+        self.signaled.push(id.clone());
+    }
+
+    fn take_signaled(&mut self, id: &ConversationId) -> bool {
+        let position = self.signaled.iter().position(|it| it == id);
+        position.map(|position| self.signaled.remove(position)).is_some()
     }
 
     fn listed(&self) -> usize {
@@ -367,7 +367,8 @@ pub(crate) fn watched(session: &Session) -> Vec<(ConversationId, Vec<String>)> {
 }
 
 async fn show(session: &Session, id: &ConversationId) -> Result<v1::Conversation, StanzaError> {
-    Ok(session.call::<Show>(v1::ShowRequest { conversation: id.to_string(), linearizable: true }).await?)
+    let request = v1::ShowRequest { conversation: id.to_string(), linearizable: true };
+    Ok(session.call_with_retries::<Show>(request).await?)
 }
 
 /// The first participants, and whether there are no others.
@@ -380,7 +381,7 @@ async fn participants(
     loop {
         let left = u32::try_from(limit - found.len()).unwrap_or(u32::MAX);
         let request = v1::ListParticipantsRequest { conversation: id.to_string(), after: after.clone(), limit: left };
-        let page = session.call::<ListParticipants>(request).await?;
+        let page = session.call_with_retries::<ListParticipants>(request).await?;
         found.extend(page.participants);
         if page.next <= after || found.len() >= limit {
             return Ok((found, page.next.is_empty()));

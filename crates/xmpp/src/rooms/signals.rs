@@ -28,8 +28,9 @@ pub(super) fn can_send(session: &Session, room: &Room) -> bool {
     has_voice && !room.is_channel && room.listing == Listing::Complete
 }
 
+/// A signal would reveal that a hidden user is online.
 fn send(session: &Session, room: &Room, body: &Value) {
-    if can_send(session, room) {
+    if can_send(session, room) && !session.environment.appears_offline(&session.app, session.user.as_str()) {
         session.device.lock().signal(signal(&room.id, body));
     }
 }
