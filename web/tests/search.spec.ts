@@ -59,8 +59,15 @@ test("a result opens its place in history", async ({ cluster, visit, connect }) 
   await page.setViewportSize(PHONE);
   await page.emulateMedia({ colorScheme: "dark" });
   await ann.button("Search this conversation").click();
-  await page.keyboard.type("ticket");
-  await expect(hits).toHaveCount(30);
+  // The response arrives before the next frame, and still only the first page loads.
+  const now = Date.now();
+  await page.clock.setFixedTime(now);
+  await page.clock.pauseAt(now);
+  await page.keyboard.type("ticket\n");
+  await expect(hits.first()).toBeAttached();
+  await page.clock.resume();
+  await expect(page.getByRole("list", { name: "Search results" })).toHaveAttribute("aria-busy", "false");
+  expect(await hits.count()).toBe(30);
   await screenshot(page, "search-phone");
   const scrolled = (): Promise<number> =>
     page

@@ -169,6 +169,8 @@ function Results({ search }: { search: MessageSearch }): VNode {
   const [list, results] = [useRef<HTMLDivElement>(null), search.results.value];
   const [state, problem, hits] = [search.state.value, search.problem.value, results?.hits ?? []];
   const fill = (): void => {
+    // The effect of a render without the page can run after that page has arrived.
+    if (state !== "idle") return;
     const { scrollTop = 0, clientHeight = 0, scrollHeight = 0 } = list.current ?? {};
     if (!problem && clientHeight > 0 && scrollTop + 2 * clientHeight > scrollHeight) search.more();
   };
