@@ -137,8 +137,10 @@ impl Session {
     }
 
     /// Calls a method that is safe to repeat, and waits out rate limits and elections.
-    pub(crate) async fn call_with_retries<M: Method>(&self, request: M::Request) -> Result<M::Response, Refusal> {
+    pub(crate) async fn call_with_retries<M: Method>(&self, mut request: M::Request) -> Result<M::Response, Refusal> {
         const RETRY_DELAYS_MS: [u64; 7] = [50, 100, 200, 400, 800, 1_600, 4_000];
+        // All attempts share one idempotency key.
+        M::fill_key(&mut request, || self.new_id(), self.environment.wall_ms());
         for delay_ms in RETRY_DELAYS_MS {
             match self.call::<M>(request.clone()).await {
                 Err(refusal) if refusal.retryable => {}

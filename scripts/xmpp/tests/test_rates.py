@@ -38,10 +38,14 @@ def test_sends_above_the_rate_are_stored_late_and_in_order(tea, ann, bob, carol,
 def test_a_join_waits_for_the_rate_of_calls(tea, ann, bob, carol, policy):
     group, room = tea
     ann.say(group, "earlier")
+    enter(ann, room)
+    until(lambda: "PRESENCE_STATE_ONLINE" in str(bob.call("Presence/Get", conversations=[group])))
     client = bob.connect(presence=False)
     policy(userRates={"calls": {"perMinute": 300, "burst": 1}})
     until(lambda: is_limited(lambda: shown(carol, group)))
-    join(client, room)
+    knock(client, room)
+    first = client.expect(where=lambda stanza: room in stanza.get("from", ""))
+    assert first.get("from") == f"{room}/{ann.id}"
     client.expect("message/body[.='earlier']")
 
 

@@ -5,7 +5,7 @@ import http.client
 import json
 
 from test_rooms import GONE, OWN, enter, join, of
-from wire import TIMEOUT_S
+from wire import TIMEOUT_S, condition
 
 
 @contextlib.contextmanager
@@ -29,6 +29,8 @@ def test_a_hidden_user_exits_and_returns_without_a_signal(tea, ann, bob):
     bob.call("Presence/Set", hidden=True)
     a.expect(GONE, of(room, bob))
     with signals(ann, group) as received:
+        b.send(f"<presence to='{room}/Robert'/>")
+        assert condition(b.expect("presence[@type='error']")) == "not-acceptable"
         b.send(f"<presence to='{room}/{bob.id}' type='unavailable'/>")
         b.expect(GONE, OWN)
         join(b, room)

@@ -3,6 +3,7 @@
 use prost::Message;
 use stentor_proto::{
     ids::ConversationId,
+    method::presence,
     reason::Reason,
     record,
     v1::{self, EventKind, Relation, Restriction, Role},
@@ -12,7 +13,7 @@ use super::{
     join::{self, MAX_COMPLETE, MAX_LISTED},
     nick, occupant_id,
     room::{Departure, Listing, Member, Removal, Room, affiliation, mute_end, status, status_code},
-    show, signals, subject, text, with_room,
+    show, show_once, signals, subject, text, with_room,
 };
 use crate::{contacts, session::Session};
 
@@ -101,7 +102,10 @@ async fn follow(session: &Session, id: &ConversationId, follow_up: FollowUp) {
             } else if let Some(known) = contacts::presence_of(session, &user) {
                 with_room(session, id, |room| set_presence(session, room, &[known]));
             } else if with_room(session, id, |room| room.members.len() <= MAX_READ_AT_ONCE) == Some(true) {
-                join::read_presence(session, id, vec![user], Listing::Complete).await;
+                let request = v1::GetPresenceRequest { conversations: vec![id.to_string()], ..Default::default() };
+                if let Ok(found) = session.call::<presence::Get>(request).await {
+                    with_room(session, id, |room| set_presence(session, room, &found.users));
+                }
                 contacts::renew_watch(session);
             }
         }
@@ -113,7 +117,7 @@ async fn follow(session: &Session, id: &ConversationId, follow_up: FollowUp) {
         }
         FollowUp::Removed(removal) => join::close(session, id, &departure(&removal)),
         FollowUp::CheckAccess => {
-            let (affiliation, code) = match show(session, id).await {
+            let (affiliation, code) = match show_once(session, id).await {
                 Ok(shown) if shown.role() != Role::Unspecified => (None, Some(status::ERROR)),
                 Err(error) if error.is(Reason::UnknownConversation) => (Some("none"), None),
                 Err(error) if error.is(Reason::Banned) => (Some("outcast"), Some(status::BANNED)),

@@ -237,7 +237,7 @@ pub(super) async fn list(session: &Session, id: &ConversationId, count: usize) -
 }
 
 /// Without presence, a room still works.
-pub(super) async fn read_presence(session: &Session, id: &ConversationId, mut users: Vec<String>, listing: Listing) {
+async fn read_presence(session: &Session, id: &ConversationId, mut users: Vec<String>, listing: Listing) {
     if users.is_empty() {
         return;
     }
@@ -245,7 +245,7 @@ pub(super) async fn read_presence(session: &Session, id: &ConversationId, mut us
         users.clear();
     }
     let request = v1::GetPresenceRequest { conversations: vec![id.to_string()], users, keep_alive: false };
-    if let Ok(found) = session.call::<presence::Get>(request).await {
+    if let Ok(found) = session.call_with_retries::<presence::Get>(request).await {
         with_room(session, id, |room| events::set_presence(session, room, &found.users));
     }
 }

@@ -22,15 +22,16 @@ fn signal(id: &ConversationId, body: &Value) -> v1::Signal {
 }
 
 /// Signals name their sender to all participants, so there are none in a channel, whose subscribers may be concealed.
+/// A signal would also reveal that a hidden user is online.
 pub(super) fn can_send(session: &Session, room: &Room) -> bool {
     let own = room.members.get(session.user.as_str());
     let has_voice = own.is_some_and(|member| room.role(member, session.environment.wall_ms()) != "visitor");
-    has_voice && !room.is_channel && room.listing == Listing::Complete
+    let is_hidden = session.environment.appears_offline(&session.app, session.user.as_str());
+    has_voice && !is_hidden && !room.is_channel && room.listing == Listing::Complete
 }
 
-/// A signal would reveal that a hidden user is online.
 fn send(session: &Session, room: &Room, body: &Value) {
-    if can_send(session, room) && !session.environment.appears_offline(&session.app, session.user.as_str()) {
+    if can_send(session, room) {
         session.device.lock().signal(signal(&room.id, body));
     }
 }
