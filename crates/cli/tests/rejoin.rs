@@ -117,6 +117,8 @@ fn joiners_and_leaders_that_are_killed_half_way_leave_nothing_half_done() {
             let run = cluster.runner();
             std::thread::spawn(move || run(&["cluster", "start", "broker-3"], b""))
         };
+        // An identity of the last round is there before the process, and a kill before the start would miss it.
+        eventually("the joiner runs", || (cluster.state("broker-3") == "running").then_some(()));
         let identity = cluster.data_dir("broker-3").join("identity");
         let known = || std::fs::metadata(&identity).is_ok_and(|m| m.len() > 30);
         eventually("the joiner knows who it is", || known().then_some(()));
