@@ -13,7 +13,7 @@ use super::{
     join::{self, MAX_COMPLETE, MAX_LISTED},
     nick, occupant_id,
     room::{Departure, Listing, Member, Removal, Room, affiliation, mute_end, status, status_code},
-    show, show_once, signals, subject, text, with_room,
+    show, signals, subject, text, with_room,
 };
 use crate::{contacts, session::Session};
 
@@ -117,7 +117,7 @@ async fn follow(session: &Session, id: &ConversationId, follow_up: FollowUp) {
         }
         FollowUp::Removed(removal) => join::close(session, id, &departure(&removal)),
         FollowUp::CheckAccess => {
-            let (affiliation, code) = match show_once(session, id).await {
+            let (affiliation, code) = match show(session, id).await {
                 Ok(shown) if shown.role() != Role::Unspecified => (None, Some(status::ERROR)),
                 Err(error) if error.is(Reason::UnknownConversation) => (Some("none"), None),
                 Err(error) if error.is(Reason::Banned) => (Some("outcast"), Some(status::BANNED)),

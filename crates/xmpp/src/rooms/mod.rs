@@ -305,7 +305,7 @@ async fn ended(session: &Session, id: &ConversationId, refusal: &v1::Refusal) {
     if matches!(reason, Some(Reason::UnknownConversation | Reason::NotAParticipant | Reason::Banned)) {
         // The stream of an earlier participation can end after the user has joined again.
         let is_back =
-            is_joined(session, id) && show_once(session, id).await.is_ok_and(|it| it.role() != v1::Role::Unspecified);
+            is_joined(session, id) && show(session, id).await.is_ok_and(|it| it.role() != v1::Role::Unspecified);
         if !is_back {
             bookmarks::changed(session, id, bookmarks::Change::Removed).await;
         }
@@ -369,11 +369,6 @@ pub(crate) fn watched(session: &Session) -> Vec<(ConversationId, Vec<String>)> {
 async fn show(session: &Session, id: &ConversationId) -> Result<v1::Conversation, StanzaError> {
     let request = v1::ShowRequest { conversation: id.to_string(), linearizable: true };
     Ok(session.call_with_retries::<Show>(request).await?)
-}
-
-/// For updates that can do without the response: a retry would delay the session's later messages.
-async fn show_once(session: &Session, id: &ConversationId) -> Result<v1::Conversation, StanzaError> {
-    Ok(session.call::<Show>(v1::ShowRequest { conversation: id.to_string(), linearizable: true }).await?)
 }
 
 /// The first participants, and whether there are no others.
