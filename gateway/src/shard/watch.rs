@@ -33,6 +33,10 @@ impl Shard {
         if let Some(child) = self.child_of(app, topic) {
             return child.lock().watch(app, topic, session, inbox, around);
         }
+        if !self.fanout.has_watchers() {
+            // The leader sends heartbeats only while a shard is watched, so their timeout starts now.
+            self.beat_ms = around.now_ms;
+        }
         let slot = match self.fanout.watch(app, topic, session, inbox) {
             Begun::New(slot) => {
                 self.register_one(slot, around);

@@ -1,5 +1,8 @@
 //! Tests conversation streams: live, catch-up and resume, slow devices, removals, and recovery of a lost last event.
 
+use std::time::{Duration, Instant};
+
+use stentor_engine::limits;
 use stentor_proto::{frame::ServerFrame, reason::Reason, v1};
 
 use super::support::{Cluster, until};
@@ -227,6 +230,26 @@ async fn a_leader_without_beats_is_left_and_nothing_is_missed() {
     cluster.world.script(|script| script.mute = false);
     cluster.world.append("c", b"by the new leader");
     assert_eq!(ann.events("c", 1, 2).await, ["by the new leader"]);
+}
+
+#[tokio::test]
+async fn the_heartbeat_timeout_starts_with_the_first_watcher() {
+    let timeout = Duration::from_millis(limits::MISSED_BEATS_MS);
+    let cluster = Cluster::start().await;
+    cluster.world.create("c", &["ann"], 1);
+    let mut ann = cluster.device("ann", "phone").await;
+    ann.subscribe("c", 1).await;
+    live(&cluster, "c").await;
+    ann.send(v1::Unsubscribe { conversation: "c".into() }).await;
+    until("interest is dropped", async || !cluster.world.has_interest("c")).await;
+    // A real leader sends no heartbeats for a shard without watchers.
+    cluster.world.script(|script| script.mute = true);
+    tokio::time::sleep(timeout).await;
+
+    let (before, subscribed) = (cluster.world.registrations(), Instant::now());
+    ann.subscribe("c", 1).await;
+    until("the gateway registers again", async || cluster.world.registrations() > before + 1).await;
+    assert!(subscribed.elapsed() >= timeout, "it left the leader after {:?}", subscribed.elapsed());
 }
 
 #[tokio::test]
