@@ -13,8 +13,8 @@ use std::{
 use openraft::{RaftLogReader, storage::RaftLogStorage};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use stentor_proto::ids::{ReplicaId, ShardId};
-use stentor_raft_store::{OpenError, ReplicaReport, StoreError, open, types::Vote, wire::log_id};
-use support::{Quiet, Replica, SLOTS, config, open_quiet};
+use stentor_raft_store::{OpenError, ReplicaReport, StoreError, types::Vote, wire::log_id};
+use support::{Quiet, Replica, SLOTS, config, open, open_quiet};
 
 use crate::support;
 

@@ -13,8 +13,8 @@ use std::{
 
 use openraft::RaftLogReader;
 use stentor_proto::ids::ShardId;
-use stentor_raft_store::{Failure, OpenError, ReadError, ReplicaReport, StoreError, open, types::RaftLogEntry};
-use support::{Model, Quiet, Replica, SLOTS, config, open_quiet};
+use stentor_raft_store::{Failure, OpenError, ReadError, ReplicaReport, StoreError, types::RaftLogEntry};
+use support::{Model, Quiet, Replica, SLOTS, config, open, open_quiet};
 
 use crate::support;
 

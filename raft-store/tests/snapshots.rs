@@ -6,14 +6,13 @@ use openraft::storage::RaftStateMachine;
 use stentor_engine::rows::row_crc;
 use stentor_proto::{Message, ids::ShardId};
 use stentor_raft_store::{
-    MemoryDisk, ResumePoint, SnapshotReceiver, SnapshotRows, Store, StoreConfig, StoreError, Transfer, open,
-    open_in_memory,
+    MemoryDisk, ResumePoint, SnapshotReceiver, SnapshotRows, Store, StoreConfig, StoreError, Transfer, open_in_memory,
 };
 
 use crate::{
     erased::files_with,
     on_both,
-    support::{Place, Quiet, Replica, SLOTS, config, simulate},
+    support::{Place, Quiet, Replica, SLOTS, config, open, simulate},
 };
 
 on_both!(a_transfer_resumes_after_a_broken_connection_and_after_a_restart);

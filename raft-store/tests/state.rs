@@ -19,9 +19,9 @@ use stentor_proto::{
     v1::ConversationKind,
 };
 use stentor_raft_store::{
-    Identity, MemoryDisk, OpenError, ShardPosition, StoreConfig, StoreError, open, open_in_memory, types::RaftLogEntry,
+    Identity, MemoryDisk, OpenError, ShardPosition, StoreConfig, StoreError, open_in_memory, types::RaftLogEntry,
 };
-use support::{Model, Place, Quiet, Replica, SLOTS, config, conversation, open_quiet, received};
+use support::{Model, Place, Quiet, Replica, SLOTS, config, conversation, open, open_quiet, received};
 
 use crate::{on_both, support};
 

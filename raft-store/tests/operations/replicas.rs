@@ -1,7 +1,7 @@
 //! Four replicas that get the same entries: one writes checkpoints, one never does, one restarts, and one installs
 //! snapshots. They share nothing but snapshots.
 
-use std::{collections::BTreeMap, path::Path, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, path::Path, sync::Arc};
 
 use openraft::{
     EmptyNode, EntryPayload, RaftSnapshotBuilder,
@@ -24,9 +24,9 @@ use stentor_proto::{
     record,
 };
 use stentor_raft_store::{
-    ApplyHook, OpenError, ReplicaReport, ShardReader, Store, StoreConfig,
+    ApplyHook, ReplicaReport, ShardReader, Store, StoreConfig,
     machine::Checkpoint,
-    open, open_in_memory,
+    open_in_memory,
     types::{BundleBytes, RaftLogEntry, RaftLogId},
     wire::log_id,
 };
@@ -36,7 +36,7 @@ use super::{
     naive::Conversation,
     seen::APP,
 };
-use crate::support::{Place, Replica, SLOTS, config, payload_at, pending_tasks, received};
+use crate::support::{Place, Replica, SLOTS, config, open, payload_at, pending_tasks, received};
 
 /// So little that rows leave the memory and come back.
 const CACHE_BYTES: usize = 16 * 1024;
@@ -80,19 +80,6 @@ pub(super) struct Replicas {
     snapshots: One,
 }
 
-/// Retries while RocksDB's lock is held: a task of the closed store can drop the last handle after `close` has returned.
-async fn open_when_unlocked<T>(open: impl Fn() -> Result<T, OpenError>) -> Result<T, OpenError> {
-    for _ in 0..3_000 {
-        match open() {
-            Err(OpenError::Io { source, .. }) if source.to_string().contains("lock hold by current process") => {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-            result => return result,
-        }
-    }
-    open()
-}
-
 impl One {
     async fn new(place: Place, told: &Arc<Told>) -> Self {
         let mut one = Self { place, life: None, entries: 0, cut: None };
@@ -103,7 +90,7 @@ impl One {
     async fn begin(&mut self, told: &Arc<Told>) {
         let small = |dir: &Path| StoreConfig { cache_bytes: CACHE_BYTES, ..config(dir) };
         let store = match &self.place {
-            Place::Real(dir) => open_when_unlocked(|| open(small(dir.path()), told.clone())).await,
+            Place::Real(dir) => open(small(dir.path()), told.clone()),
             Place::Twin(disk) => open_in_memory(small(Path::new("/data")), disk, told.clone()),
         };
         let store = store.unwrap();

@@ -27,7 +27,7 @@ use stentor_proto::{
     v1::{ConversationKind, EventKind},
 };
 use stentor_raft_store::{
-    ApplyHook, MemoryDisk, OpenError, Shard, ShardReader, SnapshotRows, Store, StoreConfig, open, open_in_memory,
+    ApplyHook, MemoryDisk, OpenError, Shard, ShardReader, SnapshotRows, Store, StoreConfig, open_in_memory,
     runtime::seed_thread,
     types::{BundleBytes, RaftLogEntry, RaftLogId, SnapshotMeta, TypeConfig, Vote},
     wire::log_id,
@@ -54,6 +54,19 @@ pub fn config(dir: &Path) -> StoreConfig {
         keep_log_bytes: 64 << 10,
         ..StoreConfig::new(dir)
     }
+}
+
+/// Retries while RocksDB's lock is held: a task of the closed store can drop the last handle after `close` has returned.
+pub fn open(config: StoreConfig, hook: Arc<dyn ApplyHook>) -> Result<Arc<Store>, OpenError> {
+    for _ in 0..3_000 {
+        match stentor_raft_store::open(config.clone(), hook.clone()) {
+            Err(OpenError::Io { source, .. }) if source.to_string().contains("lock hold by current process") => {
+                std::thread::sleep(Duration::from_millis(10));
+            }
+            result => return result,
+        }
+    }
+    stentor_raft_store::open(config, hook)
 }
 
 pub fn open_quiet(dir: &Path) -> Arc<Store> {
