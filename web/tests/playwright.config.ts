@@ -4,7 +4,7 @@ import { LAUNCH } from "./support/chromium.js";
 export default defineConfig({
   testMatch: "*.spec.ts",
   // Most tests wait for processes. Measurements need the machine for themselves.
-  workers: process.env.STENTOR_FIGURES ? 1 : 2,
+  workers: process.env.STENTOR_FIGURES ? 1 : 3,
   timeout: 180_000,
   expect: { timeout: 30_000 },
   forbidOnly: true,
