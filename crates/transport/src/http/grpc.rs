@@ -235,7 +235,8 @@ fn lazy_channel(endpoint: Endpoint, to: Address, tls: ClientTls, timeout: Durati
 
 /// The same over a simulated network, which has no TLS.
 pub(crate) fn memory_channel(to: Address, host: Arc<sim::Host>) -> Result<Channel, TlsError> {
-    let endpoint = endpoint(&to)?;
+    // h2 expires reset streams by the real clock, so a late response would make two runs of a seed differ.
+    let endpoint = endpoint(&to)?.http2_reset_stream_duration(Duration::MAX);
     let dial = tower::service_fn(move |_: Uri| {
         let (to, host) = (to.clone(), host.clone());
         async move { to.connect(|addr| memory_dial(&host, addr, "")).await.map(TokioIo::new) }

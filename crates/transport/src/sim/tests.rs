@@ -226,6 +226,34 @@ fn grpc_runs_over_it_and_a_run_repeats_bit_for_bit() {
     assert_ne!(run(9).1, hash);
 }
 
+/// Cancels a call, and delivers its response after `stall` of real time.
+async fn late_response(network: Network, files: &TlsFiles, stall: Duration) {
+    let (tls, to) = (ServerTls::peer(files).unwrap(), ClientTls::peer(files).unwrap());
+    let mut client = HealthClient::new(network.boot(A).channel(AT_B, &to).unwrap());
+    let (_, health) = tonic_health::server::health_reporter();
+    let listener = network.boot(B).listen(AT_B).unwrap();
+    tokio::spawn(grpc::serve(listener, &tls, Routes::new(health), std::future::pending()));
+    client.check(HealthCheckRequest::default()).await.unwrap();
+
+    let round_trips = Latency::default().max * 10;
+    network.cut(B, A);
+    timeout(round_trips, client.check(HealthCheckRequest::default())).await.unwrap_err();
+    tokio::time::sleep(round_trips).await;
+    std::thread::sleep(stall);
+    network.heal(B, A);
+    client.check(HealthCheckRequest::default()).await.unwrap();
+    tokio::time::sleep(round_trips).await;
+}
+
+#[test]
+fn a_run_repeats_when_its_thread_stalls_after_a_cancelled_call() {
+    let dir = tempfile::tempdir().unwrap();
+    let (files, ..) = keys(dir.path());
+    let hash = |stall| simulate(11, async |network| late_response(network, &files, stall).await).1;
+    // By default, h2 expires a reset stream after 1 s of real time.
+    assert_eq!(hash(Duration::ZERO), hash(Duration::from_millis(1_100)));
+}
+
 #[test]
 fn wall_clocks_can_be_wrong_and_random_streams_are_a_hosts_own() {
     let draws = |others: bool| {
