@@ -126,7 +126,7 @@ async fn turn(
         if redraw {
             screen.terminal.clear().map_err(gone)?;
         }
-        screen.terminal.draw(|frame| view::view(model, frame)).map_err(gone)?;
+        screen.draw(|frame| view::view(model, frame)).map_err(gone)?;
         let tick = if matches!(model.connection, Connection::Online { .. }) { TICK } else { TICK_OFFLINE };
         tokio::select! {
             () = &mut stop => return Ok(()),

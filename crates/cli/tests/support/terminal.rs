@@ -27,7 +27,26 @@ pub(crate) struct Terminal {
     keyboard: File,
     /// Held open, so that the settings can be read when the program has ended.
     line: OwnedFd,
-    screen: Arc<Mutex<vt100::Parser>>,
+    screen: Arc<Mutex<vt100::Parser<LastFrame>>>,
+}
+
+/// The screen's text at the end of the last synchronized update (`CSI ? 2026 l`).
+#[derive(Default)]
+struct LastFrame(String);
+
+impl vt100::Callbacks for LastFrame {
+    fn unhandled_csi(
+        &mut self,
+        screen: &mut vt100::Screen,
+        prefix: Option<u8>,
+        _: Option<u8>,
+        params: &[&[u16]],
+        action: char,
+    ) {
+        if matches!((prefix, params, action), (Some(b'?'), [[2026]], 'l')) {
+            self.0 = screen.contents();
+        }
+    }
 }
 
 impl Terminal {
@@ -47,7 +66,8 @@ impl Terminal {
         let end = || Stdio::from(open().unwrap());
         command.env("TERM", "xterm-256color").env("TZ", "UTC").env_remove("NO_COLOR");
         let child = command.stdin(end()).stdout(end()).stderr(end()).spawn().unwrap();
-        let screen = Arc::new(Mutex::new(vt100::Parser::new(some(rows), some(columns), 0)));
+        let parser = vt100::Parser::new_with_callbacks(some(rows), some(columns), 0, LastFrame::default());
+        let screen = Arc::new(Mutex::new(parser));
         let mut reader = File::from(master.try_clone().unwrap());
         let drawn = Arc::clone(&screen);
         std::thread::spawn(move || {
@@ -64,8 +84,10 @@ impl Terminal {
         self.keyboard.write_all(keys.as_bytes()).unwrap();
     }
 
+    /// The visible text. A full-screen program shows its last complete frame, never a partly drawn one.
     pub(crate) fn text(&self) -> String {
-        self.screen.lock().unwrap().screen().contents()
+        let parser = self.screen.lock().unwrap();
+        if parser.screen().alternate_screen() { parser.callbacks().0.clone() } else { parser.screen().contents() }
     }
 
     /// Waits until the screen is as it should be.
