@@ -23,8 +23,8 @@ target=${CARGO_TARGET_DIR:-$cache/target}
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 
-# Short runs are faster without the optimizing compiler.
-export MAVEN_OPTS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC ${MAVEN_OPTS:-}"
+# Short runs are faster without the optimizing compiler. Without `noreset`, a colour code precedes the next line of output.
+export MAVEN_OPTS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Djansi.noreset=true ${MAVEN_OPTS:-}"
 maven() { mvn --quiet --batch-mode "-Dmaven.repo.local=$cache/maven" "$@" >&2; }
 
 digest() { cat "$@" | shasum -a 256 | cut -c1-64; }
