@@ -22,7 +22,7 @@ files() {
 install_python_tools() {
   [ "$(cat "$cache/python/.stamp" 2>/dev/null)" != "${python_tools[*]}" ] || return 0
   python3 -m venv "$cache/python" &&
-    "$cache/python/bin/pip" install --quiet --disable-pip-version-check "${python_tools[@]}" &&
+    "$cache/python/bin/pip" install --quiet --disable-pip-version-check --no-compile "${python_tools[@]}" &&
     echo "${python_tools[*]}" >"$cache/python/.stamp"
 }
 
@@ -47,8 +47,9 @@ lint_go() {
     PATH=$cache/python/bin:$PATH
   fi
   [ -z "$("$(go env GOROOT)/bin/gofmt" -d "$@" 2>&1 | tee >(cat >&2))" ] || status=1
+  # Fewer garbage collections shorten the first compilation of the dependencies.
   while read -r folder; do
-    (cd "$folder" && go vet . && "${staticcheck[@]}" .) || status=1
+    (cd "$folder" && export GOGC=400 && go vet . && "${staticcheck[@]}" .) || status=1
   done < <(dirname "$@" | sort -u)
   return "$status"
 }
