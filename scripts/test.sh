@@ -79,6 +79,7 @@ sdks_and_deploy_files() {
   stage "backend SDKs" scripts/backends.sh test
   stage "OpenID Connect" scripts/oidc.sh
   stage "released programs" scripts/released.sh
+  stage TypeScript scripts/web.sh unit
   wait "$job" || stages_ok=1
   tee -a "$log" <"$aside"
 }
@@ -88,14 +89,14 @@ if stage build cargo_test --no-run; then
   stage "deadline tests" tests_alone
   stage "fsync counter" fsync_counter
   sdks_and_deploy_files
-  stage "TypeScript and browser" scripts/web.sh test
+  stage browser scripts/web.sh test
 fi
 
 cat "$times"
 printf '%6d s  in all\n' "$SECONDS"
 # The end of the output is often all that a reader of CI has.
 [ "$stages_ok" = 0 ] || grep -aE -A1 --no-group-separator "^thread '.*panicked at|^ +Error: " "$log" | cut -c-300 | tail -n 10
-[ "$stages_ok" = 0 ] || grep -aE '^ +(Locator:|Expected|Received|[-+]   "|> +[0-9]+ \|)' "$log" | cut -c-200 | tail -n 8
+[ "$stages_ok" = 0 ] || grep -aE '^ +(left:|right:|Locator:|Expected|Received|[-+]   "|> +[0-9]+ \|)' "$log" | cut -c-200 | tail -n 8
 [ "$stages_ok" = 0 ] || grep -aE '^(test|check) .* \.\.\. FAILED$|^.* --- FAILED$|^ +✘ |^ FAIL ' "$log" | cut -c-200 | tail -n 10
 read -r passed failed skipped < <(awk '
   /^test result:/ {

@@ -16,11 +16,12 @@ step() {
 }
 
 step format cargo fmt --all --check
-step lints scripts/cargo.sh clippy --all-targets --quiet -- -D warnings
 step "format, lints and types of TypeScript" scripts/web.sh check
 step "WebAssembly module is current" scripts/wasm.sh check
 step "one feature set" scripts/features.sh
 scripts/lint-scripts.sh || failed=$((failed + 1))
 scripts/phones.sh check || failed=$((failed + 1))
 step dependencies scripts/deny.sh
+# Clippy is last: in `make test`, the last step outlasts the Rust tests, and only Clippy can use every core.
+step lints scripts/cargo.sh clippy --all-targets --quiet -- -D warnings
 exit "$failed"

@@ -4,8 +4,9 @@
 #   sdk, node ARGS…  compiles the SDK into clients/web/dist; runs Node
 #   npm ARGS…        runs npm
 #   check, fix       format, lints and types
-#   test             compares web/dist with a new build, and runs the unit tests and the browser tests without the tag @soak
-#   browser [ARGS…]  the browser tests alone; ARGS go to Playwright
+#   unit             compares web/dist with a new build, and runs the unit tests
+#   test             the browser tests without the tag @soak
+#   browser [ARGS…]  all browser tests; ARGS go to Playwright
 #   figures [ARGS…]  the same at full size and with time limits; writes docs/images
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -57,11 +58,11 @@ case ${1:-} in
   npm) npm "${@:2}" ;;
   browser) browser "${@:2}" ;;
   figures) STENTOR_FIGURES=1 STENTOR_SCREENSHOTS=$PWD/docs/images browser "${@:2}" ;;
-  test)
+  unit)
     step "built pages are committed" is_committed
     step "unit tests of TypeScript" npm test --silent
-    step "browser tests" browser --grep-invert @soak
-    exit "$failed"
     ;;
-  *) sed -n '2,9s/^# //p' scripts/web.sh >&2 && exit 2 ;;
+  test) step "browser tests" browser --grep-invert @soak ;;
+  *) sed -n '2,10s/^# //p' scripts/web.sh >&2 && exit 2 ;;
 esac
+exit "$failed"
