@@ -22,6 +22,6 @@ step "one feature set" scripts/features.sh
 scripts/lint-scripts.sh || failed=$((failed + 1))
 scripts/phones.sh check || failed=$((failed + 1))
 step dependencies scripts/deny.sh
-# Clippy is last: in `make test`, the last step outlasts the Rust tests, and only Clippy can use every core.
+# Clippy is last: in `make test`, the last step outlasts the Rust tests, and Clippy keeps every core busy.
 step lints scripts/cargo.sh clippy --all-targets --quiet -- -D warnings
 exit "$failed"
