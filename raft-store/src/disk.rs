@@ -36,8 +36,17 @@ pub(crate) enum DiskFile {
 
 /// Held for as long as a directory is in use.
 pub(crate) enum Lock {
-    Real { _file: File },
+    Real { file: File },
     Memory { _lock: MemoryLock },
+}
+
+impl Drop for Lock {
+    fn drop(&mut self) {
+        // Closing the file is not enough while a child process that is starting has a copy of it.
+        if let Self::Real { file } = self {
+            let _ = file.unlock();
+        }
+    }
 }
 
 impl Disk {
@@ -65,7 +74,7 @@ impl Disk {
             Self::Real => {
                 let file = OpenOptions::new().create(true).truncate(false).write(true).open(&path).map_err(io_error)?;
                 match file.try_lock() {
-                    Ok(()) => Ok(Lock::Real { _file: file }),
+                    Ok(()) => Ok(Lock::Real { file }),
                     Err(TryLockError::WouldBlock) => Err(OpenError::InUse(dir.to_path_buf())),
                     Err(TryLockError::Error(error)) => Err(io_error(error)),
                 }
@@ -239,5 +248,21 @@ impl DiskFile {
             Self::Real(file) => file.sync_all(),
             Self::Memory(file) => file.sync_all(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_dropped_lock_is_free_while_a_copy_of_its_descriptor_is_open() {
+        let dir = tempfile::tempdir().unwrap();
+        let lock = Disk::Real.lock(dir.path()).unwrap();
+        let Lock::Real { file } = &lock else { panic!("not a file lock") };
+        let _inherited = file.try_clone().unwrap();
+        assert!(matches!(Disk::Real.lock(dir.path()), Err(OpenError::InUse(_))));
+        drop(lock);
+        Disk::Real.lock(dir.path()).unwrap();
     }
 }

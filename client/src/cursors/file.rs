@@ -53,7 +53,14 @@ pub struct FileCursors {
     syncing: Mutex<()>,
     log: Mutex<Log>,
     /// Holds the directory's lock until drop.
-    _lock: File,
+    lock: File,
+}
+
+impl Drop for FileCursors {
+    fn drop(&mut self) {
+        // Closing the file is not enough while a child process that is starting has a copy of it.
+        let _ = self.lock.unlock();
+    }
 }
 
 #[derive(Debug)]
@@ -84,7 +91,7 @@ impl FileCursors {
             Err(fs::TryLockError::Error(e)) => return Err(failed(&lock_path, e)),
         }
         let log = Log::open(&dir)?;
-        Ok(Self { dir, syncing: Mutex::new(()), log: Mutex::new(log), _lock: lock })
+        Ok(Self { dir, syncing: Mutex::new(()), log: Mutex::new(log), lock })
     }
 
     fn path(&self) -> PathBuf {

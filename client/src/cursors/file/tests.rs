@@ -49,6 +49,8 @@ fn one_process_at_a_time() {
     let dir = tempfile::tempdir().unwrap();
     let store = FileCursors::open(dir.path()).unwrap();
     assert!(matches!(FileCursors::open(dir.path()), Err(StoreError::InUse { .. })));
+    // A child process has such a copy between fork and exec.
+    let _inherited = store.lock.try_clone().unwrap();
     drop(store);
     FileCursors::open(dir.path()).unwrap();
 }
