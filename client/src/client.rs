@@ -37,8 +37,15 @@ pub struct Client {
 /// The future result of a pipelined send. Dropping it does not cancel the send.
 #[derive(Debug)]
 pub struct SendHandle {
-    answer: oneshot::Receiver<Result<Sent>>,
+    answer: Answer,
     client_id: Option<ClientId>,
+}
+
+#[derive(Debug)]
+enum Answer {
+    Session(oneshot::Receiver<Result<Sent>>),
+    #[cfg(feature = "store")]
+    Outbox(oneshot::Receiver<crate::store::Outcome>),
 }
 
 impl SendHandle {
@@ -54,7 +61,12 @@ impl Future for SendHandle {
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         // Only a runtime that is being torn down drops a ticket without an answer.
         let lost = || ClientError::Unknown("the client's task is gone".into());
-        Pin::new(&mut self.answer).poll(cx).map(|answer| answer.unwrap_or_else(|_| Err(lost())))
+        let polled = match &mut self.answer {
+            Answer::Session(answer) => Pin::new(answer).poll(cx).map(|result| result.ok()),
+            #[cfg(feature = "store")]
+            Answer::Outbox(answer) => Pin::new(answer).poll(cx).map(|outcome| outcome.ok()?.read()),
+        };
+        polled.map(|answer| answer.unwrap_or_else(|| Err(lost())))
     }
 }
 
@@ -134,20 +146,21 @@ impl Client {
     }
 
     async fn queue(&self, conversation: &ConversationId, send: v1::Send) -> Result<SendHandle> {
-        let (reply, answer) = oneshot::channel();
         let slot = || Arc::clone(&self.window).acquire_owned();
         #[cfg(feature = "store")]
         if let Some(store) = &self.store {
             let window = if store.is_durable() { None } else { Some(slot().await.map_err(|_| self.over())?) };
+            let (reply, answer) = oneshot::channel();
             let client_id = Box::pin(store.queue(conversation, send, reply, window)).await?;
-            return Ok(SendHandle { answer, client_id });
+            return Ok(SendHandle { answer: Answer::Outbox(answer), client_id });
         }
         let window = Some(slot().await.map_err(|_| self.over())?);
         let client_id = (!send.client_id.is_empty()).then(|| ClientId::new(&send.client_id).ok()).flatten();
         let send = Box::new(send);
+        let (reply, answer) = oneshot::channel();
         let ticket = SendTicket { reply, conversation: conversation.clone(), _window: window };
         self.command(Command::Send { send, ticket }).await?;
-        Ok(SendHandle { answer, client_id })
+        Ok(SendHandle { answer: Answer::Session(answer), client_id })
     }
 
     /// Waits until all sends so far have a result, or the session has ended.

@@ -38,8 +38,8 @@ use stentor_proto::{
 };
 use tokio::sync::{Notify, mpsc, watch};
 
-pub(crate) use self::calls::not_stored;
 pub use self::outbox::PendingSend;
+pub(crate) use self::{calls::not_stored, outbox::Outcome};
 use self::{
     cursors::Cursors,
     db::{Db, Sql, Tx},

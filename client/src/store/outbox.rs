@@ -1,9 +1,9 @@
 //! The sends that have no result, in their order. In a full store each has a client id and is on disk before it is queued, and
-//! it leaves the disk only with its result. A failed send whose result nobody awaits stays until the application discards it.
+//! it leaves the disk only with its result. A failed send stays until its handle has returned the error, or until it is cancelled.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{Arc, Weak},
     time::Duration,
 };
 
@@ -15,7 +15,7 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, oneshot};
 
 use super::{
     Store,
-    db::{Db, message},
+    db::{Db, Sql, Tx, message},
     refused,
 };
 use crate::{
@@ -46,7 +46,48 @@ pub struct PendingSend {
     pub failure: Option<ClientError>,
 }
 
-pub(super) type Reply = oneshot::Sender<Result<Sent>>;
+type Reply = oneshot::Sender<Outcome>;
+
+/// The result of a send on the way to its handle. If it is dropped unread, it becomes an [`Incoming::SendFinished`].
+#[derive(Debug)]
+pub(crate) struct Outcome {
+    /// `None` once it is read.
+    result: Option<Result<Sent>>,
+    /// Set for a finished send of a durable outbox.
+    origin: Option<Origin>,
+}
+
+#[derive(Debug)]
+struct Origin {
+    store: Weak<Store>,
+    key: (ConversationId, u64),
+    client_id: ClientId,
+}
+
+impl Outcome {
+    fn new(result: Result<Sent>, origin: Option<Origin>) -> Self {
+        Self { result: Some(result), origin }
+    }
+
+    /// Returns the result to the application, and removes a failed send from the outbox.
+    pub(crate) fn read(mut self) -> Option<Result<Sent>> {
+        if let (Some(Err(_)), Some(origin)) = (&self.result, &self.origin)
+            && let Some(store) = origin.store.upgrade()
+        {
+            store.remove_failed(&origin.key);
+        }
+        self.result.take()
+    }
+}
+
+impl Drop for Outcome {
+    fn drop(&mut self) {
+        let Some(Origin { store, key: (conversation, _), client_id }) = self.origin.take() else { return };
+        if let (Some(result), Some(store)) = (self.result.take(), store.upgrade()) {
+            store.wire.notify(Incoming::SendFinished { conversation, client_id, result });
+        }
+    }
+}
 
 #[derive(Debug, Default)]
 pub(super) struct Entry {
@@ -156,7 +197,7 @@ impl Outbox {
             (false, false) => shared.over(),
         };
         if let Some(reply) = entry.reply {
-            let _ = reply.send(Err(error));
+            let _ = reply.send(Outcome::new(Err(error), None));
         }
     }
 }
@@ -203,9 +244,8 @@ impl Store {
                 return Ok(client_id);
             }
             let (position, bytes) = (key.1, entry.send.encode_to_vec());
-            let write = move |tx: &super::Tx| {
-                tx.change("INSERT INTO outbox (position, send) VALUES (?, ?)", params![position, bytes])
-            };
+            let write =
+                move |tx: &Tx| tx.change("INSERT INTO outbox (position, send) VALUES (?, ?)", params![position, bytes]);
             // The database's thread queues it, so that a caller who stops waiting leaves no row behind that nobody sends.
             self.wire.db.run_then(write, move |written| {
                 if written.is_ok() {
@@ -237,12 +277,10 @@ impl Store {
     /// Stores the result of a send, and then reports it.
     pub(super) fn finish(self: &Arc<Self>, id: &ConversationId, position: u64, result: Result<Sent>) {
         let (key, own) = ((id.clone(), position), Arc::clone(self));
-        let is_awaited = {
-            let mut queues = self.outbox.queues.lock();
-            let Some(entry) = queues.entries.get_mut(&key) else { return };
-            entry.is_finished = true;
-            entry.reply.as_ref().is_some_and(|reply| !reply.is_closed())
-        };
+        match self.outbox.queues.lock().entries.get_mut(&key) {
+            Some(entry) => entry.is_finished = true,
+            None => return,
+        }
         *self.wire.shared.retry_reason.lock() = None;
         if !self.is_full {
             return self.report(key, None, result);
@@ -250,9 +288,9 @@ impl Store {
         if let Ok(sent) = &result {
             self.note_head(id, sent.seq);
         }
-        let failure = result.as_ref().err().filter(|_| !is_awaited).map(refusal_of);
+        let failure = result.as_ref().err().map(refusal_of);
         let stored = failure.as_ref().map(v1::Refusal::encode_to_vec);
-        let write = move |tx: &super::Tx| {
+        let write = move |tx: &Tx| {
             tx.erased();
             match stored {
                 Some(failure) => {
@@ -270,24 +308,35 @@ impl Store {
     }
 
     /// Passes a result to the application. With a `failure`, the entry stays.
-    fn report(&self, key: (ConversationId, u64), failure: Option<v1::Refusal>, result: Result<Sent>) {
+    fn report(self: &Arc<Self>, key: (ConversationId, u64), failure: Option<v1::Refusal>, result: Result<Sent>) {
         let mut queues = self.outbox.queues.lock();
         let Some(mut entry) = queues.entries.remove(&key) else { return };
-        let (conversation, reply, client_id) =
-            (key.0.clone(), entry.reply.take(), ClientId::new(&entry.send.client_id));
+        let client_id = ClientId::new(&entry.send.client_id).ok().filter(|_| self.is_full);
+        let origin = client_id.map(|client_id| Origin { store: Arc::downgrade(self), key: key.clone(), client_id });
+        let (reply, outcome) = (entry.reply.take(), Outcome::new(result, origin));
         match failure {
             Some(_) => drop(queues.entries.insert(key, Entry { failure, is_finished: false, ..entry })),
             None => queues.release(&entry.send),
         }
-        let unheard = match reply {
-            Some(reply) => reply.send(result).err(),
-            None => Some(result),
-        };
-        if let (Some(result), Ok(client_id), true) = (unheard, client_id, self.is_full) {
-            self.wire.notify(Incoming::SendFinished { conversation, client_id, result });
+        match reply {
+            Some(reply) => drop(reply.send(outcome)),
+            None => drop(outcome),
         }
         self.outbox.count_result(&mut queues);
     }
+
+    fn remove_failed(&self, key: &(ConversationId, u64)) {
+        let mut queues = self.outbox.queues.lock();
+        let Some(((_, position), entry)) = queues.entries.remove_entry(key) else { return };
+        queues.release(&entry.send);
+        drop(queues);
+        self.wire.db.submit(move |tx| delete(tx, position));
+    }
+}
+
+fn delete(tx: &Tx, position: u64) -> Sql<()> {
+    tx.erased();
+    tx.change("DELETE FROM outbox WHERE position = ?", [position]).map(drop)
 }
 
 fn refusal_of(error: &ClientError) -> v1::Refusal {
@@ -350,14 +399,11 @@ impl Client {
             (position, entry)
         };
         if store.is_full {
-            let remove = store.wire.db.run(move |tx| {
-                tx.erased();
-                tx.change("DELETE FROM outbox WHERE position = ?", [position])
-            });
-            remove.await?;
+            store.wire.db.run(move |tx| delete(tx, position)).await?;
         }
         if let Some(reply) = entry.reply {
-            let _ = reply.send(Err(refused("CANCELLED", "the application has cancelled the send")));
+            let result = Err(refused("CANCELLED", "the application has cancelled the send"));
+            let _ = reply.send(Outcome::new(result, None));
         }
         Ok(true)
     }

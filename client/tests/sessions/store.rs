@@ -107,6 +107,40 @@ async fn a_cancelled_send_never_leaves_and_a_refused_one_holds_no_other() {
 }
 
 #[tokio::test]
+async fn a_result_that_its_handle_never_returns_is_reported_and_a_failed_send_stays() {
+    let (gateway, dir) = (Gateway::new(), tempfile::tempdir().unwrap());
+    let path = dir.path().join("device.db");
+    let (client, chat) = (open(&gateway, &path).await, id("c"));
+    let queue = async |text| client.send_pipelined(&chat, Message::text(text)).await.unwrap();
+    let (awaited, dropped) = (queue("awaited").await, queue("dropped").await);
+    let (_held, sent) = (queue("held").await, queue("sent").await);
+    let (mut peer, _) = gateway.welcome().await;
+    for done in 1..=3 {
+        let send = next_send(&mut peer, &[]).await;
+        peer.refuse(&send, Reason::Muted, done).await;
+    }
+    let send = next_send(&mut peer, &[]).await;
+    peer.accept(&send, 7).await;
+    soon("the results", client.flush()).await;
+
+    let failed = |client: &Client| -> Vec<_> {
+        client.pending_sends().into_iter().filter_map(|send| send.failure.and(Some(send.message.body))).collect()
+    };
+    let expected = [(dropped.client_id().cloned(), None), (sent.client_id().cloned(), Some(Seq(7)))];
+    assert_eq!(awaited.await.unwrap_err().refusal().unwrap().reason, "MUTED");
+    drop((dropped, sent));
+    assert_eq!(failed(&client), ["dropped", "held"]);
+    let mut results = Vec::new();
+    while results.len() < 2 {
+        let Incoming::SendFinished { client_id, result, .. } = next(&client).await else { continue };
+        results.push((Some(client_id), result.ok().map(|sent| sent.seq)));
+    }
+    assert_eq!(results, expected);
+    client.close().await;
+    assert_eq!(failed(&open(&gateway, &path).await), ["dropped", "held"]);
+}
+
+#[tokio::test]
 async fn a_full_outbox_refuses_further_sends() {
     let (gateway, dir) = (Gateway::new(), tempfile::tempdir().unwrap());
     let (client, chat) = (open(&gateway, &dir.path().join("device.db")).await, id("c"));
