@@ -85,7 +85,7 @@ async function liveThroughRenewal(site: Site, ann: Tab, bob: Tab): Promise<void>
     new MutationObserver(() => texts.push(bar.textContent)).observe(bar, { childList: true });
     return texts;
   });
-  site.provider.tokenSeconds = 600;
+  site.provider.tokenSeconds.ann = 600;
   await expect.poll(() => site.reason("Users/ListDevices", token), { timeout: 60_000 }).toBe("TOKEN_EXPIRED");
   await expect(ann.box).toHaveValue("I have something to show you.");
   await ann.box.press("Enter");
@@ -146,7 +146,8 @@ test("two people sign in, find each other, exchange a photo and a voice message,
   site,
   newBrowser,
 }) => {
-  site.provider.tokenSeconds = 15;
+  // Bob's token must outlast the test, because the photo's address expires with it.
+  site.provider.tokenSeconds.ann = 15;
   const ann = await open(await newBrowser(), site.base.slice(0, -1));
   await expect(ann.page.getByRole("button", SIGN_IN)).toBeVisible();
   await expectAccessible(ann.page);
@@ -181,7 +182,6 @@ test("a link survives a refusal and the sign-in, and a chosen name survives the 
   site,
   newBrowser,
 }) => {
-  site.provider.tokenSeconds = 600;
   const first = await arrive(site, await newBrowser(), "cat");
   const { token } = await grantOf(first.page);
   for (const conversation of ["plans", "newer"])
@@ -211,7 +211,7 @@ test("a link survives a refusal and the sign-in, and a chosen name survives the 
 });
 
 test("a message waits while the provider is away, and after its session has ended", async ({ site, newBrowser }) => {
-  site.provider.tokenSeconds = 4;
+  site.provider.tokenSeconds.dan = 4;
   const dan = await arrive(site, await newBrowser(), "dan");
   const create = { conversation: "notes", kind: "CONVERSATION_KIND_GROUP" };
   await expect
@@ -228,7 +228,7 @@ test("a message waits while the provider is away, and after its session has ende
     { "content-type": "application/x-www-form-urlencoded" },
     form,
   );
-  [site.provider.isDown, site.provider.tokenSeconds] = [false, 600];
+  [site.provider.isDown, site.provider.tokenSeconds.dan] = [false, 600];
   await expect(dan.page.getByRole("alert")).toContainText("Your session has ended");
   await expect(dan.button("Remove my data from this browser")).toBeVisible();
   await logIn(dan.page, "dan");
@@ -240,7 +240,6 @@ test("reserved fields stay, and an invitation works on a machine whose clock is 
   site,
   newBrowser,
 }) => {
-  site.provider.tokenSeconds = 600;
   const { token } = await grantOf((await arrive(site, await newBrowser(), "boss")).page);
   const [conversation, details] = ["lounge", { title: "Lounge" }];
   await site.reason("Conversations/Create", token, { conversation, details, kind: "CONVERSATION_KIND_GROUP" });
@@ -259,7 +258,6 @@ test("reserved fields stay, and an invitation works on a machine whose clock is 
 });
 
 test("the console lets in only an admin, at the view of the link, and signs out", async ({ site, newBrowser }) => {
-  site.provider.tokenSeconds = 600;
   const { page } = await open(await newBrowser(), `${site.base}console#/shards`);
   await logIn(page, "eve");
   await expect(page.getByRole("alert")).toContainText("admin claim");

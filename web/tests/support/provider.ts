@@ -31,7 +31,8 @@ const LOGIN = `<!doctype html><title>Example login</title><form method="post">
 export class Provider {
   /** Display names by login. `boss` has the role of an admin. */
   readonly names: Record<string, string> = { ann: "Ann Okafor", bob: "Bob Lindqvist", boss: "Grace Boss" };
-  tokenSeconds = 600;
+  /** The lifetime of access tokens by login, by default 600 s. */
+  readonly tokenSeconds: Record<string, number> = {};
   /** The token endpoint fails. */
   isDown = false;
   /** Refresh tokens that were spent, and requests that the token endpoint has refused. */
@@ -98,7 +99,7 @@ export class Provider {
         resourceIndicators: { getResourceServerInfo },
       },
       ttl: {
-        AccessToken: () => this.tokenSeconds,
+        AccessToken: (_: unknown, { accountId }: { accountId: string }) => this.tokenSeconds[accountId.slice(3)] ?? 600,
         Grant: 900,
         IdToken: 900,
         Interaction: 900,
