@@ -52,14 +52,17 @@ pub struct FileCursors {
     /// Serializes syncs. `save` never waits for it.
     syncing: Mutex<()>,
     log: Mutex<Log>,
-    /// Holds the directory's lock until drop.
-    lock: File,
+    _lock: Lock,
 }
 
-impl Drop for FileCursors {
+/// Holds the directory's lock until drop.
+#[derive(Debug)]
+struct Lock(File);
+
+impl Drop for Lock {
     fn drop(&mut self) {
         // Closing the file is not enough while a child process that is starting has a copy of it.
-        let _ = self.lock.unlock();
+        let _ = self.0.unlock();
     }
 }
 
@@ -90,8 +93,9 @@ impl FileCursors {
             Err(fs::TryLockError::WouldBlock) => return Err(StoreError::InUse { path: dir.display().to_string() }),
             Err(fs::TryLockError::Error(e)) => return Err(failed(&lock_path, e)),
         }
+        let lock = Lock(lock);
         let log = Log::open(&dir)?;
-        Ok(Self { dir, syncing: Mutex::new(()), log: Mutex::new(log), lock })
+        Ok(Self { dir, syncing: Mutex::new(()), log: Mutex::new(log), _lock: lock })
     }
 
     fn path(&self) -> PathBuf {

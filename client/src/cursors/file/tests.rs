@@ -50,7 +50,7 @@ fn one_process_at_a_time() {
     let store = FileCursors::open(dir.path()).unwrap();
     assert!(matches!(FileCursors::open(dir.path()), Err(StoreError::InUse { .. })));
     // A child process has such a copy between fork and exec.
-    let _inherited = store.lock.try_clone().unwrap();
+    let _inherited = store._lock.0.try_clone().unwrap();
     drop(store);
     FileCursors::open(dir.path()).unwrap();
 }
