@@ -380,8 +380,8 @@ impl Client {
         store.outbox.queues.lock().entries.iter().map(|((id, _), entry)| pending(id, entry)).collect()
     }
 
-    /// Removes a message from the outbox if it has not started or has failed, and returns whether it did. Its handle then gets
-    /// the refusal `CANCELLED`.
+    /// Removes a message from the outbox if it has not started or has failed, and returns whether it did. The handle of one
+    /// that has not started gets the refusal `CANCELLED`.
     pub async fn cancel_send(&self, client_id: &ClientId) -> Result<bool> {
         let Some(store) = &self.store else { return Ok(false) };
         let (position, entry) = {
