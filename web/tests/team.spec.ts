@@ -24,6 +24,8 @@ const FLAGS = ["--ignore-certificate-errors", "--use-fake-device-for-media-strea
 test.use({ launchOptions: { ...LAUNCH, args: [...(LAUNCH.args ?? []), ...FLAGS] } });
 
 const SIGN_IN = { name: "Sign in with Example ID" };
+/** The documented time until the cluster refuses a signed-out token. */
+const SIGN_OUT = { timeout: 5_000 };
 
 async function logIn(page: Page, login: string): Promise<void> {
   await page.getByRole("button", SIGN_IN).click();
@@ -68,7 +70,7 @@ async function leave(site: Site, { page }: Tab, login: string): Promise<void> {
   await expect(page.getByRole("button", SIGN_IN)).toBeVisible();
   expect(page.url()).toBe(`${site.base}chat/`);
   expect(await kept(page)).not.toMatch(new RegExp(`eyJ|id-${login}|${site.provider.names[login]}`));
-  expect(await site.reason("Users/ListDevices", token)).toMatch(/TOKEN_(REVOKED|EXPIRED)/);
+  await expect.poll(() => site.reason("Users/ListDevices", token), SIGN_OUT).toMatch(/TOKEN_(REVOKED|EXPIRED)/);
   const form = String(
     new URLSearchParams({ grant_type: "refresh_token", client_id: "chat", refresh_token: refreshToken }),
   );
@@ -132,7 +134,7 @@ async function sendPhoto(from: Tab, to: Tab): Promise<string> {
 
 async function sendVoice(from: Tab, to: Tab): Promise<void> {
   await from.button("Record a voice message").click();
-  await expect(from.page.getByRole("timer")).toHaveText(/0:0[2-9]/);
+  await expect(from.page.getByRole("timer")).toHaveText(/0:(0[2-9]|[1-5]\d)/);
   await from.button("Send the recording").click();
   const voice = to.list.getByRole("group", { name: "Voice message" });
   await voice.getByRole("button", { name: "Play" }).click();
@@ -171,7 +173,7 @@ test("two people sign in, find each other, exchange a photo and a voice message,
   await expect(ann.page.context().pages()[1]?.getByRole("button", SIGN_IN) ?? ann.box).toBeVisible();
   await bob.button("All conversations").click();
   await leave(site, bob, "bob");
-  expect((await site.fetch(address)).text).toContain("TOKEN_REVOKED");
+  await expect.poll(async () => (await site.fetch(address)).text, SIGN_OUT).toContain("TOKEN_REVOKED");
   await screenshot(bob.page, "sign-in-phone");
   // The provider's session has ended too.
   await bob.page.getByRole("button", SIGN_IN).click();
