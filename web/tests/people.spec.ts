@@ -158,8 +158,13 @@ test("contacts, message requests and invitations are answered", async ({ cluster
     await expectAccessible(uma.page);
     await screenshot(uma.page, "people-requests");
     const bar = uma.page.getByRole("region", { name: "Message request" });
-    await bar.getByRole("button", { name: "Block" }).click();
-    await requests.getByRole("button", { name: "hello, stranger" }).click();
+    // The next request is opened before the response to the block arrives, and stays open.
+    const next = await requests.getByRole("button", { name: "hello, stranger" }).elementHandle();
+    await bar.getByRole("button", { name: "Block" }).evaluate((block: HTMLElement, next) => {
+      block.click();
+      (next as HTMLElement).click();
+    }, next);
+    await expect(requests.locator(".badge")).toHaveText("3");
     await bar.getByRole("button", { name: "Accept" }).click();
     await expect(uma.room("Vic Adler")).toBeVisible();
     await expect(bar).toHaveCount(0);

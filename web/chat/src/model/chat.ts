@@ -120,6 +120,11 @@ export class Chat {
     this.#show(conversation === undefined ? undefined : this.room(conversation));
   }
 
+  /** Shows the list, unless the user has opened another conversation meanwhile. */
+  closeRoom(conversation: string): void {
+    if (this.current.value?.id === conversation) this.open(undefined);
+  }
+
   room(conversation: string): Room {
     const known = this.#rooms.get(conversation);
     if (known) return known;
@@ -163,7 +168,7 @@ export class Chat {
     if (!room) return;
     room.refuseDrafts(why);
     if (this.current.value === room || room.outcomes.refused.length) this.#tellRemoval(room);
-    if (this.current.value === room) this.open(undefined);
+    this.closeRoom(room.id);
     this.#opened = this.#opened.filter((other) => other !== room);
     room.shown.value = undefined;
     room.bots.answers.clear();

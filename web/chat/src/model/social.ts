@@ -92,7 +92,7 @@ export class Social {
 
   async answerRequest(conversation: string, decline: boolean): Promise<void> {
     await this.chat.client.answerMessageRequest({ conversation, decline });
-    if (decline) this.chat.open(undefined);
+    if (decline) this.chat.closeRoom(conversation);
   }
 
   /** Blocks send no notice, so a view that shows them calls this when it opens. */

@@ -32,7 +32,7 @@ export function VanishingSettings({ room }: { room: Room }): VNode | null {
 export function Clearing({ room }: { room: Room }): VNode {
   const [{ client, chat, id: conversation }, words] = [room, t.spaces.clearing];
   const hide = (): unknown =>
-    client.setView({ conversation, hidden: true }).then(() => chat.open(undefined), chat.report);
+    client.setView({ conversation, hidden: true }).then(() => chat.closeRoom(conversation), chat.report);
   return (
     <details>
       <summary>{words.title}</summary>
