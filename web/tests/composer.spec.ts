@@ -153,3 +153,28 @@ test("the list shows a scheduled message that failed elsewhere", async ({ cluste
   await xia.page.reload();
   await expect(xia.room("due")).toContainText("1 scheduled message could not be sent", { timeout: 20_000 });
 });
+
+test("a conversation that opens late leaves the focus in the search field", async ({ cluster, newBrowser }) => {
+  for (const id of ["early", "late"]) await group(cluster, id, "zoe");
+  await cluster.send("zoe", "late", ["newest"]);
+  const zoe = new Tab(await (await newBrowser()).newPage());
+  const search = zoe.page.getByLabel("Find a conversation");
+  await zoe.page.addInitScript("delete window.WebTransport");
+  await zoe.page.routeWebSocket(/stentor/, async (socket) => {
+    await search.focus();
+    socket.connectToServer();
+  });
+  await zoe.page.goto(`${cluster.url()}/chat/#token=${await cluster.token("zoe")}`);
+  await expect(zoe.texts).toHaveText(["newest"]);
+  await expect(zoe.box).toBeVisible();
+  await expect(search).toBeFocused();
+
+  await search.press("Alt+ArrowDown");
+  await expect(zoe.box).toBeFocused();
+  // With no conversation open, Enter has no earlier message box to move the focus to.
+  await zoe.page.evaluate(() => history.go(-2));
+  await expect(zoe.box).toHaveCount(0);
+  await search.fill("early");
+  await search.press("Enter");
+  await expect(zoe.box).toBeFocused();
+});

@@ -52,7 +52,11 @@ function shortcut(chat: Chat, event: KeyboardEvent): void {
   if (step) {
     const rooms = chat.rooms.value.filter((room) => !room.view.value?.archived);
     const next = rooms[rooms.findIndex((room) => room.id === chat.current.value?.id) + step];
-    if (next) chat.open(next.id);
+    if (next) {
+      // The message box does not take the focus from an input.
+      if (event.target instanceof HTMLInputElement) event.target.blur();
+      chat.open(next.id);
+    }
   } else if (event.key === "k" && (event.ctrlKey || event.metaKey)) {
     isSearching.value = false;
     // On a narrow screen the conversation covers the list.

@@ -41,7 +41,10 @@ export function Entry({ pane, draft, hint, onSubmit, children }: EntryProps): VN
   const chosen = Math.min(place.value, count - 1);
   useLayoutEffect(() => {
     // After a dialog has closed, and before the next key: later it would take the focus from where the user has gone.
-    if (task || !isTouch()) queueMicrotask(() => box.current?.focus());
+    queueMicrotask(() => {
+      // A conversation can load while the user types in a search field.
+      if (task || !(isTouch() || document.activeElement?.matches("input"))) box.current?.focus();
+    });
   }, [task]);
   useLayoutEffect(() => fit(box.current));
   const complete = (person: Person | undefined): void => {

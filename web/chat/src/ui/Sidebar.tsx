@@ -133,6 +133,7 @@ function Search({ chat, search }: { chat: Chat; search: Signal<string> }): VNode
     if (!first) return;
     event.preventDefault();
     search.value = "";
+    (event.target as HTMLElement).blur();
     chat.open(first.id);
     document.querySelector<HTMLElement>(".entry textarea")?.focus();
   };
