@@ -160,8 +160,10 @@ test("a conversation that opens late leaves the focus in the search field", asyn
   const zoe = new Tab(await (await newBrowser()).newPage());
   const search = zoe.page.getByLabel("Find a conversation");
   await zoe.page.addInitScript("delete window.WebTransport");
+  let focused: Promise<void> | undefined;
   await zoe.page.routeWebSocket(/stentor/, async (socket) => {
-    await search.focus();
+    focused ??= search.focus();
+    await focused;
     socket.connectToServer();
   });
   await zoe.page.goto(`${cluster.url()}/chat/#token=${await cluster.token("zoe")}`);
@@ -169,10 +171,14 @@ test("a conversation that opens late leaves the focus in the search field", asyn
   await expect(zoe.box).toBeVisible();
   await expect(search).toBeFocused();
 
+  await expect(zoe.room("early")).toBeVisible();
   await search.press("Alt+ArrowDown");
   await expect(zoe.box).toBeFocused();
+  await search.focus();
+  await zoe.page.goBack();
+  await expect(zoe.box).toBeFocused();
   // With no conversation open, Enter has no earlier message box to move the focus to.
-  await zoe.page.evaluate(() => history.go(-2));
+  await zoe.page.goBack();
   await expect(zoe.box).toHaveCount(0);
   await search.fill("early");
   await search.press("Enter");

@@ -16,6 +16,7 @@ import { sentence } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { Calls } from "./calls.js";
 import { Encryption } from "./encryption.js";
+import { leaveInput } from "./focus.js";
 import { watchNotes } from "./lasting.js";
 import { mirror } from "./mirror.js";
 import { REFUSED } from "./outcomes.js";
@@ -93,9 +94,10 @@ export class Chat {
     this.calls = new Calls(this);
     const watched = computed(() => JSON.stringify(this.#watched()));
     effect(() => client.watchPresence(JSON.parse(watched.value)));
-    addEventListener("popstate", () =>
-      this.#show(this.#opened.find(({ id }) => id === history.state?.open) ?? this.#loaded(history.state?.open)),
-    );
+    addEventListener("popstate", () => {
+      leaveInput();
+      this.#show(this.#opened.find(({ id }) => id === history.state?.open) ?? this.#loaded(history.state?.open));
+    });
   }
 
   /** Opens the first conversation: the named one, the direct one with a user, or on a wide screen the newest. */

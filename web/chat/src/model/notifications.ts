@@ -9,6 +9,7 @@ import { t } from "../texts/index.js";
 import { sound } from "./account.js";
 import { isAttended } from "./attention.js";
 import type { Chat } from "./chat.js";
+import { leaveInput } from "./focus.js";
 import { onScreen, type PageAnswer, present, type Subject, setBadge, type WorkerMessage, withdraw } from "./notice.js";
 import { notifies, showsPreview } from "./preferences.js";
 import { remind } from "./reminders.js";
@@ -86,7 +87,10 @@ class Notifier {
     if (data.shown) this.closeWhenRead(data.shown);
     if (data.rings) this.rings.closeUnlessRinging(data.rings).catch(ignore);
     if (data.call && data.user === chat.user) this.rings.onButton(data.call);
-    if (data.open && (data.user ?? chat.user) === chat.user) chat.open(data.open);
+    if (data.open && (data.user ?? chat.user) === chat.user) {
+      leaveInput();
+      chat.open(data.open);
+    }
     if (data.resubscribe) void chat.pushes.renew();
   }
 

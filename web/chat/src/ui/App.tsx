@@ -4,6 +4,7 @@ import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useEffect, useLayoutEffect } from "preact/hooks";
 import type { Chat } from "../model/chat.js";
+import { leaveInput } from "../model/focus.js";
 import { summary } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { BotAlert } from "./bots/Answers.js";
@@ -53,8 +54,7 @@ function shortcut(chat: Chat, event: KeyboardEvent): void {
     const rooms = chat.rooms.value.filter((room) => !room.view.value?.archived);
     const next = rooms[rooms.findIndex((room) => room.id === chat.current.value?.id) + step];
     if (next) {
-      // The message box does not take the focus from an input.
-      if (event.target instanceof HTMLInputElement) event.target.blur();
+      leaveInput();
       chat.open(next.id);
     }
   } else if (event.key === "k" && (event.ctrlKey || event.metaKey)) {

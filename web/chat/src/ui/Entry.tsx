@@ -6,6 +6,7 @@ import type { ComponentChildren, VNode } from "preact";
 import { useEffect, useId, useLayoutEffect, useRef } from "preact/hooks";
 import { mentionable } from "../model/compose.js";
 import type { Draft } from "../model/draft.js";
+import { focusedInput } from "../model/focus.js";
 import type { Room } from "../model/room.js";
 import { isTyped, type Offer, offers } from "../text/commands.js";
 import { EVERYBODY, mentionAt, type Person, suggest } from "../text/mentions.js";
@@ -41,10 +42,7 @@ export function Entry({ pane, draft, hint, onSubmit, children }: EntryProps): VN
   const chosen = Math.min(place.value, count - 1);
   useLayoutEffect(() => {
     // After a dialog has closed, and before the next key: later it would take the focus from where the user has gone.
-    queueMicrotask(() => {
-      // A conversation can load while the user types in a search field.
-      if (task || !(isTouch() || document.activeElement?.matches("input"))) box.current?.focus();
-    });
+    if (task || !isTouch()) queueMicrotask(() => !focusedInput() && box.current?.focus());
   }, [task]);
   useLayoutEffect(() => fit(box.current));
   const complete = (person: Person | undefined): void => {

@@ -5,6 +5,7 @@ import { type InboxFilter, type InboxSnapshot, isPostsChannel } from "@stentor/c
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import type { Chat } from "../model/chat.js";
+import { leaveInput } from "../model/focus.js";
 import { useStore } from "../model/mirror.js";
 import type { Room } from "../model/room.js";
 import { isStickerShelf } from "../model/stickers.js";
@@ -121,7 +122,7 @@ function Rooms({ chat }: { chat: Chat }): VNode {
 function Search({ chat, search }: { chat: Chat; search: Signal<string> }): VNode {
   const onKey = (event: KeyboardEvent): void => {
     if (event.isComposing) return;
-    if (event.key === "ArrowDown") document.querySelector<HTMLElement>(".rooms button")?.focus();
+    if (event.key === "ArrowDown" && !event.altKey) document.querySelector<HTMLElement>(".rooms button")?.focus();
     if (event.key !== "Enter") return;
     // The list may not have been drawn since the last key.
     const found = chat.stores.search(search.value.trim());
@@ -133,7 +134,7 @@ function Search({ chat, search }: { chat: Chat; search: Signal<string> }): VNode
     if (!first) return;
     event.preventDefault();
     search.value = "";
-    (event.target as HTMLElement).blur();
+    leaveInput();
     chat.open(first.id);
     document.querySelector<HTMLElement>(".entry textarea")?.focus();
   };
