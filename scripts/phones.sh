@@ -92,7 +92,7 @@ licences() {
       hash=$(cksum <"$file") && cp "$file" "$scratch/texts/$hash"
     done
   done <"$1/NOTICE"
-  cat "$scratch"/texts/* crates/mls-wasm/MPL-2.0.txt >>"$1/NOTICE"
+  cat "$scratch"/texts/* client/mls-wasm/MPL-2.0.txt >>"$1/NOTICE"
 }
 
 # Compiles the Kotlin sources, unless the last run has, and prints the folder of the classes.

@@ -23,7 +23,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
 VERSION: str = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
-RUST_SDK = ("client", "proto", "crates/engine", "crates/mls", "crates/transport")
+RUST_SDK = ("client", "proto", "crates/engine", "client/mls", "crates/transport")
 NOT_CHECKED = "NOT CHECKED"
 
 # The content of an archive, by path.
@@ -150,7 +150,7 @@ def sdk_archives(out: Path) -> Path:
     pack(out / f"stentor-proto-{VERSION}.tar.gz", f"stentor-proto-{VERSION}", protos)
     # The SDK's crates inherit from the workspace, and the client's build reads the proto files of its neighbour.
     workspace = (ROOT / "Cargo.toml").read_text().partition("\n[profile.")[0].rpartition("\n\n")[0] + "\n"
-    workspace = re.sub(r"(?m)^members = .*$", f"members = {json.dumps(RUST_SDK)}", workspace)
+    workspace = re.sub(r"(?ms)^members = .*?\]$", f"members = {json.dumps(RUST_SDK)}", workspace)
     name = f"stentor-rust-sdk-{VERSION}"
     pack(out / f"{name}.tar.gz", name, tracked(*RUST_SDK, "LICENSE") | {"Cargo.toml": workspace})
     return out / f"{name}.tar.gz"

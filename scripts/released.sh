@@ -7,7 +7,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . scripts/steps.sh
 
 checkout=$PWD
-programs=$checkout/crates/cli/tests/released
+programs=$checkout/cli/stentor/tests/released
 stentor=${STENTOR_BIN:-$CARGO_TARGET_DIR/debug/stentor}
 app=$CARGO_TARGET_DIR/released-programs
 STENTOR_DIR=$(mktemp -d)

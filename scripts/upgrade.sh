@@ -6,7 +6,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . scripts/env.sh
 
 cache="${XDG_CACHE_HOME:-$HOME/.cache}/stentor/released"
-for release in $(ls crates/cli/tests/released); do
+for release in $(ls cli/stentor/tests/released); do
   [ ! -x "$cache/$release" ] || continue
   echo "Building the release $release once into $cache" >&2
   rm -rf "$cache/source" && mkdir -p "$cache/source"

@@ -13,7 +13,7 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}/stentor
 
 # Tests and lines with only a comment are left out, so that their changes need no build.
 sources() {
-  git ls-files --cached --others --exclude-standard crates/mls-wasm crates/mls/{Cargo.toml,build.rs,proto,src} \
+  git ls-files --cached --others --exclude-standard client/mls-wasm client/mls/{Cargo.toml,build.rs,proto,src} \
     crates/engine/src/{entities,fields}.rs proto/{build.rs,src} proto/proto/stentor/{v1,device} scripts/wasm.sh |
     grep -Ev '(^|/|_)test(s|ing)(/|\.rs$)' | LC_ALL=C sort -u | xargs grep -Ev '^\s*(//|$)'
 }
@@ -31,7 +31,7 @@ notice() {
   echo "stentor-mls.wasm is built from Stentor (Apache-2.0) and these crates. Each has its licence and its source at its address."
   echo "$crates"
   printf '\n%s\n' "The openmls crates (Copyright (c) 2020 OpenMLS Authors), hax-lib and the libcrux crates ship no text; theirs are below too."
-  printf '\n==== For the hpke-rs crates\n\n' && cat crates/mls-wasm/MPL-2.0.txt
+  printf '\n==== For the hpke-rs crates\n\n' && cat client/mls-wasm/MPL-2.0.txt
   while read -r name version _; do
     version=${version#v}
     for file in "${CARGO_HOME:-$HOME/.cargo}"/registry/src/*/"$name-${version%:}"/{LICEN[CS]E,COPYING,COPYRIGHT,NOTICE}*; do
@@ -48,7 +48,7 @@ notice() {
 
 build() {
   local prefix=${STENTOR_WASM_RUST:-$cache/wasm-rust} flags
-  local crate=(--manifest-path crates/mls-wasm/Cargo.toml --target "$target")
+  local crate=(--manifest-path client/mls-wasm/Cargo.toml --target "$target")
   [ -d "$prefix/lib/rustlib/$target" ] ||
     micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge \
       "rust=$rust" "rust-std-$target=$rust"

@@ -30,8 +30,8 @@ WRITABLE = (DATA, f"{DATA}-tls")
 NOTICES = {
     "LICENSE": "LICENSE",
     "NOTICE-WASM.txt": "clients/web/wasm/NOTICE.txt",
-    "SAMPLE-CREDITS.md": "crates/demo/sample/README.md",
-    "LICENSE-CC-BY-4.0.txt": "crates/demo/sample/LICENSE-CC-BY-4.0.txt",
+    "SAMPLE-CREDITS.md": "cli/demo/sample/README.md",
+    "LICENSE-CC-BY-4.0.txt": "cli/demo/sample/LICENSE-CC-BY-4.0.txt",
 }
 TEXTS = {
     "etc/passwd": f"root:x:0:0::/:/sbin/nologin\nstentor:x:{USER}:{USER}::/{DATA}:/sbin/nologin\n",

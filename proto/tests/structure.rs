@@ -8,15 +8,16 @@
 mod broker_imports;
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     fs,
     path::{Path, PathBuf},
     process::Command,
+    sync::LazyLock,
 };
 
 use toml::{Table, Value};
 
-/// Who may depend on whom, the crate's own folder first (docs/internals/architecture.md, "Layout"). A new crate gets a
+/// Who may depend on whom, the crate's own name first (docs/internals/architecture.md, "Layout"). A new crate gets a
 /// line here.
 const ALLOWED: &[(&str, &[&str])] = &[
     ("proto", &[]),
@@ -41,7 +42,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
     ("mls", &["engine", "proto"]),
     ("client", &["mls", "engine", "transport", "proto"]),
-    ("clients/ffi", &["client", "engine", "transport", "proto"]),
+    ("ffi", &["client", "engine", "transport", "proto"]),
     ("cli-core", &["client", "engine", "transport", "proto"]),
     ("cli-user", &["cli-core", "client", "worker", "engine", "transport", "telemetry", "proto"]),
     (
@@ -86,7 +87,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
     ("dev-features", &["cli", "chaos", "ffi"]),
     ("bench", &["client", "transport", "proto"]),
-    ("chaos/fuzz", &["raft-store", "engine", "proto"]),
+    ("fuzz", &["raft-store", "engine", "proto"]),
     ("chaos", &["broker", "gateway", "client", "raft-store", "engine", "transport", "proto"]),
 ];
 
@@ -170,18 +171,23 @@ fn manifest(path: &Path) -> Table {
     read(path).parse().unwrap_or_else(|e| panic!("{}: {e}", path.display()))
 }
 
-/// The folder names of all workspace members.
-fn members() -> Vec<String> {
+/// The folder of each workspace member, by its package name without `stentor-`.
+static FOLDERS: LazyLock<BTreeMap<String, PathBuf>> = LazyLock::new(|| {
     let listed = manifest(&root().join("Cargo.toml"))["workspace"]["members"].as_array().unwrap().clone();
-    let top = listed.iter().map(|m| m.as_str().unwrap().to_owned()).filter(|m| m != "crates/*");
-    let nested = fs::read_dir(root().join("crates")).unwrap().map(|entry| entry.unwrap().file_name());
-    // The WebAssembly module is a workspace of its own.
-    top.chain(nested.map(|name| name.into_string().unwrap()).filter(|name| name != "mls-wasm")).collect()
+    let folders = listed.iter().map(|m| m.as_str().unwrap()).flat_map(|member| match member.strip_suffix("/*") {
+        Some(parent) => fs::read_dir(root().join(parent)).unwrap().map(|entry| entry.unwrap().path()).collect(),
+        None => vec![root().join(member)],
+    });
+    let name = |folder: &Path| manifest(&folder.join("Cargo.toml"))["package"]["name"].as_str().unwrap().to_owned();
+    folders.map(|folder| (name(&folder).replace("stentor-", ""), folder)).collect()
+});
+
+fn members() -> Vec<String> {
+    FOLDERS.keys().cloned().collect()
 }
 
 fn folder(member: &str) -> PathBuf {
-    let nested = root().join("crates").join(member);
-    if nested.is_dir() { nested } else { root().join(member) }
+    FOLDERS[member].clone()
 }
 
 /// (name, declaration) of everything that a crate uses; `kinds` are the tables to look into.
@@ -206,6 +212,8 @@ fn sources() -> Vec<PathBuf> {
         for entry in fs::read_dir(&dir).into_iter().flatten().map(Result::unwrap) {
             let path = entry.path();
             match path.is_dir() {
+                // A crate inside another one's folder is a member too, or a workspace of its own.
+                true if path.join("Cargo.toml").exists() => {}
                 true => dirs.push(path),
                 false if path.extension().is_some_and(|e| e == "rs") => files.push(path),
                 _ => {}

@@ -27,7 +27,7 @@ from main import amount, positive
 ROOT = Path(__file__).resolve().parents[2]
 # All 20 logs if they are beside the checkout, or else the demo's three.
 ALL_LOGS = ROOT.parent / "shared" / "data" / "ubuntu-irc"
-DATA = ALL_LOGS if ALL_LOGS.is_dir() else ROOT / "crates" / "demo" / "sample"
+DATA = ALL_LOGS if ALL_LOGS.is_dir() else ROOT / "cli" / "demo" / "sample"
 LINE = re.compile(r"\[\d\d:\d\d\] <[^>]+> (.*\S.*)")
 WORKER, READER, WRITERS = "worker-1", "reader", 1_000
 OWN_CONVERSATIONS, PAGE, BATCH = 50, 20, 500

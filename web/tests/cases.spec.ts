@@ -1,4 +1,4 @@
-// The table of cases that the Rust SDK answers (crates/cli/tests/api/cases), asked of this SDK in a browser by each transport.
+// The table of cases that the Rust SDK answers (cli/stentor/tests/api/cases), asked of this SDK in a browser by each transport.
 
 import { fromJson, type JsonObject, type JsonValue, toJson } from "@bufbuild/protobuf";
 import { expect, type JSHandle } from "@playwright/test";

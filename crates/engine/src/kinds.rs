@@ -122,7 +122,7 @@ pub enum Backup {
 }
 
 /// How a full backup is restored. A copy of one conversation rebuilds its rows from the events instead, and drops every
-/// kind that `crates/backup/src/copy.rs` does not name.
+/// kind that `cli/backup/src/copy.rs` does not name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Restore {
     /// Not as a row: a command that carries it is refused.

@@ -1,4 +1,4 @@
-// Runs the table of cases (crates/cli/tests/api/cases) through a device. `STENTOR_CASES` names the table.
+// Runs the table of cases (cli/stentor/tests/api/cases) through a device. `STENTOR_CASES` names the table.
 
 import { readFileSync } from "node:fs";
 import type { JsonObject, JsonValue } from "@bufbuild/protobuf";

@@ -5,7 +5,7 @@ const SECRET = new Uint8Array(32).fill(7);
 const SEGMENT = 65_536;
 const plain = (length: number): Blob => new Blob([Uint8Array.from({ length }, (_, at) => at % 251)]);
 
-test("the format is that of crates/mls/src/files.rs", async () => {
+test("the format is that of client/mls/src/files.rs", async () => {
   const digest = async (stream: Stream, length: number): Promise<string> =>
     Buffer.from((await seal(SECRET, stream, plain(length))).digest).toString("hex");
   expect(await digest(CONTENT, 0)).toBe("1a79ad5675b61daa04ee012b4ac6978b0dceb23df35c8f6e29e8506cf89c22e7");

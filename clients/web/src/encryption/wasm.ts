@@ -1,4 +1,4 @@
-// One instance of the WebAssembly module, which is one `stentor_mls::Device`. The numbers must match crates/mls-wasm.
+// One instance of the WebAssembly module, which is one `stentor_mls::Device`. The numbers must match client/mls-wasm.
 
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { describe } from "../error.js";

@@ -28,7 +28,7 @@ export async function xmppService(app: string): Promise<XmppService | undefined>
   return { domain, starttls: at(published.port), tls: at(published.tls_port), websocket };
 }
 
-/** A user's JID, spelled as in `crates/xmpp/src/jid.rs`. */
+/** A user's JID, spelled as in `extensions/xmpp/src/jid.rs`. */
 export function jid(user: string, domain: string): string {
   const spell = (byte: number): string => {
     const character = String.fromCharCode(byte);

@@ -1,4 +1,4 @@
-//! Cases for a user without encryption keys. `crates/cli/tests/api/keys.rs` has users with keys.
+//! Cases for a user without encryption keys. `cli/stentor/tests/api/keys.rs` has users with keys.
 
 use serde_json::json;
 

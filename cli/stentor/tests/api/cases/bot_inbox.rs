@@ -1,4 +1,4 @@
-//! Cases for the methods around a bot's inbox, in an app without bots. `crates/cli/tests/bot_inbox/` has those with a bot.
+//! Cases for the methods around a bot's inbox, in an app without bots. `cli/stentor/tests/bot_inbox/` has those with a bot.
 
 use serde_json::json;
 

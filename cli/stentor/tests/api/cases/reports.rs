@@ -1,4 +1,4 @@
-//! Cases for what a user can report. `crates/cli/tests/tenants/reports.rs` has the review.
+//! Cases for what a user can report. `cli/stentor/tests/tenants/reports.rs` has the review.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! Cases for a bot's own methods, called by others. `crates/cli/tests/tenants/bots.rs` has those with a bot's token.
+//! Cases for a bot's own methods, called by others. `cli/stentor/tests/tenants/bots.rs` has those with a bot's token.
 
 use serde_json::json;
 

@@ -16,7 +16,7 @@ fn listed(cluster: &Cluster, user: &str, conversation: &str) -> Value {
 #[test]
 fn a_slack_export_is_previewed_and_then_imported_as_read() {
     let cluster = Cluster::start();
-    let slack = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cli-admin/fixtures/slack");
+    let slack = Path::new(env!("CARGO_MANIFEST_DIR")).join("../admin/fixtures/slack");
     let preview = || cluster.run(&["admin", "import", slack.to_str().unwrap(), "--dry-run", "--json"], b"").well();
     let previewed = preview();
     assert_eq!((told(&previewed), &previewed.rows()[0]["users"]), ([4, 0, 0], &json!(["bob", "ann"])));
