@@ -86,13 +86,13 @@ web-figures: build
 	@scripts/setup.sh test && . scripts/env.sh && STENTOR_BIN=$(DIST) scripts/web.sh figures
 
 deploy-check: dev
-	@scripts/setup.sh test && scripts/deploy-check.sh
+	@scripts/setup.sh test && tests/deploy-check.sh
 
 cluster-test: $(if $(STENTOR_BIN),,dev)
-	@scripts/web.sh sdk && . scripts/env.sh && scripts/deploy/cluster.py $(or $(STENTOR_BIN),$(DEV)) $(ARGS)
+	@scripts/web.sh sdk && . scripts/env.sh && tests/deploy/cluster.py $(or $(STENTOR_BIN),$(DEV)) $(ARGS)
 
 compose-test: $(if $(STENTOR_BIN),,dev)
-	@scripts/web.sh sdk && . scripts/env.sh && scripts/deploy/compose.py $(or $(STENTOR_BIN),$(DEV)) $(ARGS)
+	@scripts/web.sh sdk && . scripts/env.sh && tests/deploy/compose.py $(or $(STENTOR_BIN),$(DEV)) $(ARGS)
 
 release: $(if $(STENTOR_BIN),,build)
 	@scripts/setup.sh verify && . scripts/env.sh && scripts/release.py $(or $(STENTOR_BIN),$(DIST)) $(ARGS)
@@ -100,7 +100,7 @@ release: $(if $(STENTOR_BIN),,build)
 soak: setup
 	@STENTOR_SEEDS=$${STENTOR_SEEDS:-0..1000} scripts/cargo.sh test --test simulation -- --nocapture
 	@STENTOR_SEEDS=0..500 scripts/cargo.sh test --test store operations::
-	@scripts/fuzz.sh
+	@tests/fuzz.sh
 	@scripts/oldest-rust.sh
 	@scripts/setup.sh test && scripts/web.sh browser --grep @soak
 	@$(MAKE) chaos
@@ -119,28 +119,28 @@ soak: setup
 	@$(MAKE) opensearch-test
 	@$(MAKE) rebuild-test
 	@$(MAKE) search-test
-	@. scripts/env.sh && STENTOR_BIN=$(DIST) scripts/oidc.sh keycloak
-	@scripts/setup.sh test && . scripts/env.sh && STENTOR_BIN=$(DIST) scripts/deploy-check.sh
+	@. scripts/env.sh && STENTOR_BIN=$(DIST) tests/oidc.sh keycloak
+	@scripts/setup.sh test && . scripts/env.sh && STENTOR_BIN=$(DIST) tests/deploy-check.sh
 
 # Takes about 10 minutes.
 alerts-test: build
-	@. scripts/env.sh && scripts/deploy/alerts.py $(ARGS) $(DIST)
+	@. scripts/env.sh && tests/deploy/alerts.py $(ARGS) $(DIST)
 
 .PHONY: scale-test
 scale-test: build
-	@. scripts/env.sh && exec python3 -B scripts/scale/main.py $(DIST) $(ARGS)
+	@. scripts/env.sh && exec python3 -B tests/scale/main.py $(DIST) $(ARGS)
 
 .PHONY: inbox-test
 inbox-test: build
-	@. scripts/env.sh && exec python3 -B scripts/scale/inbox.py $(DIST) $(ARGS)
+	@. scripts/env.sh && exec python3 -B tests/scale/inbox.py $(DIST) $(ARGS)
 
 .PHONY: directory-test
 directory-test: build
-	@. scripts/env.sh && exec python3 -B scripts/scale/directory.py $(DIST) $(ARGS)
+	@. scripts/env.sh && exec python3 -B tests/scale/directory.py $(DIST) $(ARGS)
 
 .PHONY: search-test
 search-test: $(if $(STENTOR_BIN),,build)
-	@. scripts/env.sh && exec python3 -B scripts/scale/search.py $(or $(STENTOR_BIN),$(DIST)) $(ARGS)
+	@. scripts/env.sh && exec python3 -B tests/scale/search.py $(or $(STENTOR_BIN),$(DIST)) $(ARGS)
 
 # The large shard needs 10 GB of disk.
 .PHONY: split-test
@@ -150,18 +150,18 @@ split-test: setup
 
 .PHONY: trickle-test
 trickle-test: $(if $(STENTOR_BIN),,build)
-	@. scripts/env.sh && exec python3 -B scripts/scale/trickle.py $(or $(STENTOR_BIN),$(DIST)) $(ARGS)
+	@. scripts/env.sh && exec python3 -B tests/scale/trickle.py $(or $(STENTOR_BIN),$(DIST)) $(ARGS)
 
 .PHONY: devices-test
 devices-test: $(if $(STENTOR_BIN),,build)
-	@. scripts/env.sh && exec python3 -B scripts/scale/devices.py $(or $(STENTOR_BIN),$(DIST)) $(ARGS)
+	@. scripts/env.sh && exec python3 -B tests/scale/devices.py $(or $(STENTOR_BIN),$(DIST)) $(ARGS)
 
 .PHONY: sizing sizing-measure
 sizing:
-	@python3 -B scripts/scale/sizing.py
+	@python3 -B tests/scale/sizing.py
 
 sizing-measure: $(if $(STENTOR_BIN),,build)
-	@. scripts/env.sh && exec python3 -B scripts/scale/sizing.py --measure $(or $(STENTOR_BIN),$(DIST)) $(ARGS)
+	@. scripts/env.sh && exec python3 -B tests/scale/sizing.py --measure $(or $(STENTOR_BIN),$(DIST)) $(ARGS)
 
 .PHONY: push-test
 push-test: setup
@@ -186,8 +186,8 @@ backends-test: setup
 
 .PHONY: xmpp-test
 xmpp-test: $(if $(STENTOR_BIN),,dev)
-	@scripts/setup.sh test && scripts/xmpp.sh conformance
-	@scripts/xmpp.sh scenarios test_operations.py
+	@scripts/setup.sh test && tests/xmpp.sh conformance
+	@tests/xmpp.sh scenarios test_operations.py
 	@STENTOR_XMPP_KILLS=10 scripts/web.sh browser xmpp-clients $(ARGS)
 
 .PHONY: encryption-test
@@ -206,11 +206,11 @@ presence-test: setup
 
 .PHONY: flood-test
 flood-test: build
-	@. scripts/env.sh && exec node scripts/flood.mjs $(DIST) $(ARGS)
+	@. scripts/env.sh && exec node tests/scale/flood.mjs $(DIST) $(ARGS)
 
 .PHONY: kafka-test
 kafka-test: $(if $(STENTOR_BIN),,build)
-	@. scripts/env.sh && STENTOR_BIN=$(or $(STENTOR_BIN),$(DIST)) NODE_TIMEOUT=900 scripts/web.sh node scripts/kafka/check.mjs
+	@. scripts/env.sh && STENTOR_BIN=$(or $(STENTOR_BIN),$(DIST)) NODE_TIMEOUT=900 scripts/web.sh node tests/kafka/check.mjs
 
 .PHONY: opensearch-test
 opensearch-test: setup
@@ -223,15 +223,15 @@ rebuild-test: setup
 
 .PHONY: feed-test
 feed-test: $(if $(STENTOR_BIN),,build)
-	@scripts/setup.sh test && . scripts/env.sh && STENTOR_BIN=$(or $(STENTOR_BIN),$(DIST)) scripts/feed.sh $(ARGS)
+	@scripts/setup.sh test && . scripts/env.sh && STENTOR_BIN=$(or $(STENTOR_BIN),$(DIST)) tests/feed.sh $(ARGS)
 
 .PHONY: files-test
 files-test: $(if $(STENTOR_BIN),,build)
-	@scripts/setup.sh test && . scripts/env.sh && STENTOR_BIN=$(or $(STENTOR_BIN),$(DIST)) scripts/files.sh $(ARGS)
+	@scripts/setup.sh test && . scripts/env.sh && STENTOR_BIN=$(or $(STENTOR_BIN),$(DIST)) tests/files.sh $(ARGS)
 
 # Builds the releases once, into a cache outside the clone.
 upgrade-test: setup
-	@scripts/upgrade.sh
+	@tests/upgrade.sh
 
 verify:
 	@scripts/setup.sh verify && scripts/verify.sh

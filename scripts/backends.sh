@@ -11,7 +11,7 @@ set -uo pipefail
 caller=$PWD
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . scripts/steps.sh
-root=$PWD here=$PWD/scripts/backends cache=${XDG_CACHE_HOME:-$HOME/.cache}/stentor/backends
+root=$PWD here=$PWD/tests/backends cache=${XDG_CACHE_HOME:-$HOME/.cache}/stentor/backends
 python=$cache/tools/bin/python projects=$cache/projects
 module=stentor.invalid/stentor.git/clients/go
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -n 1)
@@ -46,7 +46,7 @@ generate() {
     "$python" -m grpc_tools.protoc -I proto/proto --plugin="$scratch/protoc-gen-go" \
       --go_out="$1/go" --go_opt="module=$module" "${options[@]}" --python_out="$1/python/src" --pyi_out="$1/python/src" \
       --include_imports --include_source_info --descriptor_set_out="$scratch/api.binpb" "${files[@]}" &&
-    "$python" "$here/generate.py" "$scratch/api.binpb" "$1"
+    "$python" "$root/scripts/backends/generate.py" "$scratch/api.binpb" "$1"
 }
 
 # copy_sources DIR: the two SDKs as a clone has them, with uncommitted changes.
@@ -96,14 +96,14 @@ go_project() (
     export GOPROXY GOMODCACHE=$scratch/modules GOFLAGS=-modcacherw GOPRIVATE=stentor.invalid GIT_CONFIG_COUNT=1 \
       GIT_CONFIG_KEY_0="url.file://$scratch/stentor.insteadOf" GIT_CONFIG_VALUE_0=https://stentor.invalid/stentor
   fi
-  cp "$root/clients/go/internal/driver/main.go" driver && "$python" "$here/tests/manual.py" go . &&
+  cp "$root/clients/go/internal/driver/main.go" driver && "$python" "$here/manual.py" go . &&
     go mod edit -require "$module@v$version" && quietly go mod tidy && go build -o bin/ ./...
 )
 
 node_project() {
   mkdir -p "$projects/node" "$scratch/npm" &&
     scripts/web.sh npm pack --silent --workspace clients/web --pack-destination "$scratch/npm" >/dev/null &&
-    cp "$here/tests/driver.mjs" "$projects/node" &&
+    cp "$here/driver.mjs" "$projects/node" &&
     (cd "$projects/node" && echo '{}' >package.json && npm install --silent --no-audit --no-fund "$scratch"/npm/*.tgz)
 }
 
@@ -113,7 +113,7 @@ scenarios() {
     . scripts/env.sh && scripts/cargo.sh test --quiet --test cli -- --ignored --exact api::cases::write_table >/dev/null || return
   fi
   STENTOR_BIN=${STENTOR_BIN:-$CARGO_TARGET_DIR/debug/stentor} STENTOR_CASES=${STENTOR_CASES:-$CARGO_TARGET_DIR/tmp/cases.json} \
-    STENTOR_PROJECTS=$projects "$python" -m pytest -q -p no:cacheprovider -c "$here/tests/pytest.ini" "$here/tests" "$@"
+    STENTOR_PROJECTS=$projects "$python" -m pytest -q -p no:cacheprovider -c "$here/pytest.ini" "$here" "$@"
 }
 
 # install test|soak. Go compiles while the others download.

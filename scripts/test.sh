@@ -55,7 +55,7 @@ demo() {
 
 # The tests often wait, so the lints and two more builds use the idle CPU.
 tests_and_lints() {
-  { nice -n 19 scripts/released.sh build; nice -n 19 scripts/phones.sh kotlin >/dev/null; nice -n 19 scripts/verify.sh; } >"$aside" 2>&1 &
+  { nice -n 19 tests/released.sh build; nice -n 19 scripts/phones.sh kotlin >/dev/null; nice -n 19 scripts/verify.sh; } >"$aside" 2>&1 &
   local job=$! status=0
   tests_in_parallel || status=1
   wait "$job" || status=1
@@ -67,18 +67,18 @@ tests_and_lints() {
 sdks_and_deploy_files() {
   {
     local log=/dev/null
-    stage "deploy files" scripts/deploy-check.sh
-    stage XMPP scripts/xmpp.sh scenarios --ignore test_operations.py
-    stage "other languages" scripts/clients.sh
+    stage "deploy files" tests/deploy-check.sh
+    stage XMPP tests/xmpp.sh scenarios --ignore test_operations.py
+    stage "other languages" tests/clients.sh
     exit "$stages_ok"
   } >"$aside" 2>&1 &
   local job=$!
   stage "doc tests" scripts/cargo.sh test --doc
   stage demo demo
-  stage "uploads and downloads" scripts/files.sh --small
+  stage "uploads and downloads" tests/files.sh --small
   stage "backend SDKs" scripts/backends.sh test
-  stage "OpenID Connect" scripts/oidc.sh
-  stage "released programs" scripts/released.sh
+  stage "OpenID Connect" tests/oidc.sh
+  stage "released programs" tests/released.sh
   stage TypeScript scripts/web.sh unit
   wait "$job" || stages_ok=1
   tee -a "$log" <"$aside"

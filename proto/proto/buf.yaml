@@ -1,4 +1,4 @@
-# Lints and compares the public files (scripts/clients.sh). What other nodes say to each other has no promise to keep.
+# Lints and compares the public files (tests/clients.sh). What other nodes say to each other has no promise to keep.
 version: v2
 modules:
   - path: .

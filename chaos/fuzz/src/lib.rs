@@ -27,7 +27,7 @@ const MAX_FRAME_BYTES: usize = 4 * 1024;
 /// A function to fuzz, and the inputs to start from.
 #[derive(Debug)]
 pub struct Target {
-    /// Its name for `scripts/fuzz.sh`.
+    /// Its name for `tests/fuzz.sh`.
     pub name: &'static str,
     /// Runs one input, and panics on a finding.
     pub run: fn(&[u8]),

@@ -1,4 +1,4 @@
-//! The libFuzzer binary that `scripts/fuzz.sh` runs. `STENTOR_FUZZ_TARGET` names the target; without it, the binary lists
+//! The libFuzzer binary that `tests/fuzz.sh` runs. `STENTOR_FUZZ_TARGET` names the target; without it, the binary lists
 //! all targets. It first writes the target's seeds into the folder `STENTOR_FUZZ_CORPUS`, if that is set.
 
 #![no_main]

@@ -1,6 +1,6 @@
 //! Opens the data and backups of released versions with this build. Users must read what they read then.
 //!
-//! The fixtures in `released/` were written by those versions and are never regenerated. `scripts/released.sh` runs the
+//! The fixtures in `released/` were written by those versions and are never regenerated. `tests/released.sh` runs the
 //! SDK programs beside them.
 
 use std::{

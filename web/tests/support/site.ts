@@ -40,7 +40,7 @@ export class Site {
     const [proxy = "", gateway = "", ...others] = await freeAddresses(6);
     this.base = `https://${proxy}/team/`;
     const tls = { cert: readFileSync(join(this.dir, "public.pem")), key: readFileSync(join(this.dir, "public.key")) };
-    this.provider = await Provider.start(await run(join(ROOT, "scripts/oidc.sh"), "tools"), tls, this.base);
+    this.provider = await Provider.start(await run(join(ROOT, "tests/oidc.sh"), "tools"), tls, this.base);
     this.#startNodes(gateway, others);
     await this.#startNginx(proxy, gateway);
     // Once the cluster serves, it refuses a code that it does not know.

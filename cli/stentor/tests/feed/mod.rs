@@ -1,4 +1,4 @@
-//! Tests consumer groups and workers on real processes. `scripts/feed.sh` tests them under load and faults.
+//! Tests consumer groups and workers on real processes. `tests/feed.sh` tests them under load and faults.
 
 mod groups;
 mod splits;

@@ -1,4 +1,4 @@
-//! Tests `/files` of real gateways over HTTP/1.1. `scripts/files.sh` adds a browser, HTTP/2, nginx and S3.
+//! Tests `/files` of real gateways over HTTP/1.1. `tests/files.sh` adds a browser, HTTP/2, nginx and S3.
 
 mod access;
 mod downloads;

@@ -1,4 +1,4 @@
-// The driver runs the SDK for the tests in scripts/backends/tests, whose drivers.py describes its lines.
+// The driver runs the SDK for the tests in tests/backends, whose drivers.py describes its lines.
 package main
 
 import (

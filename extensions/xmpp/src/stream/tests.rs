@@ -1,4 +1,4 @@
-//! The timeouts of a connection, on a clock that the test moves. The scenarios in `scripts/xmpp` cover the rest.
+//! The timeouts of a connection, on a clock that the test moves. The scenarios in `tests/xmpp` cover the rest.
 
 use std::{
     io,

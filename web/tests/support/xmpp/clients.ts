@@ -53,7 +53,7 @@ export interface XmppClient {
 const run = promisify(execFile);
 
 async function install(client: string): Promise<string> {
-  return (await run(join(ROOT, "scripts/xmpp.sh"), ["install", client])).stdout.trim();
+  return (await run(join(ROOT, "tests/xmpp.sh"), ["install", client])).stdout.trim();
 }
 
 async function slixmpp(account: Account): Promise<Running> {

@@ -1,5 +1,5 @@
 // Uses a provider's tokens as issued, with JSON calls, the TypeScript SDK and the command line (the Rust SDK).
-// The argument names the provider's module in this folder. scripts/oidc.sh runs it.
+// The argument names the provider's module in this folder. tests/oidc.sh runs it.
 
 import assert from "node:assert/strict";
 import { Client } from "../../clients/web/dist/node.js";

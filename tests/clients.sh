@@ -7,7 +7,7 @@ set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . scripts/env.sh || exit 1
 
-tools=$CARGO_TARGET_DIR/clients proto=$PWD/proto/proto here=$PWD/scripts/clients
+tools=$CARGO_TARGET_DIR/clients proto=$PWD/proto/proto here=$PWD/tests/clients
 # Node of the system, or else the one that `install_tools` brings.
 export PATH=$PATH:$tools/python/bin
 failed=0

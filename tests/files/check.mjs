@@ -1,4 +1,4 @@
-// Checks uploads and downloads with real clients, a real balancer and real stores. scripts/files.sh runs it.
+// Checks uploads and downloads with real clients, a real balancer and real stores. tests/files.sh runs it.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { createWriteStream, readFileSync } from "node:fs";

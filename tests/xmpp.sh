@@ -68,23 +68,23 @@ aioxmpp_source() (
 
 case ${1:-} in
 scenarios)
-  python=$(venv python scripts/xmpp/requirements.txt)
-  cd scripts/xmpp/tests
+  python=$(venv python tests/xmpp/requirements.txt)
+  cd tests/xmpp
   step "XMPP scenarios" "$python" -m pytest -q -p no:cacheprovider --tb=short "${@:2}"
   ;;
 conformance)
-  python=$(venv aioxmpp scripts/xmpp/aioxmpp-requirements.txt)
+  python=$(venv aioxmpp tests/xmpp/aioxmpp-requirements.txt)
   aioxmpp_source >&2
   unpack prosody
-  export PYTHONPATH=$PWD/scripts/xmpp/tests
+  export PYTHONPATH=$PWD/tests/xmpp
   [ $# -gt 1 ] ||
-    step "XMPP features are advertised" "$python" -m pytest -q -p no:cacheprovider scripts/xmpp/tests/test_advertised.py
-  step "XMPP conformance" "$python" scripts/xmpp/conformance.py --source "$cache/aioxmpp-$aioxmpp_version" \
+    step "XMPP features are advertised" "$python" -m pytest -q -p no:cacheprovider tests/xmpp/test_advertised.py
+  step "XMPP conformance" "$python" tests/xmpp/conformance.py --source "$cache/aioxmpp-$aioxmpp_version" \
     --prosody "$cache/prosody" "${@:2}"
   ;;
 install)
   case ${2:-} in
-  slixmpp) venv python scripts/xmpp/requirements.txt ;;
+  slixmpp) venv python tests/xmpp/requirements.txt ;;
   converse) converse ;;
   profanity) unpack profanity tmux && echo "$cache/profanity" ;;
   *) exit 2 ;;

@@ -4,8 +4,8 @@
 It names every metric and label in a query that no node has, every metric that the documentation lacks, every alert
 without a test, and every alert without a runbook section.
 
-    scripts/deploy/dashboard.py STENTOR          # starts a cluster and a canary with this binary
-    scripts/deploy/dashboard.py --metrics broker.txt gateway.txt http://127.0.0.1:7490/metrics
+    tests/deploy/dashboard.py STENTOR          # starts a cluster and a canary with this binary
+    tests/deploy/dashboard.py --metrics broker.txt gateway.txt http://127.0.0.1:7490/metrics
 """
 
 from __future__ import annotations

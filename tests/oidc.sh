@@ -16,10 +16,10 @@ mkdir -p "$tools"
 
 case $provider in
   oidc-provider | tools)
-    if ! cmp -s scripts/oidc/package.json "$tools/installed.json"; then
-      cp scripts/oidc/package.json "$tools"
+    if ! cmp -s tests/oidc/package.json "$tools/installed.json"; then
+      cp tests/oidc/package.json "$tools"
       scripts/web.sh npm install --prefix "$tools" --ignore-scripts --no-audit --no-fund --loglevel=error >&2
-      cp scripts/oidc/package.json "$tools/installed.json"
+      cp tests/oidc/package.json "$tools/installed.json"
     fi
     if [ "$provider" = tools ]; then echo "$tools" && exit 0; fi
     ;;
@@ -32,8 +32,8 @@ case $provider in
       tar -C "$tools" -xzf "$tools/keycloak-quarkus-dist-$keycloak_version.tar.gz"
     fi
     ;;
-  *) sed -n '2,6s/^# //p' scripts/oidc.sh >&2 && exit 2 ;;
+  *) sed -n '2,6s/^# //p' tests/oidc.sh >&2 && exit 2 ;;
 esac
 
 scripts/web.sh sdk
-OIDC_TOOLS=$tools NODE_TIMEOUT=900 scripts/web.sh node scripts/oidc/check.mjs "$provider"
+OIDC_TOOLS=$tools NODE_TIMEOUT=900 scripts/web.sh node tests/oidc/check.mjs "$provider"

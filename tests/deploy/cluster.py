@@ -5,7 +5,7 @@ It must run where Services are reachable by name, with `kubectl` and `helm` for 
 Each scenario uses a namespace of its own and deletes it at the end. A line for each step has its time; under load also the sends
 during it and the longest wait for an acknowledgement. The exit code is the number of scenarios that failed.
 
-    scripts/deploy/cluster.py STENTOR registry.example/stentor:1 registry.example/stentor:2 [--only ports]
+    tests/deploy/cluster.py STENTOR registry.example/stentor:1 registry.example/stentor:2 [--only ports]
 """
 
 from __future__ import annotations

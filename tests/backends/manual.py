@@ -4,7 +4,7 @@ import re
 import sys
 from pathlib import Path
 
-PAGE = Path(__file__).resolve().parents[3] / "docs/backends.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs/backends.md"
 PROGRAMS = {"first": "First program", "receiver": "Webhooks"}
 
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Kills consumers, workers and leaders under load, and checks what a gRPC consumer, a webhook and Kafka receive. Then it
-# checks that idle shards park, and measures the feed's CPU cost. ARGS go to scripts/feed/check.mjs; --help lists them.
+# checks that idle shards park, and measures the feed's CPU cost. ARGS go to tests/feed/check.mjs; --help lists them.
 # STENTOR_BIN names the binary; the default is that of `make dev`.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -8,4 +8,4 @@ if [ -z "${STENTOR_BIN:-}" ]; then
   . scripts/env.sh
   export STENTOR_BIN=$CARGO_TARGET_DIR/debug/stentor
 fi
-NODE_TIMEOUT=3600 scripts/web.sh node scripts/feed/check.mjs "$@"
+NODE_TIMEOUT=3600 scripts/web.sh node tests/feed/check.mjs "$@"

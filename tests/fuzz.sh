@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# scripts/fuzz.sh [SECONDS]: fuzzes every target of chaos/fuzz with libFuzzer for SECONDS each (default 60), and fails if
+# tests/fuzz.sh [SECONDS]: fuzzes every target of chaos/fuzz with libFuzzer for SECONDS each (default 60), and fails if
 # one crashes, hangs or runs out of memory. Needs stable Rust and a C++ compiler; cargo fetches and builds libFuzzer.
 set -euo pipefail
 
@@ -15,14 +15,14 @@ fi
 seconds=${1:-60}
 # libFuzzer takes 0 for "no limit".
 if [ $# -gt 1 ] || ! [[ $seconds =~ ^[1-9][0-9]{0,5}$ ]]; then
-  echo "usage: scripts/fuzz.sh [SECONDS per target, 1 to 999999]" >&2
+  echo "usage: tests/fuzz.sh [SECONDS per target, 1 to 999999]" >&2
   exit 2
 fi
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 # shellcheck source=/dev/null
 . scripts/env.sh
 
-STENTOR_FUZZ_RUSTC=1 RUSTC_WORKSPACE_WRAPPER=$PWD/scripts/fuzz.sh \
+STENTOR_FUZZ_RUSTC=1 RUSTC_WORKSPACE_WRAPPER=$PWD/tests/fuzz.sh \
   scripts/cargo.sh build -p stentor-fuzz --bin stentor-fuzz --features stentor-fuzz/libfuzzer
 fuzzer=$CARGO_TARGET_DIR/debug/stentor-fuzz
 targets=$(env -u STENTOR_FUZZ_TARGET "$fuzzer")

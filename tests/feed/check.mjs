@@ -1,4 +1,4 @@
-// The checks of the change feed on real processes; scripts/feed.sh runs it.
+// The checks of the change feed on real processes; tests/feed.sh runs it.
 import { parseArgs } from "node:util";
 import { Cluster } from "./cluster.mjs";
 import { cpu } from "./cpu.mjs";

@@ -51,7 +51,7 @@ def outcome(case: ElementTree.Element) -> str:
 
 
 def advertised() -> set[str]:
-    program = Path(__file__).parent / "tests/features.py"
+    program = Path(__file__).parent / "features.py"
     return set(subprocess.run([sys.executable, program], stdout=subprocess.PIPE, text=True, check=True).stdout.split())
 
 

@@ -5,7 +5,7 @@ It starts a cluster, a canary, load, and a Prometheus with the rules of the char
 without any alert it makes one fault after the other, and waits for the alerts that belong to it. It ends with exit code 1 if
 one does not come, or if one came before.
 
-    scripts/deploy/alerts.py STENTOR [--only disk] [--healthy 60]
+    tests/deploy/alerts.py STENTOR [--only disk] [--healthy 60]
 
 Needs root for a file system of its own in memory, and gcc. Prometheus and libfaketime are unpacked from Debian's packages
 if they are not installed.

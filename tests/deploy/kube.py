@@ -75,7 +75,7 @@ class Client:
         send = ("send", room, "by QUIC", "--user", "ann", "--client-id", "1", "--timeout", "10")
         eventually(lambda: self.call(*send, server=udp or tcp))
         token = self.call("token", "--user", "ann", "--device", "web").strip()
-        node = (OWN_NODE if OWN_NODE.exists() else "node", ROOT / "scripts/deploy/websocket.mjs")
+        node = (OWN_NODE if OWN_NODE.exists() else "node", ROOT / "tests/deploy/websocket.mjs")
         run(*node, tcp or self.server, self.ca, token, room, "by WebSocket", timeout_s=90)
         lines = self.call("history", room, "--user", "ann", "--kind", "message", "--json", server=udp or tcp)
         bodies = [event["body"] for event in map(json.loads, lines.splitlines()) if "body" in event]
