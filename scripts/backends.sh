@@ -85,7 +85,7 @@ python_project() {
     "$python" -m pip --python "$projects/$1/bin/python" install --quiet --no-compile --constraint "$here/$2" "$3"
 }
 
-# go_project archive|git: the commands of docs/backends.md, and then the programs that the tests run.
+# go_project archive|git: the commands of docs/sdks/backends.md, and then the programs that the tests run.
 go_project() (
   mkdir -p "$projects/go-$1/driver" && cd "$projects/go-$1" && quietly go mod init example || exit
   if [ "$1" = archive ]; then

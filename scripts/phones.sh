@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The device SDKs for Kotlin and Swift (docs/phones.md). Kotlin needs Java 17 and Maven.
+# The device SDKs for Kotlin and Swift (docs/sdks/phones.md). Kotlin needs Java 17 and Maven.
 #   generate     writes the generated sources, after a change of clients/ffi
 #   check        checks that they are current, and lints the Kotlin sources
 #   fix          formats them
@@ -30,7 +30,7 @@ maven() { mvn --quiet --batch-mode "-Dmaven.repo.local=$cache/maven" "$@" >&2; }
 digest() { cat "$@" | shasum -a 256 | cut -c1-64; }
 
 # The first code block of a language in the manual.
-example() { awk -v start="\`\`\`$1" '$0 == start { on = 1; next } on && /^```/ { exit } on' docs/phones.md; }
+example() { awk -v start="\`\`\`$1" '$0 == start { on = 1; next } on && /^```/ { exit } on' docs/sdks/phones.md; }
 
 dev_library() {
   [ -n "${STENTOR_FFI:-}" ] || scripts/cargo.sh build --quiet -p stentor-ffi >&2

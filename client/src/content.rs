@@ -1,5 +1,6 @@
-//! Structured messages: polls, locations, contacts, stickers and cards. Each is JSON with its own content type (docs/api/messages.md,
-//! "Content types"). Parsing rejects invalid content, including links with a scheme that a browser would execute.
+//! Structured messages: polls, locations, contacts, stickers and cards. Each is JSON with its own content type
+//! (docs/sdks/api/messages.md, "Content types"). Parsing rejects invalid content, including links with a scheme that a
+//! browser would execute.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

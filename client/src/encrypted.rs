@@ -15,8 +15,8 @@ const MLS_TYPE: &str = "message/mls";
 const UNDECRYPTABLE_TYPE: &str = "application/vnd.stentor.undecryptable";
 
 impl Event {
-    /// Why the content cannot be read, as a stable code such as `NOT_A_MEMBER` (docs/encryption.md). It is `ENCRYPTION_OFF` in
-    /// a client that was built without encryption.
+    /// Why the content cannot be read, as a stable code such as `NOT_A_MEMBER` (docs/features/encryption.md). It is
+    /// `ENCRYPTION_OFF` in a client that was built without encryption.
     pub fn undecryptable(&self) -> Option<&str> {
         match &*self.content_type {
             _ if self.deleted => None,

@@ -1,5 +1,5 @@
-//! End-to-end encryption (docs/encryption.md). It needs the Cargo feature `encryption` and a device store. Sending and reading
-//! stay the same; [`Client::keys`] has the methods for identity.
+//! End-to-end encryption (docs/features/encryption.md). It needs the Cargo feature `encryption` and a device store.
+//! Sending and reading stay the same; [`Client::keys`] has the methods for identity.
 //!
 //! ```no_run
 //! # async fn secret(token: &str) -> Result<(), Box<dyn std::error::Error>> {

@@ -1,4 +1,5 @@
-//! Consumes an app's change feed as a backend: at least once, and in order within each conversation (docs/feed.md).
+//! Consumes an app's change feed as a backend: at least once, and in order within each conversation
+//! (docs/features/feed.md).
 //!
 //! ```no_run
 //! # async fn follow(token: &str) -> Result<(), stentor_client::ClientError> {

@@ -1,4 +1,4 @@
-//! Files in messages: resumable uploads, ranged downloads and forwarding (docs/files.md).
+//! Files in messages: resumable uploads, ranged downloads and forwarding (docs/features/files.md).
 //!
 //! ```no_run
 //! # async fn photo(client: stentor_client::Client) -> Result<(), Box<dyn std::error::Error>> {

@@ -1,4 +1,4 @@
-//! Push notifications: this device's token, and the user's preferences (docs/push.md).
+//! Push notifications: this device's token, and the user's preferences (docs/features/push.md).
 
 use crate::{
     Client, ConversationId,

@@ -1,5 +1,5 @@
 //! `raw_floor DIR VALUE_BYTES BATCH WARM_UP_S SECONDS`: measures synced batches into plain RocksDB and prints JSON.
-//! Brokers are compared with this baseline (docs/bench.md). It writes only inside DIR.
+//! Brokers are compared with this baseline (docs/operations/bench.md). It writes only inside DIR.
 
 use std::{error::Error, fmt::Write as _, path::PathBuf, time::Duration};
 

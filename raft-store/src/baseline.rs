@@ -1,4 +1,5 @@
-//! A benchmark baseline: synced batches into a log database with our options (docs/bench.md). Brokers do not use it.
+//! A benchmark baseline: synced batches into a log database with our options (docs/operations/bench.md). Brokers do not
+//! use it.
 
 use std::{
     path::Path,

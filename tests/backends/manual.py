@@ -1,10 +1,10 @@
-"""The programs of docs/backends.md. `manual.py go DIR` writes those in Go into folders of DIR."""
+"""The programs of docs/sdks/backends.md. `manual.py go DIR` writes those in Go into folders of DIR."""
 
 import re
 import sys
 from pathlib import Path
 
-PAGE = Path(__file__).resolve().parents[2] / "docs/backends.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs/sdks/backends.md"
 PROGRAMS = {"first": "First program", "receiver": "Webhooks"}
 
 

@@ -1,4 +1,4 @@
-"""The programs of docs/backends.md as printed, and the table of cases."""
+"""The programs of docs/sdks/backends.md as printed, and the table of cases."""
 
 import json
 import os

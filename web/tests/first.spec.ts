@@ -1,4 +1,5 @@
-// A newcomer's first minutes: the addresses that `make run` prints, and the programs of docs/typescript.md as they stand there.
+// A newcomer's first minutes: the addresses that `make run` prints, and the programs of docs/sdks/typescript.md as they
+// stand there.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";

@@ -1,4 +1,5 @@
-// The SDK as others install it: from its archive and from a git URL, in Node and in the React chat of docs/typescript.md.
+// The SDK as others install it: from its archive and from a git URL, in Node and in the React chat of
+// docs/sdks/typescript.md.
 
 import { execFile } from "node:child_process";
 import { once } from "node:events";
@@ -42,7 +43,7 @@ async function expectRunsInNode(cluster: Cluster, folder: string, user: string):
   writeFileSync(join(folder, "files.mjs"), documented("Sending files", "js"));
   expect(await run(folder, ["node", "files.mjs"], env)).toBe("ca.pem -----BEGIN CERTIFICATE-----\n");
   await setPolicy(cluster, "allow");
-  writeFileSync(join(folder, "encrypted.mjs"), documented("TypeScript SDK", "js", "encryption"));
+  writeFileSync(join(folder, "encrypted.mjs"), documented("TypeScript SDK", "js", "features/encryption"));
   expect(await run(folder, ["node", "encrypted.mjs"], env)).toBe(`only for members: ${user}\n`);
 }
 

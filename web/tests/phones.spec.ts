@@ -82,7 +82,7 @@ function scenario(name: string, devices: string[], env?: Record<string, string>)
 test("the documented example runs as printed", async () => {
   // The table of cases needs ann for itself.
   const example = await java(["ExampleKt"], [], { TOKEN: await cluster.token("anna", "phone") });
-  expect(`${await example.line()}\n`).toBe(documented("Kotlin", "text", "phones").replace("ann", "anna"));
+  expect(`${await example.line()}\n`).toBe(documented("Kotlin", "text", "sdks/phones").replace("ann", "anna"));
   await example.finished();
 });
 

@@ -156,7 +156,7 @@ test("an address posts only to its conversation, and only while its bot may", as
 function alertmanager(cluster: Cluster, { token, path, chatId }: Address) {
   const program = execFileSync(join(ROOT, "scripts/alertmanager.sh"), { encoding: "utf8" }).trim();
   const gateway = cluster.url().replace("http:", "https:");
-  const config = documented("Alertmanager", "yaml", "slack")
+  const config = documented("Alertmanager", "yaml", "features/slack")
     .replaceAll("https://GATEWAY", gateway)
     .replace("/SLACK_PATH", path)
     .replace("BOT_TOKEN", token)

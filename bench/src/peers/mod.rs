@@ -1,5 +1,6 @@
-//! The servers that Stentor is compared with. Each is started here with the settings in docs/bench.md, driven by its
-//! ecosystem's own client, and stopped. Running servers are never reused, and a server that is skipped is reported.
+//! The servers that Stentor is compared with. Each is started here with the settings in docs/operations/bench.md,
+//! driven by its ecosystem's own client, and stopped. Running servers are never reused, and a server that is skipped is
+//! reported.
 
 pub mod baselines;
 pub mod ejabberd;

@@ -1,4 +1,4 @@
-//! The workloads, and the servers that each is compared with (docs/bench.md, "Other servers").
+//! The workloads, and the servers that each is compared with (docs/operations/bench.md, "Other servers").
 
 use serde::{Deserialize, Serialize};
 

@@ -1,5 +1,5 @@
-//! `stentor admin export` and `import`: conversations as JSON lines (docs/cli.md, "Export and import"). Import uses the
-//! restore path of backups, so each conversation appears completely or not at all.
+//! `stentor admin export` and `import`: conversations as JSON lines (docs/features/cli.md, "Export and import"). Import
+//! uses the restore path of backups, so each conversation appears completely or not at all.
 
 mod activity;
 mod archive;

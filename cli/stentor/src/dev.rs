@@ -114,12 +114,15 @@ fn introduce(cluster: &DevCluster, keeps_folder: bool, output: Output) -> Result
     output.table(&["node", "api", "quic", "http"], rows)?;
     output.text("")?;
     for gateway in file.gateways() {
-        output.text(&format!("HTTP, gRPC   https://{gateway}/stentor.v1.… (docs/api.md)"))?;
+        output.text(&format!("HTTP, gRPC   https://{gateway}/stentor.v1.… (docs/sdks/api.md)"))?;
     }
     for xmpp in file.nodes.iter().filter_map(|node| node.xmpp.as_ref()) {
         output
             .text(&format!("XMPP         STARTTLS {}, direct TLS {}, {}", xmpp.starttls, xmpp.tls, xmpp.websocket))?;
-        output.text(&format!("             sign in as USER@{} with the user's token (docs/xmpp.md)", xmpp.domain))?;
+        output.text(&format!(
+            "             sign in as USER@{} with the user's token (docs/features/xmpp.md)",
+            xmpp.domain
+        ))?;
     }
     output.text(&format!("CA           {}", file.ca.display()))?;
     output.text(&format!("admin token  {}", file.admin_token))?;

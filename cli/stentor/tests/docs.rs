@@ -114,8 +114,8 @@ fn the_quickstart_runs_as_written() {
 
 /// The pages of the services, by name.
 fn api_pages() -> BTreeSet<String> {
-    let entries = fs::read_dir(root().join("docs/api")).unwrap();
-    entries.map(|entry| format!("docs/api/{}", entry.unwrap().file_name().display())).collect()
+    let entries = fs::read_dir(root().join("docs/sdks/api")).unwrap();
+    entries.map(|entry| format!("docs/sdks/api/{}", entry.unwrap().file_name().display())).collect()
 }
 
 /// Each page has a shell of its own, and their order is not that of the manual.
@@ -124,14 +124,14 @@ fn every_call_of_the_api_pages_runs_as_written() {
     let cluster = Cluster::start();
     for page in api_pages() {
         let folder = tempfile::tempdir().unwrap();
-        run_pages(&["docs/api.md", &page], folder.path(), Some(cluster.dir.path()));
+        run_pages(&["docs/sdks/api.md", &page], folder.path(), Some(cluster.dir.path()));
     }
 }
 
 #[test]
 fn the_feed_page_runs_as_written() {
     let (cluster, folder) = (Cluster::start(), tempfile::tempdir().unwrap());
-    run_pages(&["docs/feed.md"], folder.path(), Some(cluster.dir.path()));
+    run_pages(&["docs/features/feed.md"], folder.path(), Some(cluster.dir.path()));
 }
 
 #[test]
@@ -156,7 +156,7 @@ fn every_call_stands_on_an_api_page() {
 #[test]
 fn the_rust_client_is_the_example_that_is_compiled() {
     let example = read("client/examples/hello.rs");
-    assert!(read("docs/rust.md").contains(&format!("```rust\n{example}```")), "docs/rust.md has other lines");
+    assert!(read("docs/sdks/rust.md").contains(&format!("```rust\n{example}```")), "docs/sdks/rust.md has other lines");
 }
 
 #[test]
@@ -207,7 +207,7 @@ fn anchors(page: &Path) -> BTreeSet<String> {
 
 #[test]
 fn the_table_of_refusal_reasons_is_that_of_the_code() {
-    let text = read("docs/api.md");
+    let text = read("docs/sdks/api.md");
     let table: Vec<&str> = text.split("## Refusal reasons").nth(1).unwrap().lines().collect();
     let rows: Vec<&str> = table.iter().copied().filter(|line| line.contains("| `")).collect();
     let row = |reason: &Reason| {

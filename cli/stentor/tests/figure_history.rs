@@ -1,5 +1,5 @@
 //! Measures `history` latency on a warm cluster with many conversations, and asserts only that the results are correct.
-//! Run it alone, from a release build (docs/bench.md).
+//! Run it alone, from a release build (docs/operations/bench.md).
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
 

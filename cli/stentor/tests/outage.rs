@@ -16,7 +16,7 @@ use support::{
     run,
 };
 
-/// The 3 s that docs/rust.md promises, and half a second to connect to the other gateway.
+/// The 3 s that docs/sdks/rust.md promises, and half a second to connect to the other gateway.
 const LEFT_WITHIN: Duration = Duration::from_millis(3_500);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -81,7 +81,7 @@ fn a_lost_majority_is_seen_by_whoever_is_left() {
     }
 }
 
-/// As docs/cli.md promises.
+/// As docs/features/cli.md promises.
 const TOLD_WITHIN: Duration = Duration::from_secs(3);
 
 #[test]

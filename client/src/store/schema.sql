@@ -1,4 +1,4 @@
--- The tables of the device store (docs/offline.md). A change needs a new FORMAT and a migration in db.rs.
+-- The tables of the device store (docs/features/offline.md). A change needs a new FORMAT and a migration in db.rs.
 
 -- One row, from the first connection on.
 CREATE TABLE owner (

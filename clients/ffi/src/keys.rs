@@ -1,4 +1,4 @@
-//! End-to-end encryption: approval of devices, recovery, safety numbers and warnings (docs/encryption.md).
+//! End-to-end encryption: approval of devices, recovery, safety numbers and warnings (docs/features/encryption.md).
 
 use stentor_client::encryption as sdk;
 

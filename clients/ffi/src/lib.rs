@@ -1,4 +1,4 @@
-//! The Rust client for Kotlin and Swift, through UniFFI (docs/phones.md).
+//! The Rust client for Kotlin and Swift, through UniFFI (docs/sdks/phones.md).
 //!
 //! Applications use the records as they are generated. The types whose names begin with `Native` are wrapped by hand in
 //! `clients/kotlin` and `clients/swift`. Run `scripts/phones.sh generate` after a change.

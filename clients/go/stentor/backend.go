@@ -1,5 +1,6 @@
 // Package stentor is the SDK for an application's backend. It signs tokens, calls the API with safe retries, follows
-// conversations and the change feed, and verifies webhooks. The manual is docs/backends.md in Stentor's repository.
+// conversations and the change feed, and verifies webhooks. The manual is docs/sdks/backends.md in Stentor's
+// repository.
 package stentor
 
 import (

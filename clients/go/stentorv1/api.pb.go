@@ -1,4 +1,4 @@
-// The public API, served by gRPC and by HTTP with JSON (docs/api.md), over TLS with `authorization: Bearer <token>`.
+// The public API, served by gRPC and by HTTP with JSON (docs/sdks/api.md), over TLS with `authorization: Bearer <token>`.
 // Any call about a conversation can be refused with BAD_ID, UNKNOWN_CONVERSATION or NOT_A_PARTICIPANT. Other refusals
 // are listed on the call's request message.
 //
@@ -15933,7 +15933,7 @@ type PushDecision struct {
 	Device        string                 `protobuf:"bytes,1,opt,name=device,proto3" json:"device,omitempty"`
 	Provider      PushProvider           `protobuf:"varint,2,opt,name=provider,proto3,enum=stentor.v1.PushProvider" json:"provider,omitempty"`
 	Notifies      bool                   `protobuf:"varint,3,opt,name=notifies,proto3" json:"notifies,omitempty"`
-	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`     // stable, such as NOTIFY, READ or QUIET_HOURS (docs/push.md, "Decisions")
+	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`     // stable, such as NOTIFY, READ or QUIET_HOURS (docs/features/push.md, "Decisions")
 	Message       string                 `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"`   // human-readable
 	Attempts      []*PushAttempt         `protobuf:"bytes,6,rep,name=attempts,proto3" json:"attempts,omitempty"` // recent ones for this conversation, the newest first; they are kept in memory
 	unknownFields protoimpl.UnknownFields

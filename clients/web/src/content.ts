@@ -1,5 +1,6 @@
-// What messages say: text, or JSON under a content type of its own (docs/api/messages.md, "Content types"). The cluster does not check such
-// bodies. Must never give an application one that it cannot show, nor a link that a browser would run.
+// What messages say: text, or JSON under a content type of its own (docs/sdks/api/messages.md, "Content types"). The
+// cluster does not check such bodies. Must never give an application one that it cannot show, nor a link that a browser
+// would run.
 
 import { failure } from "./error.js";
 import type { Event } from "./gen/stentor/v1/event_pb.js";

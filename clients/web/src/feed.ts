@@ -1,4 +1,5 @@
-// A consumer loop for an app's change feed (docs/feed.md). It is for backends, so /stentor.js does not have it.
+// A consumer loop for an app's change feed (docs/features/feed.md). It is for backends, so /stentor.js does not have
+// it.
 
 import { create, type DescMethodUnary, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { describe, refusal, StentorError } from "./error.js";

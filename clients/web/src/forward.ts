@@ -1,4 +1,4 @@
-// Forwarding: a new message with the content of another one (docs/api/messages.md, "Conventions of the web chat").
+// Forwarding: a new message with the content of another one (docs/sdks/api/messages.md, "Conventions of the web chat").
 
 import type { Client } from "./client.js";
 import { contentOf, messageOf } from "./content.js";

@@ -1,4 +1,4 @@
-// Stentor's client for browsers (docs/typescript.md).
+// Stentor's client for browsers (docs/sdks/typescript.md).
 
 export * from "./base.js";
 export * from "./bots/index.js";

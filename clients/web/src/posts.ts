@@ -1,5 +1,6 @@
-// Posts for a user's contacts that vanish after a day (docs/api/messages.md, "Posts"). Each author has a channel that conceals its
-// subscribers. Must never publish in a channel that somebody else has created, nor show a post of somebody who is no contact.
+// Posts for a user's contacts that vanish after a day (docs/sdks/api/messages.md, "Posts"). Each author has a channel
+// that conceals its subscribers. Must never publish in a channel that somebody else has created, nor show a post of
+// somebody who is no contact.
 
 import type { Client } from "./client.js";
 import type { Message } from "./core.js";

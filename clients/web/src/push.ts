@@ -1,4 +1,5 @@
-// Push notifications: this device's token, the user's preferences, and a message's own notification (docs/push.md).
+// Push notifications: this device's token, the user's preferences, and a message's own notification
+// (docs/features/push.md).
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Client } from "./client.js";

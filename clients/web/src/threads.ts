@@ -1,4 +1,5 @@
-// Replies that stay in their thread (docs/api/messages.md, "Conventions of the web chat"). The cluster treats them as any other reply.
+// Replies that stay in their thread (docs/sdks/api/messages.md, "Conventions of the web chat"). The cluster treats them
+// as any other reply.
 
 import type { Message } from "./core.js";
 import { type Event, Relation } from "./gen/stentor/v1/event_pb.js";

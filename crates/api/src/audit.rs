@@ -1,5 +1,5 @@
 //! Describes administrative and moderating acts, logs them, and queues them for the audit log
-//! (docs/moderation.md, "Audit log"). An act never fails because its record cannot be stored.
+//! (docs/features/moderation.md, "Audit log"). An act never fails because its record cannot be stored.
 
 mod queue;
 

@@ -1,6 +1,6 @@
 //! The least that a QUIC server can do for devices: quinn as it is, with what our listener tells the protocol, one stream,
 //! every frame answered with one, and a task that waits. What a gateway's memory, handshakes and forwarding are measured
-//! against (docs/bench.md); must never do more than that, nor use our own driver.
+//! against (docs/operations/bench.md); must never do more than that, nor use our own driver.
 
 use std::{
     io::{self, IoSliceMut},

@@ -24,7 +24,7 @@ impl Default for WorkerConfig {
     }
 }
 
-/// An HTTP service that scans files (docs/files.md, "Scanner").
+/// An HTTP service that scans files (docs/features/files.md, "Scanner").
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ScannerConfig {

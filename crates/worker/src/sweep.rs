@@ -1,5 +1,6 @@
-//! Removes the stored bytes of files that have no row any more (docs/files.md, "Removal of stored bytes"). One pass marks
-//! such a file, and a later one removes it if it still has no row. Only the cluster that owns the store does either.
+//! Removes the stored bytes of files that have no row any more (docs/features/files.md, "Removal of stored bytes"). One
+//! pass marks such a file, and a later one removes it if it still has no row. Only the cluster that owns the store does
+//! either.
 
 use std::time::{Duration, SystemTime};
 

@@ -20,7 +20,7 @@ cluster:
   # Whether the cluster exists. null: brokers create it on their first volumes only. true: they never create it. false: they
   # create it on any empty volumes, for a restore.
   founded: null
-  # Safeguards of a new cluster (docs/tenants.md). An existing cluster keeps its own: `admin safeguards` changes them.
+  # Safeguards of a new cluster (docs/operations/tenants.md). An existing cluster keeps its own: `admin safeguards` changes them.
   isolateApps: true # only the operator administers the cluster
   peopleRates: true # user tokens have the rates of the preset for people
 
@@ -131,7 +131,7 @@ gateway:
   podAnnotations: {}
   podLabels: {}
 
-# Webhooks, the Kafka sink and push notifications (docs/feed.md). It also takes the pod options of `pods`.
+# Webhooks, the Kafka sink and push notifications (docs/features/feed.md). It also takes the pod options of `pods`.
 worker:
   replicas: 0 # pods of their own; with 0, the gateways do this work
   resources:
@@ -181,7 +181,7 @@ files:
     annotations: {}
   backup: true # backups copy the files
 
-# XMPP clients (docs/xmpp.md). WebSocket uses the gateways' Service, and the other two transports the Service FULLNAME-xmpp.
+# XMPP clients (docs/features/xmpp.md). WebSocket uses the gateways' Service, and the other two transports the Service FULLNAME-xmpp.
 xmpp:
   enabled: false
   domains: {} # the app of each domain: { chat.example: my-app }. gateway.publicCertificate must name the domains
@@ -294,7 +294,7 @@ canary:
     requests: { cpu: 10m, memory: 32Mi }
     limits: { memory: 128Mi }
 
-# Puts the cluster under load once, in a temporary app. The report is the log of the Job FULLNAME-bench (docs/bench.md).
+# Puts the cluster under load once, in a temporary app. The report is the log of the Job FULLNAME-bench (docs/operations/bench.md).
 # It also takes the pod options of `pods`.
 bench:
   enabled: false

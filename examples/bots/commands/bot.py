@@ -1,4 +1,4 @@
-"""A bot on Stentor's own API, with commands, buttons, a private answer and a streamed one. See docs/bots.md.
+"""A bot on Stentor's own API, with commands, buttons, a private answer and a streamed one. See docs/features/bots.md.
 
 STENTOR_URL=http://127.0.0.1:PORT BOT_TOKEN=… python3 examples/bots/commands/bot.py
 """

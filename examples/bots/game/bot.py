@@ -1,4 +1,4 @@
-"""A game as a mini-app: the bot offers it, serves its page, and announces the results. See docs/bots.md.
+"""A game as a mini-app: the bot offers it, serves its page, and announces the results. See docs/features/bots.md.
 
 STENTOR_URL=http://127.0.0.1:PORT BOT_TOKEN=… python3 examples/bots/game/bot.py
 """

@@ -1,4 +1,6 @@
-"""A shop: it sends invoices, confirms checkouts while it has stock, and hears of payments. See docs/payments.md.
+"""A shop: it sends invoices, confirms checkouts while it has stock, and hears of payments.
+
+See docs/features/payments.md.
 
 STENTOR_URL=http://127.0.0.1:PORT BOT_TOKEN=… python3 examples/bots/shop/bot.py
 """

@@ -1,4 +1,6 @@
-"""A payment provider for trying things out: its page has a button that pays, and no money moves. See docs/payments.md.
+"""A payment provider for trying things out: its page has a button that pays, and no money moves.
+
+See docs/features/payments.md.
 
 STENTOR_URL=http://127.0.0.1:PORT ADMIN_TOKEN=… python3 examples/bots/shop/provider.py
 """

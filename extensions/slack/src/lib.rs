@@ -1,5 +1,5 @@
-//! Converts Slack's message formats to text with entities, for incoming webhooks (docs/slack.md) and for imports. There is no
-//! I/O here, and the time is linear in the size of the input.
+//! Converts Slack's message formats to text with entities, for incoming webhooks (docs/features/slack.md) and for
+//! imports. There is no I/O here, and the time is linear in the size of the input.
 
 #![forbid(unsafe_code)]
 

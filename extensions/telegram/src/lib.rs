@@ -1,4 +1,4 @@
-//! Telegram's Bot API as a translation to Stentor's own API (docs/telegram.md).
+//! Telegram's Bot API as a translation to Stentor's own API (docs/features/telegram.md).
 //!
 //! It keeps no state, and leaves scopes, rates and permissions to [`stentor_api::Handlers`]. The gateway serves HTTP and
 //! stores the bytes of files.

@@ -1,5 +1,5 @@
-//! XMPP for clients (docs/xmpp.md): translates between stanzas and a device's frames. It opens no socket and reads no
-//! clock; the gateway drives it.
+//! XMPP for clients (docs/features/xmpp.md): translates between stanzas and a device's frames. It opens no socket and
+//! reads no clock; the gateway drives it.
 
 #![forbid(unsafe_code)]
 

@@ -1,5 +1,6 @@
-//! The bytes of files at `/files`: uploads by tus, downloads and copies (docs/files.md). The API's handlers decide who may
-//! do what, and `stentor_files` stores the pieces. A gateway keeps nothing of an upload between two requests.
+//! The bytes of files at `/files`: uploads by tus, downloads and copies (docs/features/files.md). The API's handlers
+//! decide who may do what, and `stentor_files` stores the pieces. A gateway keeps nothing of an upload between two
+//! requests.
 
 mod bots;
 mod buffers;

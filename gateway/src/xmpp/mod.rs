@@ -1,5 +1,5 @@
-//! XMPP for clients (docs/xmpp.md): accepts their connections and hands them to `stentor_xmpp`, which speaks to an ordinary
-//! device session.
+//! XMPP for clients (docs/features/xmpp.md): accepts their connections and hands them to `stentor_xmpp`, which speaks
+//! to an ordinary device session.
 
 mod config;
 mod login;

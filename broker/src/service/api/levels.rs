@@ -1,4 +1,5 @@
-//! Who may call a method of `Admin`: the cluster's operator, or the admin of an app (docs/tenants.md, "Levels").
+//! Who may call a method of `Admin`: the cluster's operator, or the admin of an app
+//! (docs/operations/tenants.md, "Levels").
 
 use stentor_api::{Cluster, bearer, caller};
 use stentor_proto::{reason::Reason, v1::Refusal};

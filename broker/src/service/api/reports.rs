@@ -1,4 +1,4 @@
-//! The review queue: lists reports with their messages, and resolves them (docs/moderation.md, "Review").
+//! The review queue: lists reports with their messages, and resolves them (docs/features/moderation.md, "Review").
 //!
 //! A report and its measures lie in different shards. A review therefore claims the report, takes the measures, and then
 //! closes it. Each step can be repeated.

@@ -43,7 +43,7 @@ async fn an_admin_configures_the_app_and_lists_its_users() {
 
 #[test]
 fn the_manual_has_every_key_of_the_policy() {
-    let page = include_str!("../../../../docs/tenants.md");
+    let page = include_str!("../../../../docs/operations/tenants.md");
     for field in crate::api::ways::pool().get_message_by_name("stentor.v1.Policy").unwrap().fields() {
         assert!(page.contains(&format!("\n| `{}` |", field.name())), "{}", field.name());
     }

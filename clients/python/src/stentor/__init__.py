@@ -1,4 +1,4 @@
-"""Stentor's SDK for an application's backend (docs/backends.md). `stentor.v1` has the API's messages."""
+"""Stentor's SDK for an application's backend (docs/sdks/backends.md). `stentor.v1` has the API's messages."""
 
 from ._async import AsyncBackend, AsyncClient, AsyncSubscription
 from ._errors import StentorError

@@ -1,4 +1,4 @@
-"""Decides whether, when and where a call is repeated (docs/backends.md, "Retries"). It does no I/O."""
+"""Decides whether, when and where a call is repeated (docs/sdks/backends.md, "Retries"). It does no I/O."""
 
 import random
 import re

@@ -1,4 +1,4 @@
-"""Verifies requests that are signed by the Standard Webhooks specification (docs/webhooks.md)."""
+"""Verifies requests that are signed by the Standard Webhooks specification (docs/features/webhooks.md)."""
 
 import base64
 import contextlib

@@ -1,4 +1,4 @@
-// Helpers for an application's backend in Node (docs/backends.md).
+// Helpers for an application's backend in Node (docs/sdks/backends.md).
 
 export { StentorError } from "../error.js";
 export * from "./backend.js";

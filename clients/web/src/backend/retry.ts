@@ -1,4 +1,4 @@
-// Unary calls with retries by the method's retry class (docs/backends.md, "Retries").
+// Unary calls with retries by the method's retry class (docs/sdks/backends.md, "Retries").
 
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -1,4 +1,4 @@
-// Verifies requests that are signed by the Standard Webhooks specification (docs/webhooks.md).
+// Verifies requests that are signed by the Standard Webhooks specification (docs/features/webhooks.md).
 
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { fromJson, type JsonObject } from "@bufbuild/protobuf";

@@ -1,5 +1,5 @@
-// The buttons and reply keyboards in a message's fields (docs/bots.md, "Buttons"). Anybody can write such fields, so show them
-// only on messages of bots. Must never return an address that a browser would run.
+// The buttons and reply keyboards in a message's fields (docs/features/bots.md, "Buttons"). Anybody can write such
+// fields, so show them only on messages of bots. Must never return an address that a browser would run.
 
 import type { Event } from "../gen/stentor/v1/event_pb.js";
 import { isWebAddress, listOf, members, textOf } from "./json.js";

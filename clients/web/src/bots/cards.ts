@@ -1,5 +1,6 @@
-// Task lists, calendar events and invoices: messages with a JSON body (docs/cards.md, docs/payments.md). The server checks
-// these bodies, but cannot check those of encrypted messages.
+// Task lists, calendar events and invoices: messages with a JSON body
+// (docs/features/cards.md, docs/features/payments.md). The server checks these bodies, but cannot check those of
+// encrypted messages.
 
 import type { Event } from "../gen/stentor/v1/event_pb.js";
 import { listOf, members, textOf } from "./json.js";

@@ -1,4 +1,5 @@
-// What applications use of end-to-end encryption (docs/encryption.md, "TypeScript SDK"). The option `encryption` loads the rest.
+// What applications use of end-to-end encryption (docs/features/encryption.md, "TypeScript SDK"). The option
+// `encryption` loads the rest.
 
 import type { DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import type { Core } from "../core.js";

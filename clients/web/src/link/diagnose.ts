@@ -3,7 +3,10 @@
 import { base64Decode } from "@bufbuild/protobuf/wire";
 import type { Refusal } from "../gen/stentor/v1/event_pb.js";
 
-/** Why a client is not connected: a stable `reason` (docs/typescript.md, "Connection failures"), and the `cause` in words. */
+/**
+ * Why a client is not connected: a stable `reason` (docs/sdks/typescript.md, "Connection failures"), and the `cause`
+ * in words.
+ */
 export interface Failure {
   reason: string;
   cause: string;

@@ -1,4 +1,4 @@
-// The offline cache (docs/offline.md). Gateways serve it as /stentor-offline.js.
+// The offline cache (docs/features/offline.md). Gateways serve it as /stentor-offline.js.
 
 import type { LayerModule } from "../device/layer.js";
 import { failure } from "../error.js";

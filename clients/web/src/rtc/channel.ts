@@ -1,4 +1,5 @@
-// Reliable, ordered messages between two devices, over signals that can be lost (docs/calls.md, "Peer-to-peer protocol").
+// Reliable, ordered messages between two devices, over signals that can be lost
+// (docs/features/calls.md, "Peer-to-peer protocol").
 //
 // Messages are lines of JSON. One packet of that byte stream is in flight at a time, so whatever is written meanwhile shares
 // the next one. That keeps a call far below the signal rate and the receiver's queue.

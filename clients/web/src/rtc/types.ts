@@ -1,4 +1,5 @@
-// The public types of voice and video calls (docs/calls.md, "TypeScript SDK"). They are the same in both modes.
+// The public types of voice and video calls (docs/features/calls.md, "TypeScript SDK"). They are the same in both
+// modes.
 
 import type { StentorError } from "../error.js";
 import type { CallState } from "../gen/stentor/v1/api_pb.js";

@@ -1,4 +1,4 @@
-// The state of a chat application, as stores (docs/typescript.md, "Stores").
+// The state of a chat application, as stores (docs/sdks/typescript.md, "Stores").
 
 import type { Client } from "../client.js";
 import type { Status } from "../options.js";

@@ -1,5 +1,5 @@
-//! The JSON bodies of task lists, calendar events and invoices (docs/cards.md). A message of one of these content types is
-//! validated before it is proposed, so that readers can rely on its body. Unknown keys are allowed.
+//! The JSON bodies of task lists, calendar events and invoices (docs/features/cards.md). A message of one of these
+//! content types is validated before it is proposed, so that readers can rely on its body. Unknown keys are allowed.
 
 pub(crate) mod ics;
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Uploads, access to files and their signed addresses (docs/files.md). Gateways store and serve the bytes.
+//! Uploads, access to files and their signed addresses (docs/features/files.md). Gateways store and serve the bytes.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! The service `Feed`: named consumer groups (docs/feed.md). This file creates, lists, resets and deletes them.
+//! The service `Feed`: named consumer groups (docs/features/feed.md). This file creates, lists, resets and deletes
+//! them.
 
 mod ack;
 mod position;

@@ -1,4 +1,4 @@
-//! Creates, finds and revokes device passwords (docs/sign-in.md).
+//! Creates, finds and revokes device passwords (docs/features/sign-in.md).
 
 use stentor_engine::{
     rules::LEVEL_5,

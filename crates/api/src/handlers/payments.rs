@@ -1,4 +1,4 @@
-//! Checkouts, sellers' confirmations and the callbacks of an app's payment provider (docs/payments.md).
+//! Checkouts, sellers' confirmations and the callbacks of an app's payment provider (docs/features/payments.md).
 
 use std::time::Duration;
 

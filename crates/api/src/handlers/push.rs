@@ -1,4 +1,4 @@
-//! Push tokens and preferences (docs/push.md). No response contains a token.
+//! Push tokens and preferences (docs/features/push.md). No response contains a token.
 
 mod explain;
 mod owners;

@@ -1,5 +1,5 @@
-//! Message search (docs/search.md): the calls that go to the node with the index, and the reads which that node makes of the
-//! brokers.
+//! Message search (docs/features/search.md): the calls that go to the node with the index, and the reads which that
+//! node makes of the brokers.
 
 use std::collections::BTreeMap;
 

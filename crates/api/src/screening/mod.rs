@@ -1,5 +1,5 @@
-//! Content checks before a message is proposed: the app's word filters, then its hook (docs/filters.md). They apply to
-//! sends, edits and scheduled messages of users, and cost one lookup for an app that has neither.
+//! Content checks before a message is proposed: the app's word filters, then its hook (docs/features/filters.md). They
+//! apply to sends, edits and scheduled messages of users, and cost one lookup for an app that has neither.
 
 mod content;
 mod fold;

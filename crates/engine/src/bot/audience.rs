@@ -1,5 +1,5 @@
-//! Decides which events a bot gets (docs/bots.md, "Inbox"). The feed's consumer asks before it queues an event, and a read
-//! asks again, since scopes and messages change meanwhile.
+//! Decides which events a bot gets (docs/features/bots.md, "Inbox"). The feed's consumer asks before it queues an
+//! event, and a read asks again, since scopes and messages change meanwhile.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
-//! The message fields that hold buttons and reply keyboards (docs/bots.md, "Buttons"). `apply` checks them, so the rules are
-//! frozen: others need a new apply level.
+//! The message fields that hold buttons and reply keyboards (docs/features/bots.md, "Buttons"). `apply` checks them, so
+//! the rules are frozen: others need a new apply level.
 
 use std::{collections::BTreeMap, net::Ipv4Addr};
 

@@ -1,4 +1,4 @@
-//! Bots: their scopes, their inboxes and the buttons of their messages (docs/bots.md).
+//! Bots: their scopes, their inboxes and the buttons of their messages (docs/features/bots.md).
 
 pub mod audience;
 pub mod buttons;

@@ -1,5 +1,5 @@
-//! The decisions behind push notifications (docs/push.md): when a conversation is looked at, whom a message notifies, what the
-//! notification says, and in which order push services are called.
+//! The decisions behind push notifications (docs/features/push.md): when a conversation is looked at, whom a message
+//! notifies, what the notification says, and in which order push services are called.
 
 pub mod attempts;
 pub mod decide;

@@ -346,6 +346,6 @@ fn attempts_are_found_only_by_their_app_and_user() {
 
 #[test]
 fn the_manual_has_every_verdict() {
-    let manual = include_str!("../../../../docs/push.md");
+    let manual = include_str!("../../../../docs/features/push.md");
     Verdict::ALL.iter().for_each(|verdict| assert!(manual.contains(&format!("`{}`", verdict.code())), "{verdict:?}"));
 }

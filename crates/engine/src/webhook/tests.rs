@@ -32,7 +32,7 @@ fn sent(action: Option<Action>) -> (JobId, Box<FeedEntry>) {
 
 #[test]
 fn every_event_has_a_documented_type() {
-    let docs = include_str!("../../../../docs/webhooks.md");
+    let docs = include_str!("../../../../docs/features/webhooks.md");
     for (kind, relation) in (0..8).flat_map(|kind| (0..200).map(move |relation| (kind, relation))).skip(1) {
         let entry = FeedEntry { event: Some(Event { kind, relation, ..Event::default() }), ..message("c", 1, 0) };
         assert!(TYPES.contains(&type_of(&entry).unwrap()));

@@ -1,4 +1,5 @@
-//! What Stentor and a payment provider sign for each other with their shared secret (docs/payments.md, "Provider").
+//! What Stentor and a payment provider sign for each other with their shared secret
+//! (docs/features/payments.md, "Provider").
 //!
 //! A payer sees the checkout token. Its signed text has one dot and a callback's has two, so neither passes for the other.
 

@@ -1,5 +1,5 @@
-//! The consumer `push` (docs/push.md). `shard` follows one feed, `decide` reads what the engine's decisions need, and
-//! `dispatch` calls the push services for all shards of an app. `rtc` rings devices for calls.
+//! The consumer `push` (docs/features/push.md). `shard` follows one feed, `decide` reads what the engine's decisions
+//! need, and `dispatch` calls the push services for all shards of an app. `rtc` rings devices for calls.
 
 mod app;
 mod decide;

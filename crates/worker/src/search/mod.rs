@@ -1,5 +1,5 @@
-//! Message search on a node that has the index (docs/search.md). `indexer` follows one shard's feed and scans its history,
-//! `builds` decides when an app's part of the index starts over, and `query` serves searches.
+//! Message search on a node that has the index (docs/features/search.md). `indexer` follows one shard's feed and scans
+//! its history, `builds` decides when an app's part of the index starts over, and `query` serves searches.
 //!
 //! The index is a cache of references. Every hit is read again from the brokers as its caller, so a stale index can miss a
 //! message, but never shows one that history would not.

@@ -95,7 +95,7 @@ mod tests {
 
     #[test]
     fn the_manual_lists_exactly_the_supported_methods() {
-        let manual = include_str!("../../../../docs/telegram.md");
+        let manual = include_str!("../../../../docs/features/telegram.md");
         let section = manual.split("\n#").find(|section| section.starts_with("# Methods")).unwrap();
         let cells = section.lines().filter_map(|line| line.strip_prefix("| `")?.split(" |").next());
         let mut listed: Vec<_> = cells.flat_map(|cell| cell.split(", ")).map(|name| name.trim_matches('`')).collect();

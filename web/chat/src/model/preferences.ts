@@ -1,5 +1,5 @@
 // The user's notification preferences, applied to the notifications and the sound of an open page. The cluster applies
-// the same rules to push notifications (docs/push.md).
+// the same rules to push notifications (docs/features/push.md).
 
 import { PushLevel } from "@stentor/client";
 import type { PushPreferences, PushSettings, QuietHours } from "@stentor/client/api";

@@ -1,5 +1,5 @@
-//! The inboxes of bots (docs/bots.md, "Inbox"): queueing, reading, confirming and removal. Methods that take an app instead
-//! of claims check no token: they serve the node's own workers, and handlers that have checked theirs.
+//! The inboxes of bots (docs/features/bots.md, "Inbox"): queueing, reading, confirming and removal. Methods that take
+//! an app instead of claims check no token: they serve the node's own workers, and handlers that have checked theirs.
 
 mod actions;
 mod fill;
