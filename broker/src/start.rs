@@ -193,6 +193,7 @@ fn begin(
     node.run(crate::cluster::split::run(node.clone()));
     node.run(upkeep::checkpoints(node.clone()));
     node.run(upkeep::rounds(node.clone()));
+    node.run(crate::cluster::clock_watch::run(node.clone()));
     node.run(scrub::run(node.clone()));
     node.run(runner::poll(node.clone()));
     node.run(retention::run(node.clone()));

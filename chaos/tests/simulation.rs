@@ -6,6 +6,7 @@
 use std::{
     collections::BTreeSet,
     env,
+    ops::Range,
     sync::{
         Mutex,
         atomic::{AtomicU64, Ordering},
@@ -20,7 +21,7 @@ use stentor_chaos::{
 };
 use stentor_transport::sim::Death;
 
-const SEEDS: std::ops::Range<u64> = 0..60;
+const SEEDS: Range<u64> = 0..60;
 /// Runs are single-threaded; so many of them at a time.
 const THREADS: usize = 2;
 
@@ -46,8 +47,12 @@ fn parting(one: &Report, other: &Report) -> String {
     format!("they part at note {at}:\n    {}\n  and\n    {}", around(&one.lines), around(&other.lines))
 }
 
-fn range() -> std::ops::Range<u64> {
-    let Ok(given) = env::var("STENTOR_SEEDS") else { return SEEDS };
+/// The seeds that the environment names, or else these.
+fn seeds_or(default: Range<u64>) -> Range<u64> {
+    if let Ok(seed) = env::var("STENTOR_SEED") {
+        return seed.parse().unwrap()..seed.parse::<u64>().unwrap() + 1;
+    }
+    let Ok(given) = env::var("STENTOR_SEEDS") else { return default };
     let (from, to) = given.split_once("..").unwrap();
     from.parse().unwrap()..to.parse().unwrap()
 }
@@ -62,7 +67,7 @@ fn seeds_keep_every_promise_and_repeat_bit_for_bit() {
         println!("{report}");
         return assert!(wrong.is_none(), "{}", wrong.unwrap());
     }
-    let (seeds, next) = (range(), AtomicU64::new(range().start));
+    let (seeds, next) = (seeds_or(SEEDS), AtomicU64::new(seeds_or(SEEDS).start));
     let began = Instant::now();
     let totals = Mutex::new(Totals::default());
     let worker = || {
@@ -128,7 +133,7 @@ fn calls_keep_their_rules_and_take_every_step() {
     let workload = workload::Plan { operations: 1, ..workload::Plan::small(0) };
     let plan = Plan { calls: true, background: false, shards: 1, splits: 2, workload, ..Plan::default() };
     let mut steps = BTreeSet::new();
-    for seed in if env::var("STENTOR_SEEDS").is_ok() { range() } else { 0..6 } {
+    for seed in seeds_or(0..6) {
         let report = run(seed, &plan);
         assert!(report.violations.is_empty(), "{report}");
         steps.extend(report.call_steps);
@@ -147,7 +152,7 @@ fn commits_keep_their_order() {
     let workload = workload::Plan { operations: 1, ..workload::Plan::small(0) };
     let plan = Plan { commits: true, background: false, shards: 1, splits: 2, workload, ..Plan::default() };
     let mut steps = BTreeSet::new();
-    for seed in if env::var("STENTOR_SEEDS").is_ok() { range() } else { 0..3 } {
+    for seed in seeds_or(0..3) {
         let report = run(seed, &plan);
         assert!(report.violations.is_empty(), "{report}");
         steps.extend(report.call_steps);
@@ -171,7 +176,7 @@ fn devices_that_hardly_pause_keep_every_promise_while_slow_brokers_restart() {
     let schedule = Some(Schedule(slow.chain(restarts).collect()));
     let workload = workload::Plan { users: 6, operations: 600, pause: ms(5), ..workload::Plan::small(0) };
     let plan = Plan { schedule, workload, shards: 1, park_after: Duration::ZERO, background: false, ..Plan::default() };
-    for seed in 8..13 {
+    for seed in seeds_or(8..13) {
         let report = run(seed, &plan);
         assert!(report.violations.is_empty(), "{report}");
     }
@@ -182,7 +187,7 @@ fn devices_that_hardly_pause_keep_every_promise_while_slow_brokers_restart() {
 #[test]
 fn clusters_that_grow_and_replace_their_brokers_keep_every_promise() {
     let plan = Plan { brokers: 5, joining: 2, replace_after: Duration::from_secs(2), ..Plan::default() };
-    let seeds: Vec<u64> = env::var("STENTOR_SEED").map_or((0..24).collect(), |seed| vec![seed.parse().unwrap()]);
+    let seeds: Vec<u64> = seeds_or(0..24).collect();
     let wrong: Vec<String> = thread::scope(|scope| {
         let some = |part: usize| seeds.iter().copied().skip(part).step_by(THREADS).collect::<Vec<_>>();
         let judge = |seeds: Vec<u64>| seeds.into_iter().map(|seed| run(seed, &plan)).collect::<Vec<Report>>();

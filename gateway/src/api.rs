@@ -43,6 +43,10 @@ impl Cluster for Core {
         &self.host
     }
 
+    fn time_ms(&self) -> u64 {
+        self.cluster_clock.correct(self.wall_ms())
+    }
+
     fn gossip(&self) -> &Gossip {
         &self.gossip
     }

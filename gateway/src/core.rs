@@ -38,6 +38,7 @@ use tokio::{sync::watch, time::Instant};
 
 use crate::{
     capacity::WebSockets,
+    cluster_clock::ClusterClock,
     config::GatewayConfig,
     fanout::{Place, Slot, Topic},
     files::Files,
@@ -106,6 +107,7 @@ pub(crate) struct Core {
     /// What all nodes tell each other.
     pub(crate) gossip: Gossip,
     pub(crate) websockets: WebSockets,
+    pub(crate) cluster_clock: ClusterClock,
     pub(crate) cursor_clock: Mutex<CursorClock>,
     /// Of users whose cursors have moved here.
     pub(crate) receipts: Receipts,
@@ -162,6 +164,7 @@ impl Core {
             places: Sessions::default(),
             gossip,
             websockets: WebSockets::default(),
+            cluster_clock: ClusterClock::default(),
             cursor_clock: Mutex::default(),
             receipts: Receipts::default(),
             feed_hints: stentor_api::FeedHints::default(),
@@ -193,7 +196,7 @@ impl Core {
         self.started.elapsed().as_millis() as u64
     }
 
-    /// The wall clock, in ms since the Unix epoch: for tokens and for telling devices, never for order.
+    /// The wall clock, in ms since the Unix epoch: for tokens, never for order or deletion.
     pub(crate) fn wall_ms(&self) -> u64 {
         self.host.wall_ms()
     }

@@ -11,6 +11,7 @@ mod api;
 mod assets;
 mod callers;
 mod capacity;
+mod cluster_clock;
 pub mod config;
 mod consumer_groups;
 mod core;

@@ -139,6 +139,7 @@ async fn follow(
         gateway: core.config.name.clone(),
         cluster_id: core.cluster_id(),
         revoked_by_app: true,
+        with_time: true,
     };
     let mut client = BrokerClient::new(channel).max_decoding_message_size(limits::PEER_MESSAGE_BYTES);
     let late = |_| Status::deadline_exceeded("no placement in time");
@@ -147,7 +148,9 @@ async fn follow(
     let mut revoked = RevokedByApp::default();
     while let Some(message) = first.take() {
         *failures = 0;
-        if let Some(view) = revoked.complete(message)
+        if message.agreed_time_ms > 0 {
+            core.cluster_clock.set(message.agreed_time_ms);
+        } else if let Some(view) = revoked.complete(message)
             && told.send(view).await.is_err()
         {
             return Ok(());

@@ -1,75 +1,86 @@
-//! Tracks the other brokers' wall clocks from their heartbeats. Only the median is used, so one wrong clock has no
-//! effect.
+//! Tracks the other brokers' wall clocks from their heartbeats. `stentor_engine::cluster_time` decides what follows from them.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use parking_lot::Mutex;
-use stentor_engine::stamp::median;
-use stentor_proto::ids::BrokerId;
+use stentor_engine::cluster_time::{self, ClusterTime};
+use stentor_proto::ids::{BrokerId, StampMs};
 use tokio::time::Instant;
 
-/// Older words do not count.
-const FRESH: Duration = Duration::from_secs(2);
-/// Closer to the others than this a clock is right, in ms: their words were on their way for a moment.
-const RIGHT_WITHIN_MS: u64 = 1_000;
-/// How often a wrong clock is told at most.
-const TELL_EVERY: Duration = Duration::from_secs(60);
+/// Older readings do not count.
+const MAX_AGE: Duration = Duration::from_secs(2);
+/// A clock this close to the cluster's time is right, since readings arrive with a delay.
+pub(crate) const TOLERANCE_MS: u64 = 1_000;
 
-/// When a peer's clock stood where.
-type Heard = (u64, Instant);
+/// A wall clock at one moment.
+#[derive(Clone, Copy)]
+struct Reading {
+    wall_ms: u64,
+    at: Instant,
+}
 
-/// What each peer's clock said, and when.
+impl Reading {
+    fn advanced_to(self, now: Instant) -> u64 {
+        self.wall_ms.saturating_add(now.saturating_duration_since(self.at).as_millis() as u64)
+    }
+
+    fn if_fresh(self, now: Instant) -> Option<u64> {
+        (now.saturating_duration_since(self.at) <= MAX_AGE).then(|| self.advanced_to(now))
+    }
+}
+
 #[derive(Default)]
-pub(crate) struct Clocks {
-    peers: Mutex<BTreeMap<BrokerId, Heard>>,
-    /// When this broker's clock was last told to be wrong.
-    told: Mutex<Option<Instant>>,
+struct State {
+    peers: BTreeMap<BrokerId, Reading>,
+    agreed: Option<Reading>,
+    stored_ms: u64,
+    is_alone: bool,
 }
 
-/// Where a clock stands now, if its word is fresh.
-fn stands(&(wall_ms, at): &Heard, now: Instant) -> Option<u64> {
-    let age = now.saturating_duration_since(at);
-    (age <= FRESH).then(|| wall_ms.saturating_add(age.as_millis() as u64))
-}
+/// What this broker knows about the clocks of the cluster.
+#[derive(Default)]
+pub(crate) struct Clocks(Mutex<State>);
 
 impl Clocks {
-    /// A peer's clock came with its heartbeats.
+    /// Records a peer's clock.
     pub(crate) fn heard(&self, peer: BrokerId, wall_ms: u64, at: Instant) {
-        self.peers.lock().insert(peer, (wall_ms, at));
+        self.0.lock().peers.insert(peer, Reading { wall_ms, at });
     }
 
-    /// Where the fresh clocks of these peers stand at `now`.
+    /// Records the last stamp of a replica that has been opened.
+    pub(crate) fn note_stored(&self, stamp: StampMs) {
+        let mut state = self.0.lock();
+        state.stored_ms = state.stored_ms.max(stamp.0);
+    }
+
+    /// Records whether this is the cluster's only broker. Until then it counts as one of several.
+    pub(crate) fn set_alone(&self, is_alone: bool) {
+        self.0.lock().is_alone = is_alone;
+    }
+
+    /// The fresh clocks of these peers at `now`.
     pub(crate) fn of(&self, peers: impl Iterator<Item = BrokerId>, now: Instant) -> Vec<u64> {
-        let known = self.peers.lock();
-        peers.filter_map(|peer| stands(known.get(&peer)?, now)).collect()
+        let state = self.0.lock();
+        peers.filter_map(|peer| state.peers.get(&peer)?.if_fresh(now)).collect()
     }
 
-    /// The time to go by: that of this broker's own clock, or the median's where two others at least are far from it.
+    /// The cluster's time. An agreed time is remembered for the moments in which too few clocks are known.
+    pub(crate) fn time(&self, own_ms: u64, now: Instant) -> ClusterTime {
+        let mut state = self.0.lock();
+        let peers_ms: &Vec<u64> = &state.peers.values().filter_map(|reading| reading.if_fresh(now)).collect();
+        let remembered_ms = state.agreed.map(|reading| reading.advanced_to(now));
+        let (stored_ms, is_alone) = (state.stored_ms, state.is_alone);
+        let time = cluster_time::Clocks { own_ms, peers_ms, remembered_ms, stored_ms, is_alone }.time();
+        if time.is_agreed {
+            state.agreed = Some(Reading { wall_ms: time.now_ms, at: now });
+        }
+        time
+    }
+
+    /// The time for a new entry: the own clock, which runs evenly, unless it is wrong.
     pub(crate) fn wall_ms(&self, own_ms: u64, now: Instant) -> u64 {
-        let mut all: Vec<u64> = self.peers.lock().values().filter_map(|heard| stands(heard, now)).collect();
-        all.push(own_ms);
-        let wrong = |median: &u64| all.len() > 2 && median.abs_diff(own_ms) > RIGHT_WITHIN_MS;
-        median(&all).filter(wrong).unwrap_or(own_ms)
-    }
-
-    /// How far this broker's clock is ahead of the median of all, in ms; `None` with less than two others, where nobody knows
-    /// which one is right.
-    pub(crate) fn offset_ms(&self, own_ms: u64, now: Instant) -> Option<i64> {
-        let mut all: Vec<u64> = self.peers.lock().values().filter_map(|heard| stands(heard, now)).collect();
-        all.push(own_ms);
-        let median = median(&all).filter(|_| all.len() > 2)?;
-        Some(own_ms.wrapping_sub(median) as i64)
-    }
-
-    /// Where this broker's clock should stand, if that must be told now: it is wrong, and nobody was told lately.
-    pub(crate) fn should_tell(&self, own_ms: u64, now: Instant) -> Option<u64> {
-        let right_ms = self.wall_ms(own_ms, now);
-        let mut told = self.told.lock();
-        let due = right_ms != own_ms && told.is_none_or(|at| now.saturating_duration_since(at) >= TELL_EVERY);
-        due.then(|| {
-            *told = Some(now);
-            right_ms
-        })
+        let now_ms = self.time(own_ms, now).now_ms;
+        if now_ms.abs_diff(own_ms) > TOLERANCE_MS { now_ms } else { own_ms }
     }
 }
 
@@ -90,26 +101,14 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_far_from_two_others_is_not_gone_by_and_told_once_a_minute() {
+    fn a_wrong_clock_is_not_used_even_after_the_others_fall_silent() {
         let (clocks, start) = (Clocks::default(), Instant::now());
         clocks.heard(BrokerId(2), 500_000, start);
-        assert_eq!(clocks.wall_ms(9_000_000, start), 9_000_000, "one against one: nobody knows");
-        assert_eq!(clocks.offset_ms(9_000_000, start), None);
         clocks.heard(BrokerId(3), 500_010, start);
-        assert_eq!(clocks.wall_ms(9_000_000, start), 500_010);
         assert_eq!(clocks.wall_ms(5, start), 500_000);
-        assert_eq!([500_110, 5].map(|own_ms| clocks.offset_ms(own_ms, start)), [Some(100), Some(-499_995)]);
         assert_eq!(clocks.wall_ms(500_900, start), 500_900, "close enough");
-        let tell = |own_ms, after_s| {
-            let now = start + Duration::from_secs(after_s);
-            clocks.heard(BrokerId(2), 500_000, now);
-            clocks.heard(BrokerId(3), 500_000, now);
-            clocks.should_tell(own_ms, now)
-        };
-        assert_eq!(tell(500_000, 1), None);
-        assert_eq!(
-            [tell(9_000_000, 2), tell(9_000_000, 61), tell(9_000_000, 62)],
-            [Some(500_000), None, Some(500_000)]
-        );
+        assert_eq!(clocks.wall_ms(9_000_000, start), 500_010);
+        let expected = ClusterTime { now_ms: 560_010, reached_ms: 0, is_agreed: false };
+        assert_eq!(clocks.time(9_060_000, start + Duration::from_secs(60)), expected);
     }
 }

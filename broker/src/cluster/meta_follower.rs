@@ -179,6 +179,7 @@ pub(crate) async fn follow(node: Arc<Node>, reader: ShardReader, own: ReplicaId)
             Ok(Some(mut view)) => {
                 view.brokers.iter_mut().for_each(|broker| relocate(broker, &node.config));
                 node.levels.heard(view.level);
+                node.clocks.set_alone(view.brokers.len() == 1);
                 node.links.fence(&view.fences().to_proto());
                 node.gossip.hear_keys(&view.gossip_keys);
                 node.hook.traces.iter().for_each(|traces| traces.of_cluster(&view.cluster_id));

@@ -2,6 +2,7 @@
 
 pub(crate) mod app_keys;
 pub(crate) mod ask;
+pub(crate) mod clock_watch;
 pub(crate) mod enrol;
 pub(crate) mod gossip_key;
 pub(crate) mod hand_over;

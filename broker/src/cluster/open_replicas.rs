@@ -107,6 +107,7 @@ async fn start(
     );
     node.spawn(batching);
     let reader = parts.reader;
+    node.clocks.note_stored(reader.last_stamp());
     let hosted = Arc::new(HostedShard {
         shard,
         own,

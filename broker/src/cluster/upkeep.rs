@@ -10,7 +10,6 @@ use std::{
 use openraft::async_runtime::WatchReceiver;
 use stentor_proto::ids::ShardId;
 use stentor_raft_store::{Store, types::RaftLogId};
-use tokio::time::Instant;
 
 use super::{
     log_retention::{self, Lag, LogRetention},
@@ -57,7 +56,6 @@ pub(crate) async fn rounds(node: Arc<Node>) {
         if node.store.has_lost_a_thread() {
             return node.fail("a thread of the store has panicked");
         }
-        tell_of_clock(&node);
         if round.is_multiple_of(NAMES_ROUNDS) {
             expire_names(&node);
         }
@@ -95,20 +93,6 @@ fn expire_names(node: &Node) {
         if let Ok(mut names) = hosted.names.try_lock() {
             names.expire();
         }
-    }
-}
-
-/// Nothing goes by a wrong clock as long as two others are there, but tokens are held against it.
-fn tell_of_clock(node: &Node) {
-    let own_ms = node.host.wall_ms();
-    if let Some(others_ms) = node.clocks.should_tell(own_ms, Instant::now()) {
-        let (off_ms, which) = (own_ms.abs_diff(others_ms), if own_ms > others_ms { "ahead of" } else { "behind" });
-        tracing::warn!(
-            event = "clock_off",
-            broker = %node.broker,
-            off_ms,
-            "this broker's clock is {which} those of the others"
-        );
     }
 }
 

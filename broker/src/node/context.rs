@@ -108,11 +108,14 @@ pub(crate) struct Outgoing {
 }
 
 impl Node {
-    /// The time by the median of the brokers' clocks; by this one's where less than three are known.
+    /// The cluster's time. Whatever deletes data or fires a timer must use its `reached_ms`.
+    pub(crate) fn time(&self) -> stentor_engine::cluster_time::ClusterTime {
+        self.clocks.time(self.host.wall_ms(), Instant::now())
+    }
+
+    /// The best estimate of the time.
     pub(crate) fn wall_ms(&self) -> u64 {
-        let own_ms = self.host.wall_ms();
-        let ahead_ms = self.clocks.offset_ms(own_ms, Instant::now()).unwrap_or_default();
-        own_ms.saturating_add_signed(ahead_ms.saturating_neg())
+        self.time().now_ms
     }
 
     pub(crate) fn new(parts: NodeParts, media_servers: MediaServers) -> Arc<Self> {

@@ -184,6 +184,7 @@ impl MetaView {
             revoked: Some(Revoked { tokens: self.revoked.clone(), ..Revoked::default() }),
             safeguards: Some(self.safeguards),
             instance: if self.restoring == 0 { self.instance } else { 0 },
+            agreed_time_ms: 0,
         }
     }
 }

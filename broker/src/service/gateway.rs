@@ -54,6 +54,9 @@ type Outgoing<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 /// Changes of leaders are told together.
 const LEADERS_SETTLE: Duration = Duration::from_millis(100);
+/// How often a gateway gets the cluster's time, and how often agreement is checked while there is none.
+const TIME_INTERVAL: Duration = Duration::from_secs(10);
+const TIME_RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// The service of the peer port.
 pub(crate) struct GatewayService {
@@ -68,7 +71,8 @@ impl Broker for GatewayService {
         &self,
         request: Request<WatchPlacementRequest>,
     ) -> Result<Response<Self::WatchPlacementStream>, Status> {
-        let WatchPlacementRequest { cluster_id, revoked_by_app, .. } = request.into_inner();
+        let WatchPlacementRequest { cluster_id, revoked_by_app, with_time, .. } = request.into_inner();
+        let times = futures_util::stream::iter(with_time.then(|| agreed_times(self.node.clone(), cluster_id.clone())));
         let start = (self.node.clone(), cluster_id, None::<PlacementView>);
         let views = futures_util::stream::unfold(start, move |(node, cluster_id, last)| async move {
             let view = next_placement(&node, last.as_ref()).await?;
@@ -79,7 +83,7 @@ impl Broker for GatewayService {
             };
             Some((futures_util::stream::iter(messages), (node, cluster_id, Some(view))))
         });
-        Ok(Response::new(Box::pin(views.flatten())))
+        Ok(Response::new(Box::pin(futures_util::stream::select(times.flatten(), views.flatten()))))
     }
 
     async fn record_sign_out(
@@ -123,6 +127,27 @@ impl Broker for GatewayService {
         }
         Ok(Response::new(FetchKeysResponse {}))
     }
+}
+
+/// The cluster's time for a gateway, whenever the clocks agree on it. The stream ends when the broker stops.
+fn agreed_times(node: Arc<Node>, cluster_id: String) -> Outgoing<PlacementView> {
+    let stopped = node.stop.clone().cancelled_owned();
+    let times =
+        futures_util::stream::unfold((node, cluster_id, Duration::ZERO), |(node, cluster_id, mut delay)| async move {
+            loop {
+                if !delay.is_zero() {
+                    tokio::time::sleep(delay).await;
+                }
+                let is_ours =
+                    node.meta.view().is_some_and(|view| cluster_id.is_empty() || cluster_id == view.cluster_id);
+                if let Some(time) = Some(node.time()).filter(|time| is_ours && time.is_agreed) {
+                    let message = PlacementView { agreed_time_ms: time.now_ms, ..PlacementView::default() };
+                    return Some((Ok(message), (node, cluster_id, TIME_INTERVAL)));
+                }
+                delay = TIME_RETRY_DELAY;
+            }
+        });
+    Box::pin(times.take_until(stopped))
 }
 
 /// The next placement that differs from the last one told; `None` when the broker stops.

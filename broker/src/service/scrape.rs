@@ -5,7 +5,6 @@ use std::{fmt, sync::Arc};
 use stentor_engine::{limits, task::TaskKind};
 use stentor_raft_store::Stats;
 use stentor_telemetry::Figures;
-use tokio::time::Instant;
 
 use crate::{cluster::scrub, node::Node};
 
@@ -34,13 +33,16 @@ fn figures(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
     }
     let help = "Brokers of the cluster that have not answered this one for 3 s.";
     out.gauge("stentor_broker_unreachable_brokers", help, node.health.lock().lost_brokers() as u64)?;
-    match node.clocks.offset_ms(node.host.wall_ms(), Instant::now()) {
-        Some(offset_ms) => {
-            let help = "How far this broker's clock is ahead of the median of all.";
-            out.gauge("stentor_broker_clock_offset_seconds", help, offset_ms as f64 / 1e3)
-        }
-        None => Ok(()),
-    }
+    let (own_ms, time) = (node.host.wall_ms(), node.time());
+    let help = "How far this broker's clock is ahead of the cluster's time.";
+    out.gauge(
+        "stentor_broker_clock_offset_seconds",
+        help,
+        own_ms.wrapping_sub(time.now_ms).cast_signed() as f64 / 1e3,
+    )?;
+    let help =
+        "1 while no two brokers' clocks agree. Retention and timers then wait for the earlier clock, or for any.";
+    out.gauge("stentor_broker_deletions_waiting", help, u64::from(!time.is_agreed))
 }
 
 fn store(stats: &Stats, out: &mut Figures<'_>) -> fmt::Result {

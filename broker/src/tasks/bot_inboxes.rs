@@ -35,7 +35,8 @@ pub(super) async fn expire(node: &Node, hosted: &HostedShard) {
 }
 
 async fn expire_one(node: &Node, hosted: &HostedShard, app: &AppId, bot: &UserId) -> Result<(), NotRead> {
-    let (entity, cutoff_ms) = (Entity::user(app.as_str(), bot.as_str()), node.wall_ms().saturating_sub(KEPT_MS));
+    let (entity, cutoff_ms) =
+        (Entity::user(app.as_str(), bot.as_str()), node.time().reached_ms.saturating_sub(KEPT_MS));
     let (prefix, mut after) = (entity.key(Kind::BotUpdate, &[]), None);
     while hosted.ready() && hosted.has(app.as_str(), bot.as_str()) {
         let rows = hosted.reader.scan(prefix.as_bytes(), after.as_ref(), PAGE).await?;

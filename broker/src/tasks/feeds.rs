@@ -52,7 +52,8 @@ async fn shard(node: &Node, hosted: Arc<HostedShard>) {
         }
     }
     // The cutoff moves in steps, so that a parked shard is seldom woken.
-    let cutoff_ms = cutoff_ms([node.config.store.feed_retention_ms, 0], node.wall_ms()).unwrap_or_default().max(1);
+    let cutoff_ms =
+        cutoff_ms([node.config.store.feed_retention_ms, 0], node.time().reached_ms).unwrap_or_default().max(1);
     let due: Vec<AppId> = {
         let surveys = feeds.surveys.lock();
         let due = surveys.apps.iter().filter(|(_, survey)| survey.oldest_ms.is_some_and(|ms| ms < cutoff_ms));

@@ -24,7 +24,9 @@ pub(super) async fn expire(node: &Node, hosted: &HostedShard) {
     ledgers.retain(|(app, ledger, _)| hosted.slots().contains(&Slot::of(app, ledger.id()).0));
     for (app, ledger, retention_ms) in ledgers {
         let Ok(app) = AppId::new(app) else { continue };
-        if let Err(why) = expire_one(node, hosted, (&app, ledger), node.wall_ms().saturating_sub(retention_ms)).await {
+        if let Err(why) =
+            expire_one(node, hosted, (&app, ledger), node.time().reached_ms.saturating_sub(retention_ms)).await
+        {
             tracing::warn!(event = "expiry_failed", shard = %hosted.shard, ?why, "old records stay until the next round");
         }
     }

@@ -45,7 +45,7 @@ pub(crate) async fn run(node: Arc<Node>) {
 /// Visits only the conversations that the store's index reports as due.
 async fn shard(node: &Node, hosted: &HostedShard) {
     let Some(meta) = node.meta.view() else { return };
-    let mut expiring = hosted.reader.expiring(&meta.retentions, node.wall_ms());
+    let mut expiring = hosted.reader.expiring(&meta.retentions, node.time().reached_ms);
     while hosted.ready() {
         let heads = match expiring.next_page().await {
             Ok(Some(heads)) => heads,
@@ -86,7 +86,7 @@ async fn step(node: &Node, hosted: &HostedShard, head: &RowKey) -> Result<bool, 
         [_, Some(Row::Details(row))] => row.details.as_ref().map_or(0, |details| details.retention_ms()),
         _ => 0,
     };
-    let cutoff_ms = cutoff_ms([meta.retention_ms(parts.app), own_ms], node.wall_ms());
+    let cutoff_ms = cutoff_ms([meta.retention_ms(parts.app), own_ms], node.time().reached_ms);
     let (Some(cutoff_ms), Some((from, to))) = (cutoff_ms, view.visible(Seq(0)).next()) else { return Ok(false) };
     let old = async |max_bytes| {
         let events = hosted.reader.stored_events(&entity, from, to, max_bytes).await?;

@@ -20,7 +20,7 @@ pub(super) async fn run(batch: &Batch<'_>) -> Option<()> {
 async fn fire(batch: &Batch<'_>, conversation: &ConversationId, task: &Task, row: Option<Row>) -> Option<()> {
     let Some(Row::CallTimer(timer)) = row else { return None };
     if !timer.room.is_empty() && !delete_room(batch, &timer.room).await {
-        if batch.node.wall_ms() < task.due_ms.saturating_add(DELETE_FOR_MS) {
+        if batch.node.time().reached_ms < task.due_ms.saturating_add(DELETE_FOR_MS) {
             return None;
         }
         tracing::warn!(event = "livekit_room_left", room = timer.room, "a room was not deleted for an hour; giving up");

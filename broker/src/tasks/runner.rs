@@ -6,6 +6,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 use rand::Rng;
 use stentor_engine::{
+    cluster_time::ClusterTime,
     key::Parts,
     limits,
     session::client::Draws,
@@ -26,9 +27,9 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) async fn poll(node: Arc<Node>) {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
-        let now_ms = node.wall_ms();
+        let reached_ms = node.time().reached_ms;
         for hosted in node.replicas.all().iter() {
-            let is_due = |kind| hosted.reader.next_task_ms(kind).is_some_and(|due_ms| due_ms <= now_ms);
+            let is_due = |kind| hosted.reader.next_task_ms(kind).is_some_and(|due_ms| due_ms <= reached_ms);
             if hosted.ready() && TaskKind::ALL.into_iter().any(is_due) {
                 hosted.effects.tasks.notify_one();
             }
@@ -55,10 +56,10 @@ async fn lead(node: &Node, hosted: &HostedShard) {
     let mut windows = TaskKind::ALL.map(|kind| Window::new(limits::TASK_WINDOW, kind.declaration().backoff));
     let (mut running, mut draws) = (FuturesUnordered::new(), Draws::new(node.host.rng().random()));
     loop {
-        let now_ms = node.wall_ms();
+        let ClusterTime { now_ms, reached_ms, .. } = node.time();
         for (kind, window) in TaskKind::ALL.into_iter().zip(&mut windows) {
             // A read fails only if the replica or the broker is stopping.
-            let mut pending = candidates(&hosted.reader, kind, window, now_ms).await.unwrap_or_default();
+            let mut pending = candidates(&hosted.reader, kind, window, reached_ms).await.unwrap_or_default();
             // Checked after the read: a restore begins before its first row is written. `poll` wakes the runner later.
             if node.meta.is_restoring() {
                 pending.clear();
@@ -88,16 +89,17 @@ async fn candidates(
     reader: &ShardReader,
     kind: TaskKind,
     window: &Window,
-    now_ms: u64,
+    reached_ms: u64,
 ) -> Result<BTreeSet<Task>, ReadError> {
     let (limit, cursor) = window.page();
-    let mut pending = reader.due_tasks(kind, cursor, now_ms, limit).await?;
+    let mut pending = reader.due_tasks(kind, cursor, reached_ms, limit).await?;
     if cursor.is_some() {
         // At least one, which keeps the age of the oldest task current.
-        pending.extend(reader.due_tasks(kind, None, now_ms, (limit - pending.len()).max(1)).await?);
+        pending.extend(reader.due_tasks(kind, None, reached_ms, (limit - pending.len()).max(1)).await?);
     }
     let rows = reader.rows(window.waiting().map(|task| task.key.clone()).collect()).await?;
-    let retried = window.waiting().zip(rows).filter(|(_, row)| kind.is_pending(row.as_ref()));
+    let retried =
+        window.waiting().zip(rows).filter(|(task, row)| task.due_ms <= reached_ms && kind.is_pending(row.as_ref()));
     pending.extend(retried.map(|(task, _)| task.clone()));
     let slots = reader.slots();
     pending.retain(|task| Parts::of(task.key.as_bytes()).is_none_or(|parts| slots.contains(&parts.area)));

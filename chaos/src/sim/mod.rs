@@ -11,6 +11,8 @@ mod nemesis;
 mod rtc;
 mod run;
 mod splits;
+#[cfg(test)]
+mod wrong_clock_tests;
 
 pub use cluster::Cluster;
 pub use nemesis::{Fault, Schedule, Side, Step};

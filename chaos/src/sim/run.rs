@@ -208,6 +208,11 @@ impl fmt::Display for Report {
 
 /// Runs a seed on this thread, which must not be inside a runtime.
 pub fn run(seed: u64, plan: &Plan) -> Report {
+    simulate(seed, scenario(seed, plan))
+}
+
+/// Runs a future with simulated time and seeded randomness.
+pub(super) fn simulate<T>(seed: u64, scenario: impl Future<Output = T>) -> T {
     stentor_raft_store::runtime::seed_thread(seed);
     let runtime = Builder::new_current_thread()
         .enable_time()
@@ -215,10 +220,7 @@ pub fn run(seed: u64, plan: &Plan) -> Report {
         .rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()))
         .build()
         .unwrap_or_else(|error| unreachable!("a runtime without IO: {error}"));
-    let report = runtime.block_on(scenario(seed, plan));
-    // Tasks of the last lives end here; nothing of them outlives the run.
-    drop(runtime);
-    report
+    runtime.block_on(scenario)
 }
 
 async fn scenario(seed: u64, plan: &Plan) -> Report {

@@ -1,6 +1,7 @@
 //! `stentor admin backup` and `restore`: runs `stentor-backup` against a cluster and prints the results.
 
 pub(crate) mod args;
+mod clock;
 pub(super) mod cluster;
 mod create;
 mod erase;

@@ -27,6 +27,23 @@ fn create(cluster: &Cluster, place: &str) -> serde_json::Value {
 }
 
 #[test]
+fn a_machine_with_a_wrong_clock_backs_up_in_order_and_prunes_nothing() {
+    let (cluster, folder, machine) = (Cluster::start(), tempfile::tempdir().unwrap(), crate::doctor::Machine::new());
+    let (place, dir) = (folder.path().to_str().unwrap(), cluster.dir.path().to_str().unwrap());
+    chat(&cluster, 1);
+    let first = create(&cluster, place);
+    let args = ["admin", "backup", "create", place, "--keep", "1", "--json", "--dir", dir];
+    // The token is valid for a few minutes from the machine's time, so it must be made beforehand.
+    let token = cluster.run(&["token", "--user", "operator", "--admin"], b"").well().stdout;
+    let wrong = machine.run(&[&args[..], &["--token", token.trim()]].concat(), ("AHEAD_S", "3456000")).well();
+    let wrong = wrong.rows().remove(0);
+    assert_eq!((&wrong["pruning_waits"], &wrong["removed"]), (&json!(true), &json!([])), "{wrong}");
+    let right = run(&args, b"").well().rows().remove(0);
+    assert_eq!(right["removed"], json!([wrong["backup"], first["backup"]]), "{right}");
+    assert!(wrong["backup"].as_str() < right["backup"].as_str(), "{wrong} {right}");
+}
+
+#[test]
 fn a_backup_comes_back_in_another_cluster_and_conversations_go_on() {
     let (before, folder) = (Cluster::start(), tempfile::tempdir().unwrap());
     let place = folder.path().to_str().unwrap();

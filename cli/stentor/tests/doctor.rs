@@ -31,13 +31,13 @@ int clock_gettime(clockid_t clock, struct timespec *at) {
 }
 "#;
 
-struct Machine {
+pub(crate) struct Machine {
     folder: TempDir,
     faults: PathBuf,
 }
 
 impl Machine {
-    fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let (source, faults) = (folder.path().join("faults.c"), folder.path().join("faults.so"));
         fs::write(&source, FAULTS).unwrap();
@@ -46,9 +46,12 @@ impl Machine {
         Self { folder, faults }
     }
 
+    pub(crate) fn run(&self, args: &[&str], fault: (&str, &str)) -> Ended {
+        Ended::new(stentor(args).env("LD_PRELOAD", &self.faults).env(fault.0, fault.1).output().unwrap())
+    }
+
     fn doctor(&self, args: &[&str], fault: (&str, &str)) -> Vec<Value> {
-        let mut command = stentor(&[&["doctor", "--json"], args].concat());
-        Ended::new(command.env("LD_PRELOAD", &self.faults).env(fault.0, fault.1).output().unwrap()).rows()
+        self.run(&[&["doctor", "--json"], args].concat(), fault).rows()
     }
 }
 

@@ -33,6 +33,9 @@ pub trait Cluster: Send + Sync + 'static {
     /// The machine: its clock and its randomness.
     fn host(&self) -> &Host;
 
+    /// The best estimate of the cluster's time, for deadlines that a wrong clock must not cut short.
+    fn time_ms(&self) -> u64;
+
     /// What all nodes tell each other.
     fn gossip(&self) -> &Gossip;
 

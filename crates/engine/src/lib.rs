@@ -21,6 +21,7 @@ cfg_if::cfg_if! {
         pub mod avatar;
         pub mod batch;
         pub mod bot;
+        pub mod cluster_time;
         pub mod command;
         pub mod consumer_groups;
         pub mod conversation;

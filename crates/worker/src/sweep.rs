@@ -20,6 +20,9 @@ pub trait Rows: Sync {
     /// unknown, and during a restore.
     fn instance(&self) -> Option<String>;
 
+    /// Whether the brokers' clocks agree with this node's.
+    fn clocks_agree(&self) -> bool;
+
     /// The ids that have a row, by a linearizable read.
     fn existing(
         &self,
@@ -52,6 +55,9 @@ pub enum SweepError {
     /// The cluster is being restored, or its shards do not respond.
     #[error("the cluster is unavailable or being restored")]
     NotReady,
+    /// This node's clock dates the marks in a folder, and decides their age.
+    #[error("the sweep waits until this node's clock and the brokers' clocks agree")]
+    ClocksDisagree,
     /// The store belongs to this other cluster.
     #[error("the store belongs to the cluster {0:?}")]
     Foreign(String),
@@ -83,6 +89,10 @@ impl Sweeper {
     /// See [`SweepError`].
     pub async fn pass(&self, rows: &impl Rows, now: SystemTime, swept: &mut Swept) -> Result<(), SweepError> {
         let instance = rows.instance().ok_or(SweepError::NotReady)?;
+        // The clock that gave `now` may be corrected before the first batch.
+        if !rows.clocks_agree() {
+            return Err(SweepError::ClocksDisagree);
+        }
         let owner = self.store.claim(&instance, self.take_over_from.as_deref()).await?;
         if owner != instance {
             return Err(SweepError::Foreign(owner));
@@ -131,6 +141,9 @@ impl<R: Rows> Pass<'_, R> {
         // After the read, since a restore may have begun during the pass.
         if self.rows.instance().as_ref() != Some(&self.instance) || self.failures >= MAX_FAILURES {
             return Err(SweepError::NotReady);
+        }
+        if !self.rows.clocks_agree() {
+            return Err(SweepError::ClocksDisagree);
         }
         for (file, id) in batch.iter().zip(&ids) {
             match existing.as_ref().map(|existing| existing.contains(id)) {
@@ -184,11 +197,16 @@ mod tests {
     struct Cluster {
         instance: Option<&'static str>,
         rows: Vec<u32>,
+        clocks_agree: bool,
     }
 
     impl Rows for Cluster {
         fn instance(&self) -> Option<String> {
             self.instance.map(str::to_owned)
+        }
+
+        fn clocks_agree(&self) -> bool {
+            self.clocks_agree
         }
 
         async fn existing(&self, _: &AppId, conversation: &str, ids: &[String]) -> Result<Vec<String>, Refusal> {
@@ -217,7 +235,7 @@ mod tests {
         rows: &[u32],
         days: u32,
     ) -> Result<[u64; 4], SweepError> {
-        let (cluster, mut swept) = (Cluster { instance, rows: rows.to_vec() }, Swept::default());
+        let (cluster, mut swept) = (Cluster { instance, rows: rows.to_vec(), clocks_agree: true }, Swept::default());
         sweeper.pass(&cluster, SystemTime::now() + days * DAY, &mut swept).await?;
         assert_eq!(sweeper.store.list().count().await as u64, swept.files);
         Ok([swept.files, swept.unused, swept.skipped, swept.removed])
@@ -230,6 +248,16 @@ mod tests {
         assert_eq!(pass(&sweeper, Some("a"), &[1], 6).await, Ok([4, 2, 1, 0]));
         assert_eq!(pass(&sweeper, Some("a"), &[1, 2], 8).await, Ok([3, 0, 1, 1]), "the row of 2 is back");
         assert_eq!(pass(&sweeper, Some("a"), &[1], 8).await, Ok([3, 1, 1, 0]), "its time begins again");
+    }
+
+    #[tokio::test]
+    async fn a_wrong_clock_neither_marks_nor_removes() {
+        let (_folder, sweeper) = sweeper(&[("tea", 1), ("tea", 2)]).await;
+        assert_eq!(pass(&sweeper, Some("a"), &[2], 0).await, Ok([2, 1, 0, 0]));
+        let cluster = Cluster { instance: Some("a"), rows: Vec::new(), clocks_agree: false };
+        let ended = sweeper.pass(&cluster, SystemTime::now() + 40 * DAY, &mut Swept::default()).await;
+        assert_eq!(ended, Err(SweepError::ClocksDisagree));
+        assert_eq!(pass(&sweeper, Some("a"), &[], 8).await, Ok([1, 1, 0, 1]), "1 was still there, and 2 had no mark");
     }
 
     #[tokio::test]

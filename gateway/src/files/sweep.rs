@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration, time::SystemTime};
 
 use stentor_api::Handlers;
-use stentor_engine::health::NEWS;
+use stentor_engine::{cluster_time::MAX_SKEW_MS, health::NEWS};
 use stentor_proto::{ids::AppId, v1::Refusal};
 use stentor_worker::sweep::{Rows, SweepError, Sweeper, Swept};
 use tokio::time::{Instant, sleep};
@@ -23,6 +23,10 @@ struct Cluster {
 impl Rows for Cluster {
     fn instance(&self) -> Option<String> {
         self.core.instance()
+    }
+
+    fn clocks_agree(&self) -> bool {
+        self.core.cluster_clock.agreed_ms().is_some_and(|ms| ms.abs_diff(self.core.wall_ms()) <= MAX_SKEW_MS)
     }
 
     async fn existing(&self, app: &AppId, conversation: &str, ids: &[String]) -> Result<Vec<String>, Refusal> {
@@ -79,6 +83,7 @@ fn log(outcome: &Result<(), SweepError>, &Swept { files, unused, skipped, remove
             owner = owner.as_str(),
             "no file is removed: the store is another cluster's; if that one is gone, name it in `files.take_over_from`"
         ),
+        Err(error @ SweepError::ClocksDisagree) => tracing::warn!(event = "deletions_wait", "{error}"),
         Err(error) => tracing::warn!(event = "file_sweep_failed", %error, removed, "the sweep ended early"),
     }
 }

@@ -189,7 +189,8 @@ fn welcome(core: &Core, who: &Who, greeting: &Greeting, session_no: SessionNo) -
         max_body_bytes: own.max_body_bytes as u32,
         max_in_flight: limits::SESSION_SENDS_IN_FLIGHT as u32,
         max_run_sends: limits::RUN_SENDS as u32,
-        server_ms: core.wall_ms(),
+        // Devices erase expired messages by this time, and an encrypted one has no other readable copy.
+        server_ms: core.cluster_clock.correct(core.wall_ms()),
         gateway: core.config.name.clone(),
         gateways: core.other_gateways(),
         addressed_signals: true,

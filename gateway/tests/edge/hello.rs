@@ -24,6 +24,23 @@ async fn a_device_is_welcomed_and_pinged() {
 }
 
 #[tokio::test]
+async fn a_welcome_has_the_brokers_time_if_the_gateways_clock_is_wrong() {
+    const BROKERS_MS: u64 = 1_500_000_000_000;
+    let cluster = Cluster::start().await;
+    cluster.world.send_time(BROKERS_MS);
+    let corrected = async {
+        loop {
+            let mut device = cluster.connect().await;
+            device.hello(cluster.token("ann", "phone"), [7; 16]).await;
+            if device.welcome().await.server_ms.abs_diff(BROKERS_MS) < 60_000 {
+                return;
+            }
+        }
+    };
+    tokio::time::timeout(PATIENCE, Box::pin(corrected)).await.unwrap();
+}
+
+#[tokio::test]
 async fn bad_tokens_are_refused_with_their_reason() {
     let cluster = Cluster::start().await;
     let (foreign, _) = stentor_transport::token::generate_key().unwrap();

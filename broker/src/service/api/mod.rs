@@ -90,6 +90,10 @@ impl Cluster for Api {
         &self.node.host
     }
 
+    fn time_ms(&self) -> u64 {
+        self.node.wall_ms()
+    }
+
     fn gossip(&self) -> &Gossip {
         &self.node.gossip
     }

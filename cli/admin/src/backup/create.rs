@@ -4,16 +4,21 @@ use serde_json::json;
 use stentor_backup::{About, Options, Place, Pruned};
 use stentor_cli_core::{context, failure::Failure, output::Output, unix_time};
 
-use super::{about, announce, args::CreateArgs, cluster::Cluster, failed, files, open, partial, sentence, size};
+use super::{about, announce, args::CreateArgs, clock, cluster::Cluster, failed, files, open, partial, sentence, size};
 
 pub(super) async fn run(args: &CreateArgs, output: Output) -> Result<(), Failure> {
     let place = open(&args.url, &args.key)?.dry_run(args.dry_run);
     let cluster = Cluster::connect(&context::admin(&args.context)?).await?;
+    let status = crate::ask(cluster.api()).await?;
     // Before the settings are read: a backup has everything that was acknowledged by this time.
-    let now_ms = unix_time().as_millis() as u64;
+    let clock::Time { now_ms, is_confirmed } = clock::check(unix_time().as_millis() as u64, &status);
+    let keep = args.keep.filter(|_| is_confirmed);
+    if keep != args.keep {
+        output.notice("this machine's clock is more than 5 minutes from the brokers': pruning waits until they agree");
+    }
     let known = About { file_store: args.store.open(&args.context)?, ..cluster.about(output).await? };
     if args.dry_run {
-        return preview(&place, &known, args, output).await;
+        return preview(&place, &known, (args.partial, keep), output).await;
     }
     let has_lineage = known.lineage.is_some();
     let line = output.spinner();
@@ -34,7 +39,7 @@ pub(super) async fn run(args: &CreateArgs, output: Output) -> Result<(), Failure
     }
     files::report_backup(&created, args.store.without_files, output)?;
     let mut pruned = Pruned::default();
-    if let (Some(keep), Some(lineage)) = (args.keep, manifest.lineage) {
+    if let (Some(keep), Some(lineage)) = (keep, manifest.lineage) {
         let current = cluster.state(&crate::ask(cluster.api()).await?).await?.lineage;
         if has_lineage && current != Some(lineage) {
             return Err(Failure::failed(
@@ -51,16 +56,22 @@ pub(super) async fn run(args: &CreateArgs, output: Output) -> Result<(), Failure
     value["stored_bytes"] = created.stored_bytes.into();
     value["file_bytes"] = created.files.iter().flatten().map(|copied| copied.bytes).sum::<u64>().into();
     value["read_bytes"] = created.read_bytes.into();
+    value["pruning_waits"] = (keep != args.keep).into();
     value["removed"] = pruned.removed.into();
     output.result(&value, &format!("{}; {} were stored for it", sentence(manifest), size(created.stored_bytes)))
 }
 
-async fn preview(place: &Place, known: &About, args: &CreateArgs, output: Output) -> Result<(), Failure> {
+async fn preview(
+    place: &Place,
+    known: &About,
+    (is_partial, keep): (bool, Option<u32>),
+    output: Output,
+) -> Result<(), Failure> {
     let apps: Vec<_> = known.apps.iter().map(|app| app.app.as_str()).collect();
     output.news(&format!("apps: {}", apps.join(", ")));
-    let missing = if args.partial { &known.leaderless[..] } else { &[] };
+    let missing = if is_partial { &known.leaderless[..] } else { &[] };
     let mut pruned = Pruned::default();
-    if let Some(keep) = args.keep {
+    if let Some(keep) = keep {
         let lineage = stentor_backup::lineage(place, known).await.map_err(failed)?;
         pruned = stentor_backup::prune(place, lineage, ("", missing), keep as usize).await.map_err(failed)?;
         warn(&pruned, output);

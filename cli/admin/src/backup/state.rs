@@ -42,6 +42,8 @@ pub(super) struct State {
     pub(super) is_complete: bool,
     /// The names of the safeguards that are on.
     pub(super) safeguards: Vec<String>,
+    /// The time by which a backup's revocations and suspensions have expired.
+    now_ms: u64,
 }
 
 impl State {
@@ -56,7 +58,7 @@ impl State {
 
     /// The settings of a backup that the cluster lacks.
     pub(super) fn lacks(&self, backup: &Manifest) -> Vec<App> {
-        let (now_ms, none) = (unix_time().as_millis() as u64, AppSettings::default());
+        let (now_ms, none) = (self.now_ms, AppSettings::default());
         let lacking = backup.apps.iter().map(|app| {
             let (known, mut app) = (self.app(&app.app).unwrap_or(&none), app.clone());
             app.keys.retain(|key| !known.keys.iter().any(|known| is_same_key(known, key)));
@@ -202,14 +204,14 @@ impl Cluster {
         let meta = status.shards.iter().filter(|shard| shard.shard == META_SHARD.0);
         let mut replicas: Vec<_> = meta.flat_map(|shard| &shard.replicas).collect();
         replicas.sort_by_key(|replica| std::cmp::Reverse(replica.applied_index));
-        let mut failure = None;
+        let (mut failure, now_ms) = (None, super::clock::check(unix_time().as_millis() as u64, status).now_ms);
         for replica in replicas {
             match self.state_of(&replica.broker).await {
                 Ok(Some(GetBackupStateResponse { apps, lineage, restoring, safeguards })) => {
                     let safeguards = crate::safeguards::names(safeguards.unwrap_or_default(), true);
                     let lineage =
                         lineage.map(|BackupLineage { id, series, inherited_ms }| Lineage { id, series, inherited_ms });
-                    return Ok(State { apps, lineage, restoring, is_complete: true, safeguards });
+                    return Ok(State { apps, lineage, restoring, is_complete: true, safeguards, now_ms });
                 }
                 Ok(None) => {}
                 Err(error) => failure = Some(error),
@@ -218,7 +220,7 @@ impl Cluster {
         failure.map_or(Ok(()), Err)?;
         let apps = self.api().call::<admin::ListApps>(ListAppsRequest {}).await?.apps.into_iter();
         let apps = apps.map(|v1::App { app, keys }| AppSettings { app, keys, ..AppSettings::default() }).collect();
-        Ok(State { apps, lineage: None, restoring: 0, is_complete: false, safeguards: Vec::new() })
+        Ok(State { apps, lineage: None, restoring: 0, is_complete: false, safeguards: Vec::new(), now_ms })
     }
 
     /// What a manifest says about the cluster.

@@ -47,7 +47,7 @@ pub(super) struct App {
 
 impl App {
     pub(super) fn now_ms(&self) -> u64 {
-        self.cluster.host().wall_ms()
+        self.cluster.time_ms()
     }
 
     pub(super) fn integrations(&self) -> Arc<Integrations> {

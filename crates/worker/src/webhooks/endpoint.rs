@@ -119,7 +119,7 @@ impl Endpoint {
     }
 
     pub(super) fn now_ms(&self) -> u64 {
-        self.cluster.host().wall_ms()
+        self.cluster.time_ms()
     }
 
     /// Sets this shard's part of the webhook's gauges, and of the late shards.

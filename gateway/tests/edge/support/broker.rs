@@ -140,6 +140,12 @@ fn crc(body: &[u8]) -> u32 {
 }
 
 impl World {
+    /// Sends the time on which the brokers agree.
+    pub(crate) fn send_time(&self, agreed_time_ms: u64) {
+        let message = PlacementView { agreed_time_ms, ..PlacementView::default() };
+        self.0.lock().unwrap().watchers.retain(|watcher| watcher.send(message.clone()).is_ok());
+    }
+
     pub(crate) fn new(brokers: u32, level: ApplyLevel, public_pem: &str) -> Arc<Self> {
         let (leader, public_pem) = (BrokerId(1), public_pem.into());
         let state = State { leader, term: 1, public_pem, brokers, level, ..State::default() };
