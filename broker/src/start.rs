@@ -165,7 +165,7 @@ fn begin(
     tasks.spawn(keys.follow(host.clone()));
     let parts = NodeParts { config, environment, store, hook, clocks, metrics, links, tls, gossip, started };
     let node = Node::new(parts, media_servers);
-    node.search.set_tls(search_tls);
+    node.services.search.set_tls(search_tls);
     scrape::begin(&node);
     let mut servers = JoinSet::new();
     serve(&node, &mut servers, (peer, &server_tls), (api, &api_tls), http)?;

@@ -12,7 +12,7 @@ use stentor_transport::{
     origins::Origins,
 };
 
-use crate::{ConfigError, GatewayConfig, oidc::Oidc, xmpp::XmppConfig};
+use crate::{ConfigError, GatewayConfig, config::XmppConfig, oidc::Oidc};
 
 /// How the pages sign people in.
 #[derive(Serialize)]

@@ -5,13 +5,19 @@ use std::sync::Arc;
 
 use stentor_api::{Handlers, Health};
 use stentor_transport::{
-    Listener, admission::Admission, assets::File, credentials::Credentials, grpc, origins::Origins, plain::Plain,
-    quic::webtransport, websocket,
+    Listener, assets::File, credentials::Credentials, grpc, plain::Plain, quic::webtransport, websocket,
 };
 use tokio::task::JoinSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::{StartError, admin::Admin, assets, core::Core, files, session, telegram, xmpp::Xmpp};
+use crate::{
+    StartError,
+    admin::Admin,
+    assets,
+    core::Core,
+    extension::{Added, Edge},
+    files, session,
+};
 
 /// The server; dropping it cuts everything at once.
 pub(crate) struct Callers {
@@ -26,8 +32,8 @@ impl Callers {
         core: &Arc<Core>,
         listener: Listener,
         keys: &Credentials,
-        (assets, xmpp): (&[File], Option<Xmpp>),
-        (origins, admission): (&Origins, Admission),
+        (assets, added): (&[File], &mut Added),
+        Edge { origins, admission, .. }: Edge<'_>,
     ) -> Result<(Self, Health), StartError> {
         let (served, brokers) = (keys.api_server()?, keys.api_client()?);
         let admin = Admin::new(core.clone(), brokers);
@@ -36,8 +42,7 @@ impl Callers {
         let (stop, cut) = (CancellationToken::new(), CancellationToken::new());
         let sockets = cut.clone().drop_guard();
         let routes = files::beside(routes, core.clone(), cut.clone());
-        let routes = telegram::beside(routes, core.clone());
-        let routes = crate::slack::beside(routes, core.clone());
+        let routes = added.routes.drain(..).fold(routes, |routes, add| add(routes));
         let routes = crate::payments::beside(routes, core.clone());
         let devices = core.clone();
         let serve = move |writer, reader| {
@@ -49,14 +54,11 @@ impl Callers {
         };
         let routes = webtransport::beside(routes, keys, core.host.clone());
         let routes = origins.govern(websocket::beside(routes, origins.clone(), serve));
-        let routes = match xmpp {
-            Some(xmpp) => xmpp.beside(routes, origins),
-            None => routes,
-        };
+        let routes = added.open_routes.drain(..).fold(routes, |routes, add| add(routes));
         let routes = assets::beside(routes, assets, &core.config, origins);
         let plain = if core.config.development { Plain::OnLoopback } else { Plain::Refused };
         let serving =
-            grpc::serve_browsers(listener, &served, (routes, plain, admission), stop.clone().cancelled_owned());
+            grpc::serve_browsers(listener, &served, (routes, plain, admission.clone()), stop.clone().cancelled_owned());
         let mut server = JoinSet::new();
         server.spawn(async move {
             if let Err(error) = serving.await {

@@ -1,5 +1,8 @@
 //! The gateway's TOML configuration and its validation.
 
+mod search;
+mod xmpp;
+
 use std::{
     num::NonZeroUsize,
     path::{Path, PathBuf},
@@ -26,9 +29,12 @@ use stentor_transport::{
 };
 
 pub use stentor_worker::RuntimeConfig;
-pub use stentor_worker::search::SearchConfig;
 
-pub use crate::{files::FilesConfig, xmpp::XmppConfig};
+pub use self::{
+    search::{OpenSearchSection, SearchConfig},
+    xmpp::XmppConfig,
+};
+pub use crate::files::FilesConfig;
 
 /// Everything that a gateway needs to start.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -202,6 +208,12 @@ impl GatewayConfig {
         let public_tls = self.public_tls.map(|files| files.in_folder(folder));
         let calls = self.calls.in_folder(folder);
         Self { tls: self.tls.in_folder(folder), public_tls, calls, files: self.files.in_folder(folder), ..self }
+    }
+
+    /// Where devices reach this very gateway, whose port is `port`; empty without the setting `address`.
+    pub fn reached_at(&self, port: u16) -> String {
+        let own = self.address.as_ref();
+        own.map(|own| if own.port() == 0 { own.with_port(port) } else { own.clone() }.to_string()).unwrap_or_default()
     }
 
     /// Which connections the gateway admits.

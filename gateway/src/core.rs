@@ -12,7 +12,7 @@ use std::{
 use arc_swap::ArcSwap;
 use hashbrown::{HashMap, hash_map::Entry};
 use parking_lot::Mutex;
-use stentor_api::{RateLimiter, Receipts, screening::Screener};
+use stentor_api::{RateLimiter, Services};
 use stentor_engine::{
     command,
     gossip::{self, Device},
@@ -75,7 +75,7 @@ struct View {
     cluster_id: String,
     /// Of the meta shard's log, that this shows.
     position: u64,
-    slots: SlotMap,
+    slots: Arc<SlotMap>,
     shards: BTreeMap<ShardId, Arc<Mutex<Shard>>>,
     /// By their places at this gateway. One that is gone keeps its place: sessions may still name it.
     places: Vec<Arc<Mutex<Shard>>>,
@@ -97,7 +97,8 @@ pub(crate) struct Who {
     pub(crate) device: DeviceId,
 }
 
-pub(crate) struct Core {
+/// What all parts of a running gateway or worker share.
+pub struct Core {
     pub(crate) config: GatewayConfig,
     pub(crate) host: Host,
     pub(crate) metrics: Arc<Metrics>,
@@ -109,21 +110,13 @@ pub(crate) struct Core {
     pub(crate) websockets: WebSockets,
     pub(crate) cluster_clock: ClusterClock,
     pub(crate) cursor_clock: Mutex<CursorClock>,
-    /// Of users whose cursors have moved here.
-    pub(crate) receipts: Receipts,
+    pub(crate) services: Services,
     /// The consumers that wait for a feed.
     pub(crate) feed_hints: stentor_api::FeedHints,
-    pub(crate) audit: stentor_api::AuditQueue,
     /// Where traced messages are told; none unless asked for.
     pub(crate) traces: Option<Traces>,
     /// `None` without a file store.
     pub(crate) files: Option<Arc<Files>>,
-    pub(crate) outbound: Outbound,
-    pub(crate) media_servers: MediaServers,
-    pub(crate) search_route: stentor_api::SearchRoute,
-    /// Set at the start if this node has the search index.
-    pub(crate) search: std::sync::OnceLock<Arc<stentor_worker::search::SearchNode>>,
-    pub(crate) screener: Screener,
     /// True from the moment on in which this gateway sends its devices away.
     pub(crate) draining: watch::Sender<bool>,
     /// The apps whose keys the brokers are to fetch.
@@ -134,9 +127,6 @@ pub(crate) struct Core {
     keys: watch::Sender<Arc<Keys>>,
     placed: watch::Sender<bool>,
     sessions: Mutex<HashMap<Who, (SessionNo, Arc<Inbox>)>>,
-    pub(crate) rates: RateLimiter,
-    pub(crate) push_sender: stentor_api::PushSender,
-    pub(crate) acks: stentor_api::Acks,
     /// Devices that have gone, each with the moment from which on that is certain.
     left: Mutex<VecDeque<(u64, Departure)>>,
     started: Instant,
@@ -152,11 +142,9 @@ impl Core {
     ) -> Self {
         let keys = Keys::new(Vec::new(), config.development).for_audience(config.token_audience.clone());
         let outbound = Outbound::new(&config.outbound, config.development);
+        let limits = (RateLimiter::new(config.limits.rates()), config.limits.max_body_bytes);
         Self {
-            rates: RateLimiter::new(config.limits.rates()),
-            push_sender: stentor_api::PushSender::new(&outbound),
-            screener: Screener::new(host.clone(), outbound.clone(), config.limits.max_body_bytes, metrics.checks()),
-            outbound,
+            services: Services::new(host.clone(), outbound, MediaServers::default(), limits, metrics.of_handlers()),
             config,
             host,
             metrics,
@@ -166,15 +154,9 @@ impl Core {
             websockets: WebSockets::default(),
             cluster_clock: ClusterClock::default(),
             cursor_clock: Mutex::default(),
-            receipts: Receipts::default(),
             feed_hints: stentor_api::FeedHints::default(),
-            audit: Default::default(),
             traces,
             files: None,
-            media_servers: MediaServers::default(),
-            acks: Default::default(),
-            search_route: stentor_api::SearchRoute::default(),
-            search: std::sync::OnceLock::new(),
             draining: watch::channel(false).0,
             unknown_keys: UnknownKeys::default(),
             peer_tls: std::sync::OnceLock::new(),
@@ -187,17 +169,18 @@ impl Core {
         }
     }
 
-    pub(crate) fn with_media(self, files: Option<Arc<Files>>, media_servers: MediaServers) -> Self {
-        Self { files, media_servers, ..self }
+    pub(crate) fn with_media(mut self, files: Option<Arc<Files>>, media_servers: MediaServers) -> Self {
+        self.services.media_servers = media_servers;
+        Self { files, ..self }
     }
 
     /// Monotonic time since the start, in ms.
-    pub(crate) fn now_ms(&self) -> u64 {
+    pub fn now_ms(&self) -> u64 {
         self.started.elapsed().as_millis() as u64
     }
 
     /// The wall clock, in ms since the Unix epoch: for tokens, never for order or deletion.
-    pub(crate) fn wall_ms(&self) -> u64 {
+    pub fn wall_ms(&self) -> u64 {
         self.host.wall_ms()
     }
 
@@ -212,7 +195,7 @@ impl Core {
     }
 
     /// Verifies a token. An unknown `kid` makes the brokers fetch its app's keys.
-    pub(crate) fn verify(&self, token: &str) -> Result<Caller, v1::Refusal> {
+    pub fn verify(&self, token: &str) -> Result<Caller, v1::Refusal> {
         self.unknown_keys.verify(&self.keys(), token, self.wall_ms())
     }
 
@@ -248,11 +231,6 @@ impl Core {
     /// Other gateways that a device can go to, the best first.
     pub(crate) fn other_gateways(&self) -> Vec<String> {
         self.gossip.locate("", OTHER_GATEWAYS, false).into_iter().map(|card| card.devices).collect()
-    }
-
-    /// All shards, in ascending order.
-    pub(crate) fn shard_ids(&self) -> Vec<ShardId> {
-        self.view.load().slots.shards().map(|(shard, _)| shard).collect()
     }
 
     /// The shard of a conversation or a user.
@@ -502,7 +480,7 @@ impl Core {
             metrics: &self.metrics,
             traces: self.traces.as_ref(),
             sessions: &self.places,
-            receipts: &self.receipts,
+            receipts: &self.services.receipts,
             feed_hints: &self.feed_hints,
             placement: view.slots.version(),
             now_ms: self.now_ms(),

@@ -13,11 +13,20 @@ use stentor_transport::token::Caller;
 
 use crate::core::Core;
 
-/// The password's device. An unknown user gets the refusal of a wrong password; only the right password learns another reason.
-pub(crate) async fn verify(core: &Arc<Core>, app: &AppId, user: &UserId, password: &str) -> Result<Caller, Refusal> {
-    let found = Handlers::new(core.clone()).find_password(app, user, password).await?;
-    let (expires_s, stored) = found.ok_or_else(|| Reason::Unauthenticated.with("the user or the password is wrong"))?;
-    let mut caller = core.keys().password_caller((app, user), &stored, (expires_s, core.wall_ms() / 1_000))?;
-    caller.device_kind.get_or_insert_with(|| DEVICE_KIND.into());
-    Ok(caller)
+impl Core {
+    /// The password's device. An unknown user gets the refusal of a wrong password; only the right password learns another
+    /// reason.
+    pub async fn verify_password(
+        self: &Arc<Self>,
+        app: &AppId,
+        user: &UserId,
+        password: &str,
+    ) -> Result<Caller, Refusal> {
+        let found = Handlers::new(self.clone()).find_password(app, user, password).await?;
+        let (expires_s, stored) =
+            found.ok_or_else(|| Reason::Unauthenticated.with("the user or the password is wrong"))?;
+        let mut caller = self.keys().password_caller((app, user), &stored, (expires_s, self.wall_ms() / 1_000))?;
+        caller.device_kind.get_or_insert_with(|| DEVICE_KIND.into());
+        Ok(caller)
+    }
 }

@@ -13,10 +13,9 @@ mod callers;
 mod capacity;
 mod cluster_clock;
 pub mod config;
-mod consumer_groups;
 mod core;
 mod device_passwords;
-mod enable_push;
+pub mod extension;
 mod fanout;
 #[doc(hidden)]
 pub mod figures;
@@ -24,22 +23,17 @@ mod files;
 mod health;
 mod inbox;
 mod link;
+mod meta;
 mod metrics;
 mod neighbours;
 pub mod oidc;
 mod payments;
 mod placement;
 mod scrape;
-mod search;
 mod session;
 mod sessions;
 mod shard;
-mod sign_out;
-mod slack;
-mod telegram;
 mod worker_node;
-mod workers;
-mod xmpp;
 
 use std::{future::pending, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -72,7 +66,14 @@ pub use config::{BrokerAddress, ConfigError, GatewayConfig, GatewayLimits, RateL
 pub use stentor_api::Handlers;
 pub use worker_node::{WorkerNode, WorkerNodeConfig};
 
-use crate::{callers::Callers, core::Core, files::Files, metrics::Metrics, neighbours::Neighbours};
+use crate::{
+    callers::Callers,
+    core::Core,
+    extension::{Closers, Edge, Extension},
+    files::Files,
+    metrics::Metrics,
+    neighbours::Neighbours,
+};
 
 /// How often conditions that nobody announces are looked at.
 const POLL: Duration = Duration::from_millis(10);
@@ -134,6 +135,7 @@ pub struct Gateway {
     /// The task that accepts devices. It ends early only if the QUIC driver has.
     accepting: task::Id,
     callers: Callers,
+    closers: Closers,
 }
 
 /// Starts a gateway; it serves devices as soon as a broker told it the placement ([`Gateway::ready`]). Browsers
@@ -141,17 +143,23 @@ pub struct Gateway {
 ///
 /// # Errors
 /// See [`StartError`].
-pub async fn start(config: GatewayConfig, assets: &[File]) -> Result<Gateway, StartError> {
-    start_on(Host::real(), config, assets).await
+pub async fn start(config: GatewayConfig, assets: &[File], extensions: &[Extension]) -> Result<Gateway, StartError> {
+    start_on(Host::real(), config, assets, extensions).await
 }
 
 /// The same on a given machine, which may be a simulated one.
 ///
 /// # Errors
 /// See [`StartError`].
-pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Result<Gateway, StartError> {
+pub async fn start_on(
+    host: Host,
+    config: GatewayConfig,
+    assets: &[File],
+    extensions: &[Extension],
+) -> Result<Gateway, StartError> {
     config.check()?;
     config.outbound.check()?;
+    extension::check_present(&config, extensions)?;
     let media_servers = config.calls.open(config.outbound.ca.clone())?;
     let brokers = Allowed { roles: &[Role::Broker], without: true };
     let keys = Credentials::load(&config.tls)?.with_public(config.public_tls.as_ref())?;
@@ -198,9 +206,9 @@ pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Res
     let core = Arc::new(Core::new(config, host.clone(), metrics, gossip, traces).with_media(files, media_servers));
     scrape::begin(&core);
     core.peer_tls.get_or_init(|| peer_tls.clone());
-    let xmpp = Box::pin(xmpp::Xmpp::start(&core, &keys, (&admission, addresses.quic.port()), &mut tasks)).await?;
-    let (callers, health) = Callers::serve(&core, api, &keys, (assets, xmpp), (&origins, admission.clone()))?;
-    Box::pin(search::start(&core, &keys, &mut tasks)).await?;
+    let edge = Edge { port: addresses.quic.port(), origins: &origins, admission: &admission };
+    let mut added = Box::pin(extension::start(extensions, (&core, &keys, Some(edge)), &mut tasks)).await?;
+    let (callers, health) = Callers::serve(&core, api, &keys, (assets, &mut added), edge)?;
     tasks.spawn(keys.follow(host));
     tasks.spawn(placement::watch(core.clone(), peer_tls));
     tasks.spawn(core.clone().tick());
@@ -208,7 +216,6 @@ pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Res
     tasks.spawn(stentor_api::store_audit_records(core.clone()));
     tasks.spawn(health::run(core.clone()));
     tasks.spawn(files::sweep::run(core.clone()));
-    workers::start(&core, &mut tasks);
     let accepting = tasks.spawn(accept(core.clone(), listener.clone(), Arc::new((origins, admission)))).id();
     tasks.spawn(announce(core.clone(), probes.clone(), health));
     let serving = serve_probes(http, probes.clone(), pending());
@@ -218,7 +225,7 @@ pub async fn start_on(host: Host, config: GatewayConfig, assets: &[File]) -> Res
         }
     });
     probes.set_started(true);
-    Ok(Gateway { core, addresses, probes, listener, tasks: tasks.into(), accepting, callers })
+    Ok(Gateway { core, addresses, probes, listener, tasks: tasks.into(), accepting, callers, closers: added.closers })
 }
 
 /// Begins to gossip, with the brokers first.
@@ -233,7 +240,7 @@ async fn gossip(
         role: "gateway".into(),
         zone: config.zone(),
         version: env!("CARGO_PKG_VERSION").into(),
-        devices: reached_at(config, at.quic.port()),
+        devices: config.reached_at(at.quic.port()),
         follows_splits: true,
         ..NodeCard::default()
     };
@@ -241,12 +248,6 @@ async fn gossip(
     let usual = SocketAddr::new(at.quic.ip(), at.http.port());
     let seeds = config.brokers.iter().map(|broker| broker.peer_addr.clone()).collect();
     stentor_gossip::start(host, &config.gossip, (usual, seeds), card, tasks).await
-}
-
-/// Where devices reach this very gateway; empty: it has not been said.
-fn reached_at(config: &GatewayConfig, port: u16) -> String {
-    let own = config.address.as_ref();
-    own.map(|own| if own.port() == 0 { own.with_port(port) } else { own.clone() }.to_string()).unwrap_or_default()
 }
 
 impl Gateway {
@@ -300,10 +301,10 @@ impl Gateway {
         let _ = timeout(longest, until(|| self.core.metrics.connections.get() == 0)).await;
         self.listener.close("DRAINING");
         self.callers.stopped().await;
-        let _ = timeout(LAST_ANSWERS, until(|| self.core.is_idle() && workers::have_stopped(&self.core))).await;
+        let _ = timeout(LAST_ANSWERS, until(|| self.core.is_idle() && self.core.have_consumers_stopped())).await;
         let _ = timeout(LAST_PACKETS, self.listener.wait_idle()).await;
         self.tasks.get_mut().shutdown().await;
-        search::close(&self.core).await;
+        self.closers.run().await;
     }
 }
 
@@ -320,8 +321,7 @@ async fn announce(core: Arc<Core>, probes: Probes, health: Health) {
         probes.set_ready(true);
         health.set(true).await;
     }
-    // The sender lives as long as `core`.
-    let _ = core.draining.subscribe().wait_for(|draining| *draining).await;
+    core.drained().await;
     health.set(false).await;
 }
 
@@ -384,7 +384,7 @@ mod tests {
         config.brokers[0].peer_addr = broker.local_addr().unwrap().into();
         (config.quic_listen, config.http_listen) = ("127.0.0.1:0".parse().unwrap(), "127.0.0.1:0".parse().unwrap());
         config.tls = Pki::create(&dir.path().join("pki")).unwrap().issue("gateway-1", &dir.path().join("tls")).unwrap();
-        let mut gateway = start(config, &[]).await.unwrap();
+        let mut gateway = start(config, &[], &[]).await.unwrap();
         gateway.tasks.get_mut().spawn(async {});
         gateway.tasks.get_mut().spawn(async { panic!("on purpose") });
         let what = timeout(Duration::from_secs(60), gateway.failed()).await.unwrap();

@@ -79,10 +79,6 @@ metrics! {
     rtc_joins: Counter;
     /// Requests to LiveKit that have failed
     livekit_failures: Counter;
-    /// Requests to Telegram's Bot API
-    telegram_calls: Counter;
-    /// Those of them that have failed
-    telegram_errors: Counter;
     /// Calls that devices made
     calls: Counter;
     /// Times that a shard's leader was looked for elsewhere
@@ -99,22 +95,6 @@ metrics! {
     passed_on: Counter;
     /// Connections that ended because the device broke the protocol or was not let in
     fatals: Counter;
-    /// Connections of XMPP clients that are open
-    xmpp_connections: Level;
-    /// Stanzas that XMPP clients sent
-    xmpp_received_stanzas: Counter;
-    /// Stanzas that were sent to XMPP clients
-    xmpp_sent_stanzas: Counter;
-    /// SASL exchanges that failed
-    xmpp_failed_logins: Counter;
-    /// XMPP sessions that were resumed on a new connection
-    xmpp_resumptions: Counter;
-    /// XMPP streams that ended with an error
-    xmpp_stream_errors: Counter;
-    /// Requests to Slack addresses
-    slack_posts: Counter;
-    /// Those of them that were refused
-    refused_slack_posts: Counter;
     /// Bytes of uploads that were stored
     uploaded_bytes: Counter;
     /// Bytes of files and thumbnails that were passed to connections
@@ -170,15 +150,22 @@ impl DeviceFrames {
 }
 
 impl Metrics {
-    /// The counters of word filters and hooks.
-    pub(crate) fn checks(&self) -> stentor_api::screening::Counters {
+    /// The counters of the API's handlers.
+    pub(crate) fn of_handlers(&self) -> stentor_api::Counters {
         let (refused, rewritten) = (self.content_refusals.clone(), self.content_rewrites.clone());
-        stentor_api::screening::Counters { refused, rewritten, hook_failures: self.send_hook_failures.clone() }
-    }
-
-    /// The counters of voice and video calls.
-    pub(crate) fn rtc(&self) -> stentor_api::RtcCounters {
-        stentor_api::RtcCounters { joins: self.rtc_joins.clone(), livekit_failures: self.livekit_failures.clone() }
+        stentor_api::Counters {
+            checks: stentor_api::screening::Counters {
+                refused,
+                rewritten,
+                hook_failures: self.send_hook_failures.clone(),
+            },
+            rtc: stentor_api::RtcCounters {
+                joins: self.rtc_joins.clone(),
+                livekit_failures: self.livekit_failures.clone(),
+            },
+            rate_limited: self.rate_limited.clone(),
+            audit_records_lost: self.audit_records_lost.clone(),
+        }
     }
 
     /// A device sent this frame.

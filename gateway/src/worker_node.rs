@@ -22,15 +22,20 @@ use stentor_transport::{
     role::{Allowed, Role},
     tls::TlsFiles,
 };
-use stentor_worker::{RuntimeConfig, search::SearchConfig};
+use stentor_worker::RuntimeConfig;
 use tokio::{
     task::JoinSet,
     time::{sleep, timeout},
 };
 
 use crate::{
-    BrokerAddress, ConfigError, GatewayConfig, StartError, core::Core, health, listen_http, metrics::Metrics,
-    placement, until, wait_ready, workers,
+    BrokerAddress, ConfigError, GatewayConfig, StartError,
+    config::SearchConfig,
+    core::Core,
+    extension::{self, Closers, Extension},
+    health, listen_http,
+    metrics::Metrics,
+    placement, until, wait_ready,
 };
 
 const ROLE: &str = "worker";
@@ -127,6 +132,7 @@ pub struct WorkerNode {
     core: Arc<Core>,
     probes: Probes,
     tasks: JoinSet<()>,
+    closers: Closers,
 }
 
 impl WorkerNode {
@@ -134,10 +140,11 @@ impl WorkerNode {
     ///
     /// # Errors
     /// See [`StartError`].
-    pub async fn start(config: WorkerNodeConfig) -> Result<Self, StartError> {
+    pub async fn start(config: WorkerNodeConfig, extensions: &[Extension]) -> Result<Self, StartError> {
         let (host, config) = (Host::real(), config.into_core());
         config.check()?;
         config.outbound.check()?;
+        extension::check_present(&config, extensions)?;
         let keys = Credentials::load(&config.tls)?;
         let peer_tls = keys.peer_client(Some(Allowed { roles: &[Role::Broker], without: true }))?;
         let at = |key| move |source| StartError::Listen { key, source };
@@ -164,12 +171,11 @@ impl WorkerNode {
 
         let core = Arc::new(Core::new(config, host.clone(), metrics, gossip, None));
         core.peer_tls.get_or_init(|| peer_tls.clone());
-        Box::pin(crate::search::start(&core, &keys, &mut tasks)).await?;
+        let closers = Box::pin(extension::start(extensions, (&core, &keys, None), &mut tasks)).await?.closers;
         tasks.spawn(keys.follow(host));
         tasks.spawn(placement::watch(core.clone(), peer_tls));
         tasks.spawn(core.clone().tick());
         tasks.spawn(health::run(core.clone()));
-        workers::start(&core, &mut tasks);
         tasks.spawn(announce(core.clone(), probes.clone()));
         let serving = serve_probes(http, probes.clone(), pending());
         tasks.spawn(async move {
@@ -178,7 +184,7 @@ impl WorkerNode {
             }
         });
         probes.set_started(true);
-        Ok(Self { core, probes, tasks })
+        Ok(Self { core, probes, tasks, closers })
     }
 
     /// Completes, with the reason, when a background task has panicked. A consumer's panic only restarts that consumer.
@@ -198,10 +204,10 @@ impl WorkerNode {
         self.probes.set_ready(false);
         self.core.drain();
         self.core.gossip.change_card(|card| card.draining = true);
-        let _ = timeout(LAST_SAVES, until(|| workers::have_stopped(&self.core))).await;
+        let _ = timeout(LAST_SAVES, until(|| self.core.have_consumers_stopped())).await;
         sleep(LAST_GOSSIP).await;
         self.tasks.shutdown().await;
-        crate::search::close(&self.core).await;
+        self.closers.run().await;
     }
 }
 

@@ -17,78 +17,28 @@ use std::{
 
 use toml::{Table, Value};
 
-/// Who may depend on whom, the crate's own name first (docs/internals/architecture.md, "Layout"). A new crate gets a
-/// line here.
-const ALLOWED: &[(&str, &[&str])] = &[
-    ("proto", &[]),
+/// The top-level folders with crates, from the lowest layer up (docs/internals/architecture.md, "Layout"). A crate imports only
+/// from its own folder and from lower layers, so folders form no cycle and the core imports no extension.
+const LAYERS: &[&[&str]] = &[
+    &["proto"],
+    &["crates"],
+    &["raft-store", "client"],
+    &["tests"],
+    &["broker", "gateway", "bench", "clients"],
+    &["chaos", "extensions"],
+    &["cli"],
+    &["scripts"],
+];
+
+/// Crates that may import fewer than their layer allows: those that devices link, and the bench, which is a plain client.
+const NARROWER: &[(&str, &[&str])] = &[
     ("engine", &["proto"]),
     ("transport", &["proto"]),
-    ("telemetry", &["transport", "proto"]),
     ("raft-store", &["engine", "proto"]),
-    ("backup", &["files", "raft-store", "engine", "proto"]),
-    ("gossip", &["engine", "transport", "proto"]),
-    ("api", &["push", "gossip", "engine", "transport", "proto"]),
-    ("files", &["engine", "proto"]),
-    ("push", &["engine", "transport", "proto"]),
-    ("search", &["engine", "transport", "proto"]),
-    ("slack", &["engine", "proto"]),
-    ("telegram", &["api", "engine", "transport", "proto"]),
-    ("xmpp", &["api", "engine", "proto"]),
-    ("worker", &["telegram", "files", "push", "search", "api", "engine", "transport", "telemetry", "proto"]),
-    ("broker", &["push", "api", "gossip", "engine", "transport", "telemetry", "raft-store", "proto"]),
-    (
-        "gateway",
-        &["slack", "telegram", "xmpp", "files", "worker", "api", "gossip", "engine", "transport", "telemetry", "proto"],
-    ),
     ("mls", &["engine", "proto"]),
     ("client", &["mls", "engine", "transport", "proto"]),
     ("ffi", &["client", "engine", "transport", "proto"]),
-    ("cli-core", &["client", "engine", "transport", "proto"]),
-    ("cli-user", &["cli-core", "client", "worker", "engine", "transport", "telemetry", "proto"]),
-    (
-        "cli-admin",
-        &[
-            "cli-core",
-            "demo",
-            "client",
-            "slack",
-            "backup",
-            "files",
-            "worker",
-            "raft-store",
-            "engine",
-            "transport",
-            "proto",
-        ],
-    ),
-    ("tui", &["cli-core", "client", "engine", "proto"]),
-    ("demo", &["cli-core", "client", "api", "engine", "transport", "proto"]),
-    (
-        "cli",
-        &[
-            "cli-core",
-            "cli-user",
-            "cli-admin",
-            "tui",
-            "demo",
-            "proto",
-            "engine",
-            "transport",
-            "telemetry",
-            "api",
-            "raft-store",
-            "backup",
-            "broker",
-            "gateway",
-            "worker",
-            "client",
-            "bench",
-        ],
-    ),
-    ("dev-features", &["cli", "chaos", "ffi"]),
     ("bench", &["client", "transport", "proto"]),
-    ("fuzz", &["raft-store", "engine", "proto"]),
-    ("chaos", &["broker", "gateway", "client", "raft-store", "engine", "transport", "proto"]),
 ];
 
 /// Libraries that belong to one crate: what they do happens there and nowhere else. Tests of others may set up servers.
@@ -243,21 +193,41 @@ fn none(problems: impl IntoIterator<Item = String>) {
     assert!(problems.is_empty(), "\n{}\n", problems.join("\n"));
 }
 
+fn top_folder(member: &str) -> String {
+    folder(member).strip_prefix(root()).unwrap().iter().next().unwrap().to_string_lossy().into_owned()
+}
+
+/// What is wrong with one crate importing another.
+fn import_problem(member: &str, other: &str) -> Option<String> {
+    let layer = |top: &str| {
+        LAYERS.iter().position(|layer| layer.contains(&top)).unwrap_or_else(|| panic!("{top}/ has no layer"))
+    };
+    let (from, to) = (top_folder(member), top_folder(other));
+    let is_below = from == to || layer(&to) < layer(&from);
+    let is_listed =
+        NARROWER.iter().all(|(name, allowed)| *name != member || member == other || allowed.contains(&other));
+    (!is_below || !is_listed).then(|| format!("{member} in {from}/ must not depend on {other} in {to}/"))
+}
+
 #[test]
-fn crates_depend_on_each_other_in_one_direction() {
-    let mut problems = Vec::new();
-    for member in members() {
-        let Some((_, allowed)) = ALLOWED.iter().find(|(name, _)| *name == member) else {
-            problems.push(format!("{member} has no line in the table of this test"));
-            continue;
-        };
-        let ours = dependencies(&member, ALL)
-            .into_iter()
-            .filter_map(|(name, _)| Some(name.strip_prefix("stentor-")?.to_owned()));
-        let wrong = ours.filter(|other| !allowed.contains(&&**other) && *other != member);
-        problems.extend(wrong.map(|other| format!("{member} must not depend on {other}")));
+fn crates_import_only_from_lower_layers() {
+    none(members().into_iter().flat_map(|member| {
+        let names = dependencies(&member, ALL).into_iter().map(|(name, _)| name);
+        names.filter_map(move |name| import_problem(&member, name.strip_prefix("stentor-")?))
+    }));
+}
+
+#[test]
+fn the_layers_forbid_cycles_and_extensions_in_the_core() {
+    let all = members();
+    for (a, b) in
+        all.iter().flat_map(|a| all.iter().map(move |b| (a, b))).filter(|(a, b)| top_folder(a) != top_folder(b))
+    {
+        assert!(import_problem(a, b).or(import_problem(b, a)).is_some(), "{a} and {b} may import each other");
     }
-    none(problems);
+    for core in ["api", "worker", "files", "broker", "gateway", "chaos"] {
+        assert!(import_problem(core, "push").is_some(), "{core}");
+    }
 }
 
 #[test]

@@ -17,6 +17,10 @@ pub struct Environment {
     pub observer: Option<Arc<dyn Observer>>,
     /// The newest apply level that it says it knows, where it stands for an older release.
     pub level: Option<ApplyLevel>,
+    /// The checks of push tokens and credentials, if the build has that extension.
+    pub push_checks: Option<stentor_api::PushChecks>,
+    /// The methods of `Admin` that would configure a part which the build lacks. They are refused with `NOT_BUILT`.
+    pub absent_methods: &'static [&'static str],
 }
 
 /// Watches a broker: is told of every entry that is applied here, before its effects are carried out, and of whom it

@@ -119,7 +119,7 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
         backup_ms: cluster.backup_ms,
         lineage: cluster.lineage,
         restoring: cluster.restoring,
-        slots,
+        slots: Arc::new(slots),
         placement,
         brokers,
         known: all,
@@ -127,7 +127,8 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
         removed,
         keys: Keys::new(apps.clone(), config.development)
             .for_audience(config.token_audience.clone())
-            .without(revoked.clone()),
+            .without(revoked.clone())
+            .into(),
         apps,
         position,
         rescues: cluster.rescues,

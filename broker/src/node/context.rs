@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, panic::AssertUnwindSafe, sync::Arc, time::Durat
 
 use futures_util::FutureExt;
 use parking_lot::Mutex;
-use stentor_api::{RateLimiter, Receipts};
+use stentor_api::{Counters, RateLimiter, Services};
 use stentor_engine::health::{Health, NEWS};
 use stentor_gossip::Gossip;
 use stentor_proto::{
@@ -42,11 +42,7 @@ pub(crate) struct Node {
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) links: Arc<Links>,
     pub(crate) tls: Outgoing,
-    pub(crate) outbound: stentor_transport::outbound::Outbound,
-    pub(crate) media_servers: MediaServers,
-    pub(crate) screener: stentor_api::screening::Screener,
-    pub(crate) acks: stentor_api::Acks,
-    pub(crate) search: stentor_api::SearchRoute,
+    pub(crate) services: Services,
     pub(crate) meta: Meta,
     /// The keys that this broker last read from the configured source of the operator's app.
     pub(crate) operator_keys: Mutex<Vec<SigningKey>>,
@@ -56,14 +52,9 @@ pub(crate) struct Node {
     pub(crate) slot_writes: SlotWrites,
     pub(crate) low_brokers: LowBrokers,
     pub(crate) app_bytes: AppBytes,
-    /// Of callers at this broker's API port.
-    pub(crate) rates: RateLimiter,
     /// Held while a replica is removed: nobody opens one meanwhile.
     pub(crate) removing: RwLock<()>,
     pub(crate) gossip: Gossip,
-    /// Of callers whose cursors have moved here.
-    pub(crate) receipts: Receipts,
-    pub(crate) audit: stentor_api::AuditQueue,
     pub(crate) levels: Arc<Levels>,
     pub(crate) stop: CancellationToken,
     pub(crate) started: Instant,
@@ -121,19 +112,19 @@ impl Node {
     pub(crate) fn new(parts: NodeParts, media_servers: MediaServers) -> Arc<Self> {
         let NodeParts { config, environment, store, hook, clocks, metrics, links, tls, gossip, started } = parts;
         let outbound = stentor_transport::outbound::Outbound::new(&config.outbound, config.development);
-        let (host, max_body_bytes) = (environment.host.clone(), stentor_engine::limits::DEFAULT_MAX_BODY_BYTES);
+        let counters = Counters {
+            checks: metrics.checks.clone(),
+            rtc: metrics.rtc.clone(),
+            audit_records_lost: metrics.audit_records_lost.clone(),
+            ..Counters::default()
+        };
+        let limits = (RateLimiter::default(), stentor_engine::limits::DEFAULT_MAX_BODY_BYTES);
+        let mut services = Services::new(environment.host.clone(), outbound, media_servers, limits, counters);
+        services.push_checks = environment.push_checks.map(Into::into).unwrap_or_default();
         Arc::new(Self {
             levels: Arc::new(Levels::new(environment.level)),
             broker: config.broker,
-            acks: Default::default(),
-            screener: stentor_api::screening::Screener::new(
-                host,
-                outbound.clone(),
-                max_body_bytes,
-                metrics.checks.clone(),
-            ),
-            outbound,
-            media_servers,
+            services,
             config,
             host: environment.host.clone(),
             environment,
@@ -143,7 +134,6 @@ impl Node {
             metrics,
             links,
             tls,
-            search: stentor_api::SearchRoute::default(),
             meta: Meta::default(),
             operator_keys: Mutex::default(),
             unknown_keys: UnknownKeys::default(),
@@ -151,11 +141,8 @@ impl Node {
             slot_writes: SlotWrites::default(),
             low_brokers: LowBrokers::default(),
             app_bytes: AppBytes::default(),
-            rates: RateLimiter::default(),
             removing: RwLock::default(),
             gossip,
-            receipts: Receipts::default(),
-            audit: Default::default(),
             replicas: Replicas::default(),
             stop: CancellationToken::new(),
             started,

@@ -46,7 +46,7 @@ pub(crate) struct Known {
 pub(crate) struct MetaView {
     pub(crate) cluster_id: String,
     pub(crate) placement: PlacementRow,
-    pub(crate) slots: SlotMap,
+    pub(crate) slots: Arc<SlotMap>,
     pub(crate) brokers: Vec<BrokerInfo>,
     /// What the cluster knows of each broker, of removed ones too.
     pub(crate) known: BTreeMap<BrokerId, Known>,
@@ -55,7 +55,7 @@ pub(crate) struct MetaView {
     /// The names of brokers that were removed.
     pub(crate) removed: BTreeSet<String>,
     pub(crate) apps: Vec<AppInfo>,
-    pub(crate) keys: Keys,
+    pub(crate) keys: Arc<Keys>,
     /// The rules that the cluster follows.
     pub(crate) level: ApplyLevel,
     /// The level of the release that founded the cluster; 0: one before 0.3.0.

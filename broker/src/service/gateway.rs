@@ -9,17 +9,20 @@ use std::{
 
 use futures_util::{Stream, StreamExt, stream::FuturesUnordered};
 use openraft::Instant as _;
+use stentor_api::{Cluster, MetaChange, MetaChanged};
 use stentor_engine::{access, key::Entity, limits, rows::Row};
 use stentor_proto::{
     Message,
     ids::{AppId, ConversationId, ShardId, UserId},
     internal::{
-        AttachHello, BrokerBatch, BrokerFrame, DropInterest, FeedWait, FetchKeysRequest, FetchKeysResponse,
-        GatewayBatch, Interest, InterestState, PlacementView, Propose, Proposed, Registered, WatchPlacementRequest,
+        AttachHello, BotWebhookChanged, BrokerBatch, BrokerFrame, ChangeBotWebhook, ChangeGroup, DropInterest,
+        EnablePushRequest, FeedWait, FetchKeysRequest, FetchKeysResponse, GatewayBatch, GroupChanged, Interest,
+        InterestState, PlacementView, Propose, Proposed, Registered, Revoke, WatchPlacementRequest,
         broker_frame::Frame as Out, broker_server::Broker, gateway_frame::Frame as In, interest_state, proposed,
     },
     line,
     reason::Reason,
+    v1::{GetPushKeyResponse, SignOutResponse},
 };
 use stentor_transport::{
     line::{Line, Lines},
@@ -63,6 +66,12 @@ pub(crate) struct GatewayService {
     pub(crate) node: Arc<Node>,
 }
 
+impl GatewayService {
+    async fn commit(&self, change: MetaChange) -> Result<MetaChanged, Status> {
+        super::api::Api::new(self.node.clone()).commit_meta(change).await.map_err(|it| crate::status::from_refusal(&it))
+    }
+}
+
 #[tonic::async_trait]
 impl Broker for GatewayService {
     type WatchPlacementStream = Outgoing<PlacementView>;
@@ -86,38 +95,26 @@ impl Broker for GatewayService {
         Ok(Response::new(Box::pin(futures_util::stream::select(times.flatten(), views.flatten()))))
     }
 
-    async fn record_sign_out(
-        &self,
-        request: Request<stentor_proto::internal::Revoke>,
-    ) -> Result<Response<stentor_proto::v1::SignOutResponse>, Status> {
-        let recorded = super::sign_out::record(&self.node, request.into_inner()).await;
-        recorded.map(|()| Response::new(Default::default())).map_err(|it| crate::status::from_refusal(&it))
+    async fn record_sign_out(&self, request: Request<Revoke>) -> Result<Response<SignOutResponse>, Status> {
+        self.commit(MetaChange::SignOut(request.into_inner())).await.map(|_| Response::new(SignOutResponse::default()))
     }
 
-    async fn commit_group(
-        &self,
-        request: Request<stentor_proto::internal::ChangeGroup>,
-    ) -> Result<Response<stentor_proto::internal::GroupChanged>, Status> {
-        let api = super::api::Api::new(self.node.clone());
-        api.commit_group(request.into_inner()).await.map(Response::new).map_err(|it| crate::status::from_refusal(&it))
+    async fn commit_group(&self, request: Request<ChangeGroup>) -> Result<Response<GroupChanged>, Status> {
+        let MetaChanged { group, version, .. } = self.commit(MetaChange::Group(request.into_inner())).await?;
+        Ok(Response::new(GroupChanged { group, version }))
     }
 
     async fn commit_bot_webhook(
         &self,
-        request: Request<stentor_proto::internal::ChangeBotWebhook>,
-    ) -> Result<Response<stentor_proto::internal::BotWebhookChanged>, Status> {
-        let committed = super::api::Api::new(self.node.clone()).commit_bot_webhook(request.into_inner()).await;
-        let version = committed.map_err(|it| crate::status::from_refusal(&it))?;
-        Ok(Response::new(stentor_proto::internal::BotWebhookChanged { version }))
+        request: Request<ChangeBotWebhook>,
+    ) -> Result<Response<BotWebhookChanged>, Status> {
+        let version = self.commit(MetaChange::BotWebhook(request.into_inner())).await?.version;
+        Ok(Response::new(BotWebhookChanged { version }))
     }
 
-    async fn enable_push(
-        &self,
-        request: Request<stentor_proto::internal::EnablePushRequest>,
-    ) -> Result<Response<stentor_proto::v1::GetPushKeyResponse>, Status> {
-        let api = super::api::Api::new(self.node.clone());
-        let enabled = stentor_api::Cluster::enable_push(&api, request.into_inner()).await;
-        enabled.map(Response::new).map_err(|it| crate::status::from_refusal(&it))
+    async fn enable_push(&self, request: Request<EnablePushRequest>) -> Result<Response<GetPushKeyResponse>, Status> {
+        let vapid_key = self.commit(MetaChange::EnablePush(request.into_inner())).await?.vapid_key;
+        Ok(Response::new(GetPushKeyResponse { vapid_key }))
     }
 
     async fn fetch_keys(&self, request: Request<FetchKeysRequest>) -> Result<Response<FetchKeysResponse>, Status> {

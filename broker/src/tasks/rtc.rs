@@ -32,7 +32,7 @@ async fn fire(batch: &Batch<'_>, conversation: &ConversationId, task: &Task, row
 /// Whether the room is gone. A broker without the settings keeps the timer, since the next leader may have them.
 async fn delete_room(batch: &Batch<'_>, room: &str) -> bool {
     let counters = &batch.node.metrics.rtc;
-    let Some(livekit) = batch.node.media_servers.livekit() else {
+    let Some(livekit) = batch.node.services.media_servers.livekit() else {
         counters.livekit_failures.inc();
         tracing::warn!(
             event = "livekit_failed",

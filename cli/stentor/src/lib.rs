@@ -11,6 +11,7 @@ mod config;
 mod dev;
 mod doctor;
 mod drill;
+mod extensions;
 mod layout;
 mod log_json;
 mod log_writer;

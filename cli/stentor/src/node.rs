@@ -14,7 +14,11 @@ use stentor_gateway::{GatewayConfig, WorkerNode, WorkerNodeConfig};
 use stentor_transport::config::{self, NodeConfig, Written};
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::{assets::ASSETS, logs};
+use crate::{
+    assets::ASSETS,
+    extensions::{EXTENSIONS, broker_environment},
+    logs,
+};
 
 /// Options of `broker`, `gateway` and `worker`.
 #[derive(Debug, Args)]
@@ -80,7 +84,7 @@ pub(crate) async fn broker(args: &NodeArgs) -> Result<(), Failure> {
     let name = config.name.clone();
     // Nobody waits for SIGTERM yet, so that it ends the process at once, however long the directory takes to be opened. That
     // is a crash, which the directory survives.
-    let broker = Box::pin(stentor_broker::start(config)).await.map_err(Failure::failed)?;
+    let broker = Box::pin(stentor_broker::start_in(broker_environment(), config)).await.map_err(Failure::failed)?;
     let stop = terminated()?;
     let ended = tokio::select! {
         () = stop => {
@@ -111,7 +115,7 @@ pub(crate) async fn gateway(args: &NodeArgs) -> Result<(), Failure> {
     let source = Source::new(args.config.as_deref())?;
     let config = source.read::<GatewayConfig>()?.in_folder(&source.folder);
     let name = config.name.clone();
-    let gateway = Box::pin(stentor_gateway::start(config, ASSETS)).await.map_err(Failure::failed)?;
+    let gateway = Box::pin(stentor_gateway::start(config, ASSETS, EXTENSIONS)).await.map_err(Failure::failed)?;
     let stop = terminated()?;
     let ended = tokio::select! {
         () = stop => {
@@ -130,7 +134,7 @@ pub(crate) async fn worker(args: &NodeArgs) -> Result<(), Failure> {
     let source = Source::new(args.config.as_deref())?;
     let config = source.read::<WorkerNodeConfig>()?.in_folder(&source.folder);
     let name = config.name.clone();
-    let mut worker = Box::pin(WorkerNode::start(config)).await.map_err(Failure::failed)?;
+    let mut worker = Box::pin(WorkerNode::start(config, EXTENSIONS)).await.map_err(Failure::failed)?;
     let stop = terminated()?;
     let ended = tokio::select! {
         () = stop => {

@@ -158,7 +158,7 @@ impl Drop for Recording {
 fn record(cluster: &dyn Cluster, act: Act, result: &str, identity: u64) -> Option<oneshot::Receiver<()>> {
     let is_step = act.repeats == Repeats::Steps;
     let (log, entry) = act.entry(result, identity, cluster.host().wall_ms());
-    if cluster.audit_queue().is_known_step(&log, &entry, is_step) {
+    if cluster.services().audit.is_known_step(&log, &entry, is_step) {
         return None;
     }
     let AuditRecord { action, actor, actor_app, as_user, target, seq, user, detail, .. } = entry.record.as_ref()?;

@@ -3,12 +3,15 @@
 use std::{ops::RangeInclusive, pin::Pin, sync::Arc, time::Duration};
 
 use futures_util::Stream;
-use stentor_engine::{effect::Outcome, limits, slots::Slots};
+use stentor_engine::{effect::Outcome, limits, placement::SlotMap};
 use stentor_gossip::Gossip;
 use stentor_proto::{
     Bytes,
     ids::{AppId, ApplyLevel, ShardId},
-    internal::{ChangeGroup, GroupChanged, Heads, Integrations, Lookup, Read, lookup_done},
+    internal::{
+        ChangeBotWebhook, ChangeGroup, ConsumerGroup, EnablePushRequest, Heads, Integrations, Lookup, Read, Revoke,
+        lookup_done,
+    },
     reason::Reason,
     v1::{
         AppConfig, ConversationState, CopyFileRequest, File, HistoryResponse, Refusal, Safeguards, SubscribeRequest,
@@ -17,17 +20,41 @@ use stentor_proto::{
 };
 use stentor_transport::{
     Host,
-    outbound::Outbound,
-    token::{BadToken, Caller, Claims, grant::SignedGrant},
+    token::{BadToken, Caller, Claims, Keys},
 };
 use tokio::{sync::watch, time::Instant};
 
-use crate::{Acks, AuditQueue, Handlers, RateLimiter, Receipts};
+use crate::{Handlers, Services, screening::Checks};
 
 /// Events as they happen. It ends with the refusal that ended it.
 pub type Subscription = Pin<Box<dyn Stream<Item = Result<SubscribeResponse, Refusal>> + Send>>;
 
-/// A cluster as one of its nodes reaches it. The implementation finds the shards' leaders.
+/// A change of the meta shard that a caller without admin rights there can cause. The handler has checked the caller.
+#[derive(Debug, Clone)]
+pub enum MetaChange {
+    /// Revokes the token of a device that signs out.
+    SignOut(Revoke),
+    /// Switches an app's push notifications on, or creates its VAPID key.
+    EnablePush(EnablePushRequest),
+    /// Changes a consumer group.
+    Group(ChangeGroup),
+    /// Changes a bot's webhook.
+    BotWebhook(ChangeBotWebhook),
+}
+
+/// The result of a [`MetaChange`]. Fields that it does not concern are empty.
+#[derive(Debug, Clone, Default)]
+pub struct MetaChanged {
+    /// The version of the app's integrations that has the group or the webhook.
+    pub version: u64,
+    /// The consumer group.
+    pub group: Option<ConsumerGroup>,
+    /// The public VAPID key.
+    pub vapid_key: String,
+}
+
+/// A cluster as one of its nodes reaches it: identity, routing, proposals and reads. The implementation finds the shards'
+/// leaders.
 #[tonic::async_trait]
 pub trait Cluster: Send + Sync + 'static {
     /// The machine: its clock and its randomness.
@@ -36,122 +63,45 @@ pub trait Cluster: Send + Sync + 'static {
     /// The best estimate of the cluster's time, for deadlines that a wrong clock must not cut short.
     fn time_ms(&self) -> u64;
 
-    /// What all nodes tell each other.
+    /// Membership and presence.
     fn gossip(&self) -> &Gossip;
 
-    /// How far participants have come, for their conversations to hear; [`crate::tell_receipts`] tells them.
-    fn receipts(&self) -> &Receipts;
+    /// The clients, counters and queues of this node's handlers.
+    fn services(&self) -> &Services;
 
-    /// Whose token this is, if he may call now.
+    /// The signing keys, revocations and settings of all apps, as this node last heard them.
+    fn keys(&self) -> Arc<Keys>;
+
+    /// The owner of a token that is valid now.
     fn caller(&self, token: &str) -> Result<Caller, Refusal>;
 
-    /// Refuses a suspended user, in whose name an admin wants to act.
-    fn check_suspension(&self, user: &Claims) -> Result<(), Refusal>;
-
-    /// Refuses the verified grant of a file's address if the token that it was made from is no longer accepted.
-    fn check_grant(&self, grant: &SignedGrant) -> Result<(), Refusal>;
-
-    /// Whether any user of the app may be suspended.
-    fn has_suspensions(&self, app: &AppId) -> bool;
-
-    /// Commits a sign-out in the meta shard. It may be committed more than once.
-    async fn record_sign_out(&self, sign_out: stentor_proto::internal::Revoke) -> Result<(), Refusal>;
-
-    /// Commits a change of a consumer group in the meta shard. It may be committed more than once.
-    async fn commit_group(&self, change: ChangeGroup) -> Result<GroupChanged, Refusal>;
-
-    /// Commits a change of a bot's webhook in the meta shard, and returns the version of the app's integrations.
-    async fn commit_bot_webhook(&self, change: stentor_proto::internal::ChangeBotWebhook) -> Result<u64, Refusal>;
-
-    /// The app and the user id of the bot with this number, as this node last heard them.
-    fn bot_by_number(&self, number: u64) -> Option<(AppId, stentor_proto::ids::UserId)>;
-
-    /// The acknowledgements of consumer groups that this node has saved lately.
-    fn acks(&self) -> &Acks;
-
-    /// Switches an app's push notifications on, or creates its VAPID key, in the meta shard. It is idempotent.
-    async fn enable_push(
-        &self,
-        request: stentor_proto::internal::EnablePushRequest,
-    ) -> Result<stentor_proto::v1::GetPushKeyResponse, Refusal>;
-
-    /// The client of the push services. Brokers have none: they call no server that a user names.
-    fn push_sender(&self) -> Option<&stentor_push::Sender> {
-        None
-    }
-
-    /// Waits until a caller's token is good no longer: it has expired, or was revoked.
+    /// Waits until a caller's token expires or is revoked.
     async fn disowned(&self, caller: &Caller) -> Refusal;
 
     /// The shard of a conversation or a user.
     fn shard_of(&self, app: &AppId, id: &str) -> Result<ShardId, Reason>;
 
-    /// All shards in ascending order, the meta shard included; empty while the placement is unknown.
-    fn shards(&self) -> Vec<ShardId>;
+    /// The slots of all shards; empty while the placement is unknown.
+    fn slots(&self) -> Arc<SlotMap>;
 
-    /// The shards that have some of these slots, each with its part, in the order of the slots.
-    fn cover(&self, slots: Slots) -> Vec<(ShardId, Slots)>;
-
-    /// The slots that a slot's shard had at the cluster's creation.
-    fn origin(&self, slot: u16) -> Slots;
-
-    /// The data shards with their slots, in the order of the slots; empty while the placement is unknown.
-    fn shard_slots(&self) -> Vec<(ShardId, std::ops::Range<u16>)>;
-
-    /// The rules that the cluster follows: a newer command is proposed to nobody.
+    /// The active apply level. A newer command must not be proposed.
     fn level(&self) -> ApplyLevel;
 
     /// Tells this cluster from one that is restored from its backups. It is 0 below apply level 5 and during a restore.
     fn instance(&self) -> u64;
 
-    /// The policy, token rules and limits of an app, as this node last heard them.
-    fn app_config(&self, app: &AppId) -> Arc<AppConfig>;
-
-    /// All apps, as this node last heard of them.
-    fn apps(&self) -> Vec<AppId>;
-
-    /// The consumer groups, webhooks, push credentials and filters of an app, as this node last heard them.
-    fn integrations(&self, app: &AppId) -> Arc<Integrations>;
-
-    /// The client for the addresses in an app's integrations.
-    fn outbound(&self) -> &Outbound;
-
-    /// The STUN, TURN and LiveKit servers of this node's configuration.
-    fn media_servers(&self) -> &stentor_transport::rtc::MediaServers;
-
-    /// This node's metrics of voice and video calls.
-    fn rtc_counters(&self) -> crate::RtcCounters;
-
-    /// The word filters and the hook of an app, if it has any.
-    fn content_checks(&self, app: &AppId) -> Option<Arc<crate::screening::Checks>>;
-
-    /// The way to the search index.
-    fn search_route(&self) -> &crate::SearchRoute;
-
     /// The stricter rules that are on in this cluster.
     fn safeguards(&self) -> Safeguards;
 
-    /// The token buckets of this node.
-    fn rate_limiter(&self) -> &RateLimiter;
-
-    /// A request was over a rate.
-    fn rate_limited(&self) {}
-
-    /// This node's audit records that are not stored yet.
-    fn audit_queue(&self) -> &AuditQueue;
-
-    /// This many audit records were given up.
-    fn audit_records_lost(&self, count: u64);
-
-    /// The longest body of a send.
-    fn max_body_bytes(&self) -> usize;
+    /// Commits a change in the meta shard, possibly more than once.
+    async fn commit_meta(&self, change: MetaChange) -> Result<MetaChanged, Refusal>;
 
     /// Proposes a command and waits for its outcomes. It may be proposed more than once, so it needs a number or a key, or
     /// must change nothing the second time. Refusals of `apply` are outcomes here.
     async fn propose(&self, shard: ShardId, command: Bytes) -> Result<Vec<Outcome>, Refusal>;
 
     /// These events of a conversation were sent by a call that began then, and are acknowledged now.
-    fn sent(&self, _app: &AppId, _conversation: &str, _seqs: RangeInclusive<u64>, _since: Instant) {}
+    fn sent(&self, app: &AppId, conversation: &str, seqs: RangeInclusive<u64>, since: Instant);
 
     /// A page of a conversation.
     async fn read(&self, read: Read) -> Result<HistoryResponse, Refusal>;
@@ -163,11 +113,8 @@ pub trait Cluster: Send + Sync + 'static {
     /// refused like [`Self::heads`] if they were divided.
     async fn lookup(&self, lookup: Lookup) -> Result<lookup_done::Result, Refusal>;
 
-    /// Waits until the head of an app's feed in a shard may differ from `after`.
-    async fn feed_moved(&self, app: &AppId, shard: ShardId, after: u64);
-
-    /// Waits until the number of a bot's newest update may differ from `after`.
-    async fn inbox_moved(&self, app: &AppId, shard: ShardId, bot: &str, after: u64);
+    /// Waits until the head of an app's feed in a shard may differ from `after`. With a `bot`, it is the head of its inbox.
+    async fn head_moved(&self, app: &AppId, bot: Option<&str>, shard: ShardId, after: u64);
 
     /// Serves `Files/Copy`, which needs the file store.
     async fn copy_file(&self, _: &Handlers, _: &Claims, _: CopyFileRequest) -> Result<File, Refusal> {
@@ -176,6 +123,33 @@ pub trait Cluster: Send + Sync + 'static {
 
     /// Begins a stream of events.
     fn subscribe(self: Arc<Self>, caller: &Caller, request: &SubscribeRequest) -> Result<Subscription, Refusal>;
+}
+
+impl dyn Cluster {
+    /// Refuses a suspended user, in whose name an admin wants to act.
+    pub fn check_suspension(&self, user: &Claims) -> Result<(), Refusal> {
+        Ok(self.keys().check_suspension(user, self.host().wall_ms() / 1_000)?)
+    }
+
+    /// All shards in ascending order, the meta shard included.
+    pub fn shards(&self) -> Vec<ShardId> {
+        self.slots().shards().map(|(shard, _)| shard).collect()
+    }
+
+    /// The policy, token rules and limits of an app.
+    pub fn app_config(&self, app: &AppId) -> Arc<AppConfig> {
+        self.keys().config(app)
+    }
+
+    /// The consumer groups, webhooks, push credentials and filters of an app.
+    pub fn integrations(&self, app: &AppId) -> Arc<Integrations> {
+        self.keys().integrations(app)
+    }
+
+    /// The word filters and the hook of an app, if it has any.
+    pub fn content_checks(&self, app: &AppId) -> Option<Arc<Checks>> {
+        self.services().screener.checks(app, self.integrations(app))
+    }
 }
 
 /// See [`Cluster::disowned`]: judges with each change of what tokens are judged by, and looks at the clock.

@@ -89,7 +89,7 @@ impl<'a> Budget<'a> {
 
     /// The budget on a device's connection.
     pub fn of_device(cluster: &'a dyn Cluster, payer: Payer<'a>) -> Self {
-        let (node, config) = (cluster.rate_limiter().node, cluster.app_config(payer.app));
+        let (node, config) = (cluster.services().rates.node, cluster.app_config(payer.app));
         let terms = match payer.class {
             Class::Backend => Terms::of_backend(node, &config),
             Class::User | Class::Guest => Terms::of_user(node, &config, cluster.safeguards().people_rates),
@@ -119,12 +119,12 @@ impl<'a> Budget<'a> {
         if self.terms.is_unlimited() {
             return (costs.len(), None);
         }
-        let rates = self.cluster.rate_limiter();
+        let rates = &self.cluster.services().rates;
         let now_ms = rates.now_ms();
         let (admitted, limited) =
             rates.stripe(self.payer, &self.terms).lock().admit(self.payer, &self.terms, costs, now_ms);
         if limited.is_some() {
-            self.cluster.rate_limited();
+            self.cluster.services().counters.rate_limited.inc();
         }
         (admitted, limited)
     }
@@ -141,15 +141,15 @@ impl<'a> Budget<'a> {
 
     /// Charges numbered sends that were refused because their sender is no participant.
     pub fn charge_stranger(&self, sends: usize) {
-        let rates = self.cluster.rate_limiter();
+        let rates = &self.cluster.services().rates;
         let now_ms = rates.now_ms();
         rates.stripe(self.payer, &self.terms).lock().charge_stranger(self.payer, &self.terms.node, sends, now_ms);
     }
 
     /// Counts a connection until [`RateLimiter::disconnect`], or refuses it with `TOO_MANY_CONNECTIONS`.
     pub fn connect(&self) -> Result<Connection, Refusal> {
-        let connected = self.cluster.rate_limiter().connections.lock().connect(self.payer, &self.terms);
-        connected.inspect_err(|_| self.cluster.rate_limited())
+        let connected = self.cluster.services().rates.connections.lock().connect(self.payer, &self.terms);
+        connected.inspect_err(|_| _ = self.cluster.services().counters.rate_limited.inc())
     }
 }
 

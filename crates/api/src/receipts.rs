@@ -85,7 +85,7 @@ impl Receipts {
 
 /// Tells what waits at this node, until it is dropped.
 pub async fn tell_receipts(cluster: Arc<dyn Cluster>) {
-    let receipts = cluster.receipts();
+    let receipts = &cluster.services().receipts;
     let mut under_way = FuturesUnordered::new();
     loop {
         while under_way.len() < limits::RECEIPTS_IN_FLIGHT
@@ -115,6 +115,6 @@ async fn tell(cluster: &dyn Cluster, of: Key, positions: Vec<Position>) {
     let refusal = told.map(|told| told.map_or_else(Some, |outcomes| outcomes.first()?.refusal()));
     if !refusal.is_ok_and(|refusal| refusal.is_none_or(|refusal| !refusal.retryable)) {
         // Messages that vanish once they are read wait for it.
-        cluster.receipts().again(&of, positions);
+        cluster.services().receipts.again(&of, positions);
     }
 }

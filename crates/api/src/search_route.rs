@@ -76,7 +76,7 @@ impl Handlers {
 
     /// Passes a call to the index; `None` if no node that is up has one.
     pub(crate) async fn ask_index(&self, call: SearchCall) -> Option<Result<SearchReply, Refusal>> {
-        let route = self.cluster.search_route();
+        let route = &self.cluster.services().search;
         if route.local.get().is_some() {
             return Some(self.serve_search(call).await);
         }
@@ -106,7 +106,7 @@ impl Handlers {
     }
 
     fn search_channel(&self, addr: SocketAddr) -> Option<Channel> {
-        let route = self.cluster.search_route();
+        let route = &self.cluster.services().search;
         let mut channels = route.channels.lock();
         if let Some(known) = channels.get(&addr) {
             return Some(known.clone());
@@ -117,7 +117,7 @@ impl Handlers {
     }
 
     async fn serve_search(&self, call: SearchCall) -> Result<SearchReply, Refusal> {
-        let local = self.cluster.search_route().local.get().ok_or(Reason::SearchUnavailable)?;
+        let local = self.cluster.services().search.local.get().ok_or(Reason::SearchUnavailable)?;
         let served = timeout(SERVE_WITHIN, local.serve(self, call)).await;
         served.unwrap_or_else(|_| Err(Reason::SearchUnavailable.with("the search has taken too long")))
     }

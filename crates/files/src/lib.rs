@@ -1,4 +1,4 @@
-//! Stores the encrypted bytes of files in a folder or an object store. It knows nothing about the cluster.
+//! Stores the encrypted bytes of files in a folder or an object store, inspects uploads, and sweeps deleted files.
 //!
 //! A file is a folder of objects, `<2 hex digits>/<hash of app and conversation>/<id>/`:
 //!
@@ -15,10 +15,12 @@
 mod chain;
 mod crypto;
 mod identity;
+pub mod inspect;
 mod inventory;
 mod location;
 mod name;
 mod store;
+pub mod sweep;
 #[cfg(test)]
 mod tests;
 

@@ -5,6 +5,7 @@ mod progress;
 use std::{ops::Range, sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
+use prometheus_client::metrics::counter::Counter;
 use stentor_api::{Cluster, Handlers};
 use stentor_engine::feed::split::is_own;
 use stentor_proto::{
@@ -43,10 +44,13 @@ pub trait Consumer: Send + Sync + 'static {
 }
 
 /// One consumer's hold on one shard.
-pub(crate) struct Lease {
-    pub(crate) cluster: Arc<dyn Cluster>,
-    pub(crate) handlers: Handlers,
-    pub(crate) app: AppId,
+pub struct Lease {
+    /// The cluster, as this node reaches it.
+    pub cluster: Arc<dyn Cluster>,
+    /// The API's methods.
+    pub handlers: Handlers,
+    /// The app whose feed is read.
+    pub app: AppId,
     pub(crate) shard: ShardId,
     pub(crate) name: String,
     /// 0 for a consumer that takes all shards.
@@ -59,12 +63,12 @@ pub(crate) struct Lease {
 
 impl Lease {
     /// Whether a user of the app is in this shard.
-    pub(crate) fn has_user(&self, user: &str) -> bool {
+    pub fn has_user(&self, user: &str) -> bool {
         is_own(&self.slots, self.app.as_str(), user.as_bytes())
     }
 
     /// Refuses with `FEED_TAKEN` if the shard's leader has granted the lease to another holder.
-    pub(crate) async fn confirm(&self) -> Result<(), Refusal> {
+    pub async fn confirm(&self) -> Result<(), Refusal> {
         let read = FeedRead { consumer: self.name.clone(), holder: self.holder, ..FeedRead::default() };
         retried(|| self.handlers.read_feed(&self.app, self.shard, read.clone())).await.map(drop)
     }
@@ -100,7 +104,18 @@ impl ShardFeed {
     }
 
     /// The lease, for work that only its holder may do.
-    pub(crate) fn lease(&self) -> Arc<Lease> {
+    /// Moves a consumer that is behind the feed's retention to the oldest entry that is left.
+    pub async fn skip_expired(&mut self, expirations: &Counter) -> Result<(), Refusal> {
+        let first = self.positions().await?.first;
+        self.seek(first);
+        expirations.inc();
+        let (app, consumer, shard) = (self.app().as_str(), self.name(), self.shard().0);
+        tracing::error!(event = "deliveries_missed", app, consumer, shard, "entries expired before they were read");
+        Ok(())
+    }
+
+    /// The hold on the shard, for tasks that run beside the reader.
+    pub fn lease(&self) -> Arc<Lease> {
         self.lease.clone()
     }
 
@@ -239,7 +254,7 @@ impl ShardFeed {
 }
 
 /// Repeats a request while its refusal is transient.
-pub(crate) async fn retried<T, F>(request: impl Fn() -> F) -> Result<T, Refusal>
+pub async fn retried<T, F>(request: impl Fn() -> F) -> Result<T, Refusal>
 where
     F: Future<Output = Result<T, Refusal>>,
 {

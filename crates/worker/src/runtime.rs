@@ -198,7 +198,7 @@ impl Runtime {
         if cluster.instance() == 0 {
             return Vec::new();
         }
-        let apps: Vec<_> = cluster.apps().into_iter().map(|app| (cluster.integrations(&app), app)).collect();
+        let apps: Vec<_> = cluster.keys().apps().into_iter().map(|app| (cluster.integrations(&app), app)).collect();
         let mut jobs = Vec::new();
         for (&kind, consumer) in &self.consumers {
             let mut own: Option<Vec<ShardId>> = None;

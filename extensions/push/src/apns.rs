@@ -195,7 +195,10 @@ mod tests {
     const START: u64 = 1_800_000_000_000;
 
     fn credentials() -> ApnsCredentials {
-        ApnsCredentials { private_key: crate::generate_vapid_key().unwrap().private_key, ..Default::default() }
+        ApnsCredentials {
+            private_key: crate::credentials::generate_vapid_key().unwrap().private_key,
+            ..Default::default()
+        }
     }
 
     #[test]

@@ -1,26 +1,26 @@
-//! The push providers: Web Push, APNs and FCM. [`Providers::send`] sends one notification to one token and classifies
-//! the result. It knows nothing about the cluster.
+//! Push notifications. `consumer` follows the feed and decides whom to notify. [`Providers::send`] sends one notification by
+//! Web Push, APNs or FCM, and classifies the result.
 
 #![forbid(unsafe_code)]
 
 mod apns;
 mod cache;
+mod consumer;
 pub mod credentials;
+mod extension;
 mod fcm;
 mod notification;
 mod outcome;
 mod providers;
-mod quiet;
 mod sender;
 mod target;
 mod web_push;
 
 pub use self::{
-    credentials::{generate_vapid_key, vapid_public_key},
+    extension::{CHECKS, EXTENSION},
     notification::{Notification, Purpose},
     outcome::Outcome,
     providers::Providers,
-    quiet::{check_time_zone, is_quiet},
-    sender::{Sender, is_configured, target_of},
+    sender::{Sender, target_of},
     target::Target,
 };

@@ -39,6 +39,17 @@ impl Outcome {
         }
     }
 
+    /// The name in `PushAttempt.result`.
+    pub fn result(&self) -> &'static str {
+        match self {
+            Self::Sent => "SENT",
+            Self::DeadToken(_) => "DEAD_TOKEN",
+            Self::RetryAfter { .. } => "RETRYING",
+            Self::Rejected(_) => "REJECTED",
+            Self::BadCredentials(_) => "BAD_CREDENTIALS",
+        }
+    }
+
     /// The cause of a failure; empty for [`Outcome::Sent`].
     pub fn reason(&self) -> &str {
         match self {

@@ -6,7 +6,7 @@ use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use jiff::Timestamp;
 use ring::digest::{SHA256, digest};
 use serde_json::{Map, Value, json};
-use stentor_engine::push::{rtc, webhook_url};
+use stentor_engine::push::rtc;
 use stentor_proto::{
     internal::{Integrations, PushRegistration},
     reason::Reason,
@@ -54,17 +54,6 @@ pub fn target_of(token: &PushToken) -> Result<Option<Target>, Refusal> {
 fn voip_target(token: &PushToken) -> Option<Target> {
     let is_set = token.provider() == PushProvider::Apns && !token.voip_token.is_empty();
     is_set.then(|| Target::Apns { token: token.voip_token.clone(), sandbox: token.sandbox })
-}
-
-/// Whether the app can send by this provider.
-pub fn is_configured(integrations: &Integrations, provider: PushProvider) -> bool {
-    match provider {
-        PushProvider::Web => integrations.vapid.is_some(),
-        PushProvider::Apns => integrations.apns.is_some(),
-        PushProvider::Fcm => integrations.fcm.is_some(),
-        PushProvider::Custom => !webhook_url(integrations).is_empty(),
-        PushProvider::Unspecified => false,
-    }
 }
 
 /// The payload as a device gets it.

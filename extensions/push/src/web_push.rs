@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use serde_json::{Value, json};
+use stentor_api::vapid_public_key;
 use stentor_proto::{Message, internal::VapidCredentials, reason::Reason, v1::Refusal};
 use stentor_transport::outbound::{Outbound, Request, Response, Url};
 use web_push_native::Auth;
@@ -11,7 +12,7 @@ use web_push_native::Auth;
 use crate::{
     Notification, Outcome,
     cache::{Cache, Token},
-    credentials::{sign_es256, vapid_public_key, vapid_subject},
+    credentials::{sign_es256, vapid_subject},
     outcome::{describe, json_of},
 };
 

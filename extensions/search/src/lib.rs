@@ -1,12 +1,14 @@
-//! The search index: embedded (tantivy) or remote (OpenSearch). It knows nothing about the cluster: it takes documents,
-//! removals and a consumer's state, and returns references. `index.rs` has the interface.
+//! Message search. The index is embedded (tantivy) or remote (OpenSearch): it takes documents, removals and a consumer's
+//! state, and returns references (`index.rs`). Only `node` and `extension` know the cluster.
 
 #![forbid(unsafe_code)]
 
 mod analyzer;
 mod embedded;
+mod extension;
 mod index;
 mod keys;
+mod node;
 mod opensearch;
 mod query;
 #[cfg(test)]
@@ -14,6 +16,7 @@ mod tests;
 mod types;
 
 pub use self::{
+    extension::EXTENSION,
     index::Index,
     query::Query,
     types::{

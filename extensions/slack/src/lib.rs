@@ -1,5 +1,5 @@
 //! Converts Slack's message formats to text with entities, for incoming webhooks (docs/features/slack.md) and for
-//! imports. There is no I/O here, and the time is linear in the size of the input.
+//! imports. The time is linear in the size of the input.
 
 #![forbid(unsafe_code)]
 
@@ -7,6 +7,7 @@ mod attachments;
 mod blocks;
 mod emoji;
 mod error;
+mod extension;
 mod layout;
 pub mod mrkdwn;
 mod payload;
@@ -17,5 +18,6 @@ mod tests;
 pub use self::{
     emoji::emoji,
     error::Error,
+    extension::EXTENSION,
     payload::{MAX_REQUEST_BYTES, message},
 };

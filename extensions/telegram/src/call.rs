@@ -12,6 +12,7 @@ use stentor_engine::{
     rate::{Cost, Meter},
     text::Text,
 };
+pub(crate) use stentor_gateway::extension::Upload;
 use stentor_proto::{
     ids::AppId,
     internal::StoredBot,
@@ -25,15 +26,6 @@ use stentor_proto::{
 use stentor_transport::token::{self, Caller};
 
 use crate::{Error, Params, markup, methods, objects::Scene};
-
-/// The content of a new file.
-#[derive(Debug)]
-pub enum Upload {
-    /// A part of the request.
-    Bytes(Bytes),
-    /// An address to download it from, and the most bytes that it can have.
-    Url(String, usize),
-}
 
 /// Stores the files that a bot sends.
 pub trait FileStore: Send + Sync {
@@ -49,7 +41,7 @@ pub trait FileStore: Send + Sync {
 }
 
 /// The caller of a bot's token. Other tokens are not accepted in a path.
-pub fn authenticate(handlers: &Handlers, token: &str) -> Result<Caller, Error> {
+pub(crate) fn authenticate(handlers: &Handlers, token: &str) -> Result<Caller, Error> {
     token::bot::number_of(token).ok_or_else(Error::unauthorized)?;
     Ok(handlers.cluster().caller(token)?)
 }
@@ -221,7 +213,7 @@ impl<'a> Call<'a> {
             users.extend(self.user_of(number).await?.map(|user| (number, user)));
         }
         let text = parsed.into_text(|number| users.get(&number).cloned());
-        if text.body.len() > self.handlers.cluster().max_body_bytes() {
+        if text.body.len() > self.handlers.cluster().services().max_body_bytes {
             return Err(Error::bad(if name == "caption" {
                 "message caption is too long"
             } else {

@@ -23,7 +23,7 @@ pub(crate) fn file_path(conversation: &str, id: &str, name: &str) -> String {
 }
 
 /// The path under `/files/` that serves the file of a `file_path`.
-pub fn native_file_path(file_path: &str) -> Option<String> {
+pub(crate) fn native_file_path(file_path: &str) -> Option<String> {
     let (conversation, name) = file_path.split_once('/')?;
     let parts = [conversation, name.split_once('.')?.0];
     let is_plain = |part: &&str| part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));

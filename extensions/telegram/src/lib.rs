@@ -1,12 +1,13 @@
 //! Telegram's Bot API as a translation to Stentor's own API (docs/features/telegram.md).
 //!
-//! It keeps no state, and leaves scopes, rates and permissions to [`stentor_api::Handlers`]. The gateway serves HTTP and
-//! stores the bytes of files.
+//! It keeps no state, and leaves scopes, rates and permissions to [`stentor_api::Handlers`]. The gateway stores
+//! the bytes of files.
 
 #![forbid(unsafe_code)]
 
 mod call;
 mod error;
+mod extension;
 mod ids;
 mod keyboards;
 pub mod markup;
@@ -16,8 +17,9 @@ mod objects;
 mod params;
 mod updates;
 
-pub use call::{Call, FileStore, Upload, authenticate, call_from_webhook};
+pub(crate) use call::Upload;
+pub use call::{Call, FileStore, call_from_webhook};
 pub use error::Error;
-pub use ids::native_file_path;
-pub use params::{MAX_PARAMETER_BYTES, Params, is_multipart};
+pub use extension::EXTENSION;
+pub use params::Params;
 pub use updates::updates_json;

@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// The most that a request can have besides its files.
-pub const MAX_PARAMETER_BYTES: usize = 256 * 1024;
+pub(crate) const MAX_PARAMETER_BYTES: usize = 256 * 1024;
 
 /// The parameters of one call.
 #[derive(Debug, Default)]
@@ -21,7 +21,7 @@ pub struct Params {
 }
 
 /// Whether a body of this type can carry files.
-pub fn is_multipart(content_type: &str) -> bool {
+pub(crate) fn is_multipart(content_type: &str) -> bool {
     has_type(content_type, "multipart/form-data")
 }
 

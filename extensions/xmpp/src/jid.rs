@@ -9,7 +9,7 @@ use crate::error::{Condition, StanzaError};
 
 /// An XMPP domain and the names of its services.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Domain {
+pub(crate) struct Domain {
     pub(crate) name: String,
     pub(crate) rooms: String,
     pub(crate) uploads: String,
@@ -36,18 +36,18 @@ pub(crate) enum Target {
 
 impl Domain {
     /// The domain `name`, with `rooms.name` and `upload.name`.
-    pub fn new(name: &str) -> Self {
+    pub(crate) fn new(name: &str) -> Self {
         let name = name.to_ascii_lowercase();
         Self { rooms: format!("rooms.{name}"), uploads: format!("upload.{name}"), name }
     }
 
     /// The bare JID of a user.
-    pub fn user_jid(&self, user: &str) -> String {
+    pub(crate) fn user_jid(&self, user: &str) -> String {
         format!("{}@{}", encode(user), self.name)
     }
 
     /// The bare JID of a group or channel.
-    pub fn room_jid(&self, conversation: &str) -> String {
+    pub(crate) fn room_jid(&self, conversation: &str) -> String {
         format!("{}@{}", encode(conversation), self.rooms)
     }
 

@@ -1,5 +1,5 @@
-//! XMPP for clients (docs/features/xmpp.md): translates between stanzas and a device's frames. It opens no socket and
-//! reads no clock; the gateway drives it.
+//! XMPP for clients (docs/features/xmpp.md): translates between stanzas and a device's frames. Only `extension` has
+//! sockets and a clock.
 
 #![forbid(unsafe_code)]
 
@@ -7,6 +7,7 @@ mod contacts;
 mod disco;
 mod dispatch;
 mod error;
+mod extension;
 mod jid;
 mod messages;
 mod ns;
@@ -16,7 +17,4 @@ mod stream;
 mod upload;
 mod xml;
 
-pub use jid::Domain;
-pub use session::Environment;
-pub use stream::server::{Count, Gateway, Login, Pipe, Server, Settings, Socket};
-pub use upload::{PATH as FILES_PATH, Slot, Uploader, Uploads};
+pub use extension::EXTENSION;

@@ -17,7 +17,7 @@ use tokio::sync::{Notify, oneshot};
 use crate::{contacts, jid::Domain, messages, rooms, xml::Element};
 
 /// Time and randomness, from the gateway.
-pub trait Environment: Send + Sync {
+pub(crate) trait Environment: Send + Sync {
     /// Monotonic time.
     fn now_ms(&self) -> u64;
     /// Time since the Unix epoch.
@@ -29,7 +29,7 @@ pub trait Environment: Send + Sync {
     /// Whether a user has chosen to appear offline.
     fn appears_offline(&self, app: &str, user: &str) -> bool;
     /// The file service, if there is one.
-    fn uploads(&self) -> Option<&dyn crate::Uploads> {
+    fn uploads(&self) -> Option<&stentor_gateway::extension::Slots> {
         None
     }
 }

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use futures_util::future::BoxFuture;
+use stentor_gateway::extension::{Slot, Slots, Uploader};
 use stentor_proto::{
-    ids::{ConversationId, UserId},
+    ids::ConversationId,
     reason::Reason,
     v1::{File, Refusal},
 };
@@ -17,58 +17,11 @@ use crate::{
     xml::Element,
 };
 
-/// What the paths of the file service's URLs begin with.
-pub const PATH: &str = "/files/xmpp/";
-
-/// The device of a running session.
-#[derive(Debug, Clone, Copy)]
-pub struct Uploader<'a> {
-    /// Its app.
-    pub app: &'a str,
-    /// Its user.
-    pub user: &'a UserId,
-    /// Its id.
-    pub device: &'a str,
-}
-
-/// Where a file is uploaded, and where it is then.
-#[derive(Debug)]
-pub struct Slot {
-    /// The URL of the `PUT`.
-    pub put: String,
-    /// The URL that a message names.
-    pub get: String,
-}
-
-/// The gateway's file service.
-pub trait Uploads: Send + Sync {
-    /// The largest file of an app; `None` without a file store.
-    fn max_bytes(&self, app: &str) -> Option<u64>;
-    /// Begins an upload with the name, size and type of `file`.
-    fn slot<'a>(&'a self, by: Uploader<'a>, file: File) -> BoxFuture<'a, Result<Slot, Refusal>>;
-    /// Copies the file at one of the service's URLs into a conversation, and returns the copy's id. `None`: the URL names no
-    /// file that the user can read.
-    fn attach<'a>(
-        &'a self,
-        by: Uploader<'a>,
-        conversation: &'a str,
-        url: &'a str,
-        key: &'a str,
-    ) -> BoxFuture<'a, Result<Option<String>, Refusal>>;
-    /// A download URL for the user. `None`: the file is gone.
-    fn url<'a>(
-        &'a self,
-        by: Uploader<'a>,
-        conversation: &'a str,
-        id: &'a str,
-    ) -> BoxFuture<'a, Result<Option<String>, Refusal>>;
-}
-
 fn uploader(session: &Session) -> Uploader<'_> {
     Uploader { app: &session.app, user: &session.user, device: &session.device_id }
 }
 
-fn service(session: &Session) -> Option<(&dyn Uploads, u64)> {
+fn service(session: &Session) -> Option<(&Slots, u64)> {
     let uploads = session.environment.uploads()?;
     Some((uploads, uploads.max_bytes(&session.app)?))
 }
@@ -111,7 +64,7 @@ pub(crate) async fn iq(session: &Arc<Session>, iq: &Iq<'_>) -> IqResult {
         ("query", ns::DISCO_ITEMS) => Ok(Some(Element::new("query", ns::DISCO_ITEMS))),
         ("ping", ns::PING) => Ok(None),
         ("request", ns::UPLOAD) => {
-            let slot = uploads.slot(uploader(session), requested(iq.payload)?).await;
+            let slot = uploads.create(uploader(session), requested(iq.payload)?).await;
             let Slot { put, get } = slot.map_err(|refusal| refused(refusal, max_bytes))?;
             let urls = [("put", put), ("get", get)].map(|(name, url)| Element::new(name, ns::UPLOAD).with("url", url));
             Ok(Some(Element::new("slot", ns::UPLOAD).with_children(urls)))

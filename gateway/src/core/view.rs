@@ -49,13 +49,13 @@ impl Core {
     }
 
     /// Ready once there is a placement.
-    pub(crate) async fn placement_known(&self) {
+    pub async fn placement_known(&self) {
         // The sender lives as long as `self`.
         let _ = self.placed.subscribe().wait_for(|placed| *placed).await;
     }
 
     /// Whether there is a placement.
-    pub(crate) fn knows_placement(&self) -> bool {
+    pub fn knows_placement(&self) -> bool {
         *self.placed.borrow()
     }
 
@@ -92,7 +92,7 @@ impl Core {
         }
         let foreign = !before.cluster_id.is_empty() && before.cluster_id != view.cluster_id;
         let slots = match SlotMap::from_view(&view) {
-            Ok(slots) if !foreign && slots.version() >= before.slots.version() => slots,
+            Ok(slots) if !foreign && slots.version() >= before.slots.version() => Arc::new(slots),
             Ok(_) => {
                 return tracing::warn!(
                     event = "placement_ignored",
@@ -169,9 +169,9 @@ impl Core {
         drop(locked);
     }
 
-    /// Calls `what` with the current slots of the shards.
-    pub(crate) fn with_slots<T>(&self, what: impl FnOnce(&SlotMap) -> T) -> T {
-        what(&self.view.load().slots)
+    /// The current slots of the shards.
+    pub(crate) fn slot_map(&self) -> Arc<SlotMap> {
+        self.view.load().slots.clone()
     }
 
     /// Sends a wait for a feed to all replicas of its shard. One whose line is down gets it when that comes up.

@@ -4,20 +4,17 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
 use http::{HeaderValue, Method, Request, header, request::Parts};
 use stentor_api::Handlers;
 use stentor_proto::{
     reason::Reason,
-    v1::{File, FileKind, Refusal},
+    v1::{File, Refusal},
 };
-use stentor_telegram::{FileStore, Upload};
 use stentor_transport::{
     outbound::{self, Outbound, Url},
     prefix_route::{Prefix, RequestBody},
     token::Claims,
 };
-use stentor_worker::BY_CONTENT;
 
 use super::{
     Files, Record,
@@ -37,16 +34,27 @@ const MEMORY_WAIT: Duration = Duration::from_secs(10);
 const FETCH_TIMEOUT: Duration = Duration::from_secs(20);
 const MAX_REDIRECTS: usize = 3;
 
-/// Bounds the memory of the files that bots are sending. One bot gets half of it.
-pub(crate) struct BotBuffers(Pool);
+/// The content of a new file.
+#[derive(Debug)]
+pub enum Upload {
+    /// A part of the request.
+    Bytes(Bytes),
+    /// An address to download it from, and the most bytes that it can have.
+    Url(String, usize),
+}
 
-impl BotBuffers {
-    pub(crate) fn new() -> Self {
+/// Bounds the memory of the files that bots are sending. One bot gets half of it.
+pub struct BotBuffers(Pool);
+
+impl Default for BotBuffers {
+    fn default() -> Self {
         Self(Pool::new(2 * MAX_REQUEST_BYTES, MAX_REQUEST_BYTES))
     }
+}
 
+impl BotBuffers {
     /// Reads a request with files. It does not wait for memory while it holds some, since two requests could block each other.
-    pub(crate) async fn read(&self, claims: &Claims, mut body: RequestBody) -> Result<Bytes, Refusal> {
+    pub async fn read(&self, claims: &Claims, mut body: RequestBody) -> Result<Bytes, Refusal> {
         let (user, mut whole, mut leases) = (User::from(claims), Vec::new(), Vec::new());
         while let Some(chunk) = body.chunk().await? {
             let length = whole.len() + chunk.len();
@@ -63,10 +71,13 @@ impl BotBuffers {
 }
 
 /// The files of one request of a bot.
-pub(crate) struct BotFiles<'a> {
-    pub(crate) core: &'a Arc<Core>,
-    pub(crate) buffers: &'a BotBuffers,
-    pub(crate) token: &'a str,
+pub struct BotFiles<'a> {
+    /// The gateway.
+    pub core: &'a Arc<Core>,
+    /// The memory for its files.
+    pub buffers: &'a BotBuffers,
+    /// The bot's token.
+    pub token: &'a str,
 }
 
 impl BotFiles<'_> {
@@ -78,12 +89,13 @@ impl BotFiles<'_> {
     }
 
     /// Serves the file at `path` under `/files/`.
-    pub(crate) async fn download(&self, mut head: Parts, path: &str) -> Result<Response, Refusal> {
+    pub async fn download(&self, mut head: Parts, path: &str) -> Result<Response, Refusal> {
         head.uri = format!("{}{path}?download", Prefix::Files.path()).parse().map_err(|_| Reason::UnknownFile)?;
         Box::pin(download::serve(&self.context(head)?)).await
     }
 
-    async fn upload(&self, conversation: &str, mut file: File, content: Upload) -> Result<File, Refusal> {
+    /// Stores a file as the bot, and returns it complete.
+    pub async fn upload(&self, conversation: &str, mut file: File, content: Upload) -> Result<File, Refusal> {
         let context = self.context(Request::new(()).into_parts().0)?;
         let claims = context.admit(tus::write_cost())?;
         let bytes = match content {
@@ -91,7 +103,7 @@ impl BotFiles<'_> {
             Upload::Url(url, max_bytes) => {
                 let lease = self.buffers.0.lease(&User::from(&claims), max_bytes, MEMORY_WAIT).await?;
                 // Bots pass on the addresses that users give them.
-                let outbound = context.handlers.cluster().outbound().for_users();
+                let outbound = context.handlers.cluster().services().outbound.for_users();
                 let fetched = tokio::time::timeout(FETCH_TIMEOUT, Box::pin(fetch(&outbound, url, max_bytes))).await;
                 let (content_type, bytes) = fetched.map_err(|_| fetch_failed("no response within the timeout"))??;
                 file.content_type = content_type;
@@ -108,18 +120,6 @@ impl BotFiles<'_> {
             return Err(refusal);
         }
         Ok(handlers.own_upload(&claims, conversation, &record.file.id).await?.file.unwrap_or_default())
-    }
-}
-
-impl FileStore for BotFiles<'_> {
-    fn store<'a>(
-        &'a self,
-        conversation: &'a str,
-        file: File,
-        kind: Option<FileKind>,
-        content: Upload,
-    ) -> BoxFuture<'a, Result<File, Refusal>> {
-        Box::pin(self.upload(conversation, File { kind: kind.unwrap_or(BY_CONTENT).into(), ..file }, content))
     }
 }
 

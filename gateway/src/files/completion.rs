@@ -10,6 +10,7 @@ use futures_util::{
 };
 use parking_lot::Mutex;
 use stentor_api::Handlers;
+use stentor_files::inspect::Content;
 use stentor_files::{FileName, Reader, StoreError};
 use stentor_proto::{
     encryption::FILE_TYPE,
@@ -18,7 +19,6 @@ use stentor_proto::{
     v1::{CopyFileRequest, File, Refusal},
 };
 use stentor_transport::token::Claims;
-use stentor_worker::Content;
 
 use super::{Files, Record, buffers::User, chunks, is};
 
@@ -34,7 +34,7 @@ impl Drop for Running {
     }
 }
 
-/// A stored file as the worker reads it.
+/// A stored file as the inspector reads it.
 struct Stored {
     files: Arc<Files>,
     user: User,
@@ -97,7 +97,7 @@ impl Files {
         }
         let reader = self.store.reader(name, key, file.size).await.map_err(failed)?;
         let content = Stored { files: self.clone(), user: claims.into(), reader };
-        let inspected = self.worker.inspect(file.clone(), &content).await?;
+        let inspected = self.inspector.inspect(file.clone(), &content).await?;
         if let Some(thumbnail) = &inspected.thumbnail {
             self.store.put_thumbnail(name, key, thumbnail).await.map_err(failed)?;
         }

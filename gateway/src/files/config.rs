@@ -3,8 +3,8 @@
 use std::{path::Path, time::Duration};
 
 use serde::{Deserialize, Serialize};
+use stentor_files::inspect::{InspectorConfig, ScannerConfig};
 use stentor_files::{Store, StoreError};
-use stentor_worker::{ScannerConfig, WorkerConfig};
 
 const MIB: usize = 1024 * 1024;
 /// Fits into the limit of pieces, with a quarter of them left for interruptions.
@@ -38,7 +38,7 @@ pub struct FilesConfig {
 
 impl Default for FilesConfig {
     fn default() -> Self {
-        let WorkerConfig { max_pixels, scanner } = WorkerConfig::default();
+        let InspectorConfig { max_pixels, scanner } = InspectorConfig::default();
         Self {
             store: String::new(),
             max_bytes: 4 << 30,
@@ -90,8 +90,8 @@ impl FilesConfig {
         humantime::parse_duration(&self.keep_deleted).unwrap_or(Duration::MAX)
     }
 
-    pub(super) fn worker(&self) -> WorkerConfig {
-        WorkerConfig { max_pixels: self.max_pixels, scanner: self.scanner.clone() }
+    pub(super) fn inspector(&self) -> InspectorConfig {
+        InspectorConfig { max_pixels: self.max_pixels, scanner: self.scanner.clone() }
     }
 
     pub(crate) fn contradictions(&self) -> Vec<String> {

@@ -7,12 +7,12 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use http::{Method, StatusCode};
 use stentor_api::Budget;
 use stentor_engine::rate::{Class, Cost, Meter, Payer};
+use stentor_files::inspect::thumbnail_type;
 use stentor_proto::{
     reason::Reason,
     v1::{File, FileKind, Refusal},
 };
 use stentor_transport::{file_route::ResponseBody, token::grant::SignedGrant};
-use stentor_worker::thumbnail_type;
 use tokio::time::timeout;
 
 use super::{

@@ -3,7 +3,6 @@
 
 use http::{Method, StatusCode};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use stentor_api::Cluster;
 use stentor_engine::conversation::files::staging;
 use stentor_proto::{internal::FileRow, reason::Reason, v1::Refusal};
 use stentor_transport::{
@@ -13,7 +12,6 @@ use stentor_transport::{
         grant::{self, SignedGrant},
     },
 };
-use stentor_xmpp::FILES_PATH;
 use tokio::time::timeout;
 
 use super::{
@@ -22,6 +20,8 @@ use super::{
     tus,
 };
 
+/// What the paths of the file service's URLs begin with.
+pub const FILES_PATH: &str = "/files/xmpp/";
 /// The time within which a slot's `PUT` must begin.
 const PUT_LIFETIME_S: u64 = 15 * 60;
 const DAY_S: u64 = 24 * 60 * 60;
@@ -84,7 +84,7 @@ async fn authorize(context: &Context, link: &Link<'_>) -> Result<(SignedGrant, F
         Err(refusal) if refusal.retryable => return Err(refusal),
         _ => return Err(Reason::UnknownFile.refusal()),
     };
-    context.core.check_grant(&signed)?;
+    context.core.keys().check_grant(&signed, context.core.wall_ms() / 1_000)?;
     download::charge(context, &signed)?;
     Ok((signed, row))
 }

@@ -6,12 +6,12 @@ use base64::{
     Engine, alphabet,
     engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig},
 };
+use stentor_files::inspect::BY_CONTENT;
 use stentor_proto::{
     reason::Reason,
     text::quoted,
     v1::{File, FileKind, Refusal},
 };
-use stentor_worker::BY_CONTENT;
 
 use super::headers;
 

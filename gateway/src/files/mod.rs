@@ -20,6 +20,7 @@ mod tus;
 use std::{fmt, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
+use stentor_files::inspect::Inspector;
 use stentor_files::{FileName, Key, Store, StoreError};
 use stentor_proto::{
     internal::FileRow,
@@ -28,14 +29,14 @@ use stentor_proto::{
 };
 use stentor_telemetry::Figures;
 use stentor_transport::token::Claims;
-use stentor_worker::Worker;
 use tokio::{sync::Semaphore, time::Instant};
 
-pub use self::config::FilesConfig;
-pub(crate) use self::{
-    bots::{BotBuffers, BotFiles},
-    route::beside,
-    slots::Slots,
+pub(crate) use self::route::beside;
+pub use self::{
+    bots::{BotBuffers, BotFiles, Upload},
+    config::FilesConfig,
+    links::FILES_PATH,
+    slots::{Slot, Slots, Uploader},
 };
 use self::{buffers::Buffers, completion::Completions};
 use crate::{ConfigError, core::Core, metrics::Metrics};
@@ -48,7 +49,7 @@ const GRANT_CHECKS: usize = 64;
 /// What a gateway with a store has.
 pub(crate) struct Files {
     pub(crate) store: Store,
-    worker: Worker,
+    pub(crate) inspector: Inspector,
     max_bytes: u64,
     buffers: Buffers,
     completions: Completions,
@@ -65,7 +66,7 @@ impl Files {
         let Some(store) = config.open_store().map_err(|error| invalid(&error))? else { return Ok(None) };
         let files = Self {
             store,
-            worker: Worker::new(&config.worker()).map_err(|error| invalid(&error))?,
+            inspector: Inspector::new(&config.inspector()).map_err(|error| invalid(&error))?,
             max_bytes: config.max_bytes,
             buffers: Buffers::new(config.buffer_bytes),
             completions: Completions::default(),

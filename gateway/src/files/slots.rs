@@ -3,19 +3,17 @@
 
 use std::{sync::Arc, time::Duration};
 
-use futures_util::future::BoxFuture;
 use http::Method;
 use stentor_api::{Budget, Handlers};
 use stentor_engine::conversation::files::staging;
+use stentor_files::inspect::BY_CONTENT;
 use stentor_proto::{
-    ids::{AppId, DeviceId},
+    ids::{AppId, DeviceId, UserId},
     internal::{FileCopy, FileRow},
     reason::Reason,
     v1::{CopyFileRequest, File, Refusal},
 };
 use stentor_transport::{sign_in_code, token::Caller};
-use stentor_worker::BY_CONTENT;
-use stentor_xmpp::{Slot, Uploader, Uploads};
 
 use super::{Files, Record, is, links, links::Link, route::Target, tus};
 use crate::core::{Core, Who};
@@ -23,10 +21,32 @@ use crate::core::{Core, Who};
 /// How long staged bytes stay after their copy is made. The sender's client is often downloading them at that moment.
 const DISCARD_DELAY: Duration = Duration::from_secs(60);
 
-pub(crate) struct Slots {
-    pub(crate) core: Arc<Core>,
+/// The device of a running session.
+#[derive(Debug, Clone, Copy)]
+pub struct Uploader<'a> {
+    /// Its app.
+    pub app: &'a str,
+    /// Its user.
+    pub user: &'a UserId,
+    /// Its id.
+    pub device: &'a str,
+}
+
+/// Where a file is uploaded, and where it is then.
+#[derive(Debug)]
+pub struct Slot {
+    /// The URL of the `PUT`.
+    pub put: String,
+    /// The URL that a message names.
+    pub get: String,
+}
+
+/// The uploads and download URLs of one gateway.
+pub struct Slots {
+    /// The gateway.
+    pub core: Arc<Core>,
     /// The gateway's URL, without a slash at the end.
-    pub(crate) base_url: String,
+    pub base_url: String,
 }
 
 impl Slots {
@@ -42,7 +62,8 @@ impl Slots {
         format!("{}{}", self.base_url, links::path(caller, method, conversation, row, self.core.wall_ms() / 1_000))
     }
 
-    async fn create(&self, by: Uploader<'_>, file: File) -> Result<Slot, Refusal> {
+    /// Begins an upload with the name, size and type of `file`.
+    pub async fn create(&self, by: Uploader<'_>, file: File) -> Result<Slot, Refusal> {
         let caller = self.caller(by)?;
         Budget::of_caller(&*self.core, &caller).admit(tus::write_cost())?;
         Files::of(&self.core)?.check_size("size", file.size)?;
@@ -91,50 +112,37 @@ impl Slots {
         }
         Ok(id)
     }
-}
 
-impl Uploads for Slots {
-    fn max_bytes(&self, app: &str) -> Option<u64> {
+    /// The largest file of an app; `None` without a file store.
+    pub fn max_bytes(&self, app: &str) -> Option<u64> {
         let (own, config) = (self.core.files.as_ref()?.max_bytes, self.core.keys().config(&AppId::new(app).ok()?));
         Some(config.policy.as_ref().map(|it| it.max_file_bytes).filter(|it| *it > 0).map_or(own, |it| it.min(own)))
     }
 
-    fn slot<'a>(&'a self, by: Uploader<'a>, file: File) -> BoxFuture<'a, Result<Slot, Refusal>> {
-        Box::pin(self.create(by, file))
-    }
-
-    fn attach<'a>(
-        &'a self,
-        by: Uploader<'a>,
-        conversation: &'a str,
-        url: &'a str,
-        key: &'a str,
-    ) -> BoxFuture<'a, Result<Option<String>, Refusal>> {
+    /// Copies the file at one of the service's URLs into a conversation, and returns the copy's id. `None`: the URL names no
+    /// file that the user can read.
+    pub async fn attach(
+        &self,
+        by: Uploader<'_>,
+        conversation: &str,
+        url: &str,
+        key: &str,
+    ) -> Result<Option<String>, Refusal> {
         let is_url = (url.starts_with("https://") || url.starts_with("http://")) && !url.contains(char::is_whitespace);
-        let Some(link) = Link::parse(url).filter(|_| is_url && self.core.files.is_some()) else {
-            return Box::pin(std::future::ready(Ok(None)));
-        };
-        Box::pin(async move {
-            match self.copy(by, link.target, conversation, key).await {
-                Err(refusal) if is(&refusal, Reason::UnknownFile) => Ok(None),
-                copied => copied.map(Some),
-            }
-        })
+        let Some(link) = Link::parse(url).filter(|_| is_url && self.core.files.is_some()) else { return Ok(None) };
+        match Box::pin(self.copy(by, link.target, conversation, key)).await {
+            Err(refusal) if is(&refusal, Reason::UnknownFile) => Ok(None),
+            copied => copied.map(Some),
+        }
     }
 
-    fn url<'a>(
-        &'a self,
-        by: Uploader<'a>,
-        conversation: &'a str,
-        id: &'a str,
-    ) -> BoxFuture<'a, Result<Option<String>, Refusal>> {
-        Box::pin(async move {
-            let caller = self.caller(by)?;
-            match Handlers::new(self.core.clone()).open_file(&caller, conversation, id).await {
-                Ok(row) => Ok(Some(self.link(&caller, &Method::GET, conversation, &row))),
-                Err(refusal) if refusal.retryable => Err(refusal),
-                Err(_) => Ok(None),
-            }
-        })
+    /// A download URL for the user. `None`: the file is gone.
+    pub async fn url(&self, by: Uploader<'_>, conversation: &str, id: &str) -> Result<Option<String>, Refusal> {
+        let caller = self.caller(by)?;
+        match Handlers::new(self.core.clone()).open_file(&caller, conversation, id).await {
+            Ok(row) => Ok(Some(self.link(&caller, &Method::GET, conversation, &row))),
+            Err(refusal) if refusal.retryable => Err(refusal),
+            Err(_) => Ok(None),
+        }
     }
 }

@@ -4,8 +4,8 @@ use std::{sync::Arc, time::Duration, time::SystemTime};
 
 use stentor_api::Handlers;
 use stentor_engine::{cluster_time::MAX_SKEW_MS, health::NEWS};
+use stentor_files::sweep::{Rows, SweepError, Sweeper, Swept};
 use stentor_proto::{ids::AppId, v1::Refusal};
-use stentor_worker::sweep::{Rows, SweepError, Sweeper, Swept};
 use tokio::time::{Instant, sleep};
 
 use crate::{core::Core, metrics::Metrics};

@@ -199,7 +199,7 @@ pub(super) async fn set_poster(context: &Context, target: &Target, mut body: Req
         check(picture.len() + chunk.len())?;
         picture.extend_from_slice(&chunk);
     }
-    let preview = files.worker.preview(picture.into()).await?;
+    let preview = files.inspector.preview(picture.into()).await?;
     // A slow body must not change a file that was sent meanwhile.
     context.own_upload(&claims, target).await?;
     files.store.put_thumbnail(&record.name, &record.key, &preview.thumbnail).await.map_err(|it| files.refusal(it))?;

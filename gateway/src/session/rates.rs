@@ -76,7 +76,7 @@ impl Rates {
 impl Drop for Rates {
     fn drop(&mut self) {
         if let Some(connection) = self.connection.take() {
-            self.core.rates.disconnect(connection);
+            self.core.services.rates.disconnect(connection);
         }
     }
 }

@@ -119,7 +119,7 @@ impl Session {
             session_no: self.server.session_no().0,
             items: items.into_iter().enumerate().map(check).collect(),
         };
-        let checks = if self.admin { None } else { self.core.content_checks(&self.who.app) };
+        let checks = if self.admin { None } else { <dyn Cluster>::content_checks(&*self.core, &self.who.app) };
         let held = (checks.is_some() || !self.screening.is_empty()).then(|| run.clone());
         let command = command::send_run(&self.who.app, conversation, run, self.core.level());
         command::validate(&command)?;

@@ -110,7 +110,7 @@ impl Cluster {
             limits,
         };
         change(&mut config);
-        let gateway = stentor_gateway::start(config, &assets()).await.unwrap();
+        let gateway = stentor_gateway::start(config, &assets(), &[]).await.unwrap();
         gateway.ready(PATIENCE).await.unwrap();
         let tls = ClientTls::public(pki.ca_path()).unwrap();
         let quic = gateway.addresses().quic;

@@ -37,7 +37,7 @@ fn with_token(stored: &StoredBot, key: &str) -> BotWithToken {
 
 fn unused_number(api: &Api) -> Result<u64, Refusal> {
     let mut drawn = (0..8).map(|_| registry::number(api.host().random()));
-    drawn.find(|&number| api.bot_by_number(number).is_none()).ok_or_else(|| Reason::Internal.refusal())
+    drawn.find(|&number| api.keys().bot_by_number(number).is_none()).ok_or_else(|| Reason::Internal.refusal())
 }
 
 pub(super) async fn create(api: &Api, admin: &Claims, request: CreateBotRequest) -> Result<BotWithToken, Refusal> {
@@ -114,7 +114,7 @@ pub(super) async fn remove(api: &Api, app: &AppId, user: &str) -> Result<RemoveB
 
 /// Removes the bot of a user id that is about to be erased. The erasure removes its inbox.
 pub(super) async fn forget(api: &Api, app: &AppId, user: &str) -> Result<(), Refusal> {
-    if scope::find(&api.integrations(app), user).is_none() {
+    if scope::find(&api.keys().integrations(app), user).is_none() {
         return Ok(());
     }
     let remove = |all: &mut Integrations| {
@@ -128,7 +128,7 @@ pub(super) async fn forget(api: &Api, app: &AppId, user: &str) -> Result<(), Ref
 pub(super) fn check_revocable(api: &Api, app: &AppId, user: &str, token: &str) -> Result<(), Refusal> {
     let problem = if bot::number_of(token).is_some() {
         "`token` is a bot's"
-    } else if scope::find(&api.integrations(app), user).is_some() {
+    } else if scope::find(&api.keys().integrations(app), user).is_some() {
         "`user` is a bot"
     } else {
         return Ok(());
@@ -139,7 +139,7 @@ pub(super) fn check_revocable(api: &Api, app: &AppId, user: &str, token: &str) -
 /// Refuses the bots of a backup if another app's bot has one of their numbers, whose token and addresses they would hide.
 pub(super) fn check_restored(api: &Api, app: &AppId, restored: &Integrations) -> Result<(), Refusal> {
     let mut numbers = restored.bots.iter().filter_map(|stored| Some(stored.bot.as_ref()?.number));
-    match numbers.find(|&number| api.bot_by_number(number).is_some_and(|(owner, _)| owner != *app)) {
+    match numbers.find(|&number| api.keys().bot_by_number(number).is_some_and(|(owner, _)| owner != *app)) {
         Some(number) => Err(Reason::AlreadyExists.with(format!("another app has a bot with the number {number}"))),
         None => Ok(()),
     }
@@ -147,7 +147,7 @@ pub(super) fn check_restored(api: &Api, app: &AppId, restored: &Integrations) ->
 
 impl Api {
     /// The caller has checked the bot's token and the webhook. It returns the version of the app's integrations.
-    pub(crate) async fn commit_bot_webhook(&self, change: ChangeBotWebhook) -> Result<u64, Refusal> {
+    pub(super) async fn commit_bot_webhook(&self, change: ChangeBotWebhook) -> Result<u64, Refusal> {
         self.handlers().check_level(LEVEL_5)?;
         let app = AppId::from_field("app", &change.app)?;
         integrations::change_anywhere(self, &app, |all| registry::set_webhook(all, &change)).await.map(|done| done.1)

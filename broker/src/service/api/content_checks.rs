@@ -107,7 +107,7 @@ async fn checked(
     };
     let stored = integrations::get(api, app).await?.send_hook.and_then(|it| it.hook).unwrap_or_default();
     let url = unmasked("url", &url, &stored.url)?;
-    api.node.outbound.check("url", &url).await?;
+    api.node.services.outbound.check("url", &url).await?;
     let timeout_ms = if timeout_ms == 0 { DEFAULT_TIMEOUT_MS } else { timeout_ms };
     Ok(SendHook { url, timeout_ms, on_failure: on_failure.into() })
 }

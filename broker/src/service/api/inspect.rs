@@ -52,7 +52,7 @@ pub(super) async fn find(
     // The cursor of 0.2.0 is only the last id.
     let has_slots = api.level() >= LEVEL_5;
     let from = ListCursor::parse(&asked.after).filter(|_| has_slots).or_else(|| {
-        let slots = api.origin(Slot::of(admin.app.as_str(), &asked.after).0);
+        let slots = api.slots().origin(Slot::of(admin.app.as_str(), &asked.after).0);
         (!asked.after.is_empty()).then(|| ListCursor { slots, after: asked.after.clone() })
     });
     let ask = |part| find_in(api, admin, part, (asked.prefix.clone(), limit));

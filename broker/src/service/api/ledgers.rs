@@ -71,7 +71,7 @@ pub(super) async fn list_records(
     let (log, retention_ms) = match request.cluster {
         true if api.is_confined(metadata) => return Err(operator_only("read the audit log of the cluster")),
         true => ((CLUSTER_APP, Ledger::Cluster), ledger::DEFAULT_RETENTION_MS),
-        false => ((admin.app.as_str(), Ledger::Audit), ledger::retention_ms(&api.integrations(&admin.app))),
+        false => ((admin.app.as_str(), Ledger::Audit), ledger::retention_ms(&api.keys().integrations(&admin.app))),
     };
     Ok(ListAuditRecordsResponse { retention_ms, ..query::<Records>(&api.node, log, &admin.user, request).await? })
 }

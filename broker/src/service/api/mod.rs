@@ -7,7 +7,6 @@ mod apps;
 mod auto_split;
 mod backup;
 mod bots;
-mod consumer_groups;
 mod content_checks;
 mod erase;
 mod inspect;
@@ -36,21 +35,20 @@ mod webhooks;
 
 use std::{ops::RangeInclusive, sync::Arc};
 
-use stentor_api::{Acks, Cluster, Handlers, RateLimiter, Receipts, Subscription, until_disowned};
-use stentor_engine::{effect::Outcome, limits, slots::Slots};
+use stentor_api::{Cluster, Handlers, MetaChange, MetaChanged, Services, Subscription, until_disowned};
+use stentor_engine::{consumer_groups, effect::Outcome, placement::SlotMap, rules::LEVEL_5};
 use stentor_gossip::Gossip;
 use stentor_proto::{
     Bytes,
     ids::{AppId, ApplyLevel, ShardId},
-    internal::{ChangeGroup, GroupChanged, Heads, Integrations, Lookup, Read, lookup_done},
+    internal::{Heads, Lookup, Read, lookup_done},
     reason::Reason,
-    v1::{AppConfig, ConversationState, HistoryResponse, Refusal, Safeguards, SubscribeRequest},
+    v1::{ConversationState, HistoryResponse, Refusal, Safeguards, SubscribeRequest},
 };
 use stentor_transport::{
     Host,
     for_app::ForApp,
-    outbound::Outbound,
-    token::{Caller, Claims},
+    token::{Caller, Keys},
 };
 use tokio::time::Instant;
 use tonic::Status;
@@ -98,8 +96,12 @@ impl Cluster for Api {
         &self.node.gossip
     }
 
-    fn receipts(&self) -> &Receipts {
-        &self.node.receipts
+    fn services(&self) -> &Services {
+        &self.node.services
+    }
+
+    fn keys(&self) -> Arc<Keys> {
+        self.node.meta.view().map(|view| view.keys.clone()).unwrap_or_default()
     }
 
     fn caller(&self, bearer: &str) -> Result<Caller, Refusal> {
@@ -117,45 +119,20 @@ impl Cluster for Api {
         Ok(caller)
     }
 
-    fn check_suspension(&self, user: &Claims) -> Result<(), Refusal> {
-        let view = self.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
-        Ok(view.keys.check_suspension(user, self.node.host.wall_ms() / 1_000)?)
-    }
-
-    fn check_grant(&self, grant: &stentor_transport::token::grant::SignedGrant) -> Result<(), Refusal> {
-        let view = self.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
-        Ok(view.keys.check_grant(grant, self.node.host.wall_ms() / 1_000)?)
-    }
-
-    fn has_suspensions(&self, app: &AppId) -> bool {
-        self.node.meta.view().is_some_and(|view| view.keys.has_suspensions(app))
-    }
-
-    async fn record_sign_out(&self, sign_out: stentor_proto::internal::Revoke) -> Result<(), Refusal> {
-        super::sign_out::record(&self.node, sign_out).await
-    }
-
-    async fn commit_group(&self, change: ChangeGroup) -> Result<GroupChanged, Refusal> {
-        Api::commit_group(self, change).await
-    }
-
-    async fn commit_bot_webhook(&self, change: stentor_proto::internal::ChangeBotWebhook) -> Result<u64, Refusal> {
-        Api::commit_bot_webhook(self, change).await
-    }
-
-    fn bot_by_number(&self, number: u64) -> Option<(AppId, stentor_proto::ids::UserId)> {
-        self.node.meta.view()?.keys.bot_by_number(number)
-    }
-
-    fn acks(&self) -> &Acks {
-        &self.node.acks
-    }
-
-    async fn enable_push(
-        &self,
-        request: stentor_proto::internal::EnablePushRequest,
-    ) -> Result<stentor_proto::v1::GetPushKeyResponse, Refusal> {
-        push::enable(self, request).await
+    async fn commit_meta(&self, change: MetaChange) -> Result<MetaChanged, Refusal> {
+        let mut changed = MetaChanged::default();
+        match change {
+            MetaChange::SignOut(sign_out) => super::sign_out::record(&self.node, sign_out).await?,
+            MetaChange::EnablePush(request) => changed.vapid_key = push::enable(self, request).await?,
+            MetaChange::Group(change) => {
+                self.handlers().check_level(LEVEL_5)?;
+                let app = AppId::from_field("app", &change.app)?;
+                (changed.group, changed.version) =
+                    integrations::change_anywhere(self, &app, |all| consumer_groups::change(all, &change)).await?;
+            }
+            MetaChange::BotWebhook(change) => changed.version = self.commit_bot_webhook(change).await?,
+        }
+        Ok(changed)
     }
 
     async fn disowned(&self, caller: &Caller) -> Refusal {
@@ -169,20 +146,8 @@ impl Cluster for Api {
         view.slots.shard_of_id(app.as_str(), id).ok_or(Reason::Unavailable)
     }
 
-    fn shards(&self) -> Vec<ShardId> {
-        self.node.meta.view().map(|view| view.slots.shards().map(|(shard, _)| shard).collect()).unwrap_or_default()
-    }
-
-    fn shard_slots(&self) -> Vec<(ShardId, std::ops::Range<u16>)> {
-        self.node.meta.view().map(|view| view.slots.shard_slots()).unwrap_or_default()
-    }
-
-    fn cover(&self, slots: Slots) -> Vec<(ShardId, Slots)> {
-        self.node.meta.view().map(|view| view.slots.cover(slots)).unwrap_or_default()
-    }
-
-    fn origin(&self, slot: u16) -> Slots {
-        self.node.meta.view().map(|view| view.slots.origin(slot)).unwrap_or_default()
+    fn slots(&self) -> Arc<SlotMap> {
+        self.node.meta.view().map(|view| view.slots.clone()).unwrap_or_default()
     }
 
     fn level(&self) -> ApplyLevel {
@@ -193,56 +158,8 @@ impl Cluster for Api {
         self.node.meta.view().filter(|view| view.restoring == 0).map_or(0, |view| view.instance)
     }
 
-    fn app_config(&self, app: &AppId) -> Arc<AppConfig> {
-        self.node.meta.view().map(|view| view.keys.config(app)).unwrap_or_default()
-    }
-
-    fn apps(&self) -> Vec<AppId> {
-        self.node.meta.view().map(|view| view.keys.apps()).unwrap_or_default()
-    }
-
-    fn integrations(&self, app: &AppId) -> Arc<Integrations> {
-        self.node.meta.view().map(|view| view.keys.integrations(app)).unwrap_or_default()
-    }
-
-    fn search_route(&self) -> &stentor_api::SearchRoute {
-        &self.node.search
-    }
-
-    fn outbound(&self) -> &Outbound {
-        &self.node.outbound
-    }
-
-    fn media_servers(&self) -> &stentor_transport::rtc::MediaServers {
-        &self.node.media_servers
-    }
-
-    fn rtc_counters(&self) -> stentor_api::RtcCounters {
-        self.node.metrics.rtc.clone()
-    }
-
-    fn content_checks(&self, app: &AppId) -> Option<Arc<stentor_api::screening::Checks>> {
-        self.node.screener.checks(app, self.integrations(app))
-    }
-
     fn safeguards(&self) -> Safeguards {
         self.node.meta.view().map(|view| view.safeguards).unwrap_or_default()
-    }
-
-    fn rate_limiter(&self) -> &RateLimiter {
-        &self.node.rates
-    }
-
-    fn audit_queue(&self) -> &stentor_api::AuditQueue {
-        &self.node.audit
-    }
-
-    fn audit_records_lost(&self, count: u64) {
-        self.node.metrics.audit_records_lost.inc_by(count);
-    }
-
-    fn max_body_bytes(&self) -> usize {
-        limits::DEFAULT_MAX_BODY_BYTES
     }
 
     async fn propose(&self, shard: ShardId, command: Bytes) -> Result<Vec<Outcome>, Refusal> {
@@ -265,12 +182,8 @@ impl Cluster for Api {
         router::lookup(&self.node, lookup).await
     }
 
-    async fn feed_moved(&self, app: &AppId, shard: ShardId, after: u64) {
-        crate::node::feed_waits::moved(&self.node, (app, ""), shard, after).await;
-    }
-
-    async fn inbox_moved(&self, app: &AppId, shard: ShardId, bot: &str, after: u64) {
-        crate::node::feed_waits::moved(&self.node, (app, bot), shard, after).await;
+    async fn head_moved(&self, app: &AppId, bot: Option<&str>, shard: ShardId, after: u64) {
+        crate::node::feed_waits::moved(&self.node, (app, bot.unwrap_or_default()), shard, after).await;
     }
 
     /// Streams end where devices' connections do.

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
+use stentor_api::vapid_public_key;
 use stentor_engine::{command, push, rules::LEVEL_5};
 use stentor_proto::{
     Bytes,
     ids::{AppId, UserId},
     internal::{EnablePushRequest, Integrations},
     reason::Reason,
-    v1::{GetPushKeyResponse, PushDelivery, Refusal, RevokeRequest, RevokeResponse, SetPushDeliveryRequest},
+    v1::{PushDelivery, Refusal, RevokeRequest, RevokeResponse, SetPushDeliveryRequest, SetVapid},
 };
-use stentor_push::{generate_vapid_key, vapid_public_key};
 use stentor_transport::{token::Claims, webhook};
 use tokio::time::timeout;
 
@@ -27,8 +27,8 @@ const MIN_ROUND_MS: u32 = 100;
 /// How long requests are also signed with the secret before the present one.
 const PREVIOUS_SECRET_MS: u64 = 86_400_000;
 
-/// Works on any broker: a change that is based on a stale copy is refused, and tried again.
-pub(super) async fn enable(api: &Api, request: EnablePushRequest) -> Result<GetPushKeyResponse, Refusal> {
+/// Returns the public VAPID key, if there is one. It works on any broker: a change that is based on a stale copy is refused, and tried again.
+pub(super) async fn enable(api: &Api, request: EnablePushRequest) -> Result<String, Refusal> {
     api.handlers().check_level(LEVEL_5)?;
     let (app, mut changes) = (AppId::from_field("app", &request.app)?, api.node.meta.watch());
     for _ in 0..ATTEMPTS {
@@ -39,10 +39,10 @@ pub(super) async fn enable(api: &Api, request: EnablePushRequest) -> Result<GetP
             new.push_delivery.get_or_insert_default().active = true;
         }
         if request.vapid && new.vapid.is_none() {
-            new.vapid = Some(generate_vapid_key()?);
+            new.vapid = Some((api.node.services.push()?.vapid)(None, &SetVapid::default())?);
         }
         if new == old {
-            return Ok(GetPushKeyResponse { vapid_key: new.vapid.as_ref().map(vapid_public_key).unwrap_or_default() });
+            return Ok(new.vapid.as_ref().map(vapid_public_key).unwrap_or_default());
         }
         // A restore adds the backup's integrations only to an app that has none.
         if view.restoring != 0 && old.version == 0 {
@@ -82,7 +82,7 @@ pub(super) async fn set(api: &Api, app: &AppId, request: SetPushDeliveryRequest)
     if let Some(url) = webhook_url.as_mut().filter(|url| !url.is_empty()) {
         let stored = integrations::get(api, app).await?;
         *url = unmasked("webhookUrl", url.as_str(), push::webhook_url(&stored))?;
-        api.node.outbound.check("webhookUrl", url.as_str()).await?;
+        api.node.services.outbound.check("webhookUrl", url.as_str()).await?;
         secret = webhook::new_secret(&api.node.host);
     }
     let now_ms = api.node.wall_ms();

@@ -1,16 +1,16 @@
 //! Reads and changes an app's credentials for Web Push, APNs and FCM. No response contains a private key.
 
+use stentor_engine::push::GOOGLE_TOKEN_URL;
 use stentor_proto::{
     ids::AppId,
     reason::Reason,
     v1::{PushProviders, Refusal, SetPushProvidersRequest},
 };
-use stentor_push::credentials::{self, GOOGLE_TOKEN_URL};
 
 use super::{Api, integrations};
 
 pub(super) async fn get(api: &Api, app: &AppId) -> Result<PushProviders, Refusal> {
-    Ok(credentials::describe(&integrations::get(api, app).await?))
+    Ok((api.node.services.push()?.describe)(&integrations::get(api, app).await?))
 }
 
 /// Checks all sections, and then stores them together.
@@ -21,8 +21,9 @@ pub(super) async fn set(api: &Api, app: &AppId, request: SetPushProvidersRequest
             return Err(Reason::Malformed.with(format!("`{name}` and `remove_{name}` exclude each other")));
         }
     }
-    let apns = apns.as_ref().map(credentials::apns).transpose()?;
-    let fcm = fcm.as_ref().map(credentials::fcm).transpose()?;
+    let checks = api.node.services.push()?;
+    let apns = apns.as_ref().map(checks.apns).transpose()?;
+    let fcm = fcm.as_ref().map(checks.fcm).transpose()?;
     let urls = [
         ("apns.url", apns.as_ref().map(|apns| apns.url.as_str())),
         ("fcm.url", fcm.as_ref().map(|fcm| fcm.url.as_str())),
@@ -30,12 +31,12 @@ pub(super) async fn set(api: &Api, app: &AppId, request: SetPushProvidersRequest
     ];
     for (field, url) in urls {
         if let Some(url) = url.filter(|url| !url.is_empty() && *url != GOOGLE_TOKEN_URL) {
-            api.node.outbound.check(field, url).await?;
+            api.node.services.outbound.check(field, url).await?;
         }
     }
     integrations::change(api, app, |all| {
         if let Some(set) = &vapid {
-            all.vapid = Some(credentials::vapid(all.vapid.as_ref(), set)?);
+            all.vapid = Some((checks.vapid)(all.vapid.as_ref(), set)?);
         }
         if apns.is_some() || remove_apns {
             all.apns.clone_from(&apns);
@@ -43,7 +44,7 @@ pub(super) async fn set(api: &Api, app: &AppId, request: SetPushProvidersRequest
         if fcm.is_some() || remove_fcm {
             all.fcm.clone_from(&fcm);
         }
-        Ok(credentials::describe(all))
+        Ok((checks.describe)(all))
     })
     .await
 }

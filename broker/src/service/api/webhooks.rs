@@ -96,7 +96,7 @@ pub(super) async fn create(
     request: CreateWebhookRequest,
 ) -> Result<WebhookWithSecret, Refusal> {
     let wanted = settings::merged(settings::defaults(), request.settings.unwrap_or_default())?;
-    api.outbound().check("url", wanted.url()).await?;
+    api.services().outbound.check("url", wanted.url()).await?;
     let secret = secret_for(api, &request.client_id)?;
     let (id, created_ms) = (format!("wh_{}", hex(&secret.request[..8])), secret.created_ms);
     let (settings, secrets) = (Some(wanted), vec![secret.clone()]);
@@ -144,7 +144,7 @@ pub(super) async fn update(api: &Api, app: &AppId, request: UpdateWebhookRequest
     change.url.take_if(|url| *url == masked(&old_url));
     if let Some(url) = &change.url {
         let url = unmasked("url", url, &old_url)?;
-        api.outbound().check("url", &url).await?;
+        api.services().outbound.check("url", &url).await?;
     }
     let updated = integrations::change(api, app, |all| {
         let endpoint = find(all, &request.webhook)?;
@@ -197,7 +197,7 @@ pub(super) async fn test(api: &Api, app: &AppId, id: &str) -> Result<TestWebhook
     let headers = headers(&request_id, now_ms, body.as_bytes(), &settings::signing_secrets(&endpoint, now_ms));
     let timeout = Duration::from_millis(wanted.timeout_ms().min(MAX_TEST_TIMEOUT_MS).into());
     let (request, began) = (Request { timeout, ..Request::post(wanted.url(), headers, body) }, Instant::now());
-    let (status, error) = match Box::pin(api.outbound().send(request)).await {
+    let (status, error) = match Box::pin(api.services().outbound.send(request)).await {
         Ok(response) if response.is_success() => (response.status, String::new()),
         Ok(response) => (response.status, format!("HTTP status {}", response.status)),
         Err(error) => (0, error.to_string()),

@@ -245,7 +245,7 @@ impl Cluster {
         };
         let host = self.0.network.boot(Self::broker_ip(n));
         let observer = Some(self.observer(n, life));
-        let environment = Environment { host, place: Place::Memory(disk), observer, level };
+        let environment = Environment { host, place: Place::Memory(disk), observer, level, ..Environment::default() };
         match stentor_broker::start_in(environment, self.broker_config(n)).await {
             Ok(broker) => self.put_back(n, life, broker),
             Err(_) if self.0.brokers.lock().get(n).is_none_or(|place| place.life != life) => {}
@@ -369,7 +369,7 @@ impl Cluster {
             return;
         }
         let host = self.0.network.boot(Self::gateway_ip(n));
-        match stentor_gateway::start_on(host, self.gateway_config(n), &[]).await {
+        match stentor_gateway::start_on(host, self.gateway_config(n), &[], &[]).await {
             Ok(gateway) => {
                 if let Some(place) = self.0.gateways.lock().get_mut(n) {
                     *place = Some(gateway);

@@ -5,13 +5,13 @@ use std::{collections::HashMap, io, sync::Arc};
 use stentor_backup::Part;
 use stentor_cli_core::{api::Api, failure::Failure, output::Output};
 use stentor_files::Store;
+use stentor_files::inspect::{Inspector, InspectorConfig};
 use stentor_proto::{
     ids::AppId,
     method::{admin, conversations},
     reason::Reason,
     v1::{Refusal, RetentionRequest, ShowRequest},
 };
-use stentor_worker::{Worker, WorkerConfig};
 
 use super::{
     args::ImportArgs,
@@ -63,7 +63,7 @@ pub(crate) async fn run(args: ImportArgs, for_app: Option<&str>, output: Output)
         app: scope.app,
         retention_ms,
         store,
-        worker: Worker::new(&WorkerConfig::default()).map_err(Failure::failed)?,
+        inspector: inspector()?,
         report: Report::new(output, args.dry_run),
         waiting: Vec::new(),
         bytes: 0,
@@ -102,7 +102,7 @@ struct Import<'a> {
     retention_ms: u64,
     store: Option<Store>,
     /// Checks the types of files and makes thumbnails.
-    worker: Worker,
+    inspector: Inspector,
     report: Report,
     waiting: Vec<Short>,
     /// Of all that wait.
@@ -238,7 +238,7 @@ impl Import<'_> {
             return Ok(());
         }
         for planned in conversation.files.values() {
-            let stored = media.store((store, &self.worker), (&self.app, survey.name()), planned).await;
+            let stored = media.store((store, &self.inspector), (&self.app, survey.name()), planned).await;
             rows.extend(stored.map_err(|why| broken_off(Failure::Failed(why)))?);
         }
         survey.file_rows = rows;
@@ -362,4 +362,10 @@ fn broken_off(failure: Failure) -> Failure {
 
 fn changed(why: impl std::fmt::Display) -> Failure {
     Failure::failed(format_args!("the file cannot be read again: {why}"))
+}
+
+fn inspector() -> Result<Inspector, Failure> {
+    let inspector = Inspector::new(&InspectorConfig::default()).map_err(Failure::failed)?;
+    inspector.set_decoder(stentor_media::preview);
+    Ok(inspector)
 }

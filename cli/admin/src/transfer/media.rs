@@ -16,6 +16,7 @@ use std::{
 use futures_util::{StreamExt, TryStreamExt, stream::BoxStream};
 use ring::{digest, hmac};
 use stentor_engine::{conversation::files, key::Kind};
+use stentor_files::inspect::{Content, Inspector};
 use stentor_files::{FileName, Key, PIECE_BYTES, Piece, Reader, Store};
 use stentor_proto::{
     Bytes,
@@ -25,7 +26,6 @@ use stentor_proto::{
     reason::Reason,
     v1::{self, Attachment, FileKind, Refusal},
 };
-use stentor_worker::{Content, Worker};
 
 use super::{
     archive::Archive,
@@ -197,14 +197,14 @@ impl Media {
     /// Stores the files of one message, and returns their rows and that of the message.
     pub(super) async fn store(
         &self,
-        (store, worker): (&Store, &Worker),
+        (store, inspector): (&Store, &Inspector),
         (app, conversation): (&AppId, &str),
         planned: &[Planned],
     ) -> Result<Vec<Told>, String> {
         let mut rows = Vec::new();
         for file in planned {
             let name = FileName::new(app.as_str(), conversation, &file.file.id).map_err(|error| error.to_string())?;
-            let stored = Box::pin(self.store_one(store, worker, &name, file)).await;
+            let stored = Box::pin(self.store_one(store, inspector, &name, file)).await;
             let stored = stored.map_err(|error| format!("{}: {error}", file.entry.path))?;
             let row = FileRow { file: Some(stored), key: file.key.clone(), complete: true, ..FileRow::default() };
             rows.push(told(Kind::File, file.file.id.clone().into(), row));
@@ -219,7 +219,7 @@ impl Media {
     async fn store_one(
         &self,
         store: &Store,
-        worker: &Worker,
+        inspector: &Inspector,
         name: &FileName,
         Planned { entry, file, key }: &Planned,
     ) -> Result<v1::File, Box<dyn std::error::Error>> {
@@ -238,11 +238,11 @@ impl Media {
             return Ok(file.clone());
         }
         let content = Stored(store.reader(name, &key, file.size).await?);
-        let inspected = worker.inspect(file.clone(), &content).await.map_err(|refusal| refusal.message)?;
+        let inspected = inspector.inspect(file.clone(), &content).await.map_err(|refusal| refusal.message)?;
         let (mut file, mut thumbnail) = (inspected.file, inspected.thumbnail);
         if file.kind() == FileKind::Video
             && let Some(poster) = self.poster(entry)
-            && let Ok(preview) = worker.preview(poster).await
+            && let Ok(preview) = inspector.preview(poster).await
         {
             (file.has_thumbnail, file.thumbhash, thumbnail) = (true, preview.thumbhash, Some(preview.thumbnail));
         }

@@ -18,6 +18,7 @@ use super::Home;
 use crate::{
     assets::ASSETS,
     cluster,
+    extensions::{EXTENSIONS, broker_environment},
     layout::{self, Layout, Size},
     ports::Ports,
 };
@@ -74,7 +75,8 @@ impl DevCluster {
         let (mut brokers, mut gateways) = (Vec::new(), Vec::new());
         for mut config in broker_configs {
             config.calls = calls.clone();
-            brokers.push(Box::pin(stentor_broker::start(config)).await.map_err(Failure::failed)?);
+            brokers
+                .push(Box::pin(stentor_broker::start_in(broker_environment(), config)).await.map_err(Failure::failed)?);
         }
         for config in gateway_configs {
             // It ends with Ctrl-C; nobody waits for devices to find another gateway.
@@ -82,7 +84,7 @@ impl DevCluster {
             let search = layout::search::config_of(dir, &file, &config.name);
             let mut config = GatewayConfig { limits, search, calls: calls.clone(), ..config };
             config.worker.enabled &= features.consumers;
-            gateways.push(Box::pin(stentor_gateway::start(config, ASSETS)).await.map_err(Failure::failed)?);
+            gateways.push(Box::pin(stentor_gateway::start(config, ASSETS, EXTENSIONS)).await.map_err(Failure::failed)?);
         }
         drop(ports);
 

@@ -90,7 +90,8 @@ async fn workers_share_the_shards_and_outlive_their_consumers() {
 async fn faulty_consumers(cluster: &Processes) {
     run(cluster, "cluster stop gateway-1").well();
     let config = GatewayConfig::from_toml(&fs::read_to_string(cluster.config("gateway-1")).unwrap()).unwrap();
-    let gateway = Box::pin(stentor_gateway::start(config.in_folder(&cluster.dir.join("config")), &[])).await.unwrap();
+    let gateway =
+        Box::pin(stentor_gateway::start(config.in_folder(&cluster.dir.join("config")), &[], &[])).await.unwrap();
     gateway.ready(DEADLINE).await.unwrap();
     let (handlers, app, probe) = (gateway.handlers(), AppId::new(APP).unwrap(), Arc::new(Probe::default()));
     handlers.open_consumer(&app, "probe:removed").await.unwrap();

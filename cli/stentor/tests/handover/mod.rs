@@ -66,7 +66,7 @@ impl World {
             files: Default::default(),
             limits: GatewayLimits { drain_ms: 0, ..GatewayLimits::default() },
         };
-        let gateway = stentor_gateway::start(config, &[]).await.unwrap();
+        let gateway = stentor_gateway::start(config, &[], &[]).await.unwrap();
         gateway.ready(brokers::DEADLINE).await.unwrap();
         Self { cluster, proxies, gateway }
     }

@@ -40,7 +40,7 @@ impl Local {
         let mut bytes = vec![0; self.size.min(MAX_PICTURE_BYTES) as usize];
         let read = self.file.read_exact_at(&mut bytes, 0).ok().filter(|()| self.size <= MAX_PICTURE_BYTES);
         let upload = &mut self.upload;
-        match read.and_then(|()| stentor_worker::preview(&bytes, MAX_PIXELS)) {
+        match read.and_then(|()| stentor_media::preview(&bytes, MAX_PIXELS)) {
             Some(preview) => {
                 (upload.width, upload.height) = (preview.width, preview.height);
                 (upload.thumbnail, upload.thumbhash) = (preview.thumbnail, preview.thumbhash.into());

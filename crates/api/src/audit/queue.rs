@@ -83,7 +83,7 @@ impl AuditQueue {
 
 /// Queues an entry. The receiver completes when it has left the queue; there is none while the log is behind.
 pub(super) fn push(cluster: &dyn Cluster, log: Log, entry: AuditEntry) -> Option<oneshot::Receiver<()>> {
-    let (node, (waiter, stored)) = (cluster.audit_queue(), oneshot::channel());
+    let (node, (waiter, stored)) = (&cluster.services().audit, oneshot::channel());
     let mut logs = node.logs.lock();
     let queue = logs.entry(log.clone()).or_default();
     if queue.len() >= MAX_PENDING {
@@ -98,13 +98,13 @@ pub(super) fn push(cluster: &dyn Cluster, log: Log, entry: AuditEntry) -> Option
 
 fn lose(cluster: &dyn Cluster, (app, ledger): &Log, records: usize, reason: &str) {
     let app = if *ledger == Ledger::Cluster { "" } else { app.as_str() };
-    cluster.audit_records_lost(records as u64);
+    cluster.services().counters.audit_records_lost.inc_by(records as u64);
     tracing::warn!(event = "audit_records_lost", app, records, reason, "acts are missing from the audit log");
 }
 
 /// Stores this node's audit records until it is dropped.
 pub async fn store_audit_records(cluster: Arc<dyn Cluster>) {
-    let (handlers, node) = (Handlers::new(cluster.clone()), cluster.audit_queue());
+    let (handlers, node) = (Handlers::new(cluster.clone()), &cluster.services().audit);
     let (mut running, mut busy) = (FuturesUnordered::new(), BTreeSet::new());
     loop {
         let waiting: Vec<Log> = node.logs.lock().keys().cloned().collect();
@@ -123,7 +123,7 @@ pub async fn store_audit_records(cluster: Arc<dyn Cluster>) {
 
 /// Writes one log until nothing waits for it.
 async fn drain(handlers: &Handlers, log: Log) -> Log {
-    let (cluster, node) = (&*handlers.cluster, handlers.cluster.audit_queue());
+    let (cluster, node) = (&*handlers.cluster, &handlers.cluster.services().audit);
     loop {
         let entries = node.batch(&log);
         let count = entries.len();
@@ -149,7 +149,7 @@ async fn drain(handlers: &Handlers, log: Log) -> Log {
 
 async fn append(handlers: &Handlers, (app, ledger): &Log, entries: Vec<AuditEntry>) -> Result<(), Refusal> {
     // The next app of that name must inherit nothing.
-    if *ledger != Ledger::Cluster && !handlers.cluster.apps().contains(app) {
+    if *ledger != Ledger::Cluster && !handlers.cluster.keys().apps().contains(app) {
         return Err(Reason::WrongApp.refusal());
     }
     handlers.submit(app, ledger.id(), &audit::append(app, *ledger, entries)).await?.into_result().map(drop)

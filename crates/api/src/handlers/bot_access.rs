@@ -151,7 +151,7 @@ impl Handlers {
         }
         if let Some(webhook) = &webhook {
             check_webhook(webhook)?;
-            self.cluster.outbound().check("url", &webhook.url).await?;
+            self.cluster.services().outbound.check("url", &webhook.url).await?;
         }
         // Every change is sent to every node.
         let payer = Payer { app, user: &claims.user, class: Class::User, device: None };
@@ -166,7 +166,7 @@ impl Handlers {
             allowed_updates,
             keep_webhook,
         };
-        let version = self.cluster.commit_bot_webhook(change).await?;
+        let version = self.cluster.commit_meta(crate::MetaChange::BotWebhook(change)).await?.version;
         once_heard(|| (self.cluster.integrations(app).version >= version).then_some(())).await;
         Ok(v1::SetBotWebhookResponse {})
     }

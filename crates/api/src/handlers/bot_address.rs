@@ -72,7 +72,7 @@ impl Handlers {
     pub fn open_slack_address(&self, address: &str) -> Result<(Caller, String), Refusal> {
         let unknown = || Reason::UnknownBot.with("the address names no bot");
         let (number, conversation, mac) = parse(address).ok_or_else(unknown)?;
-        let (app, user) = self.cluster.bot_by_number(number).ok_or_else(unknown)?;
+        let (app, user) = self.cluster.keys().bot_by_number(number).ok_or_else(unknown)?;
         let stored = self.stored_bot(&app, user.as_str())?;
         if stored.signing_key.is_empty() || hmac::verify(&key(&stored), &signed(&conversation), &mac).is_err() {
             return Err(Reason::Unauthenticated.with("the address is altered, or the bot's token was replaced"));

@@ -30,7 +30,7 @@ impl Handlers {
 
     /// The same with their slots, as this node's placement has them. It is empty while the placement is unknown.
     pub fn feed_slots(&self) -> BTreeMap<ShardId, Range<u16>> {
-        self.cluster.shard_slots().into_iter().collect()
+        self.cluster.slots().shard_slots().into_iter().collect()
     }
 
     /// Opens a consumer in all shards. A new one starts at the head, and an existing one does not change. It wakes every
@@ -121,7 +121,7 @@ impl Handlers {
     /// Completes when the head may differ from `after`, which includes a new leader and a closed consumer. It neither wakes
     /// nor polls the shard, and is cancel-safe.
     pub async fn feed_moved(&self, app: &AppId, shard: ShardId, after: u64) {
-        self.cluster.feed_moved(app, shard, after).await;
+        self.cluster.head_moved(app, None, shard, after).await;
     }
 
     async fn ask_feed<M: Method>(

@@ -25,7 +25,7 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 use tokio::time::{Instant, sleep, timeout_at};
 
-pub use self::ack::Acks;
+pub(crate) use self::ack::Acks;
 use super::{Handlers, fresh_id};
 
 /// Requests to shards that one call has in flight.
@@ -163,7 +163,7 @@ impl Handlers {
         check_name(&group.name)?;
         self.feed_instance()?;
         let change = ChangeGroup { app: app.to_string(), change: change.into(), group: Some(group) };
-        let changed = self.cluster.commit_group(change).await?;
+        let changed = self.cluster.commit_meta(crate::MetaChange::Group(change)).await?;
         once_heard(|| (self.cluster.integrations(app).version >= changed.version).then_some(())).await;
         Ok(changed.group)
     }

@@ -131,7 +131,7 @@ impl Handlers {
         }
         let conversation = join_token::conversation(&request.token).ok_or_else(|| Reason::UnknownLink.refusal())?;
         self.check_new_users(&claims.app, &[claims.user.as_str()]).await?;
-        if self.cluster.has_suspensions(&claims.app) {
+        if self.cluster.keys().has_suspensions(&claims.app) {
             Box::pin(self.check_link_creator(claims, &conversation, &request.token)).await?;
         }
         let join = Join {

@@ -244,7 +244,7 @@ impl Handlers {
         let last_call =
             event::of_page(claims.app.as_str(), &listed.id, &described.last_call.unwrap_or_default())?.pop();
         let last_call = last_call.filter(|call| last_message.as_ref().is_none_or(|message| message.seq < call.seq));
-        let max_body_bytes = self.cluster.max_body_bytes() as u32;
+        let max_body_bytes = self.cluster.services().max_body_bytes as u32;
         let conversation = described.conversation.map(|shown| Conversation { view, max_body_bytes, ..shown });
         Ok(InboxEntry {
             conversation,

@@ -96,7 +96,7 @@ impl Handlers {
         send: Send,
         client_key: Option<ClientKey>,
     ) -> (RunItem, Option<Refusal>) {
-        let checked = command::try_item(command::item_of(send, client_key), self.cluster.max_body_bytes());
+        let checked = command::try_item(command::item_of(send, client_key), self.cluster.services().max_body_bytes);
         crate::card::checked(checked, self.cluster.level(), || self.may_sell(claims))
     }
 

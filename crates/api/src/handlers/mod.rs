@@ -45,7 +45,6 @@ mod watch;
 
 pub use encryption::member_id;
 pub use profile_watch::ProfileWatch;
-pub use push::push_result;
 pub use rtc::RtcCounters;
 pub use watch::PresenceChanges;
 

@@ -35,7 +35,7 @@ impl Handlers {
     ) -> Result<Conversation, Refusal> {
         let conversation = conversation_id(&request.conversation)?;
         let question = self.question(claims, conversation.as_str(), lookup::What::Show(request))?;
-        let max_body_bytes = self.cluster.max_body_bytes() as u32;
+        let max_body_bytes = self.cluster.services().max_body_bytes as u32;
         match self.cluster.lookup(Lookup { audience: audience as i32, ..question }).await? {
             lookup_done::Result::Show(shown) => Ok(Conversation { max_body_bytes, ..*shown }),
             _ => Err(Reason::Internal.refusal()),

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::future::join;
 use stentor_engine::{
-    push::{CONSUMER, is_active},
+    push::{CONSUMER, is_active, is_configured},
     rules::LEVEL_5,
     user::push::{self as rows, is_same_target},
 };
@@ -25,13 +25,12 @@ use stentor_proto::{
         PushSettings, PushToken, Refusal, RegisterPushRequest, SetPushPreferencesRequest, UnregisterPushRequest,
     },
 };
-use stentor_push::{check_time_zone, is_configured, target_of, vapid_public_key};
 use stentor_transport::token::{Caller, Claims};
 use tokio::time::timeout;
 use twox_hash::XxHash3_64;
 
-pub use self::explain::push_result;
 use super::{Handlers, conversation_id, users::on_behalf};
+use crate::{MetaChange, quiet::check_time_zone, vapid_public_key};
 
 /// How long a revocation waits for the user's shard, which has the push tokens.
 pub(super) const REVOKE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -66,9 +65,10 @@ impl Handlers {
         match self.cluster.integrations(&claims.app).vapid.as_ref().map(vapid_public_key) {
             Some(vapid_key) => Ok(GetPushKeyResponse { vapid_key }),
             None => {
-                self.cluster
-                    .enable_push(EnablePushRequest { app: claims.app.to_string(), activate: false, vapid: true })
-                    .await
+                let enable = EnablePushRequest { app: claims.app.to_string(), activate: false, vapid: true };
+                Ok(GetPushKeyResponse {
+                    vapid_key: self.cluster.commit_meta(MetaChange::EnablePush(enable)).await?.vapid_key,
+                })
             }
         }
     }
@@ -112,9 +112,11 @@ impl Handlers {
 
     async fn check_push_token(&self, app: &AppId, token: &mut PushToken) -> Result<(), Refusal> {
         rows::check_token(token)?;
-        target_of(token)?;
+        (self.cluster.services().push()?.token)(token)?;
         match token.provider() {
-            PushProvider::Web => return self.cluster.outbound().for_users().check("token.token", &token.token).await,
+            PushProvider::Web => {
+                return self.cluster.services().outbound.for_users().check("token.token", &token.token).await;
+            }
             PushProvider::Apns => token.token.make_ascii_lowercase(),
             _ => {}
         }
@@ -133,7 +135,8 @@ impl Handlers {
         } else if !vapid || known.vapid.is_some() {
             return Ok(());
         }
-        self.cluster.enable_push(EnablePushRequest { app: app.to_string(), activate: true, vapid }).await.map(drop)
+        let enable = EnablePushRequest { app: app.to_string(), activate: true, vapid };
+        self.cluster.commit_meta(MetaChange::EnablePush(enable)).await.map(drop)
     }
 
     pub(crate) async fn unregister_push(

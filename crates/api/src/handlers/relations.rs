@@ -70,7 +70,7 @@ impl Handlers {
         }
         let mut words = Send { body: request.body, text: request.text, ..Send::default() };
         let body = words.take_content().map_err(|reason| reason.with("`text` and `body` cannot be combined"))?;
-        Reason::BodyTooLarge.at_most(BODY, body.len(), self.cluster.max_body_bytes(), "bytes")?;
+        Reason::BodyTooLarge.at_most(BODY, body.len(), self.cluster.services().max_body_bytes, "bytes")?;
         let (content_type, edited_seq) = (Bytes::from(request.content_type), self.version(earlier.edited_seq));
         let mut relate = Relate {
             actor: Some(actor(claims)),

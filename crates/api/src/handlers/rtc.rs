@@ -60,7 +60,8 @@ struct Joined {
 impl Handlers {
     /// Starts a call, or joins the running one.
     pub async fn start_call(&self, claims: &Claims, request: StartCallRequest) -> Result<JoinCallResponse, Refusal> {
-        let (conversation, servers) = (self.call_target(claims, &request.conversation)?, self.cluster.media_servers());
+        let (conversation, servers) =
+            (self.call_target(claims, &request.conversation)?, &self.cluster.services().media_servers);
         let relay_only = request.relay_only || servers.is_relay_only();
         if relay_only && !servers.has_turn() {
             return Err(Reason::NoTurnServer.refusal());
@@ -138,7 +139,7 @@ impl Handlers {
         conversation: &ConversationId,
         starts_in_livekit: bool,
     ) -> Result<(), Refusal> {
-        let Some(livekit) = self.cluster.media_servers().livekit() else { return Ok(()) };
+        let Some(livekit) = self.cluster.services().media_servers.livekit() else { return Ok(()) };
         let show = ShowRequest { conversation: conversation.to_string(), linearizable: false };
         // The command is refused with the right reason.
         let Ok(shown) = self.show(claims, show).await else { return Ok(()) };
@@ -150,7 +151,7 @@ impl Handlers {
             return Ok(());
         }
         let checked = livekit.check(self.cluster.host().wall_ms()).await;
-        checked.map_err(|error| self.cluster.rtc_counters().livekit_failed(&error))
+        checked.map_err(|error| self.cluster.services().counters.rtc.livekit_failed(&error))
     }
 
     async fn enter_call(
@@ -164,7 +165,7 @@ impl Handlers {
         let command = rtc::command(&claims.app, conversation, actor(claims), Some(key), change);
         let outcome = self.propose(&claims.app, conversation, &command).await?;
         if matches!(outcome, Outcome::Accepted { repeat: false, .. }) {
-            self.cluster.rtc_counters().joins.inc();
+            self.cluster.services().counters.rtc.joins.inc();
         }
         self.credentials(claims, conversation, seq_of(&outcome)).await
     }
@@ -222,8 +223,8 @@ impl Handlers {
         if joined.row.mode() != CallMode::Livekit {
             return Ok(self.join_response(claims, &joined));
         }
-        let livekit = self.cluster.media_servers().livekit().ok_or(Reason::MediaUnavailable)?;
-        let failed = |error: LiveKitError| self.cluster.rtc_counters().livekit_failed(&error);
+        let livekit = self.cluster.services().media_servers.livekit().ok_or(Reason::MediaUnavailable)?;
+        let failed = |error: LiveKitError| self.cluster.services().counters.rtc.livekit_failed(&error);
         for _ in 0..ROOM_ATTEMPTS {
             let (room, now_ms) = (rtc::room_name(&joined.row), self.cluster.host().wall_ms());
             livekit.create_room(&room, now_ms).await.map_err(failed)?;
@@ -248,7 +249,7 @@ impl Handlers {
             seq: joined.head,
             joined_seq: joined.lease.joined_seq,
             renew_after_ms: joined.lease.lease_ms / 3,
-            ice_servers: self.cluster.media_servers().ice_servers(&label, self.cluster.host().wall_ms()),
+            ice_servers: self.cluster.services().media_servers.ice_servers(&label, self.cluster.host().wall_ms()),
             livekit: None,
         }
     }

@@ -45,7 +45,7 @@ impl Handlers {
             let device = caller.and(claims.device.as_ref());
             let removed = Box::pin(self.revoke_devices_of_token(&owner, device)).await;
             // The revocation does not depend on the user's shard.
-            self.cluster.record_sign_out(sign_out::revocation(&owner)).await?;
+            self.cluster.commit_meta(crate::MetaChange::SignOut(sign_out::revocation(&owner))).await?;
             if removed.as_ref().is_err_and(|refusal| refusal.retryable) {
                 self.revoke_devices_later(owner, device.cloned());
             }

@@ -41,7 +41,7 @@ impl Handlers {
         slots: Slots,
         visit: impl Fn(ShardId, Slots) -> F,
     ) -> Result<Vec<T>, Refusal> {
-        let (mut parts, mut found) = (self.cluster.cover(slots), Vec::new());
+        let (mut parts, mut found) = (self.cluster.slots().cover(slots), Vec::new());
         for _ in 0..ROUNDS {
             if parts.is_empty() {
                 break;
@@ -54,7 +54,7 @@ impl Handlers {
             let mut visits = stream::iter(visits).buffer_unordered(SHARDS_AT_ONCE);
             while let Some((slots, result)) = visits.next().await {
                 match result {
-                    Err(refusal) if is_wrong_shard(&refusal) => parts.extend(self.cluster.cover(slots)),
+                    Err(refusal) if is_wrong_shard(&refusal) => parts.extend(self.cluster.slots().cover(slots)),
                     result => found.push(result?),
                 }
             }
@@ -97,15 +97,15 @@ impl Handlers {
 
     /// The parts of a list of conversations that remain from a cursor on: its own, then one for each further shard.
     pub fn list_parts(&self, from: Option<ListCursor>) -> Result<Vec<ListCursor>, Refusal> {
-        if self.cluster.cover(0..1).is_empty() {
+        if self.cluster.slots().cover(0..1).is_empty() {
             return Err(Reason::Unavailable.refusal());
         }
         // No shard ever had more, so a forged cursor cannot make one call ask the whole cluster.
         let from = from.map(|ListCursor { slots, after }| {
-            let end = slots.end.min(self.cluster.origin(slots.start).end);
+            let end = slots.end.min(self.cluster.slots().origin(slots.start).end);
             ListCursor { slots: slots.start..end, after }
         });
-        let rest = self.cluster.cover(from.as_ref().map_or(0, |from| from.slots.end)..SLOTS);
+        let rest = self.cluster.slots().cover(from.as_ref().map_or(0, |from| from.slots.end)..SLOTS);
         let rest = rest.into_iter().map(|(_, slots)| ListCursor { slots, after: String::new() });
         Ok(from.into_iter().chain(rest).collect())
     }
@@ -113,7 +113,8 @@ impl Handlers {
     /// Addresses a lookup to the shard that had all these slots when the caller grouped its ids.
     pub(super) fn address(&self, lookup: Lookup, slots: Option<Slots>) -> Lookup {
         let Some(slots) = slots else { return lookup };
-        let shard = self.cluster.cover(slots.start..slots.start + 1).pop().map_or(lookup.shard, |(shard, _)| shard.0);
+        let shard =
+            self.cluster.slots().cover(slots.start..slots.start + 1).pop().map_or(lookup.shard, |(shard, _)| shard.0);
         Lookup { shard, slots: slots::stated(&slots), ..lookup }
     }
 

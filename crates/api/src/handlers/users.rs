@@ -90,7 +90,7 @@ impl Handlers {
             let made = command::move_cursors(&claims.app, &claims.user, &device, session_no, &delivered, &read);
             match self.propose_to_user(claims, &made).await? {
                 Outcome::Done => {
-                    self.cluster.receipts().moved(&claims.app, &claims.user, &delivered, &read);
+                    self.cluster.services().receipts.moved(&claims.app, &claims.user, &delivered, &read);
                     return Ok(());
                 }
                 // It has begun a new session, or was removed, since its number was read.

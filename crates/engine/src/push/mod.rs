@@ -43,3 +43,18 @@ pub fn round_ms(integrations: &Integrations) -> u32 {
 pub fn webhook_url(integrations: &Integrations) -> &str {
     integrations.push_delivery.as_ref().map_or("", |it| &it.webhook_url)
 }
+
+/// The `token_uri` in Google's service account files.
+pub const GOOGLE_TOKEN_URL: &str = "https://oauth2.googleapis.com/token";
+
+/// Whether the app can send by this provider.
+pub fn is_configured(integrations: &Integrations, provider: stentor_proto::v1::PushProvider) -> bool {
+    use stentor_proto::v1::PushProvider;
+    match provider {
+        PushProvider::Web => integrations.vapid.is_some(),
+        PushProvider::Apns => integrations.apns.is_some(),
+        PushProvider::Fcm => integrations.fcm.is_some(),
+        PushProvider::Custom => !webhook_url(integrations).is_empty(),
+        PushProvider::Unspecified => false,
+    }
+}

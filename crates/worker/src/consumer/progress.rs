@@ -132,7 +132,7 @@ impl Progress {
 
     /// Fails if the shard was split since the run began. Call it after a read of the whole shard, which may then have missed
     /// the upper slots.
-    pub(crate) async fn check_slots(&self) -> Result<(), Refusal> {
+    pub async fn check_slots(&self) -> Result<(), Refusal> {
         if self.0.lease.end_slot().await? == self.0.lease.slots.end { Ok(()) } else { Err(was_split()) }
     }
 

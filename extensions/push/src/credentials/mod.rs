@@ -5,10 +5,11 @@ mod keys;
 #[cfg(test)]
 mod tests;
 
-use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use p256::{SecretKey, elliptic_curve::sec1::ToEncodedPoint};
 use ring::rand::{SecureRandom, SystemRandom};
 use serde_json::Value;
+use stentor_api::vapid_public_key;
+use stentor_engine::push::GOOGLE_TOKEN_URL;
 use stentor_proto::{
     internal::{ApnsCredentials, FcmCredentials, Integrations, VapidCredentials},
     reason::Reason,
@@ -21,8 +22,6 @@ pub(crate) use self::keys::{sign_es256, sign_rs256};
 
 /// The contact that push services see until an admin sets one. Apple's service refuses a token without any.
 pub const DEFAULT_VAPID_SUBJECT: &str = "mailto:admin@example.com";
-/// The `token_uri` in Google's service account files.
-pub const GOOGLE_TOKEN_URL: &str = "https://oauth2.googleapis.com/token";
 const MAX_FILE_BYTES: usize = 32_768;
 const MAX_NAME_BYTES: usize = 255;
 
@@ -38,11 +37,6 @@ pub fn generate_vapid_key() -> Result<VapidCredentials, Refusal> {
 fn vapid_of(key: &SecretKey) -> VapidCredentials {
     let public_key = key.public_key().to_encoded_point(false).as_bytes().to_vec().into();
     VapidCredentials { private_key: key.to_bytes().to_vec().into(), public_key, subject: String::new() }
-}
-
-/// The public key in base64url, which a browser takes as `applicationServerKey`.
-pub fn vapid_public_key(vapid: &VapidCredentials) -> String {
-    URL_SAFE_NO_PAD.encode(&vapid.public_key)
 }
 
 pub(crate) fn vapid_subject(vapid: &VapidCredentials) -> &str {

@@ -1,5 +1,6 @@
 //! Tests of the credentials' validation. Service accounts need an RSA key, so the end-to-end tests cover valid ones.
 
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use p256::pkcs8::{EncodePrivateKey, LineEnding};
 
 use super::*;

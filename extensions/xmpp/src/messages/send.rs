@@ -2,6 +2,7 @@
 
 use std::{ops::Range, sync::Arc};
 
+use stentor_gateway::extension::FILES_PATH;
 use stentor_proto::{
     ids::{ConversationId, UserId},
     method::conversations::Create,
@@ -83,8 +84,7 @@ pub(crate) async fn message(
         Box::pin(create(session, user, &conversation)).await?;
     }
     let mut draft = Draft { text, reply_to: 0, files: Vec::new() };
-    if draft.text.contains(upload::PATH) || stanza.children().any(|child| child.ns == ns::REPLY || child.ns == ns::OOB)
-    {
+    if draft.text.contains(FILES_PATH) || stanza.children().any(|child| child.ns == ns::REPLY || child.ns == ns::OOB) {
         Box::pin(draft.resolve(chat, stanza)).await?;
     }
     Ok(Some(send(session, &conversation, stanza, draft)))
@@ -125,7 +125,7 @@ impl Draft {
         let mut urls = attachment_urls(stanza);
         if urls.is_empty() && !self.text.trim().contains(char::is_whitespace) {
             // Some clients send an upload's URL as the body alone.
-            urls.extend(Some(self.text.trim().to_owned()).filter(|text| text.contains(upload::PATH)));
+            urls.extend(Some(self.text.trim().to_owned()).filter(|text| text.contains(FILES_PATH)));
         }
         for url in urls {
             if let Some(file) = upload::attach(session, chat.id, &url, &key).await? {

@@ -18,7 +18,10 @@ use stentor_proto::{
 use tokio::sync::mpsc::{self, OwnedPermit, error::SendError, error::TrySendError};
 
 use super::server::Pipe;
-use crate::{Environment, dispatch::Update, session::Device};
+use crate::{
+    dispatch::Update,
+    session::{Device, Environment},
+};
 
 /// A pipe needs no pings and no timeouts, and it is left unread while the client is slow.
 const NEVER_MS: u64 = 1 << 48;

@@ -15,7 +15,9 @@ use super::{
     server::{Login, Server},
 };
 use crate::{
-    Domain, disco, dispatch, ns,
+    disco, dispatch,
+    jid::Domain,
+    ns,
     session::Session,
     xml::{
         Element,

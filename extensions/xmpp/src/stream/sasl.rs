@@ -15,7 +15,10 @@ use super::{
     error::{End, StreamCondition},
     server::{Count, Credential, Login, Server},
 };
-use crate::{Domain, jid, xml::Element};
+use crate::{
+    jid::{self, Domain},
+    xml::Element,
+};
 
 pub(super) const SASL: &str = "urn:ietf:params:xml:ns:xmpp-sasl";
 const ATTEMPTS_PER_CONNECTION: usize = 3;

@@ -18,12 +18,12 @@ use stentor_proto::{
 use tokio::sync::{mpsc, oneshot};
 
 use super::{Stream, driver::Driver, negotiation, sasl::FailedLogins};
-use crate::{Domain, Environment};
+use crate::{jid::Domain, session::Environment};
 
 const ENDED_SESSIONS: usize = 10_000;
 
 /// A client's connection.
-pub trait Socket: Send {
+pub(crate) trait Socket: Send {
     /// What failed logins are counted against.
     fn client(&self) -> Option<IpAddr>;
     /// Whether each read and each written chunk is one message.
@@ -42,7 +42,7 @@ pub trait Socket: Send {
 }
 
 /// What a client signs in with.
-pub struct Login {
+pub(crate) struct Login {
     /// The app of the stream's domain.
     pub app: AppId,
     /// The user that the client names.
@@ -52,11 +52,11 @@ pub struct Login {
 }
 
 /// The frames to and from a device session. The session ends when the sender is dropped.
-pub type Pipe = (mpsc::Sender<Bytes>, mpsc::Receiver<Bytes>);
+pub(crate) type Pipe = (mpsc::Sender<Bytes>, mpsc::Receiver<Bytes>);
 
 /// An event for the metrics.
 #[derive(Debug, Clone, Copy)]
-pub enum Count {
+pub(crate) enum Count {
     /// A stanza came from a client.
     StanzaIn,
     /// A stanza was queued for a client.
@@ -70,7 +70,7 @@ pub enum Count {
 }
 
 /// The gateway.
-pub trait Gateway: Send + Sync {
+pub(crate) trait Gateway: Send + Sync {
     /// Checks a login, and returns its device.
     fn authenticate<'a>(&'a self, login: &'a Login) -> BoxFuture<'a, Result<DeviceId, Refusal>>;
     /// Checks a login again and starts its device's session, whose hello needs no token.
@@ -83,7 +83,7 @@ pub trait Gateway: Send + Sync {
 
 /// The operator's settings.
 #[derive(Debug, Clone)]
-pub struct Settings {
+pub(crate) struct Settings {
     /// Each domain with its app.
     pub domains: Vec<(Arc<Domain>, AppId)>,
     /// The longest stanza of a client that has signed in.
@@ -101,7 +101,7 @@ pub(super) type Claim = oneshot::Sender<Box<Driver>>;
 pub(super) type Credential = [u8; 32];
 
 /// The XMPP service of a gateway.
-pub struct Server {
+pub(crate) struct Server {
     pub(super) settings: Settings,
     pub(super) gateway: Box<dyn Gateway>,
     pub(super) environment: Arc<dyn Environment>,
@@ -114,7 +114,7 @@ pub struct Server {
 
 impl Server {
     /// A server without connections.
-    pub fn new(settings: Settings, gateway: Box<dyn Gateway>, environment: Arc<dyn Environment>) -> Arc<Self> {
+    pub(crate) fn new(settings: Settings, gateway: Box<dyn Gateway>, environment: Arc<dyn Environment>) -> Arc<Self> {
         Arc::new(Self {
             settings,
             gateway,
@@ -126,7 +126,7 @@ impl Server {
     }
 
     /// Serves a connection, and then its session until that ends or another connection resumes it.
-    pub async fn serve(self: Arc<Self>, socket: Box<dyn Socket>) {
+    pub(crate) async fn serve(self: Arc<Self>, socket: Box<dyn Socket>) {
         // Boxed, so that an idle connection keeps no room for the negotiation.
         if let Some(driver) = Box::pin(negotiation::run(&self, Stream::new(socket))).await {
             driver.run().await;
@@ -134,7 +134,7 @@ impl Server {
     }
 
     /// Ends a new connection with the stream error for `refusal`.
-    pub async fn refuse(&self, socket: Box<dyn Socket>, refusal: Refusal) {
+    pub(crate) async fn refuse(&self, socket: Box<dyn Socket>, refusal: Refusal) {
         Stream::new(socket).close(self, refusal.into()).await;
     }
 

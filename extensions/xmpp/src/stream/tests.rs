@@ -20,7 +20,11 @@ use stentor_proto::{
 use tokio::sync::mpsc;
 
 use super::*;
-use crate::{Domain, Environment, Gateway, Login, Pipe, Settings};
+use crate::{
+    jid::Domain,
+    session::Environment,
+    stream::server::{Gateway, Login, Pipe, Settings},
+};
 
 const OPEN: &str = "<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='localhost' version='1.0'/>";
 const AUTH: &str = "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>AGFubgB4</auth>";

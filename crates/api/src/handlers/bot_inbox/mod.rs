@@ -121,7 +121,7 @@ impl Handlers {
                 biased;
                 () = sleep_until(deadline) => return Ok(Vec::new()),
                 () = self.until_moved(&claims, shard) => {}
-                () = self.cluster.inbox_moved(app, shard, &bot.user, last), if !wait.is_zero() => {}
+                () = self.cluster.head_moved(app, Some(&bot.user), shard, last), if !wait.is_zero() => {}
             }
         }
     }

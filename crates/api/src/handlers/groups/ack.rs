@@ -33,7 +33,7 @@ type Lease = (AppId, u64, u32, u64);
 
 /// What a node has saved lately. It keeps a repeated position from waking a shard that has become idle.
 #[derive(Default)]
-pub struct Acks(Mutex<BTreeMap<Lease, Arc<Saves>>>);
+pub(crate) struct Acks(Mutex<BTreeMap<Lease, Arc<Saves>>>);
 
 #[derive(Default)]
 struct Saves {
@@ -85,7 +85,7 @@ impl Handlers {
     }
 
     async fn ack_shard(&self, app: &AppId, (name, epoch): (&str, u64), cursor: ShardCursor) -> Result<(), Refusal> {
-        let saves = self.cluster.acks().of((app.clone(), epoch, cursor.shard, cursor.holder));
+        let saves = self.cluster.services().acks.of((app.clone(), epoch, cursor.shard, cursor.holder));
         saves.wanted.fetch_max(cursor.position, Relaxed);
         let mut last = saves.last.lock().await;
         if last.0 >= cursor.position {

@@ -6,38 +6,27 @@ use stentor_engine::{
     push::{
         SMALL_PARTICIPANTS,
         decide::{Judge, Verdict},
-        message::{Message, test_payload},
+        is_configured,
+        message::Message,
     },
 };
 use stentor_proto::{
     ids::ConversationId,
-    internal::{PushAudienceRequest, PushRegistration},
+    internal::PushAudienceRequest,
     reason::Reason,
     text::quoted,
     v1::{
-        ConversationKind, ExplainPushRequest, ExplainPushResponse, HistoryRequest, PushAttempt, PushDecision, Refusal,
+        ConversationKind, ExplainPushRequest, ExplainPushResponse, HistoryRequest, PushDecision, Refusal,
         TestPushRequest, TestPushResponse,
     },
 };
-use stentor_push::{Outcome, Sender, is_configured, is_quiet};
 use stentor_transport::token::Claims;
 
 use super::provider_of;
-use crate::{Handlers, handlers::conversation_id};
+use crate::{Handlers, handlers::conversation_id, is_quiet};
 
 const IN_ROUNDS: &str = "; in this large conversation it waits for a round, and a user with older unread messages is \
                          notified at most hourly";
-
-/// An outcome as `PushAttempt.result` names it.
-pub fn push_result(outcome: &Outcome) -> &'static str {
-    match outcome {
-        Outcome::Sent => "SENT",
-        Outcome::DeadToken(_) => "DEAD_TOKEN",
-        Outcome::RetryAfter { .. } => "RETRYING",
-        Outcome::Rejected(_) => "REJECTED",
-        Outcome::BadCredentials(_) => "BAD_CREDENTIALS",
-    }
-}
 
 fn decision(verdict: Verdict) -> PushDecision {
     let (reason, message) = (verdict.code().into(), verdict.text().into());
@@ -142,28 +131,9 @@ impl Handlers {
             return Err(Reason::UnknownDevice.with(format!("{whose} has no push token")));
         }
         self.cluster.check_suspension(&subject)?;
-        let sender =
-            self.cluster.push_sender().ok_or_else(|| Reason::NotBuilt.with("only gateways serve `Push/Test`"))?;
-        let attempts: Vec<_> = devices.iter().map(|device| self.test_device(sender, &subject, device)).collect();
+        let tester = self.cluster.services().push_tester.get();
+        let tester = tester.ok_or_else(|| Reason::NotBuilt.with("only gateways serve `Push/Test`"))?;
+        let attempts: Vec<_> = devices.iter().map(|device| tester.test(self, &subject, device)).collect();
         Ok(TestPushResponse { attempts: join_all(attempts).await })
-    }
-
-    async fn test_device(&self, sender: &Sender, subject: &Claims, device: &PushRegistration) -> PushAttempt {
-        let (integrations, time_ms) = (self.cluster.integrations(&subject.app), self.cluster.host().wall_ms());
-        let payload = test_payload(subject.app.as_str(), subject.user.as_str(), time_ms);
-        let outcome = sender.send(&integrations, device, &payload, time_ms).await;
-        if matches!(outcome, Outcome::DeadToken(_)) {
-            // If this fails, the next notification finds the token dead again.
-            let _ = self.remove_dead_push_token(&subject.app, &subject.user, device.id).await;
-        }
-        // A test is not retried.
-        let result = if matches!(outcome, Outcome::RetryAfter { .. }) { "DROPPED" } else { push_result(&outcome) };
-        PushAttempt {
-            device: device.device.clone(),
-            seq: 0,
-            time_ms,
-            result: result.into(),
-            message: outcome.reason().into(),
-        }
     }
 }

@@ -1,0 +1,28 @@
+//! The extensions of this build, which the core crates do not import.
+
+use stentor_broker::Environment;
+use stentor_gateway::extension::Extension;
+
+/// What gateways and workers start.
+pub(crate) const EXTENSIONS: &[Extension] = &[
+    stentor_xmpp::EXTENSION,
+    stentor_telegram::EXTENSION,
+    stentor_slack::EXTENSION,
+    stentor_search::EXTENSION,
+    stentor_push::EXTENSION,
+    stentor_bots::EXTENSION,
+    stentor_webhooks::EXTENSION,
+    stentor_kafka::EXTENSION,
+    Extension {
+        name: "media",
+        start: |setup| {
+            setup.set_picture_decoder(stentor_media::preview);
+            Ok(())
+        },
+    },
+];
+
+/// What brokers get from them.
+pub(crate) fn broker_environment() -> Environment {
+    Environment { push_checks: Some(stentor_push::CHECKS), ..Environment::default() }
+}

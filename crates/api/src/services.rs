@@ -1,0 +1,76 @@
+//! The clients, counters and queues that all handlers of one node share.
+
+use std::sync::{Arc, OnceLock};
+
+use prometheus_client::metrics::counter::Counter;
+use stentor_transport::{Host, outbound::Outbound, rtc::MediaServers};
+
+use crate::{
+    AuditQueue, PushChecks, PushTester, RateLimiter, Receipts, RtcCounters, SearchRoute,
+    handlers::groups::Acks,
+    screening::{self, Screener},
+};
+
+/// The metrics that handlers count in. The node registers them under its own names.
+#[derive(Default)]
+pub struct Counters {
+    /// Of word filters and hooks.
+    pub checks: screening::Counters,
+    /// Of voice and video calls.
+    pub rtc: RtcCounters,
+    /// Requests that were over a rate.
+    pub rate_limited: Counter,
+    /// Audit records that were given up.
+    pub audit_records_lost: Counter,
+}
+
+/// What one node's handlers share.
+pub struct Services {
+    /// The client for the addresses in an app's integrations.
+    pub outbound: Outbound,
+    /// The STUN, TURN and LiveKit servers of the node's configuration.
+    pub media_servers: MediaServers,
+    /// The token buckets.
+    pub rates: RateLimiter,
+    /// The longest body of a send.
+    pub max_body_bytes: usize,
+    /// The cursor moves that [`crate::tell_receipts`] has yet to report to their conversations.
+    pub receipts: Receipts,
+    /// The word filters and hooks of all apps.
+    pub screener: Screener,
+    /// The way to the search index.
+    pub search: SearchRoute,
+    /// Set at the start by the push extension.
+    pub push_checks: OnceLock<PushChecks>,
+    /// The same, except on brokers: they call no server that a user names.
+    pub push_tester: OnceLock<Arc<dyn PushTester>>,
+    pub(crate) acks: Acks,
+    pub(crate) audit: AuditQueue,
+    pub(crate) counters: Counters,
+}
+
+impl Services {
+    /// Services with empty queues.
+    pub fn new(
+        host: Host,
+        outbound: Outbound,
+        media_servers: MediaServers,
+        (rates, max_body_bytes): (RateLimiter, usize),
+        counters: Counters,
+    ) -> Self {
+        Self {
+            screener: Screener::new(host, outbound.clone(), max_body_bytes, counters.checks.clone()),
+            outbound,
+            media_servers,
+            rates,
+            max_body_bytes,
+            receipts: Receipts::default(),
+            search: SearchRoute::default(),
+            push_checks: OnceLock::new(),
+            push_tester: OnceLock::new(),
+            acks: Acks::default(),
+            audit: AuditQueue::default(),
+            counters,
+        }
+    }
+}

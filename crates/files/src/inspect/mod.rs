@@ -1,0 +1,168 @@
+//! Inspects a file whose bytes are all stored: the scanner's verdict, the media type, and a picture's preview.
+
+mod config;
+mod media_type;
+mod scanner;
+
+use std::{
+    ops::Range,
+    sync::{Arc, OnceLock},
+};
+
+use bytes::Bytes;
+use futures_util::{TryStreamExt, stream::BoxStream};
+use stentor_proto::{
+    reason::Reason,
+    v1::{File, FileKind, Refusal},
+};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+pub use self::config::{BadInspectorConfig, InspectorConfig, ScannerConfig};
+use self::{
+    media_type::{HEAD_BYTES, classify},
+    scanner::Scanner,
+};
+
+/// The kind of an upload that names none: the content decides whether it is a picture, audio or video.
+pub const BY_CONTENT: FileKind = FileKind::Picture;
+
+/// A larger picture is a plain file, since a picture is decoded from memory.
+const MAX_PICTURE_BYTES: u64 = 32 * 1024 * 1024;
+
+/// The bytes of a file.
+pub trait Content: Send + Sync {
+    /// Streams a range, which lies within the file and can be empty.
+    fn read(&self, range: Range<u64>) -> BoxStream<'static, Result<Bytes, Refusal>>;
+}
+
+/// What is shown before or instead of a picture.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Preview {
+    /// Of the original, after its EXIF orientation is applied.
+    pub width: u32,
+    /// As `width`.
+    pub height: u32,
+    /// JPEG, or PNG for a picture with transparency; see [`thumbnail_type`]. Of an animation, the first frame.
+    pub thumbnail: Bytes,
+    /// The blurred preview.
+    pub thumbhash: Bytes,
+}
+
+/// The media type of a thumbnail.
+pub fn thumbnail_type(thumbnail: &[u8]) -> &'static str {
+    if thumbnail.starts_with(b"\x89PNG") { "image/png" } else { "image/jpeg" }
+}
+
+/// Makes the preview of a picture with at most so many pixels; `None` if it is damaged or too large.
+pub type Decoder = fn(&[u8], u64) -> Option<Preview>;
+
+/// A file that may be completed.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Inspected {
+    /// The description, corrected by the content.
+    pub file: File,
+    /// To be stored before the file is completed.
+    pub thumbnail: Option<Bytes>,
+}
+
+/// Inspects uploads.
+pub struct Inspector {
+    max_pixels: u64,
+    scanner: Option<Scanner>,
+    /// One picture is in memory at a time, which also leaves the other cores to messages.
+    turns: Arc<Semaphore>,
+    decoder: OnceLock<Decoder>,
+}
+
+impl Inspector {
+    /// An inspector with these settings.
+    pub fn new(config: &InspectorConfig) -> Result<Self, BadInspectorConfig> {
+        let scanner = config.scanner.as_ref().map(Scanner::new).transpose()?;
+        Ok(Self {
+            max_pixels: config.max_pixels,
+            scanner,
+            turns: Arc::new(Semaphore::new(1)),
+            decoder: OnceLock::new(),
+        })
+    }
+
+    /// Without a decoder, every picture is a plain file.
+    pub fn set_decoder(&self, decoder: Decoder) {
+        self.decoder.get_or_init(|| decoder);
+    }
+
+    /// Checks the sender's description against the content. The kind `Unspecified` stays a plain file.
+    ///
+    /// # Errors
+    /// `FILE_REJECTED` for the scanner's verdict, `UNAVAILABLE` without one, and the refusals of `content`.
+    pub async fn inspect(&self, claimed: File, content: &dyn Content) -> Result<Inspected, Refusal> {
+        if let Some(scanner) = &self.scanner {
+            scanner.scan(&claimed, content).await?;
+        }
+        let head = read_start(content, claimed.size.min(HEAD_BYTES)).await?;
+        let (content_type, mut kind) = classify(&head, &claimed.content_type, claimed.kind());
+        let mut preview = None;
+        if matches!(kind, FileKind::Picture | FileKind::Sticker) {
+            if claimed.size <= MAX_PICTURE_BYTES && self.decoder.get().is_some() {
+                let turn = self.turn().await?;
+                preview = self.decode(read_start(content, claimed.size).await?, turn).await;
+            }
+            if preview.is_none() {
+                kind = FileKind::Unspecified;
+            }
+        }
+        let (width, height) = match &preview {
+            Some(preview) => (preview.width, preview.height),
+            None if kind == FileKind::Video => (claimed.width, claimed.height),
+            None => (0, 0),
+        };
+        let has_duration = matches!(kind, FileKind::Video | FileKind::Audio | FileKind::Voice);
+        let file = File {
+            content_type,
+            kind: kind.into(),
+            width,
+            height,
+            duration_ms: if has_duration { claimed.duration_ms } else { 0 },
+            waveform: if kind == FileKind::Voice { claimed.waveform.clone() } else { Bytes::new() },
+            thumbhash: preview.as_ref().map(|preview| preview.thumbhash.clone()).unwrap_or_default(),
+            has_thumbnail: preview.is_some(),
+            ..claimed
+        };
+        Ok(Inspected { file, thumbnail: preview.map(|preview| preview.thumbnail) })
+    }
+
+    /// The preview of a video's poster. The picture is encoded again, so the sender's bytes are never served.
+    ///
+    /// # Errors
+    /// `MALFORMED` for anything but a whole JPEG, PNG, WebP or GIF within the pixel limit.
+    pub async fn preview(&self, picture: Bytes) -> Result<Preview, Refusal> {
+        let turn = self.turn().await?;
+        self.decode(picture, turn).await.ok_or_else(|| {
+            Reason::Malformed
+                .with(format!("a thumbnail is a JPEG, PNG, WebP or GIF of at most {} pixels", self.max_pixels))
+        })
+    }
+
+    async fn turn(&self) -> Result<OwnedSemaphorePermit, Refusal> {
+        self.turns.clone().acquire_owned().await.map_err(|_| Reason::Internal.refusal())
+    }
+
+    /// The thread keeps the turn, also if the caller is cancelled. A decoder that panics has met a damaged picture.
+    async fn decode(&self, bytes: Bytes, turn: OwnedSemaphorePermit) -> Option<Preview> {
+        let (decoder, max_pixels) = (*self.decoder.get()?, self.max_pixels);
+        let decoding = tokio::task::spawn_blocking(move || {
+            let _turn = turn;
+            decoder(&bytes, max_pixels)
+        });
+        decoding.await.ok().flatten()
+    }
+}
+
+async fn read_start(content: &dyn Content, length: u64) -> Result<Bytes, Refusal> {
+    let mut start = Vec::with_capacity(length as usize);
+    let mut chunks = content.read(0..length);
+    while let Some(chunk) = chunks.try_next().await? {
+        start.extend_from_slice(&chunk);
+    }
+    Ok(start.into())
+}

@@ -1,0 +1,56 @@
+//! Asks the operator's scanner about a file. Only a clear acceptance lets a file through.
+
+use std::{io, time::Duration};
+
+use futures_util::TryStreamExt;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use stentor_proto::{
+    reason::Reason,
+    v1::{File, Refusal},
+};
+use stentor_transport::hook::Hook;
+use tokio::sync::Semaphore;
+
+use super::{BadInspectorConfig, Content, ScannerConfig};
+
+/// Each scan holds buffers of the store.
+const MAX_SCANS: usize = 4;
+
+pub(crate) struct Scanner {
+    hook: Hook,
+    scans: Semaphore,
+}
+
+impl Scanner {
+    pub(crate) fn new(config: &ScannerConfig) -> Result<Self, BadInspectorConfig> {
+        if config.timeout_ms == 0 {
+            return Err(BadInspectorConfig::ZeroTimeout);
+        }
+        let hook = Hook::new(&config.url, config.ca.as_deref(), Duration::from_millis(config.timeout_ms))?;
+        Ok(Self { hook, scans: Semaphore::new(MAX_SCANS) })
+    }
+
+    /// `FILE_REJECTED` is the scanner's verdict. Any other failure is retryable.
+    pub(crate) async fn scan(&self, file: &File, content: &dyn Content) -> Result<(), Refusal> {
+        let _turn = self.scans.acquire().await;
+        let name = utf8_percent_encode(&file.name, NON_ALPHANUMERIC).to_string();
+        let headers = [
+            ("content-type", "application/octet-stream"),
+            ("stentor-file-id", file.id.as_str()),
+            ("stentor-file-name", name.as_str()),
+        ];
+        let body = content.read(0..file.size).map_err(|refusal| io::Error::other(refusal.message));
+        let error = match self.hook.post(&headers, file.size, body).await {
+            Ok((200 | 204, _)) => return Ok(()),
+            Ok((status @ (406 | 413 | 422), verdict)) => {
+                let verdict = String::from_utf8_lossy(&verdict);
+                tracing::warn!(event = "file_rejected", file = %file.id, status, ?verdict, "the scanner rejected a file");
+                return Err(Reason::FileRejected.refusal());
+            }
+            Ok((status, _)) => format!("the scanner responded with status {status}"),
+            Err(error) => error.to_string(),
+        };
+        tracing::warn!(event = "scanner_failed", file = %file.id, %error, "a file cannot be scanned");
+        Err(Reason::Unavailable.with("the file cannot be scanned right now; try again"))
+    }
+}

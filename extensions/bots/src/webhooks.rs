@@ -1,0 +1,204 @@
+//! Delivers bots' inboxes to their webhooks. The holder of a shard's consumer `bots` serves the bots whose inbox is in that
+//! shard, so the feed's lease keeps two workers from serving one bot. `stentor_engine::bot::delivery` decides.
+
+mod request;
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use futures_util::future::BoxFuture;
+use prometheus_client::registry::Registry;
+use stentor_engine::bot::delivery::{Delivery, ROUND_MS, webhook_of};
+use stentor_proto::{
+    ids::AppId,
+    internal::{Integrations, StoredBot},
+    reason::Reason,
+    v1::{Bot, BotUpdate, Refusal},
+};
+use stentor_worker::{Consumer, Lease, ShardFeed};
+use tokio::{
+    sync::watch,
+    task::JoinSet,
+    time::{Instant, sleep},
+};
+
+use self::request::Metrics;
+
+/// How often this node's copy of the settings is checked for changes.
+const TICK: Duration = Duration::from_millis(250);
+/// The longest wait for an update. Each read wakes a parked shard.
+const IDLE: Duration = Duration::from_secs(3_600);
+/// Requests are sent only this long after the shard's leader has confirmed the lease.
+const LEASE: Duration = Duration::from_secs(1);
+
+/// Runs the deliveries beside the consumer that fills the inboxes.
+pub(crate) struct BotWebhooks {
+    inboxes: Arc<dyn Consumer>,
+    metrics: Metrics,
+}
+
+impl BotWebhooks {
+    /// Registers the metrics. `inboxes` must run on every shard of an app that has a bot.
+    pub(crate) fn beside(inboxes: Arc<dyn Consumer>, registry: &mut Registry) -> Self {
+        Self { inboxes, metrics: Metrics::new(registry) }
+    }
+
+    /// Keeps one task per bot, and tells it of its settings. A change lets a request in flight finish.
+    async fn serve(&self, lease: Arc<Lease>) -> Refusal {
+        let (mut tasks, mut version) = (JoinSet::new(), None);
+        let mut served: BTreeMap<u64, watch::Sender<StoredBot>> = BTreeMap::new();
+        loop {
+            let integrations = lease.cluster.integrations(&lease.app);
+            if version.replace(integrations.version) != Some(integrations.version) {
+                let mut known = std::mem::take(&mut served);
+                for stored in &integrations.bots {
+                    let Some(bot) = &stored.bot else { continue };
+                    if let Some(settings) = known.remove(&bot.number) {
+                        settings.send_if_modified(|old| std::mem::replace(old, stored.clone()) != *stored);
+                        served.insert(bot.number, settings);
+                    } else if webhook_of(stored).is_some() && lease.has_user(&bot.user) {
+                        let (settings, changes) = watch::channel(stored.clone());
+                        let (lease, metrics, delivery) = (lease.clone(), self.metrics.clone(), Delivery::default());
+                        tasks.spawn(Courier { lease, metrics, delivery, confirmed_at: None }.run(changes));
+                        served.insert(bot.number, settings);
+                    }
+                }
+            }
+            tokio::select! {
+                () = sleep(TICK) => {}
+                Some(ended) = tasks.join_next() => match ended {
+                    Ok(Ok(())) => {}
+                    Ok(Err(refusal)) => return refusal,
+                    Err(_) => return Reason::Internal.with("a bot's delivery has panicked"),
+                }
+            }
+        }
+    }
+}
+
+impl Consumer for BotWebhooks {
+    fn names(&self, app: &AppId, integrations: &Integrations) -> Vec<String> {
+        self.inboxes.names(app, integrations)
+    }
+
+    fn run(self: Arc<Self>, feed: ShardFeed) -> BoxFuture<'static, Result<(), Refusal>> {
+        Box::pin(async move {
+            let lease = feed.lease();
+            tokio::select! {
+                ended = self.inboxes.clone().run(feed) => ended,
+                refusal = self.serve(lease) => Err(refusal),
+            }
+        })
+    }
+}
+
+/// Delivers one bot's updates, one at a time.
+struct Courier {
+    lease: Arc<Lease>,
+    metrics: Metrics,
+    delivery: Delivery,
+    /// When the lease was last confirmed.
+    confirmed_at: Option<Instant>,
+}
+
+impl Courier {
+    /// Ends when the bot is removed, or with an error when the lease is lost.
+    async fn run(mut self, mut settings: watch::Receiver<StoredBot>) -> Result<(), Refusal> {
+        while settings.has_changed().is_ok() {
+            let stored = settings.borrow_and_update().clone();
+            let bot = stored.bot.clone().unwrap_or_default();
+            let is_active = webhook_of(&stored).is_some();
+            let wait = if is_active && self.is_barred(&bot) {
+                self.confirm(&bot).await;
+                // Otherwise each tick would confirm again, and wake the shard.
+                self.delivery.begin_round();
+                TICK
+            } else if is_active {
+                let read = tokio::select! {
+                    biased;
+                    _ = settings.changed() => continue,
+                    read = self.read(&bot, IDLE) => read,
+                };
+                match read {
+                    Ok(_) if self.is_barred(&bot) => Duration::ZERO,
+                    Ok(updates) => self.deliver(&stored, &bot, &updates).await?,
+                    Err(refusal) => {
+                        let (app, bot, reason) = (self.lease.app.as_str(), bot.user.as_str(), refusal.reason.as_str());
+                        tracing::debug!(app, bot, reason, "cannot read a bot's inbox");
+                        Duration::from_millis(self.delivery.wait_ms(0, self.lease.cluster.host().random::<u64>()))
+                    }
+                }
+            } else {
+                self.confirm(&bot).await;
+                if stored.webhook.as_ref().is_none_or(|webhook| webhook.url.is_empty()) {
+                    self.report(&bot, "").await;
+                }
+                IDLE
+            };
+            if !wait.is_zero() && tokio::time::timeout(wait, settings.changed()).await.is_ok() {
+                self.delivery.reset_backoff();
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the bot's token is refused now. A suspension is no part of its settings. It reads only this node's memory.
+    fn is_barred(&self, bot: &Bot) -> bool {
+        self.lease.handlers.bot_caller(&self.lease.app, &bot.user).is_err()
+    }
+
+    /// Confirms what was delivered, and returns the next updates with their present content.
+    async fn read(&self, bot: &Bot, wait: Duration) -> Result<Vec<BotUpdate>, Refusal> {
+        let (Lease { handlers, app, .. }, delivery) = (&*self.lease, &self.delivery);
+        Box::pin(handlers.read_inbox(app, bot, delivery.after(), delivery.limit(), wait)).await
+    }
+
+    /// Confirms before a pause, so that no other holder and no poll repeats what was delivered.
+    async fn confirm(&self, bot: &Bot) {
+        if self.delivery.has_progressed() {
+            // After a failure, the next read confirms it.
+            let _ = self.read(bot, Duration::ZERO).await;
+        }
+    }
+
+    /// Delivers the first of these updates, and the next ones while they are fresh. Returns the wait before the next round.
+    async fn deliver(&mut self, stored: &StoredBot, bot: &Bot, updates: &[BotUpdate]) -> Result<Duration, Refusal> {
+        self.delivery.begin_round();
+        if updates.is_empty() {
+            return Ok(Duration::ZERO);
+        }
+        if self.confirmed_at.is_none_or(|at| at.elapsed() >= LEASE) {
+            let asked_at = Instant::now();
+            self.lease.confirm().await?;
+            self.confirmed_at = Some(asked_at);
+            if asked_at.elapsed() >= LEASE {
+                return Ok(Duration::ZERO);
+            }
+        }
+        let began = Instant::now();
+        for update in updates {
+            if let Err(failure) = Box::pin(request::send(&self.lease, &self.metrics, stored, update)).await {
+                self.confirm(bot).await;
+                self.report(bot, &failure.error).await;
+                let random = self.lease.cluster.host().random::<u64>();
+                return Ok(Duration::from_millis(self.delivery.wait_ms(failure.retry_after_ms, random)));
+            }
+            self.delivery.delivered(update.number);
+            if began.elapsed() >= Duration::from_millis(ROUND_MS) {
+                break;
+            }
+        }
+        self.report(bot, "").await;
+        Ok(Duration::ZERO)
+    }
+
+    /// Stores the error of the last attempt, which is empty after a success, if it is news.
+    async fn report(&mut self, bot: &Bot, error: &str) {
+        let Lease { handlers, app, cluster, .. } = &*self.lease;
+        let now_ms = cluster.host().wall_ms();
+        if self.delivery.is_news(error, now_ms)
+            && Box::pin(handlers.set_webhook_error(app, &bot.user, error)).await.is_ok()
+        {
+            self.delivery.reported(error, now_ms);
+        }
+    }
+}

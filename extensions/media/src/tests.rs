@@ -1,0 +1,185 @@
+//! Tests of the inspection, with real pictures and a scanner on loopback.
+
+use std::{io::Cursor, ops::Range};
+
+use bytes::Bytes;
+use futures_util::{StreamExt, stream, stream::BoxStream};
+use image::{DynamicImage, GenericImageView, ImageEncoder, ImageFormat, Rgba, RgbaImage, codecs::jpeg::JpegEncoder};
+use proptest::prelude::*;
+use stentor_proto::v1::{File, FileKind, Refusal};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::TcpListener,
+};
+
+use stentor_files::inspect::{
+    BY_CONTENT, Content, Inspected, Inspector, InspectorConfig, ScannerConfig, thumbnail_type,
+};
+
+const FORMATS: [ImageFormat; 4] = [ImageFormat::Jpeg, ImageFormat::Png, ImageFormat::Gif, ImageFormat::WebP];
+
+fn inspector(config: &InspectorConfig) -> Inspector {
+    let inspector = Inspector::new(config).unwrap();
+    inspector.set_decoder(crate::preview);
+    inspector
+}
+
+struct InMemory(Bytes);
+
+impl Content for InMemory {
+    fn read(&self, range: Range<u64>) -> BoxStream<'static, Result<Bytes, Refusal>> {
+        let chunks = self.0[range.start as usize..range.end as usize].chunks(1_000);
+        stream::iter(chunks.map(|chunk| Ok(Bytes::copy_from_slice(chunk))).collect::<Vec<_>>()).boxed()
+    }
+}
+
+/// Blue, with a red quarter at the top left.
+fn marked(width: u32, height: u32) -> DynamicImage {
+    let colour = |x, y| Rgba(if x < width / 2 && y < height / 2 { [255, 0, 0, 255] } else { [0, 0, 255, 255] });
+    DynamicImage::from(RgbaImage::from_fn(width, height, colour)).into_rgb8().into()
+}
+
+fn encoded(picture: &DynamicImage, format: ImageFormat) -> Vec<u8> {
+    let mut bytes = Cursor::new(Vec::new());
+    picture.write_to(&mut bytes, format).unwrap();
+    bytes.into_inner()
+}
+
+/// A JPEG as a camera saves it.
+fn photo(picture: &DynamicImage, orientation: u8, profile: &[u8]) -> Vec<u8> {
+    let mut plain = Vec::new();
+    let mut encoder = JpegEncoder::new(&mut plain);
+    encoder.set_icc_profile(profile.to_vec()).unwrap();
+    picture.write_with_encoder(encoder).unwrap();
+    let exif =
+        [b"Exif\0\0MM\0\x2a\0\0\0\x08\0\x01\x01\x12\0\x03\0\0\0\x01\0".as_slice(), &[orientation], &[0; 6]].concat();
+    [&plain[..2], &[0xff, 0xe1, 0, exif.len() as u8 + 2], exif.as_slice(), &plain[2..]].concat()
+}
+
+async fn inspect(config: &InspectorConfig, bytes: &[u8], kind: FileKind) -> Result<Inspected, Refusal> {
+    let (name, waveform) = ("é\".png".to_owned(), Bytes::from_static(&[1, 2]));
+    let size = bytes.len() as u64;
+    let claimed =
+        File { name, size, kind: kind.into(), width: 7, height: 7, duration_ms: 9, waveform, ..File::default() };
+    inspector(config).inspect(claimed, &InMemory(Bytes::copy_from_slice(bytes))).await
+}
+
+async fn by_content(bytes: &[u8]) -> Inspected {
+    inspect(&InspectorConfig::default(), bytes, BY_CONTENT).await.unwrap()
+}
+
+#[tokio::test]
+async fn each_format_gets_dimensions_a_thumbnail_and_a_thumbhash() {
+    for format in FORMATS {
+        let Inspected { file, thumbnail } = by_content(&encoded(&marked(1_000, 250), format)).await;
+        assert_eq!((file.kind(), file.content_type.as_str()), (FileKind::Picture, format.to_mime_type()));
+        assert_eq!((file.width, file.height, file.duration_ms, file.has_thumbnail), (1_000, 250, 0, true));
+        let (red, _, blue, _) = thumbhash::thumb_hash_to_average_rgba(&file.thumbhash).unwrap();
+        assert!((red - 0.25).abs() < 0.1 && (blue - 0.75).abs() < 0.1, "{format:?}: {red} {blue}");
+        assert_eq!(image::load_from_memory(&thumbnail.unwrap()).unwrap().dimensions(), (800, 200));
+    }
+}
+
+#[tokio::test]
+async fn all_eight_exif_orientations_are_applied_and_the_colour_profile_is_kept() {
+    let profile = [[0; 16].as_slice(), b"RGB a wide colour space"].concat();
+    // The corner in which a viewer shows the stored top left: (right, bottom).
+    let corners = [(0, 0), (1, 0), (1, 1), (0, 1), (0, 0), (1, 0), (1, 1), (0, 1)];
+    for (orientation, (right, bottom)) in (1..).zip(corners) {
+        let Inspected { file, thumbnail } = by_content(&photo(&marked(80, 40), orientation, &profile)).await;
+        let (width, height) = if orientation > 4 { (40, 80) } else { (80, 40) };
+        assert_eq!((file.width, file.height), (width, height), "{orientation}");
+        let thumbnail = thumbnail.unwrap();
+        let holds = |part: &[u8]| thumbnail.windows(part.len()).any(|window| window == part);
+        assert!(!holds(b"Exif") && holds(&profile));
+        let shown = image::load_from_memory(&thumbnail).unwrap();
+        assert_eq!(shown.dimensions(), (width, height));
+        assert!(shown.get_pixel(right * (width - 1), bottom * (height - 1))[0] > 200, "{orientation}");
+    }
+}
+
+#[tokio::test]
+async fn transparency_and_extreme_shapes_survive() {
+    let clear = RgbaImage::from_pixel(600, 600, Rgba([0, 0, 0, 0]));
+    let thumbnail = by_content(&encoded(&clear.into(), ImageFormat::Png)).await.thumbnail.unwrap();
+    assert_eq!(thumbnail_type(&thumbnail), "image/png");
+    assert_eq!(image::load_from_memory(&thumbnail).unwrap().get_pixel(511, 511)[3], 0);
+    for (width, height) in [(1, 1), (1, 70_000), (70_000, 1)] {
+        let file = by_content(&encoded(&marked(width, height), ImageFormat::Png)).await.file;
+        assert_eq!((file.kind(), file.width, file.height), (FileKind::Picture, width, height));
+    }
+}
+
+#[tokio::test]
+async fn a_damaged_picture_or_one_with_too_many_pixels_is_a_plain_file() {
+    let is_plain = |Inspected { file, thumbnail }| {
+        (file.kind(), file.width, file.has_thumbnail, thumbnail) == (FileKind::Unspecified, 0, false, None)
+    };
+    for format in FORMATS {
+        let whole = encoded(&marked(300, 200), format);
+        assert!(is_plain(by_content(&whole[..whole.len() * 2 / 3]).await), "{format:?}");
+        for (max_pixels, is_over) in [(59_999, true), (60_000, false)] {
+            let config = InspectorConfig { max_pixels, ..InspectorConfig::default() };
+            assert_eq!(is_plain(inspect(&config, &whole, BY_CONTENT).await.unwrap()), is_over, "{format:?}");
+        }
+    }
+    // A few bytes that announce 65,535 by 65,535 pixels.
+    let mut huge = encoded(&marked(2, 2), ImageFormat::Gif);
+    huge[6..10].fill(0xff);
+    assert!(is_plain(by_content(&huge).await));
+    let refusal = inspector(&InspectorConfig::default()).preview(huge.into()).await.unwrap_err();
+    assert_eq!(refusal.reason, "MALFORMED");
+}
+
+#[tokio::test]
+async fn a_voice_message_keeps_its_duration_and_waveform() {
+    let file = inspect(&InspectorConfig::default(), b"RIFF\x24\0\0\0WAVEfmt ", FileKind::Voice).await.unwrap().file;
+    assert_eq!((file.kind(), file.duration_ms, &file.waveform[..], file.width), (FileKind::Voice, 9, &[1, 2][..], 0));
+}
+
+/// Scans a file at a server that responds with `status`, or never. Returns the refusal's reason and the request.
+async fn scan(status: Option<u16>) -> (String, String) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}/scan", listener.local_addr().unwrap());
+    let timeout_ms = if status.is_some() { 60_000 } else { 1_000 };
+    let config =
+        InspectorConfig { scanner: Some(ScannerConfig { url, ca: None, timeout_ms }), ..InspectorConfig::default() };
+    let server = tokio::spawn(async move {
+        let (mut socket, _) = listener.accept().await.unwrap();
+        let mut request = Vec::new();
+        while !request.ends_with(b"the end") && socket.read_buf(&mut request).await.unwrap() > 0 {}
+        if let Some(status) = status {
+            socket.write_all(format!("HTTP/1.1 {status} x\r\ncontent-length: 0\r\n\r\n").as_bytes()).await.unwrap();
+        }
+        (socket, String::from_utf8(request).unwrap())
+    });
+    let result = inspect(&config, format!("{}the end", "x".repeat(5_000)).as_bytes(), BY_CONTENT).await;
+    (result.err().map(|refusal| refusal.reason).unwrap_or_default(), server.await.unwrap().1)
+}
+
+#[tokio::test]
+async fn only_the_scanners_acceptance_lets_a_file_through() {
+    let (reason, request) = scan(Some(200)).await;
+    assert_eq!(reason, "");
+    assert!(request.contains("content-length: 5007\r\n") && request.contains(&"x".repeat(5_000)), "{request}");
+    assert!(request.contains("stentor-file-name: %C3%A9%22%2Epng\r\n"), "{request}");
+    assert_eq!(scan(Some(406)).await.0, "FILE_REJECTED");
+    for status in [Some(202), Some(302), Some(403), Some(404), Some(500), None] {
+        assert_eq!(scan(status).await.0, "UNAVAILABLE", "{status:?}");
+    }
+}
+
+proptest! {
+    #[test]
+    fn a_changed_picture_gets_a_valid_preview_or_none(format in 0..4_usize, changes: [(usize, u8); 3]) {
+        let mut bytes = encoded(&marked(24, 16), FORMATS[format]);
+        for (at, value) in changes {
+            let at = at % bytes.len();
+            bytes[at] = value;
+        }
+        if let Some(preview) = crate::preview(&bytes, 10_000) {
+            prop_assert!(preview.width * preview.height <= 10_000);
+            prop_assert!(image::load_from_memory(&preview.thumbnail).is_ok());
+        }
+    }
+}

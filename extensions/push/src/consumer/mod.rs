@@ -1,0 +1,71 @@
+//! The consumer `push` (docs/features/push.md). `shard` follows one feed, `decide` reads what the engine's decisions
+//! need, and `dispatch` calls the push services for all shards of an app. `rtc` rings devices for calls.
+
+mod app;
+mod decide;
+mod dispatch;
+mod reminders;
+mod rtc;
+mod shard;
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Weak},
+};
+
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use prometheus_client::registry::Registry;
+use stentor_engine::push::{CONSUMER, is_active};
+use stentor_proto::{ids::AppId, internal::Integrations, v1::Refusal};
+use stentor_worker::{Consumer, ShardFeed};
+
+use self::{
+    app::{App, Metrics},
+    dispatch::Dispatcher,
+};
+use crate::Sender;
+
+/// Sends push notifications for the apps that have tokens.
+pub(crate) struct Push {
+    sender: Arc<Sender>,
+    metrics: Metrics,
+    /// An app's dispatcher lives while this node consumes one of the app's shards.
+    dispatchers: Mutex<BTreeMap<AppId, Weak<Dispatcher>>>,
+}
+
+impl Push {
+    /// `registry` has the prefix `stentor_worker`.
+    pub(crate) fn new(sender: Arc<Sender>, registry: &mut Registry) -> Self {
+        Self { sender, metrics: Metrics::new(registry), dispatchers: Mutex::default() }
+    }
+
+    fn dispatcher(&self, feed: &ShardFeed) -> Arc<Dispatcher> {
+        let mut all = self.dispatchers.lock();
+        all.retain(|_, dispatcher| dispatcher.strong_count() > 0);
+        if let Some(running) = all.get(feed.app()).and_then(Weak::upgrade).filter(|it| !it.queue.is_closed()) {
+            return running;
+        }
+        let (cluster, handlers) = (feed.cluster().clone(), feed.handlers().clone());
+        let app = App {
+            id: feed.app().clone(),
+            cluster,
+            handlers,
+            sender: self.sender.clone(),
+            metrics: self.metrics.clone(),
+        };
+        let dispatcher = Arc::new(Dispatcher::start(Arc::new(app)));
+        all.insert(feed.app().clone(), Arc::downgrade(&dispatcher));
+        dispatcher
+    }
+}
+
+impl Consumer for Push {
+    fn names(&self, _: &AppId, integrations: &Integrations) -> Vec<String> {
+        if is_active(integrations) { vec![CONSUMER.into()] } else { Vec::new() }
+    }
+
+    fn run(self: Arc<Self>, feed: ShardFeed) -> BoxFuture<'static, Result<(), Refusal>> {
+        Box::pin(async move { shard::run(self.dispatcher(&feed), feed).await })
+    }
+}

@@ -1,0 +1,293 @@
+//! Indexes one shard of one app: follows its feed, and scans its history until the shard is built.
+//!
+//! One loop alternates between both, and writes what it has read before it takes anything else. The feed starts before the
+//! scan does. A message that is deleted after the scan has read it is therefore removed by a later entry.
+
+use std::{collections::VecDeque, pin::pin, sync::Arc, time::Duration};
+
+use crate::{Change, Index};
+use futures_util::{StreamExt, TryStreamExt, stream};
+use stentor_api::Handlers;
+use stentor_proto::{
+    Bytes, Message,
+    ids::{ConversationId, ShardId},
+    internal::{FeedItem, SearchRange, SearchShard},
+    reason::Reason,
+    v1::{FeedEntryKind, Refusal},
+};
+use stentor_transport::token::Claims;
+use tokio::{
+    sync::{mpsc, watch},
+    time::{Instant, timeout},
+};
+
+use super::{
+    SearchNode,
+    builds::{Mark, shard_key},
+    changes::{Plan, put, refresh},
+    splits, unavailable,
+};
+use stentor_worker::{Progress, ShardFeed};
+
+/// Entries of the feed, and events of a changed range, that are written together.
+const BATCH: u32 = 1_000;
+/// Conversations that are read at the same time for one batch.
+const READS_AT_ONCE: usize = 16;
+/// Long imports that wait for the pace of a scan. Further ones are read at once, and new messages wait for them.
+const WAITING_RANGES: usize = 64;
+/// The longest step of a scan, for which new messages wait.
+const STEP: Duration = Duration::from_millis(100);
+/// A read costs the brokers as much as this many events.
+const READ_COST: u32 = 10;
+/// How often a position is stored that has moved only past entries for other consumers.
+const IDLE: Duration = Duration::from_secs(600);
+/// The pause before the indexer continues after a transient failure.
+const PAUSE: Duration = Duration::from_secs(1);
+/// The key of the note that identifies this feed.
+const TOKEN_NOTE: &[u8] = b"token";
+
+/// Entries, and the position after them.
+type Batch = (Vec<FeedItem>, u64);
+
+/// Runs until the future is dropped, or until a failure needs the runtime's back-off or a new lease.
+pub(super) async fn run(node: Arc<SearchNode>, mut feed: ShardFeed) -> Result<(), Refusal> {
+    feed.with_content(true);
+    let mut opening = node.index.subscribe();
+    let index =
+        opening.wait_for(Option::is_some).await.ok().and_then(|index| (*index).clone()).ok_or(Reason::Internal)?;
+    let known = node.app(feed.app());
+    let mut marks = known.mark.subscribe();
+    loop {
+        let mut indexer = Indexer::open(&node, &index, &mut feed).await?;
+        let (mark, (sender, receiver)) = (indexer.mark, mpsc::channel(1));
+        let failure = tokio::select! {
+            biased;
+            () = replaced(&mut marks, mark) => continue,
+            failure = read(&mut feed, sender) => failure,
+            failure = indexer.write(receiver) => failure,
+        };
+        let is = |reason: Reason| failure.reason == reason.code();
+        let is_transient = failure.retryable && !is(Reason::SearchUnavailable) && !is(Reason::FeedTaken);
+        // A damaged or lost index gets a new build meanwhile.
+        let is_replaced = timeout(PAUSE, replaced(&mut marks, mark)).await.is_ok();
+        if !(is_transient || is_replaced || is(Reason::FeedExpired)) {
+            return Err(failure);
+        }
+    }
+}
+
+async fn replaced(marks: &mut watch::Receiver<Option<Mark>>, mark: Mark) {
+    // The sender lives as long as the caller.
+    let _ = marks.wait_for(|now| *now != Some(mark)).await;
+}
+
+async fn read(feed: &mut ShardFeed, batches: mpsc::Sender<Batch>) -> Refusal {
+    loop {
+        let before = feed.position();
+        let items = match timeout(IDLE, feed.next(BATCH)).await {
+            Ok(Ok(items)) => items,
+            Ok(Err(refusal)) => return refusal,
+            Err(_) => Vec::new(),
+        };
+        if feed.position() != before && batches.send((items, feed.position())).await.is_err() {
+            return Reason::Internal.refusal();
+        }
+    }
+}
+
+/// Tells this feed from that of an app that was removed and made again, whose positions may look the same.
+async fn token(feed: &ShardFeed) -> Result<Bytes, Refusal> {
+    if let Some(note) = feed.notes(TOKEN_NOTE).await?.pop() {
+        return Ok(note.value);
+    }
+    let token = Bytes::copy_from_slice(&feed.cluster().host().random::<u64>().to_be_bytes());
+    let progress = feed.progress();
+    progress.put_note(TOKEN_NOTE, token.clone());
+    progress.flush().await?;
+    Ok(token)
+}
+
+struct Indexer<'a> {
+    node: &'a SearchNode,
+    index: &'a Index,
+    handlers: Handlers,
+    claims: Claims,
+    shard: ShardId,
+    progress: Progress,
+    mark: Mark,
+    state: SearchShard,
+    /// The conversations that the scan reads next.
+    listed: VecDeque<String>,
+    /// The head of the scanned conversation at its first read. Later events come by the feed.
+    scan_upto: Option<u64>,
+}
+
+impl<'a> Indexer<'a> {
+    /// Continues from the stored state. If that does not fit the feed, removals are lost, and the whole app starts over.
+    async fn open(node: &'a SearchNode, index: &'a Index, feed: &mut ShardFeed) -> Result<Self, Refusal> {
+        let (cluster, app, shard) = (feed.cluster().clone(), feed.app().clone(), feed.shard());
+        let token = token(feed).await?;
+        let lineage = splits::lineage(feed).await?;
+        let positions = feed.positions().await?;
+        let mut mark = node.mark(index, &*cluster, &app, None).await.map_err(unavailable)?;
+        let mut before = splits::find(index, mark.epoch, &app, &lineage).await.map_err(unavailable)?;
+        let readable = positions.first..=positions.head;
+        if before.take_if(|state| state.token != token || !readable.contains(&state.position)).is_some() {
+            mark = node.mark(index, &*cluster, &app, Some(mark.build)).await.map_err(unavailable)?;
+        }
+        if let Some(state) = &mut before {
+            splits::narrow(state, app.as_str(), &feed.slots());
+        }
+        let state = match before {
+            Some(state) if state.build == mark.build => state,
+            before => {
+                // Documents of an earlier build may have been written late, so no entry after them may be skipped.
+                let position = before.map_or(positions.saved.max(positions.first), |state| state.position);
+                let end_slot = feed.slots().end.into();
+                SearchShard { build: mark.build, token, position, end_slot, ..SearchShard::default() }
+            }
+        };
+        feed.seek(state.position);
+        let (handlers, claims, progress) = (feed.handlers().clone(), Handlers::indexer_claims(&app)?, feed.progress());
+        let indexer = Self {
+            node,
+            index,
+            handlers,
+            claims,
+            shard,
+            progress,
+            mark,
+            state,
+            listed: VecDeque::new(),
+            scan_upto: None,
+        };
+        indexer.store(Vec::new()).await?;
+        Ok(indexer)
+    }
+
+    async fn write(&mut self, mut batches: mpsc::Receiver<Batch>) -> Refusal {
+        let node = self.node;
+        // It keeps its place in the queue while entries are written.
+        let mut turn = pin!(node.pace.turn());
+        loop {
+            let is_built = self.state.built && self.state.ranges.is_empty();
+            let written = tokio::select! {
+                Some(batch) = batches.recv() => self.follow(batch).await,
+                granted = &mut turn, if !is_built => {
+                    let scanned = self.scan().await;
+                    granted.spend(*scanned.as_ref().unwrap_or(&0));
+                    turn.set(node.pace.turn());
+                    scanned.map(drop)
+                }
+                else => Err(Reason::Internal.refusal()),
+            };
+            if let Err(refusal) = written {
+                return refusal;
+            }
+        }
+    }
+
+    /// Writes changes together with the state.
+    async fn store(&self, mut changes: Vec<Change>) -> Result<(), Refusal> {
+        changes.push(Change::State { key: shard_key(self.shard), value: Some(self.state.encode_to_vec()) });
+        self.write_changes(changes).await
+    }
+
+    async fn write_changes(&self, changes: Vec<Change>) -> Result<(), Refusal> {
+        let documents = changes.iter().filter(|change| matches!(change, Change::Put(_))).count();
+        self.index.write(self.mark.epoch, &self.claims.app, changes).await.map_err(unavailable)?;
+        self.node.metrics.indexed.inc_by(documents as u64);
+        Ok(())
+    }
+
+    async fn follow(&mut self, (items, position): Batch) -> Result<(), Refusal> {
+        let mut plan = Plan::default();
+        for entry in items.into_iter().filter_map(|item| item.entry) {
+            plan.add(entry);
+        }
+        let Plan { mut changes, seqs, ranges, removed_ms } = plan;
+        let mut reads = Vec::new();
+        for (conversation, seqs) in seqs {
+            reads.push(self.reread(conversation, seqs.into_iter().collect()));
+        }
+        let reread: Vec<Change> = stream::iter(reads).buffer_unordered(READS_AT_ONCE).try_concat().await?;
+        changes.extend(reread);
+        for (kind, mut range) in ranges {
+            let is_long = range.last_seq.saturating_sub(range.after_seq) > u64::from(BATCH);
+            if kind == FeedEntryKind::Restored && is_long && self.state.ranges.len() < WAITING_RANGES {
+                self.state.ranges.push(range);
+                continue;
+            }
+            while range.after_seq < range.last_seq {
+                changes.extend(self.reread_page(&mut range, BATCH).await?);
+                if changes.len() >= BATCH as usize {
+                    self.store(std::mem::take(&mut changes)).await?;
+                }
+            }
+        }
+        changes.extend(removed_ms.map(|removed_ms| Change::PurgeBy(self.node.purge_deadline_ms(removed_ms))));
+        self.state.position = position;
+        self.store(changes).await?;
+        self.progress.done(position);
+        Ok(())
+    }
+
+    async fn reread(&self, conversation: ConversationId, seqs: Vec<u64>) -> Result<Vec<Change>, Refusal> {
+        let page = self.handlers.searchable_seqs(&self.claims, conversation.as_str(), seqs).await?;
+        Ok(page.events.iter().filter_map(|message| refresh(&conversation, message, page.head)).collect())
+    }
+
+    /// Reads up to `limit` events of a range, and moves its start past them.
+    async fn reread_page(&self, range: &mut SearchRange, limit: u32) -> Result<Vec<Change>, Refusal> {
+        let (conversation, after) = (ConversationId::from_field("conversation", &range.conversation)?, range.after_seq);
+        let limit = range.last_seq.saturating_sub(after).clamp(1, limit.into()) as u32;
+        let page = self.handlers.searchable_after(&self.claims, conversation.as_str(), after, limit).await?;
+        range.after_seq = page.events.last().map(|it| it.event.seq).filter(|&seq| seq > after).unwrap_or(u64::MAX);
+        Ok(page.events.iter().filter_map(|message| refresh(&conversation, message, page.head)).collect())
+    }
+
+    /// One step through history. Returns its cost in events.
+    async fn scan(&mut self) -> Result<u32, Refusal> {
+        let (began, budget) = (Instant::now(), self.node.pace.step_events());
+        if let Some(mut range) = self.state.ranges.pop() {
+            let changes = self.reread_page(&mut range, budget).await?;
+            self.state.ranges.extend(Some(range).filter(|range| range.after_seq < range.last_seq));
+            return self.store(changes).await.map(|()| budget);
+        }
+        let (mut changes, mut cost, is_resumed) = (Vec::new(), 0, !self.state.conversation.is_empty());
+        while cost < budget && began.elapsed() < STEP {
+            let Some(after) = self.state.seq else {
+                if self.next_conversation().await? {
+                    continue;
+                }
+                break;
+            };
+            let conversation = ConversationId::from_field("conversation", &self.state.conversation)?;
+            let page = self.handlers.searchable_after(&self.claims, conversation.as_str(), after, budget).await?;
+            changes.extend(page.events.iter().filter_map(|message| put(&conversation, message)));
+            cost += READ_COST.max(page.events.len() as u32);
+            let upto = *self.scan_upto.get_or_insert(page.head);
+            self.state.seq = page.events.last().map(|it| it.event.seq).filter(|&seq| seq > after && seq < upto);
+        }
+        if self.state.built && (cost > 0 || is_resumed) {
+            // The shard counts as built only when its messages can be found.
+            self.write_changes(std::mem::take(&mut changes)).await?;
+            self.index.flush().await.map_err(unavailable)?;
+        }
+        self.store(changes).await?;
+        Ok(cost)
+    }
+
+    /// Moves the scan on. False: the shard is built.
+    async fn next_conversation(&mut self) -> Result<bool, Refusal> {
+        if self.listed.is_empty() {
+            let page = self.handlers.conversations_in(&self.claims, self.shard, &self.state.conversation).await?;
+            self.progress.check_slots().await?;
+            self.listed = page.into();
+        }
+        let next = self.listed.pop_front();
+        (self.state.built, self.state.seq, self.scan_upto) = (next.is_none(), next.as_ref().map(|_| 0), None);
+        self.state.conversation = next.unwrap_or_default();
+        Ok(!self.state.built)
+    }
+}

@@ -1,0 +1,135 @@
+//! The routes of Telegram's Bot API: `/botTOKEN/METHOD` and `/file/botTOKEN/PATH`. Their paths hold a token, so no log,
+//! metric or error has them.
+
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use http::{HeaderValue, Method, Request, StatusCode, header, request::Parts};
+use percent_encoding::percent_decode_str;
+use prometheus_client::metrics::counter::Counter;
+use serde_json::{Value, json};
+use stentor_api::Handlers;
+use stentor_files::inspect::BY_CONTENT;
+use stentor_gateway::{
+    StartError,
+    extension::{BotBuffers, BotFiles, Core, Extension, Setup, Upload},
+};
+use stentor_proto::{
+    reason::Reason,
+    v1::{File, FileKind, Refusal},
+};
+use stentor_transport::prefix_route::{self, Prefix, RequestBody, ResponseBody};
+
+use crate::{
+    call::{Call, FileStore, authenticate},
+    error::Error,
+    ids::native_file_path,
+    params::{MAX_PARAMETER_BYTES, Params, is_multipart},
+};
+
+/// Telegram's Bot API.
+pub const EXTENSION: Extension = Extension { name: "telegram", start };
+
+type Response = http::Response<ResponseBody>;
+
+const JSON: &str = "application/json";
+
+struct Route {
+    core: Arc<Core>,
+    handlers: Handlers,
+    buffers: BotBuffers,
+    requests: Counter,
+    failures: Counter,
+}
+
+fn start(setup: &mut Setup<'_>) -> Result<(), StartError> {
+    if setup.edge.is_none() {
+        return Ok(());
+    }
+    let (requests, failures) = <(Counter, Counter)>::default();
+    setup.add_metrics(|registry| {
+        registry.register("telegram_calls", "Requests to Telegram's Bot API", requests.clone());
+        registry.register("telegram_errors", "Requests to Telegram's Bot API that have failed", failures.clone());
+    });
+    let (core, handlers) = (setup.node.clone(), Handlers::new(setup.node.clone()));
+    let route = Arc::new(Route { core, handlers, buffers: BotBuffers::default(), requests, failures });
+    for prefix in [Prefix::Bot, Prefix::BotFile] {
+        let route = route.clone();
+        setup.add_routes(move |routes| {
+            prefix_route::beside(routes, prefix, move |request| Box::pin(route.clone().respond(prefix, request)))
+        });
+    }
+    Ok(())
+}
+
+impl FileStore for BotFiles<'_> {
+    fn store<'a>(
+        &'a self,
+        conversation: &'a str,
+        file: File,
+        kind: Option<FileKind>,
+        content: Upload,
+    ) -> BoxFuture<'a, Result<File, Refusal>> {
+        Box::pin(self.upload(conversation, File { kind: kind.unwrap_or(BY_CONTENT).into(), ..file }, content))
+    }
+}
+
+impl Route {
+    async fn respond(self: Arc<Self>, prefix: Prefix, request: Request<RequestBody>) -> Response {
+        let (head, body) = request.into_parts();
+        let path = percent_decode_str(prefix.rest(head.uri.path())).decode_utf8_lossy().into_owned();
+        let (token, rest) = path.split_once('/').unwrap_or((&path, ""));
+        let files = BotFiles { core: &self.core, buffers: &self.buffers, token };
+        self.requests.inc();
+        let served = if prefix == Prefix::BotFile {
+            Box::pin(self.download(&files, rest, head)).await
+        } else {
+            let result = Box::pin(self.call(&files, rest, &head, body)).await;
+            result.map(|it| prefix_route::response(StatusCode::OK, JSON, json!({"ok": true, "result": it}).to_string()))
+        };
+        served.unwrap_or_else(|error| self.failure(&error))
+    }
+
+    async fn call(&self, files: &BotFiles<'_>, method: &str, head: &Parts, body: RequestBody) -> Result<Value, Error> {
+        let caller = authenticate(&self.handlers, files.token)?;
+        if head.method != Method::GET && head.method != Method::POST {
+            return Err(Reason::Malformed.with("a method is called by GET or POST").into());
+        }
+        let content_type = head.headers.get(header::CONTENT_TYPE).and_then(|it| it.to_str().ok()).unwrap_or_default();
+        let body = match is_multipart(content_type) {
+            true => self.buffers.read(&caller.claims, body).await?,
+            false => body.whole(MAX_PARAMETER_BYTES).await?,
+        };
+        let params = Params::parse(head.uri.query().unwrap_or_default(), content_type, &body)?;
+        drop(body);
+        let call = Call::new(&self.handlers, &caller, Some(files), params)?;
+        let method = method.trim_end_matches('/');
+        if !method.eq_ignore_ascii_case("getUpdates") {
+            return call.run(method).await;
+        }
+        // A long poll must not keep a gateway from stopping.
+        tokio::select! {
+            result = call.run(method) => result,
+            () = self.core.drained() => Err(Reason::Draining.refusal().into()),
+        }
+    }
+
+    async fn download(&self, files: &BotFiles<'_>, path: &str, head: Parts) -> Result<Response, Error> {
+        authenticate(&self.handlers, files.token)?;
+        let path = native_file_path(path).filter(|_| head.method == Method::GET || head.method == Method::HEAD);
+        files.download(head, &path.ok_or_else(|| Error::not_found(""))?).await.map_err(|refusal| {
+            if refusal.reason == Reason::UnknownFile.code() { Error::not_found("") } else { refusal.into() }
+        })
+    }
+
+    fn failure(&self, error: &Error) -> Response {
+        self.failures.inc();
+        let now_ms = self.core.wall_ms();
+        let status = StatusCode::from_u16(error.status).unwrap_or(StatusCode::BAD_REQUEST);
+        let mut response = prefix_route::response(status, JSON, error.json(now_ms).to_string());
+        if let Some(seconds) = error.retry_after(now_ms) {
+            response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from(seconds));
+        }
+        response
+    }
+}

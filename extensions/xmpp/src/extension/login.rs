@@ -1,0 +1,140 @@
+//! Checks the logins of XMPP clients, and opens an ordinary device session for each. No login has admin rights.
+
+use std::{sync::Arc, time::Duration};
+
+use futures_util::future::BoxFuture;
+use prometheus_client::{
+    metrics::{counter::Counter, gauge::Gauge},
+    registry::Registry,
+};
+use stentor_api::Cluster;
+use stentor_gateway::extension::{Core, Slots};
+use stentor_proto::{
+    ids::DeviceId,
+    reason::Reason,
+    v1::{PresenceState, Refusal},
+};
+use stentor_transport::token::{Caller, password};
+use tokio::time::timeout;
+
+use crate::{
+    session::Environment,
+    stream::server::{Count, Gateway, Login, Pipe},
+};
+
+/// A gateway knows no keys before its first placement.
+const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(2);
+
+#[derive(Clone, Default)]
+pub(super) struct Metrics {
+    pub(super) connections: Gauge,
+    received_stanzas: Counter,
+    sent_stanzas: Counter,
+    failed_logins: Counter,
+    resumptions: Counter,
+    stream_errors: Counter,
+}
+
+impl Metrics {
+    pub(super) fn register(registry: &mut Registry) -> Self {
+        let all = Self::default();
+        registry.register("xmpp_connections", "Connections of XMPP clients that are open", all.connections.clone());
+        for (name, help, counter) in [
+            ("xmpp_received_stanzas", "Stanzas that XMPP clients sent", &all.received_stanzas),
+            ("xmpp_sent_stanzas", "Stanzas that were sent to XMPP clients", &all.sent_stanzas),
+            ("xmpp_failed_logins", "SASL exchanges that failed", &all.failed_logins),
+            ("xmpp_resumptions", "XMPP sessions that were resumed on a new connection", &all.resumptions),
+            ("xmpp_stream_errors", "XMPP streams that ended with an error", &all.stream_errors),
+        ] {
+            registry.register(name, help, counter.clone());
+        }
+        all
+    }
+}
+
+/// The gateway, as the XMPP server sees it.
+pub(super) struct Services(Arc<Core>, Slots, Metrics);
+
+impl Services {
+    pub(super) fn new(core: &Arc<Core>, base_url: String, metrics: Metrics) -> Self {
+        Self(core.clone(), Slots { core: core.clone(), base_url }, metrics)
+    }
+}
+
+async fn verify(core: &Arc<Core>, login: &Login) -> Result<(Caller, DeviceId), Refusal> {
+    if timeout(PLACEMENT_TIMEOUT, core.placement_known()).await.is_err() {
+        return Err(Reason::Unavailable.with("no broker has told this gateway the cluster's placement"));
+    }
+    let mut caller = match password::is_one(&login.password) {
+        true => core.verify_password(&login.app, &login.user, &login.password).await?,
+        false => core.verify(&login.password)?,
+    };
+    let refuse = |why| Err(Reason::Unauthenticated.with(why));
+    if caller.bot.is_some() || caller.guest || caller.backend.is_some() {
+        return refuse("XMPP takes only a user's own token, and none of a bot or a guest");
+    }
+    if caller.app != login.app {
+        return refuse("the token is for another app than this domain");
+    }
+    if caller.user != login.user {
+        return refuse("the token is for another user; a user name is percent-encoded outside of a-z0-9._-");
+    }
+    let Some(device) = caller.device.clone() else { return refuse("the token names no device in `dev`") };
+    caller.claims.admin = false;
+    Ok((caller, device))
+}
+
+impl Gateway for Services {
+    fn authenticate<'a>(&'a self, login: &'a Login) -> BoxFuture<'a, Result<DeviceId, Refusal>> {
+        Box::pin(async move { Ok(verify(&self.0, login).await?.1) })
+    }
+
+    fn open<'a>(&'a self, login: &'a Login) -> BoxFuture<'a, Result<Pipe, Refusal>> {
+        Box::pin(async move { Ok(self.0.open_session(verify(&self.0, login).await?.0)) })
+    }
+
+    fn draining(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.0.drained())
+    }
+
+    fn count(&self, event: Count) {
+        let metrics = &self.2;
+        let counter = match event {
+            Count::StanzaIn => &metrics.received_stanzas,
+            Count::StanzaOut => &metrics.sent_stanzas,
+            Count::FailedLogin => &metrics.failed_logins,
+            Count::Resumption => &metrics.resumptions,
+            Count::StreamError => &metrics.stream_errors,
+        };
+        counter.inc();
+    }
+}
+
+impl Environment for Services {
+    fn now_ms(&self) -> u64 {
+        self.0.now_ms()
+    }
+
+    fn wall_ms(&self) -> u64 {
+        self.0.wall_ms()
+    }
+
+    fn random(&self) -> u128 {
+        self.0.host().random()
+    }
+
+    fn sleep(&self, ms: u64) -> BoxFuture<'static, ()> {
+        Box::pin(tokio::time::sleep(Duration::from_millis(ms)))
+    }
+
+    fn uploads(&self) -> Option<&Slots> {
+        Some(&self.1)
+    }
+
+    fn appears_offline(&self, app: &str, user: &str) -> bool {
+        self.0.gossip().see(app, user).and_then(|seen| seen.status).is_some_and(|status| {
+            let is_current = status.until_ms == 0 || status.until_ms > self.0.wall_ms();
+            status.hidden || (is_current && status.state() == PresenceState::Offline)
+        })
+    }
+}
