@@ -16,7 +16,6 @@ use stentor_gossip::Gossip;
 use stentor_proto::{
     ids::{META_SHARD, ShardId},
     internal::{PlacementRow, broker_server::BrokerServer, peer_server::PeerServer},
-    v1::admin_server::AdminServer,
 };
 use stentor_raft_store::{Identity, Store};
 use stentor_telemetry::Traces;
@@ -259,9 +258,9 @@ fn serve(
     let peer_routes = Routes::new(InterceptedService::new(of_brokers, admit(&[Role::Broker])))
         .add_service(InterceptedService::new(of_all, admit(&[Role::Broker, Role::Gateway])));
     let api_calls = Api::new(node.clone());
-    let admin = AdminServer::new(api_calls.clone());
-    let (api_routes, health) = stentor_api::routes(api_calls.handlers(), |routes| routes.add_service(admin))
-        .map_err(|error| StartError::Serve(error.to_string()))?;
+    let (api_routes, health) =
+        stentor_api::routes(api_calls.handlers(), |routes| routes.add_service(api_calls.clone()))
+            .map_err(|error| StartError::Serve(error.to_string()))?;
     let lines = peer::lines(node, gateway::lines(node, Lines::default()));
     let peers = grpc::serve_with(peer, peer_tls, (peer_routes, lines), node.stop.clone().cancelled_owned());
     run(node, servers, "peer port", peers);

@@ -3,7 +3,9 @@
 
 use std::{io, time::Duration};
 
+use futures_util::{TryFutureExt, future::BoxFuture};
 use stentor_proto::{
+    Bytes, Message,
     ids::ConversationId,
     method::{Method, Retry},
     reason::Reason,
@@ -14,12 +16,10 @@ use stentor_transport::{
     grpc::{self, Channel},
     tls::ClientTls,
     token::{DEVICE_HEADER, device_header},
+    unary,
 };
 use tokio::time::Instant;
-use tonic::{
-    Code, Request, Response, Status, client::Grpc, codegen::http::uri::PathAndQuery, metadata::AsciiMetadataValue,
-};
-use tonic_prost::ProstCodec;
+use tonic::{Code, Request, Response, Status, metadata::AsciiMetadataValue};
 
 use crate::{
     context::ApiContext, credential::Credential, failure::Failure, output::Output, unix_time, wait_notice::WaitNotice,
@@ -27,8 +27,6 @@ use crate::{
 
 /// How long a call is tried: an election and a bit.
 const TRY_FOR: Duration = Duration::from_secs(20);
-/// The response of `GetBackupState` has the revocations of all apps.
-const MAX_RESPONSE_BYTES: usize = 256 * 1024 * 1024;
 /// Between two rounds over all brokers.
 const ROUND_PAUSE: Duration = Duration::from_millis(200);
 
@@ -94,7 +92,15 @@ impl Api {
     pub async fn call<M: Method>(&self, mut request: M::Request) -> Result<M::Response, Failure> {
         let new_key = || format!("cli-{:032x}", rand::random::<u128>());
         M::fill_key(&mut request, new_key, unix_time().as_millis() as u64);
-        self.retry(M::RETRY, |channel| self.attempt::<M>(channel, request.clone())).await
+        let response = self.call_encoded(M::PATH, M::RETRY, request.encode_to_vec().into()).await?;
+        M::Response::decode(response).map_err(|error| Failure::failed(format_args!("the response is invalid: {error}")))
+    }
+
+    /// It is not generic, so that the retry loop is compiled once.
+    fn call_encoded(&self, path: &'static str, class: Retry, request: Bytes) -> BoxFuture<'_, Result<Bytes, Failure>> {
+        Box::pin(self.retry(class, move |channel| {
+            unary::call_encoded(channel, path, self.request(()).into_parts().0, request.clone()).map_ok(Response::new)
+        }))
     }
 
     /// Calls a unary method once, on one broker.
@@ -103,9 +109,7 @@ impl Api {
         channel: Channel,
         request: M::Request,
     ) -> Result<Response<M::Response>, Status> {
-        let mut grpc = Grpc::new(channel).max_decoding_message_size(MAX_RESPONSE_BYTES);
-        grpc.ready().await.map_err(|error| Status::unknown(format!("Service was not ready: {error}")))?;
-        grpc.unary(self.request(request), PathAndQuery::from_static(M::PATH), ProstCodec::default()).await
+        unary::call::<M>(channel, self.request(()).into_parts().0, &request).await.map(Response::new)
     }
 
     /// Tries one broker after the other until one responds or refuses for good. After an attempt with an unknown

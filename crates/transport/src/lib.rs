@@ -35,7 +35,7 @@ cfg_if::cfg_if! {
         pub use self::auth::{payment, sign_in_code, sign_out, webhook};
         pub use self::auth::launch;
         pub use self::host::server::Listener;
-        pub use self::http::{assets, connect, fetch, file_route, grpc, hook, origins, outbound, plain, prefix_route, probe, probes, status};
+        pub use self::http::{assets, connect, fetch, file_route, grpc, hook, origins, outbound, plain, prefix_route, probe, probes, status, unary};
         pub use self::tls::{credentials, examine, pki, tickets};
     }
 }

@@ -4,17 +4,12 @@
 //! A request is described by reflection. Numbers, flags and enums are recorded with their values. Of texts and bytes, only
 //! the fields in [`TARGETS`] and [`NAMES`] are, so a new secret cannot reach the log by oversight.
 
-use std::{any::Any, sync::LazyLock};
+use std::sync::LazyLock;
 
 use prost_reflect::{DescriptorPool, DynamicMessage, Kind, ReflectMessage, Value};
 use stentor_api::{Act, Recording, Repeats, caller};
 use stentor_engine::ledger::audit::pseudonym;
-use stentor_proto::{
-    DESCRIPTORS, Message,
-    method::{Method, Retry},
-    reason::Reason,
-    v1::RestoreRequest,
-};
+use stentor_proto::{Bytes, DESCRIPTORS, Message, method::Retry, reason::Reason, v1::RestoreRequest};
 use tonic::{Status, metadata::MetadataMap};
 use twox_hash::XxHash3_64;
 
@@ -114,15 +109,16 @@ fn bulk(target: String) -> Description {
     Description { repeats: Repeats::Steps, target, user: String::new(), detail: String::new() }
 }
 
-fn describe<T: Message + 'static>(method: &str, request: &T) -> Option<Description> {
-    // These are large and many, and are not decoded again.
-    if let Some(RestoreRequest { parts }) = (request as &dyn Any).downcast_ref::<RestoreRequest>() {
+fn describe(method: &str, request: &Bytes) -> Option<Description> {
+    // These are large and many, and reflection would copy them.
+    if method == "Restore" {
+        let parts = RestoreRequest::decode(request.clone()).ok()?.parts;
         let app = parts.first().map(|first| &first.app).filter(|app| parts.iter().all(|part| part.app == **app));
         return Some(bulk(app.cloned().unwrap_or_default()));
     }
     let service = POOL.get_service_by_name("stentor.v1.Admin")?;
     let input = service.methods().find(|known| known.name() == method)?.input();
-    let request = DynamicMessage::decode(input, &request.encode_to_vec()[..]).ok()?;
+    let request = DynamicMessage::decode(input, request.clone()).ok()?;
     let (repeats, mut fields) = (repeats(method, &request)?, Vec::new());
     flatten(&request, "", &mut fields);
     // A bot's display name is part of a profile, which an erasure must not leave behind.
@@ -151,11 +147,16 @@ pub(super) struct Call {
 
 impl Api {
     /// Begins to record a call that this broker executes.
-    pub(super) fn begin_call<M: Method>(&self, metadata: &MetadataMap, level: Level, request: &M::Request) -> Call {
-        let method = M::PATH.rsplit('/').next().unwrap_or_default();
-        let described = (M::RETRY != Retry::Read).then(|| describe(method, request)).flatten();
+    pub(super) fn begin_call(
+        &self,
+        metadata: &MetadataMap,
+        level: Level,
+        (method, retry): (&str, Retry),
+        request: &Bytes,
+    ) -> Call {
+        let described = (retry != Retry::Read).then(|| describe(method, request)).flatten();
         let is_single = described.as_ref().is_some_and(|it| it.repeats != Repeats::Steps);
-        let request = if is_single { XxHash3_64::oneshot(&request.encode_to_vec()) } else { 0 };
+        let request = if is_single { XxHash3_64::oneshot(request) } else { 0 };
         let recording = self.handlers().begin_act(described.and_then(|it| self.act(metadata, level, method, it)));
         Call { recording, request, is_operators: level == Level::Operator }
     }
@@ -182,11 +183,11 @@ impl Api {
 
 impl Call {
     /// Records the result. The hashes of request and response tell a retry from an equal call that took effect again.
-    pub(super) async fn finish<T: Message>(mut self, result: &Result<T, Status>) {
+    pub(super) async fn finish(mut self, result: &Result<Bytes, Status>) {
         let Some(act) = self.recording.act() else { return };
         let result = match result {
             Ok(_) if act.repeats == Repeats::Steps => Ok(1),
-            Ok(response) => Ok(XxHash3_64::oneshot_with_seed(self.request, &response.encode_to_vec()) | 1),
+            Ok(response) => Ok(XxHash3_64::oneshot_with_seed(self.request, response) | 1),
             Err(status) => Err(status::to_refusal(status).unwrap_or_else(|| Reason::OutcomeUnknown.refusal())),
         };
         // An app's admin must not be able to fill the cluster's log.
@@ -207,8 +208,9 @@ mod tests {
 
     use super::*;
 
-    fn words<T: Message + 'static>(method: &str, request: &T) -> Option<String> {
-        describe(method, request).map(|it| format!("{:?} {}|{}|{}", it.repeats, it.target, it.user, it.detail))
+    fn words(method: &str, request: &impl Message) -> Option<String> {
+        describe(method, &request.encode_to_vec().into())
+            .map(|it| format!("{:?} {}|{}|{}", it.repeats, it.target, it.user, it.detail))
     }
 
     #[test]

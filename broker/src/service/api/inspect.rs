@@ -7,6 +7,7 @@ use stentor_engine::{
     rules::{LEVEL_4, LEVEL_5},
     slots::{self, ListCursor, Slots},
 };
+use stentor_proto::method::admin;
 use stentor_proto::{
     ids::{BrokerId, ConversationId, ShardId, Slot, UserId},
     internal::{Lookup, UserState, lookup, lookup_done},
@@ -18,7 +19,8 @@ use stentor_proto::{
     },
 };
 use stentor_transport::token::Claims;
-use tonic::{Request, metadata::MetadataMap};
+use stentor_transport::unary;
+use tonic::metadata::MetadataMap;
 
 use super::{Api, status::PEER_TIMEOUT};
 use crate::query::reader::{NotRead, Reader};
@@ -129,9 +131,8 @@ async fn head_at(api: &Api, broker: BrokerId, mut metadata: MetadataMap, id: &Co
     // It is that of the caller's request, which is shorter.
     metadata.remove("content-length");
     let asked = InspectConversationRequest { conversation: id.to_string(), local: true };
-    let mut client = api.api_of(broker).ok()?;
-    let answer = client.inspect_conversation(Request::from_parts(metadata, Default::default(), asked));
-    tokio::time::timeout(PEER_TIMEOUT, answer).await.ok()?.ok()?.get_ref().replicas.first()?.head
+    let answer = unary::call::<admin::InspectConversation>(api.api_of(broker).ok()?, metadata, &asked);
+    tokio::time::timeout(PEER_TIMEOUT, answer).await.ok()?.ok()?.replicas.first()?.head
 }
 
 /// Devices as the user's shard knows them, with their connections as gateways gossip them.

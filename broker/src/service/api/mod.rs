@@ -11,6 +11,7 @@ mod content_checks;
 mod erase;
 mod inspect;
 mod integrations;
+mod leaders;
 mod ledgers;
 mod levels;
 mod list_users;

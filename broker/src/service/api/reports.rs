@@ -17,11 +17,11 @@ use stentor_proto::{
     v1::{
         CountReportsResponse, DeleteRequest, Event, GetReportResponse, HistoryRequest, HistoryResponse,
         ListReportsRequest, ListReportsResponse, Refusal, Report, ReportCategory, ReportTarget, ReportedState,
-        Resolution, ResolveReportRequest, RestrictRequest, Restriction, SuspendUserRequest, admin_server::Admin,
+        Resolution, ResolveReportRequest, RestrictRequest, Restriction, SuspendUserRequest,
     },
 };
 use stentor_transport::token::Claims;
-use tonic::{Request, metadata::MetadataMap};
+use tonic::metadata::MetadataMap;
 
 use super::{Api, ledgers, suspend::MAX_FOR_MS};
 use crate::status;
@@ -228,8 +228,10 @@ async fn take_measures(
     }
     if decision.suspend {
         let suspend = SuspendUserRequest { user: report.user.clone(), for_ms, lift: false };
-        let request = Request::from_parts(metadata.clone(), Default::default(), suspend);
-        api.suspend_user(request).await.map_err(refusal_of)?;
+        let path = <stentor_proto::method::admin::SuspendUser as stentor_proto::method::Method>::PATH;
+        api.serve_admin(path, metadata.clone(), stentor_proto::Message::encode_to_vec(&suspend).into())
+            .await
+            .map_err(refusal_of)?;
     }
     if decision.remove_message && report.message.is_some() {
         let (conversation, client_id) = (report.conversation.clone(), format!("{key}-delete"));

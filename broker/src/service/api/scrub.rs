@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use stentor_proto::method::admin;
 use stentor_proto::{
     ids::ShardId,
     internal::BrokerInfo,
@@ -10,7 +11,8 @@ use stentor_proto::{
     v1::{Refusal, ScrubBacklog, ScrubRequest, ScrubResponse, ShardPosition, ShardStatus},
 };
 use stentor_transport::token::Claims;
-use tonic::{Request, Status, metadata::MetadataMap};
+use stentor_transport::unary;
+use tonic::{Status, metadata::MetadataMap};
 
 use super::{Api, because, refused};
 use crate::{cluster::scrub, node::Node};
@@ -49,9 +51,8 @@ async fn ask(api: &Api, broker: &BrokerInfo, metadata: &MetadataMap, request: &S
         if broker.broker == api.node.broker.0 {
             return local(&api.node, request).await.map_err(|_| "lagging");
         }
-        let request = Request::from_parts(metadata.clone(), Default::default(), request.clone());
-        match api.peer_api(broker).ok_or("unreachable")?.scrub(request).await {
-            Ok(response) => response.into_inner().brokers.pop().ok_or("unreachable"),
+        match unary::call::<admin::Scrub>(api.peer_api(broker).ok_or("unreachable")?, metadata.clone(), request).await {
+            Ok(mut response) => response.brokers.pop().ok_or("unreachable"),
             Err(status) if status.code() == tonic::Code::Unimplemented => Err("outdated"),
             Err(status) if crate::status::to_refusal(&status).is_some() => Err("lagging"),
             Err(_) => Err("unreachable"),

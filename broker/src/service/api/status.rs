@@ -4,13 +4,15 @@ use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::{StreamExt, stream};
 use openraft::async_runtime::WatchReceiver;
+use stentor_proto::method::admin;
 use stentor_proto::{
     ids::{BrokerId, ReplicaId, ShardId},
     internal::{BrokerInfo, BrokerState},
     reason::Reason,
     v1::{DiskStatus, NodeStatus, ReplicaStatus, ShardStatus, ShardsRequest, ShardsResponse, StatusResponse},
 };
-use tonic::{Request, Status, metadata::MetadataMap};
+use stentor_transport::unary;
+use tonic::{Status, metadata::MetadataMap};
 
 use super::{Api, because};
 use crate::{
@@ -71,12 +73,8 @@ impl Api {
             return ((peer, shards), (Some(0), disk.flatten()));
         }
         let (asked_ms, asked) = (self.node.host.wall_ms(), tokio::time::Instant::now());
-        let shards = async {
-            let mut client = self.peer_api(&peer)?;
-            let answer =
-                client.shards(Request::from_parts(metadata, Default::default(), ShardsRequest {})).await.ok()?;
-            Some(answer.into_inner())
-        };
+        let shards =
+            async { unary::call::<admin::Shards>(self.peer_api(&peer)?, metadata, &ShardsRequest {}).await.ok() };
         let answer = tokio::time::timeout(PEER_TIMEOUT, shards).await.ok().flatten();
         // It looked at its clock half-way. One of an older release does not say.
         let own_ms = asked_ms + asked.elapsed().as_millis() as u64 / 2;

@@ -1,7 +1,6 @@
 //! The gRPC services of `stentor.v1` that every node serves. Unary methods go through the method table as encoded bytes;
 //! the three streaming methods are written out here. Every method outside `Gateways` verifies the caller's token first.
 
-mod codec;
 mod group_token;
 mod keep_alive;
 mod rates;
@@ -118,7 +117,7 @@ fn route(
             Ok(handler) => {
                 let for_guests = table::guest_handler(path).ok();
                 let path = path.to_owned();
-                serve!(unary, codec::Raw, |it| unary(&handlers, &path, (handler, for_guests), it))
+                serve!(unary, stentor_transport::unary::Raw, |it| unary(&handlers, &path, (handler, for_guests), it))
             }
             Err(refusal) => Box::pin(ready(Ok(from_refusal(&refusal).into_http()))),
         },

@@ -23,5 +23,6 @@ cfg_if::cfg_if! {
         mod proxy_header;
         mod request_body;
         pub mod status;
+        pub mod unary;
     }
 }
