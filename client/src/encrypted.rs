@@ -1,18 +1,17 @@
 //! The parts of end-to-end encryption that need no keys, and so no Cargo feature: creating an encrypted conversation, and
 //! recognizing its events.
 
-use stentor_proto::{method::encryption, v1};
+use stentor_proto::{
+    encryption::{MESSAGE_TYPE, UNDECRYPTABLE_TYPE},
+    method::encryption,
+    v1,
+};
 
 use crate::{
     About, Client, ConversationId, Create, Created, Event, Seq,
     error::Result,
     rpc::{EncryptionMode, default},
 };
-
-/// The content type of ciphertext.
-const MLS_TYPE: &str = "message/mls";
-/// The content type of a message that this device cannot decrypt. Its body is the cause.
-const UNDECRYPTABLE_TYPE: &str = "application/vnd.stentor.undecryptable";
 
 impl Event {
     /// Why the content cannot be read, as a stable code such as `NOT_A_MEMBER` (docs/features/encryption.md). It is
@@ -21,7 +20,7 @@ impl Event {
         match &*self.content_type {
             _ if self.deleted => None,
             UNDECRYPTABLE_TYPE => Some(std::str::from_utf8(&self.body).unwrap_or("INVALID")),
-            MLS_TYPE if self.epoch.0 > 0 => Some("ENCRYPTION_OFF"),
+            MESSAGE_TYPE if self.epoch.0 > 0 => Some("ENCRYPTION_OFF"),
             _ => None,
         }
     }

@@ -2,6 +2,8 @@
 
 /// The content type of an encrypted message, edit or annotation.
 pub const MESSAGE_TYPE: &str = "message/mls";
+/// The content type that a device gives to a message which it cannot decrypt. The body is the cause.
+pub const UNDECRYPTABLE_TYPE: &str = "application/vnd.stentor.undecryptable";
 /// The media type of an encrypted upload.
 pub const FILE_TYPE: &str = "application/vnd.stentor.encrypted";
 /// The name of an encrypted upload.

@@ -21,6 +21,12 @@ pub enum Failure {
 }
 
 impl Failure {
+    /// The command needs a Cargo feature that this binary lacks.
+    pub fn without_feature(feature: &str) -> Self {
+        let why = format!("this binary was built without the feature `{feature}`");
+        Self::Refused(stentor_proto::reason::Reason::NotBuilt.with(why))
+    }
+
     /// A failure in words.
     pub fn failed(what: impl std::fmt::Display) -> Self {
         Self::Failed(what.to_string())

@@ -1,33 +1,32 @@
 //! Connects the SDK to a gateway as the context's device. The session holds the device's lock, because two processes on
 //! one device would keep superseding each other.
 
+#[cfg(feature = "encryption")]
+mod keys;
+
 use std::{
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
 
 use futures_util::future::join_all;
-use stentor_client::{
-    Builder, Client, ClientError, ConversationId, FileCursors, History, MemoryCursors, UserId, encryption::Status, rpc,
-};
+use stentor_client::{Builder, Client, ClientError, ConversationId, FileCursors, MemoryCursors, UserId, rpc};
 use stentor_transport::{Address, probe};
 
+#[cfg(feature = "encryption")]
+pub use self::keys::{awaits_approval, load_history};
 use crate::{
     args::ContextArgs,
     context::{self, SessionContext, key_store},
     credential::Credential,
     devices::HeldDevice,
-    event_line::encryption,
     failure::Failure,
     output::Output,
-    text::one_line,
     wait_notice::NOTICE_DELAY,
 };
 
 /// How long a machine may take to say that nobody listens at a port.
 const REFUSED_WITHIN: Duration = Duration::from_millis(400);
-/// How long a command waits for the archive.
-const ARCHIVE_WAIT: Duration = Duration::from_secs(30);
 
 /// When a command starts a device that has no key store yet. One that has a store always uses it.
 #[derive(Debug, Clone, Copy)]
@@ -52,72 +51,18 @@ pub struct Connected {
     pub has_keys: bool,
     /// A conversation of the [`Need`] is encrypted.
     pub is_encrypted: bool,
-    /// The encrypted ones among them.
-    encrypted: Vec<ConversationId>,
-    has_archive: bool,
-    output: Output,
+    #[cfg(feature = "encryption")]
+    keys: keys::Use,
     _held: Option<HeldDevice>,
 }
 
 impl Connected {
     /// Ends the session. After work in an encrypted conversation, it updates the archive and prints the warnings first.
     pub async fn close(self) {
-        let keys = self.client.keys();
-        if self.has_archive {
-            for conversation in &self.encrypted {
-                // The device's own messages join its history when it reads them back.
-                let _ = self.client.history(conversation, History::last(1).linearizable()).await;
-            }
-            sync_archive(&self.client, self.output).await;
-        }
-        if self.is_encrypted {
-            for warning in keys.warnings().await.unwrap_or_default() {
-                self.output.notice(&format!("warning: {}", one_line(&encryption::warning(&warning))));
-            }
-        }
+        #[cfg(feature = "encryption")]
+        self.keys.finish(&self.client).await;
         self.client.close().await;
     }
-
-    /// Finds out whether the conversations are encrypted. If so, it publishes the device's keys before the command can end.
-    async fn prepare(&mut self, conversations: &[&ConversationId]) -> Result<(), Failure> {
-        let keys = self.client.keys();
-        for conversation in conversations {
-            if unless_refused(keys.is_encrypted(conversation).await)? {
-                self.encrypted.push((*conversation).clone());
-            }
-        }
-        self.is_encrypted = !self.encrypted.is_empty();
-        if self.is_encrypted {
-            let status = keys.status().await.map_err(failure)?;
-            self.has_archive = status.approved && status.has_recovery_key;
-            load_history(&self.client, &status, self.output).await;
-            if !status.approved {
-                self.output.news(&awaits_approval(self.client.identity().map_or("", |me| me.device.as_str()), &status));
-            }
-        }
-        Ok(())
-    }
-}
-
-/// Loads what the user's other devices have passed to this one. The SDK does that in the background, which a command does not wait for.
-pub async fn load_history(client: &Client, status: &Status, output: Output) {
-    if status.approved && (status.devices.len() > 1 || status.has_recovery_key) {
-        sync_archive(client, output).await;
-    }
-}
-
-async fn sync_archive(client: &Client, output: Output) {
-    if !matches!(tokio::time::timeout(ARCHIVE_WAIT, client.keys().sync_archive()).await, Ok(Ok(()))) {
-        output.notice("the history archive is not up to date; `stentor encryption sync` tries again");
-    }
-}
-
-/// What a device that is not approved tells its user.
-pub fn awaits_approval(device: &str, status: &Status) -> String {
-    let code = &status.approval_code;
-    format!(
-        "{device} awaits approval: run `stentor encryption approve {code}` as another device, or `stentor encryption recover`"
-    )
 }
 
 /// A conversation that cannot be read counts as plain. The command's own request gets the refusal that belongs to it. A
@@ -144,31 +89,25 @@ pub async fn connect_with(args: &ContextArgs, window: usize, need: Need<'_>) -> 
     let (context, output) = (context::session(args)?, Output::new(args.json));
     let store = key_store::path(args, context.held.as_ref().map(|held| held.device.as_str()));
     let has_store = store.as_ref().is_some_and(|path| path.exists());
-    let connected = |client, has_keys, _held| Connected {
-        client,
-        has_keys,
-        is_encrypted: false,
-        encrypted: Vec::new(),
-        has_archive: false,
-        output,
-        _held,
-    };
     if !has_store && !matches!(need, Need::Always(_)) {
         let client = patiently(builder(&context, window)?, &context.gateways, output).await?;
         if !needs_keys(&client, need).await? {
-            return Ok(connected(client, false, context.held));
+            return Ok(Connected {
+                client,
+                has_keys: false,
+                is_encrypted: false,
+                #[cfg(feature = "encryption")]
+                keys: keys::Use::default(),
+                _held: context.held,
+            });
         }
         client.close().await;
     }
-    let store = store.ok_or_else(|| Failure::misuse("say where the device's keys are kept: --key-store FILE"))?;
-    let client = patiently(builder(&context, window)?.key_store(store).encryption(), &context.gateways, output).await?;
-    let mut connected = connected(client, true, context.held);
-    match need {
-        Need::For(conversations) => connected.prepare(conversations).await?,
-        Need::Always(conversation) => connected.prepare(conversation.as_slice()).await?,
-        Need::Never | Need::Direct(_) | Need::IfPolicy => {}
-    }
-    Ok(connected)
+    #[cfg(feature = "encryption")]
+    return keys::connect(context, window, store, need, output).await;
+    // A session without keys could send plain text to an encrypted conversation.
+    #[cfg(not(feature = "encryption"))]
+    Err(Failure::without_feature("encryption"))
 }
 
 async fn needs_keys(client: &Client, need: Need<'_>) -> Result<bool, Failure> {

@@ -7,6 +7,7 @@ use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use stentor_cli_admin::{AdminArgs, kubernetes::KubernetesVerb};
 use stentor_cli_core::args::TokenArgs;
 use stentor_cli_user::{UserVerb, canary::CanaryArgs};
+#[cfg(feature = "tui")]
 use stentor_tui::ChatArgs;
 
 use crate::{
@@ -21,6 +22,9 @@ pub(crate) struct Cli {
     #[command(subcommand)]
     pub(crate) verb: Verb,
 }
+
+#[cfg(not(feature = "tui"))]
+type ChatArgs = NotBuiltArgs;
 
 /// What to do.
 #[derive(Debug, Subcommand)]

@@ -100,7 +100,10 @@ async fn dispatch(verb: Verb, output: Output) -> Result<(), Failure> {
         Verb::User(verb) => stentor_cli_user::run(verb, output).await,
         Verb::Admin(verb) => stentor_cli_admin::run(verb, drill::run, output).await,
         Verb::Cluster(verb) => Box::pin(cluster::run(verb, output)).await,
+        #[cfg(feature = "tui")]
         Verb::Chat(args) => stentor_tui::run(args, output).await,
+        #[cfg(not(feature = "tui"))]
+        Verb::Chat(_) => Err(Failure::without_feature("tui")),
         Verb::Canary(args) => stentor_cli_user::canary::run(args, output).await,
         Verb::Bench(verb) => Box::pin(bench::run(verb, output)).await,
         Verb::Config(verb) => config::run(verb, output),

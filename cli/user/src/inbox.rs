@@ -12,7 +12,7 @@ use stentor_cli_core::{
     route::Route,
     text::{clip, one_line},
 };
-use stentor_client::encryption::{MLS_TYPE, UNDECRYPTABLE_TYPE};
+use stentor_proto::encryption::{MESSAGE_TYPE, UNDECRYPTABLE_TYPE};
 use stentor_proto::{
     method::{conversations, users},
     v1::{CountUnreadRequest, Event, InboxEntry, InboxRequest, UnreadTotal, event::Content},
@@ -104,7 +104,7 @@ fn row(entry: InboxEntry) -> Vec<String> {
     let shown = entry.conversation.unwrap_or_default();
     let preview = |message: Event| {
         let files = if message.files.is_empty() { "" } else { "[file] " };
-        let is_sealed = shown.encrypted && matches!(&*message.content_type, MLS_TYPE | UNDECRYPTABLE_TYPE);
+        let is_sealed = shown.encrypted && matches!(&*message.content_type, MESSAGE_TYPE | UNDECRYPTABLE_TYPE);
         let text = if is_sealed { "‹encrypted›" } else { text(&message).unwrap_or(&message.content_type) };
         format!("{}: {files}{text}", message.sender)
     };

@@ -7,6 +7,7 @@ mod contact;
 mod conversation;
 mod device;
 mod directory;
+#[cfg(feature = "encryption")]
 mod encryption;
 mod file;
 mod history;
@@ -29,7 +30,6 @@ use crate::{
     conversation::args::ConversationVerb,
     device::DeviceVerb,
     directory::{AvatarVerb, DirectoryArgs},
-    encryption::EncryptionVerb,
     file::FileVerb,
     history::HistoryArgs,
     inbox::InboxArgs,
@@ -95,8 +95,9 @@ pub enum UserVerb {
     #[command(subcommand)]
     Push(PushVerb),
     /// Approve devices, recover keys and verify users for end-to-end encryption
+    #[cfg(feature = "encryption")]
     #[command(subcommand)]
-    Encryption(EncryptionVerb),
+    Encryption(encryption::EncryptionVerb),
 }
 
 /// Runs the command.
@@ -120,6 +121,7 @@ pub fn run(verb: UserVerb, output: Output) -> VerbFuture<'static> {
         UserVerb::Invitation(verb) => Box::pin(contact::invitations(verb, output)),
         UserVerb::Device(verb) => Box::pin(device::run(verb, output)),
         UserVerb::Push(verb) => Box::pin(push::run(verb, output)),
+        #[cfg(feature = "encryption")]
         UserVerb::Encryption(verb) => Box::pin(encryption::run(verb, output)),
         UserVerb::Request(verb) => Box::pin(contact::requests(verb, output)),
     }

@@ -66,6 +66,7 @@ pub(crate) async fn run(args: SearchArgs, output: Output) -> Result<(), Failure>
     (request.has_file, request.newest_first) = (args.has_file, args.newest_first);
     let only = ConversationId::new(&request.conversation).ok();
     let session = Box::pin(session::connect_with(&args.context, 1, Need::For(only.as_ref().as_slice()))).await?;
+    #[cfg(feature = "encryption")]
     if session.has_keys && only.is_none() {
         Box::pin(session.client.keys().catch_up()).await.map_err(session::failure)?;
     }

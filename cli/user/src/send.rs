@@ -111,8 +111,10 @@ pub(crate) async fn run(args: SendArgs, output: Output) -> Result<(), Failure> {
         ClientId::new(id)?;
     }
     let window = args.window as usize;
+    #[cfg_attr(not(feature = "encryption"), expect(unused_mut))]
     let mut locals = files::open(&args)?;
     let session = Box::pin(session::connect_to(&args.context, window, &conversation)).await?;
+    #[cfg(feature = "encryption")]
     if session.is_encrypted {
         locals.iter_mut().for_each(files::Local::add_preview);
     }

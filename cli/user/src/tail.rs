@@ -12,7 +12,7 @@ use stentor_cli_core::{
     session::{self, Connected, Need},
     text::one_line,
 };
-use stentor_client::{About, Client, From, Incoming, encryption::Notice};
+use stentor_client::{About, Client, From, Incoming};
 use stentor_proto::ids::{ConversationId, Seq};
 use tokio::time::Instant;
 
@@ -73,7 +73,8 @@ pub(crate) async fn run(args: TailArgs, output: Output) -> Result<(), Failure> {
             }
             Some(Incoming::Ended { refusal, .. }) => return Err(Failure::Refused(refusal.into())),
             Some(Incoming::Disconnected { .. }) => output.news("disconnected; connecting again"),
-            Some(Incoming::Encryption(Notice::Warning(warning))) => {
+            #[cfg(feature = "encryption")]
+            Some(Incoming::Encryption(stentor_client::encryption::Notice::Warning(warning))) => {
                 output.notice(&format!("warning: {}", one_line(&event_line::encryption::warning(&warning))));
             }
             Some(_) => {}

@@ -6,9 +6,11 @@ mod index;
 mod json;
 pub(super) mod logs;
 mod moment;
+#[cfg(feature = "extensions")]
 pub(super) mod slack;
 pub(super) mod telegram;
 #[cfg(test)]
+#[cfg(feature = "extensions")]
 mod tests;
 mod text;
 mod users;

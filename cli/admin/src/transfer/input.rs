@@ -14,7 +14,7 @@ use stentor_demo as demo;
 use super::{
     archive::{self, Archive},
     args::ImportArgs,
-    convert::{UserMap, Writer, logs, slack, telegram},
+    convert::{UserMap, Writer, logs, telegram},
     file_entry::FOLDER_SUFFIX,
     line::Given,
     media::{Media, Root, Rules},
@@ -56,7 +56,7 @@ pub(super) fn find(path: &Path, warnings: &mut Warnings) -> Result<Vec<Input>, F
     let is_stream = path.as_os_str() == "-" || fs::metadata(path).is_ok_and(|it| !it.is_dir() && !it.is_file());
     let is_list =
         |name: &&str| Source::open(&path.join(name)).and_then(|list| list.first_byte()).ok() == Some(Some(b'['));
-    if is_stream || path.is_dir() && slack::LISTS.iter().any(is_list) {
+    if is_stream || path.is_dir() && SLACK_LISTS.iter().any(is_list) {
         return Ok(vec![Input { id: String::new(), path: path.to_owned(), rules: Rules::default() }]);
     }
     for entry in fs::read_dir(path).into_iter().flatten().flatten().filter(|entry| entry.path().is_dir()) {
@@ -165,6 +165,17 @@ struct Reader<'a> {
     exports: Vec<Arc<Source>>,
 }
 
+/// Slack's lists of public channels, private channels, direct messages and group messages.
+pub(super) const SLACK_LISTS: [&str; 4] = ["channels.json", "groups.json", "dms.json", "mpims.json"];
+
+pub(super) fn file_name(path: &str) -> &str {
+    path.rsplit('/').next().unwrap_or(path)
+}
+
+fn is_slack(archive: &Archive) -> bool {
+    archive.names("").any(|name| SLACK_LISTS.contains(&file_name(name)))
+}
+
 impl Reader<'_> {
     fn finds_files_in(&mut self, root: Root) {
         self.writer.media = Some(Media::new(root.clone(), None, self.input.rules.clone()));
@@ -173,9 +184,12 @@ impl Reader<'_> {
 
     fn archive(&mut self, archive: &Archive) -> io::Result<()> {
         // A message then warns of its own file.
-        let takes_files = self.input.rules.salt.is_some() && !slack::is_export(archive);
-        if slack::is_export(archive) {
-            slack::convert(archive, &mut self.writer)?;
+        let takes_files = self.input.rules.salt.is_some() && !is_slack(archive);
+        if is_slack(archive) {
+            #[cfg(feature = "extensions")]
+            super::convert::slack::convert(archive, &mut self.writer)?;
+            #[cfg(not(feature = "extensions"))]
+            return Err(io::Error::other("an export of Slack needs a binary with the feature `extensions`"));
         } else {
             let has_chat = archive.names("").any(is_chat);
             for name in archive.names("") {

@@ -1,7 +1,5 @@
 //! Describes undecryptable messages and warnings about keys in words. The caller escapes the result for display.
 
-use stentor_client::encryption::{Warning, WarningKind};
-
 /// What stands in the place of a message that cannot be decrypted.
 pub fn undecryptable(cause: &str) -> String {
     let why = match cause {
@@ -18,7 +16,9 @@ pub fn undecryptable(cause: &str) -> String {
 }
 
 /// A warning as a sentence.
-pub fn warning(warning: &Warning) -> String {
+#[cfg(feature = "encryption")]
+pub fn warning(warning: &stentor_client::encryption::Warning) -> String {
+    use stentor_client::encryption::{Warning, WarningKind};
     let Warning { user, device, conversation, .. } = warning;
     let what = match warning.kind() {
         WarningKind::KeyChanged => format!("the key of {user} has changed"),

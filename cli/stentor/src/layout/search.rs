@@ -23,7 +23,7 @@ const LISTEN: &str = "127.0.0.1:0";
 /// Notes whether the cluster has search. Without it the index is removed, since deleted words would stay there. No node may
 /// run.
 pub(crate) fn choose(dir: &Path, is_on: bool) -> Result<(), Failure> {
-    let chosen = match is_on {
+    let chosen = match is_on && cfg!(feature = "extensions") {
         true => fs::remove_file(dir.join(OFF)),
         false => fs::write(dir.join(OFF), "").and_then(|()| fs::remove_dir_all(dir.join(FOLDER))),
     };

@@ -10,7 +10,7 @@ use ring::digest;
 use stentor_cli_core::{failure::Failure, files, output::Output};
 use stentor_client::{
     ClientId, ConversationId,
-    files::{FileKind, Progress, TransferError, Transfers, Upload},
+    files::{Progress, TransferError, Transfers, Upload},
 };
 use stentor_proto::reason::Reason;
 
@@ -18,9 +18,6 @@ use super::SendArgs;
 
 /// The most files of one message.
 const MAX_FILES: usize = 10;
-/// A larger picture is sent as a plain file in an encrypted conversation.
-const MAX_PICTURE_BYTES: u64 = 64 * 1024 * 1024;
-const MAX_PIXELS: u64 = 50_000_000;
 
 /// An open file and its description.
 pub(super) struct Local {
@@ -30,9 +27,14 @@ pub(super) struct Local {
     upload: Upload,
 }
 
+#[cfg(feature = "encryption")]
 impl Local {
     /// Gives a picture the size and the thumbnail that the server would find, if it could read the file.
     pub(super) fn add_preview(&mut self) {
+        use stentor_client::files::FileKind;
+        /// A larger picture is sent as a plain file in an encrypted conversation.
+        const MAX_PICTURE_BYTES: u64 = 64 * 1024 * 1024;
+        const MAX_PIXELS: u64 = 50_000_000;
         let may_be_picture = matches!(self.upload.kind, None | Some(FileKind::Picture | FileKind::Sticker));
         if !may_be_picture || !self.upload.content_type.starts_with("image/") {
             return;

@@ -19,21 +19,12 @@ use super::{
     text::{field, first_field, items},
     writer::{Chat, Writer},
 };
+use crate::transfer::input::{SLACK_LISTS as LISTS, file_name};
 use crate::transfer::{archive::Archive, source::invalid, warnings::Caveat};
 
-/// The lists of public channels, private channels, direct messages and group messages.
-pub(in crate::transfer) const LISTS: [&str; 4] = ["channels.json", "groups.json", "dms.json", "mpims.json"];
 const USER_LISTS: [&str; 2] = ["users.json", "org_users.json"];
 /// A day's messages are sorted by time in runs of this size.
 const SORTED_BYTES: usize = 32 * 1024 * 1024;
-
-fn file_name(path: &str) -> &str {
-    path.rsplit('/').next().unwrap_or(path)
-}
-
-pub(in crate::transfer) fn is_export(archive: &Archive) -> bool {
-    archive.names("").any(|name| LISTS.contains(&file_name(name)))
-}
 
 /// Lists may be in any folder: an archive may have been packed again, and Enterprise Grid has one per workspace.
 pub(in crate::transfer) fn convert(archive: &Archive, writer: &mut Writer<'_>) -> io::Result<()> {
