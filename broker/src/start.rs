@@ -68,8 +68,6 @@ pub struct Broker {
     _stop_on_drop: DropGuard,
 }
 
-/// How long a stopping broker waits for others to take over what it leads.
-const HAND_OVER: Duration = Duration::from_millis(1_500);
 /// How long it waits for calls under way to let go of the directory.
 const RELEASE: Duration = Duration::from_secs(10);
 
@@ -364,12 +362,6 @@ impl Broker {
     /// Hands its shards over to others as far as they take them, then stops as [`Self::halt`] does.
     pub async fn shutdown(self) {
         hand_over::all(&self.node).await;
-        let handed_over = async {
-            while !self.node.replicas.leaders().is_empty() {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-        };
-        let _ = tokio::time::timeout(HAND_OVER, handed_over).await;
         self.halt().await;
     }
 

@@ -1,6 +1,6 @@
-//! Transfers leadership to replicas that responded recently. It does not wait for the transfer; callers set a timeout.
+//! Transfers leadership to replicas that responded recently.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use openraft::{Instant as _, alias::SerdeInstantOf, async_runtime::WatchReceiver};
 use stentor_engine::membership::caught_up;
@@ -10,17 +10,29 @@ use stentor_raft_store::types::TypeConfig;
 use super::parking;
 use crate::{base::raft::LEASE, node::Node, replica::shard::HostedShard};
 
-/// Asks a successor for each of them; where there is none, this broker goes on leading.
+/// How long a stopping broker waits for others to take over what it leads.
+const HAND_OVER: Duration = Duration::from_millis(1_500);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// Asks a successor for each shard led here. It waits while a transfer can still succeed.
 pub(crate) async fn all(node: &Node) {
     let led = node.replicas.leaders();
     let shards: Vec<&HostedShard> = led.iter().map(Arc::as_ref).collect();
     parking::settle(&node.links.parking, &shards).await;
-    for hosted in led {
-        if let Some(successor) = successor(&hosted, |_| true) {
-            // An error means that the replica has stopped.
-            let _ = hosted.raft.trigger().transfer_leader(successor).await;
-        }
+    let mut transfers: Vec<_> = led.iter().filter_map(|hosted| Some((hosted, successor(hosted, |_| true)?))).collect();
+    for (hosted, successor) in &transfers {
+        // An error means that the replica has stopped.
+        let _ = hosted.raft.trigger().transfer_leader(*successor).await;
     }
+    let is_reachable =
+        |successor: &ReplicaId| node.links.peer(successor.broker).is_some_and(|peer| peer.control.is_connected());
+    let handed_over = async {
+        while !transfers.is_empty() {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            transfers.retain(|(hosted, successor)| hosted.leadership().leads && is_reachable(successor));
+        }
+    };
+    let _ = tokio::time::timeout(HAND_OVER, handed_over).await;
 }
 
 /// Whether a replica has nearly all of the log: the shard takes nothing until its next leader has all of it.

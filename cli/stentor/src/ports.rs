@@ -40,7 +40,7 @@ impl Wire {
     }
 }
 
-/// Chooses ports, one caller at a time on this machine: what was free a moment ago must still be free when the nodes
+/// Chooses ports, one caller at a time for each range: what was free a moment ago must still be free when the nodes
 /// bind it, so this is kept until they have.
 #[derive(Debug)]
 pub(crate) struct Ports {
@@ -51,9 +51,11 @@ pub(crate) struct Ports {
 }
 
 impl Ports {
-    /// Waits until no other development cluster is choosing. Without a place for the lock it goes on without.
+    /// Waits until no other development cluster is choosing from the same range. Without a place for the lock it goes
+    /// on without.
     pub(crate) fn lock() -> Self {
-        let path = std::env::temp_dir().join("stentor-ports.lock");
+        let range = configured_range().ok().flatten().map(|range| format!("-{}-{}", range.start(), range.end()));
+        let path = std::env::temp_dir().join(format!("stentor-ports{}.lock", range.unwrap_or_default()));
         let file = File::options().write(true).create(true).truncate(false).open(path).ok();
         Self { given: HashSet::new(), crowded: false, _lock: file.filter(|file| file.lock().is_ok()) }
     }

@@ -218,11 +218,10 @@ impl Folder {
         let nodes = names.iter().map(|name| self.node(name)).collect::<Result<Vec<_>, _>>()?;
         tokio::select! {
             ready = process::ready(&self.dir, &nodes, &mut children, deadline, || bar.inc(1)) => ready?,
+            never = release_when_bound(self.ports.take(), &nodes) => match never {},
             () = stop => return Err(Failure::failed("not waited for; what was started goes on until `cluster down`")),
         }
         bar.finish_and_clear();
-        // Bound by now.
-        self.ports = None;
         Ok(())
     }
 
@@ -396,4 +395,15 @@ fn lock(dir: &Path) -> Result<File, Failure> {
     let file = File::options().write(true).create(true).truncate(false).open(&path);
     file.and_then(|file| file.lock().map(|()| file))
         .map_err(|error| Failure::failed(format_args!("cannot lock {}: {error}", path.display())))
+}
+
+/// Lets other clusters choose their ports while this one elects its leaders. A node serves probes after it has bound all.
+async fn release_when_bound(ports: Option<Ports>, nodes: &[Node]) -> std::convert::Infallible {
+    for http in nodes.iter().filter_map(|node| node.http).filter(|_| ports.is_some()) {
+        while !process::answers(http).await {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    }
+    drop(ports);
+    std::future::pending().await
 }
