@@ -1,16 +1,18 @@
 #!/usr/bin/env bash
 # Runs a cargo command with the feature set of the whole workspace, so that no dependency is compiled twice:
 # `scripts/cargo.sh test -p stentor-engine --lib dedup`. Without `-p` or `--workspace`, the command covers all crates.
+# The command `nextest` stands for `cargo nextest run`.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . scripts/env.sh
 export RUSTC_WRAPPER=${RUSTC_WRAPPER:-$PWD/scripts/rustc.sh}
 
-command=$1
+command=(cargo "$1")
+[ "$1" != nextest ] || command=("$(scripts/tool.sh cargo-nextest 0.9.132)" nextest run)
 shift
 packages=(--workspace)
 case " $* " in
   *" -p "*) packages=(-p stentor-dev-features) ;;
   *" --workspace "*) packages=() ;;
 esac
-exec cargo "$command" --locked "${packages[@]}" "$@"
+exec "${command[@]}" --locked "${packages[@]}" "$@"

@@ -174,7 +174,7 @@ impl Link {
         self.state.lock().queue = Some(queue);
     }
 
-    pub(super) fn is_connected(&self) -> bool {
+    pub(crate) fn is_connected(&self) -> bool {
         self.state.lock().queue.is_some()
     }
 

@@ -2,16 +2,7 @@
 
 #![allow(dead_code, clippy::unwrap_used, clippy::panic, unreachable_pub)]
 
-use std::{
-    future::Future,
-    net::{SocketAddr, TcpListener},
-    path::Path,
-    sync::{
-        LazyLock,
-        atomic::{AtomicU16, Ordering},
-    },
-    time::Duration,
-};
+use std::{future::Future, path::Path, time::Duration};
 
 use stentor_broker::{AppConfig, Bootstrap, Broker, BrokerConfig, Environment, KeyConfig, PeerConfig, StoreTuning};
 use stentor_proto::{
@@ -26,6 +17,7 @@ use stentor_proto::{
         messages_client::MessagesClient,
     },
 };
+use stentor_testkit::free_port;
 use stentor_transport::{
     Host,
     grpc::{self, Channel},
@@ -47,16 +39,6 @@ pub struct Cluster {
     pub ca: std::path::PathBuf,
     pub tls: TlsFiles,
     key: String,
-}
-
-/// Below the range from which outgoing connections get theirs: a broker that is down must find its port free again.
-/// Never one twice: another cluster of this process would take it, or try it, while the broker is down.
-fn free_port() -> SocketAddr {
-    const FIRST: u16 = 18_000;
-    const PORTS: u16 = 14_000;
-    static NEXT: LazyLock<AtomicU16> = LazyLock::new(|| AtomicU16::new(rand::random_range(0..PORTS)));
-    let next = || SocketAddr::from(([127, 0, 0, 1], FIRST + NEXT.fetch_add(1, Ordering::Relaxed) % PORTS));
-    std::iter::repeat_with(next).find(|port| TcpListener::bind(port).is_ok()).unwrap()
 }
 
 /// Waits for a condition, with a deadline that only a fault reaches.

@@ -16,7 +16,7 @@ use std::{
 use serde_json::Value;
 use stentor_proto::ids::{AppId, DeviceId, UserId};
 use stentor_transport::token::{self, Claims};
-use support::{Cluster, Ended, brokers::eventually, processes::Processes, run, stentor};
+use support::{Cluster, Ended, eventually, processes::Processes, run, stentor};
 
 /// Starts one node from a changed copy of its configuration; it must end by itself, and say why.
 fn start(config: &Path, change: impl Fn(&str) -> String) -> Ended {

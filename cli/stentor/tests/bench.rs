@@ -12,14 +12,10 @@ use std::{
 };
 
 use serde_json::Value;
-use support::{
-    Ended,
-    brokers::{Brokers, eventually},
-    run,
-};
+use support::{Ended, eventually, processes::Processes, run};
 
 /// Runs a scenario for two repeats and reads its report.
-fn bench(cluster: &Brokers, scenario: &str) -> Value {
+fn bench(cluster: &Processes, scenario: &str) -> Value {
     // Cursors are gathered on their way: all devices' moves may be confirmed only every half a second.
     let shortest = if scenario.starts_with("cursors") { "1.2" } else { "0.4" };
     // Where nothing happened in a moment, since the machine is busy with other tests, there is something to count later.
@@ -32,7 +28,7 @@ fn bench(cluster: &Brokers, scenario: &str) -> Value {
     phase
 }
 
-fn bench_for(cluster: &Brokers, scenario: &str, seconds: &str) -> Value {
+fn bench_for(cluster: &Processes, scenario: &str, seconds: &str) -> Value {
     let mut args = vec!["bench"];
     args.extend(scenario.split(' '));
     args.extend(["--seconds", seconds, "--warm-up", "0.1", "--repeats", "2", "--json"]);
@@ -64,7 +60,7 @@ fn figure(phase: &Value, name: &str) -> f64 {
 }
 
 /// `bench hold` counts its devices, and ends with a message to each.
-fn holds_devices(cluster: &Brokers) {
+fn holds_devices(cluster: &Processes) {
     let mut command = support::stentor(&["bench", "hold", "--devices", "7", "--group", "3", "--json", "--dir"]);
     let mut child = command.arg(cluster.dir()).stdout(Stdio::piped()).spawn().unwrap();
     let lines = BufReader::new(child.stdout.take().unwrap()).lines();
@@ -77,7 +73,7 @@ fn holds_devices(cluster: &Brokers) {
 
 #[test]
 fn every_scenario_runs_and_its_counts_are_right() {
-    let cluster = Brokers::start(4);
+    let cluster = Processes::up(1, 4);
     bench(&cluster, "send --conversations 8 --window 32 --size 100");
     bench(&cluster, "send --conversations 40 --window 8");
     bench(&cluster, "send --conversations 1 --window 300 --size 1");
@@ -118,7 +114,7 @@ struct Worker {
 }
 
 impl Worker {
-    fn start(cluster: &Brokers) -> Self {
+    fn start(cluster: &Processes) -> Self {
         let mut command = support::stentor(&["bench", "worker", "--listen", "127.0.0.1:0", "--json", "--dir"]);
         // What is killed cannot clear away its keys: they go with the cluster's folder.
         command.env("TMPDIR", cluster.dir());
@@ -143,7 +139,7 @@ impl Drop for Worker {
 
 #[test]
 fn several_workers_make_one_load() {
-    let cluster = Brokers::start(4);
+    let cluster = Processes::up(1, 4);
     let workers = [Worker::start(&cluster), Worker::start(&cluster)];
     let addresses = format!("{},{}", workers[0].address, workers[1].address);
     let together = |scenario: &str| bench(&cluster, &format!("{scenario} --workers {addresses}"));
@@ -169,7 +165,7 @@ fn several_workers_make_one_load() {
 
 #[test]
 fn a_worker_that_dies_fails_the_run_and_one_that_is_left_alone_is_free_again() {
-    let cluster = Brokers::start(2);
+    let cluster = Processes::up(1, 2);
     let mut workers = [Worker::start(&cluster), Worker::start(&cluster)];
     let addresses = format!("{},{}", workers[0].address, workers[1].address);
     let dir = cluster.dir().to_str().unwrap().to_owned();

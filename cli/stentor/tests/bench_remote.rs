@@ -13,17 +13,14 @@ use stentor_proto::v1::{
 use stentor_raft_store::snapshot::rows_of;
 use stentor_transport::{Address, grpc, status, tls::ClientTls, token};
 
-use crate::support::{
-    self, Ended,
-    brokers::{Brokers, eventually},
-};
+use crate::support::{self, Ended, eventually, processes::Processes};
 
 const SHARDS: u32 = 2;
 /// The events and rows of a new cluster: the sign-in codes of the three links that `cluster up` prints.
 const UNUSED: (u64, usize) = (0, 3);
 
 struct Remote {
-    cluster: Brokers,
+    cluster: Processes,
     file: Value,
 }
 
@@ -56,7 +53,7 @@ impl Drop for Running {
 
 impl Remote {
     fn start() -> Self {
-        let cluster = Brokers::start(SHARDS);
+        let cluster = Processes::up(1, SHARDS);
         let file = serde_json::from_slice(&std::fs::read(cluster.dir().join("cluster.json")).unwrap()).unwrap();
         Self { cluster, file }
     }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::{Ended, brokers::eventually, processes::Processes, run, stentor};
+use crate::support::{Ended, eventually, processes::Processes, run, stentor};
 
 #[test]
 fn all_mistakes_of_a_file_are_told_and_so_are_those_of_its_certificates() {

@@ -13,10 +13,7 @@ use std::{
 
 use serde_json::{Value, json};
 
-use crate::support::{
-    Cluster,
-    brokers::{Brokers, eventually},
-};
+use crate::support::{Cluster, eventually, processes::Processes};
 
 const SHARDS: u32 = 2;
 const BROKERS: [&str; 3] = ["broker-1", "broker-2", "broker-3"];
@@ -42,20 +39,26 @@ fn files_with(dir: &Path, text: &str) -> usize {
     files(dir).iter().filter(|file| has(file, text)).count()
 }
 
-impl Brokers {
+trait Inspect {
     /// The JSON lines of a command that must succeed. Its words have no blanks.
+    fn says(&self, command: &str) -> Vec<Value>;
+    /// Waits until every broker has this text in some file, or none has.
+    fn until_on_disk(&self, text: &str, is_there: bool);
+    /// Its export comes into another cluster, and out of that as it was.
+    fn can_be_moved(&self);
+}
+
+impl Inspect for Processes {
     fn says(&self, command: &str) -> Vec<Value> {
         let words: Vec<_> = command.split(' ').chain(["--json"]).collect();
         self.run(&words, b"").well().rows()
     }
 
-    /// Waits until every broker has this text in some file, or none has.
     fn until_on_disk(&self, text: &str, is_there: bool) {
         let is_so = |broker: &&str| (files_with(&self.data_dir(broker), text) > 0) == is_there;
         eventually(&format!("{text} is on the disks: {is_there}"), || BROKERS.iter().all(is_so).then_some(()));
     }
 
-    /// Its export comes into another cluster, and out of that as it was.
     fn can_be_moved(&self) {
         let (exported, other) = (self.run(&["admin", "export"], b"").well().stdout, Cluster::start());
         other.run(&["admin", "import", "-"], exported.as_bytes()).well();
@@ -65,8 +68,8 @@ impl Brokers {
 }
 
 /// Deletions leave the disks within seconds.
-fn quick() -> Brokers {
-    let cluster = Brokers::start(SHARDS);
+fn quick() -> Processes {
+    let cluster = Processes::up(1, SHARDS);
     for broker in BROKERS {
         cluster.node("stop", broker);
         cluster.configure(broker, "erase_after_ms", 0);

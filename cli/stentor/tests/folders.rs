@@ -3,9 +3,9 @@
 
 use std::{path::Path, process::Command};
 
-use crate::support::{Cluster, brokers::Brokers, run};
+use crate::support::{Cluster, processes::Processes, run};
 
-fn bodies(cluster: &Brokers, conversation: &str) -> Vec<String> {
+fn bodies(cluster: &Processes, conversation: &str) -> Vec<String> {
     cluster.messages(conversation).into_iter().map(|(_, body)| body).collect()
 }
 
@@ -18,11 +18,11 @@ fn copy(from: &Path) -> tempfile::TempDir {
 
 #[test]
 fn a_copy_of_a_folder_is_a_cluster_of_its_own_beside_the_original() {
-    let original = Brokers::start(2);
+    let original = Processes::up(1, 2);
     let group = original.group(&[]);
     original.run(&["send", &group, "in both"], b"").well();
     original.run(&["cluster", "down"], b"").well();
-    let copied = Brokers::at(copy(original.dir()));
+    let copied = Processes::at(copy(original.dir()));
     original.run(&["cluster", "up"], b"").well();
 
     // Nothing that is done in the copy reaches the original, whose broker-2 would let the copy's take its place.
@@ -62,7 +62,7 @@ fn a_folder_of_dev_becomes_one_of_processes_and_back() {
     assert_eq!(in_use.code, 2, "{}", in_use.stderr);
     assert!(in_use.stderr.contains("in use by process"), "{}", in_use.stderr);
 
-    let folder = Brokers::at(dev.stop());
+    let folder = Processes::at(dev.stop());
     for (option, value) in [("--shards", "8"), ("--brokers", "1")] {
         let refused = folder.run(&["cluster", "up", option, value], b"");
         assert_eq!((refused.code, refused.stderr.lines().count()), (2, 1), "{}", refused.stderr);
@@ -92,7 +92,7 @@ fn one_broker_is_a_cluster_and_stays_one() {
 
 #[test]
 fn a_cluster_with_more_brokers_than_replicas_is_verified() {
-    let cluster = Brokers::start(2);
+    let cluster = Processes::up(1, 2);
     cluster.run(&["cluster", "add", "--role", "broker"], b"").well();
     cluster.run(&["admin", "rebalance"], b"").well();
     cluster.run(&["admin", "verify", "--json"], b"").well();
@@ -100,8 +100,8 @@ fn a_cluster_with_more_brokers_than_replicas_is_verified() {
 
 #[test]
 fn new_nodes_take_their_ports_from_the_configured_range() {
-    use crate::support::{Ended, brokers::Brokers, next_ports, stentor};
-    let cluster = Brokers::at(tempfile::tempdir().unwrap());
+    use crate::support::{Ended, next_ports, processes::Processes, stentor};
+    let cluster = Processes::at(tempfile::tempdir().unwrap());
     let up = |ports: &str| {
         let mut command = stentor(&["cluster", "up", "--shards", "1", "--dir", cluster.dir().to_str().unwrap()]);
         Ended::new(command.env("STENTOR_PORTS", ports).output().unwrap())

@@ -6,14 +6,11 @@ use std::fs;
 use serde_json::{Value, json};
 use stentor_transport::token;
 
-use crate::support::{
-    Ended,
-    brokers::{Brokers, eventually},
-};
+use crate::support::{Ended, eventually, processes::Processes};
 
 /// A cluster with the apps `operator` and `shop` beside `demo`, configured as the chart does it.
-fn cluster_with_apps() -> Brokers {
-    let cluster = Brokers::at(tempfile::tempdir().unwrap());
+fn cluster_with_apps() -> Processes {
+    let cluster = Processes::at(tempfile::tempdir().unwrap());
     cluster.run(&["cluster", "up", "--brokers", "1", "--shards", "2"], b"").well();
     for app in ["operator", "shop"] {
         let (private, public) = token::generate_key().unwrap();
@@ -24,7 +21,7 @@ fn cluster_with_apps() -> Brokers {
     cluster
 }
 
-fn configure_apps(cluster: &Brokers, apps: &[&str]) {
+fn configure_apps(cluster: &Processes, apps: &[&str]) {
     cluster.node("stop", "broker-1");
     let path = cluster.dir().join("config/broker-1.toml");
     let text = fs::read_to_string(&path).unwrap();
@@ -39,7 +36,7 @@ fn configure_apps(cluster: &Brokers, apps: &[&str]) {
 }
 
 /// Runs a command through the gateway with an app's key. Its words have no blanks.
-fn signed(cluster: &Brokers, app: &str, command: &str) -> Ended {
+fn signed(cluster: &Processes, app: &str, command: &str) -> Ended {
     let file: Value = serde_json::from_slice(&fs::read(cluster.dir().join("cluster.json")).unwrap()).unwrap();
     let gateway = file["nodes"].as_array().unwrap().iter().find_map(|node| node["quic"].as_str()).unwrap();
     let key = cluster.dir().join(format!("{app}.key"));
@@ -47,7 +44,7 @@ fn signed(cluster: &Brokers, app: &str, command: &str) -> Ended {
     cluster.run(&command.split(' ').chain(context).collect::<Vec<_>>(), b"")
 }
 
-fn run(cluster: &Brokers, command: &str) -> Ended {
+fn run(cluster: &Processes, command: &str) -> Ended {
     cluster.run(&command.split(' ').collect::<Vec<_>>(), b"")
 }
 
@@ -109,11 +106,11 @@ fn the_operator_chooses_the_app_and_nobody_else_can() {
     assert_eq!(signed(&cluster, "operator", "admin retention --for-app demo --json").error()["reason"], "WRONG_APP");
 }
 
-fn signed_token(cluster: &Brokers, who: &str) -> String {
+fn signed_token(cluster: &Processes, who: &str) -> String {
     signed(cluster, "operator", &format!("token {who}")).well().stdout.trim().to_owned()
 }
 
-fn dry_runs(cluster: &Brokers, operator: impl Fn(&str) -> Value) {
+fn dry_runs(cluster: &Processes, operator: impl Fn(&str) -> Value) {
     let erasure = operator("erase-user bob --dry-run");
     assert_eq!(json!([erasure["conversations"], erasure["messages"], erasure["devices"]]), json!([1, 1, 1]));
     assert_eq!(operator("revoke --user bob --dry-run")["known"], true);
@@ -127,7 +124,7 @@ fn dry_runs(cluster: &Brokers, operator: impl Fn(&str) -> Value) {
     assert_eq!((&removal["state"], removal["replicas"].as_u64() > Some(0)), (&json!("serving"), true));
 }
 
-fn transfers(cluster: &Brokers, operator: impl Fn(&str) -> Value) {
+fn transfers(cluster: &Processes, operator: impl Fn(&str) -> Value) {
     let file = cluster.dir().join("export.jsonl");
     assert_eq!(operator(&format!("export {}", file.display()))["events"], 3);
     assert_eq!(operator(&format!("import {}", file.display()))["unchanged"], 1);

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::support::{Cluster, brokers::eventually};
+use crate::support::{Cluster, eventually};
 
 #[test]
 fn a_message_is_answered_edited_and_reacted_to() {

@@ -11,10 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use support::{
-    brokers::{Brokers, eventually},
-    stentor,
-};
+use support::{eventually, processes::Processes, stentor};
 
 /// A broker that waits for others used to say first what it lacks, after 20 s.
 const ENDED_WITHIN: Duration = Duration::from_secs(15);
@@ -43,7 +40,7 @@ impl Node {
 
 #[test]
 fn a_broker_that_waits_for_others_ends_at_once_when_told_and_not_with_its_terminal() {
-    let cluster = Brokers::start(2);
+    let cluster = Processes::up(1, 2);
     cluster.run(&["cluster", "down"], b"").well();
     let (config, log) = (cluster.dir().join("config/broker-1.toml"), cluster.dir().join("alone.log"));
     let stderr = File::create(&log).unwrap();

@@ -9,12 +9,7 @@ use std::time::{Duration, Instant};
 
 use stentor_client::{Connection, Incoming};
 use stentor_transport::pki::Pki;
-use support::{
-    Cluster, DEADLINE,
-    brokers::{Brokers, eventually},
-    processes::Processes,
-    run,
-};
+use support::{Cluster, DEADLINE, eventually, processes::Processes, run};
 
 /// The 3 s that docs/sdks/rust.md promises, and half a second to connect to the other gateway.
 const LEFT_WITHIN: Duration = Duration::from_millis(3_500);
@@ -48,7 +43,7 @@ fn a_lost_majority_is_seen_by_whoever_is_left() {
         [("broker-3", "stentor_broker_shards_without_quorum"), ("gateway-1", "stentor_gateway_shards_without_quorum")];
     // Four data shards and the meta shard.
     const LOST: &str = "shards without a quorum: 5 (0-4); no answer from broker-1, broker-2";
-    let cluster = Brokers::start(4);
+    let cluster = Processes::up(1, 4);
     let led = || (1..=3).map(|n| cluster.metric(&format!("broker-{n}"), "stentor_broker_led_shards")).sum::<u64>();
     eventually("every shard is led", || (led() == 5).then_some(()));
     ["broker-1", "broker-2"].iter().for_each(|broker| cluster.node("kill", broker));

@@ -7,7 +7,7 @@ use crate::support;
 
 use std::{fs, path::PathBuf};
 
-use support::brokers::{Brokers, eventually};
+use support::{eventually, processes::Processes};
 
 const SHARDS: u32 = 2;
 /// With the meta shard.
@@ -20,7 +20,7 @@ fn body(n: usize) -> String {
 }
 
 /// The largest file of an instance whose name ends (or begins) so.
-fn largest(cluster: &Brokers, broker: &str, instance: &str, fits: impl Fn(&str) -> bool) -> PathBuf {
+fn largest(cluster: &Processes, broker: &str, instance: &str, fits: impl Fn(&str) -> bool) -> PathBuf {
     let files = fs::read_dir(cluster.data_dir(broker).join(instance)).unwrap().map(|file| file.unwrap().path());
     let fitting = files.filter(|path| fits(&path.file_name().unwrap().to_string_lossy()));
     let largest = fitting.max_by_key(|path| fs::metadata(path).map_or(0, |m| m.len()));
@@ -38,17 +38,17 @@ fn flip(path: &PathBuf) {
 }
 
 /// Everything, as it was sent, from whoever answers.
-fn served_right(cluster: &Brokers, group: &str) {
+fn served_right(cluster: &Processes, group: &str) {
     let messages = cluster.messages(group);
     assert!(messages.iter().map(|(_, body)| body.as_str()).eq((0..LINES).map(body).collect::<Vec<_>>()));
 }
 
-fn complaints(cluster: &Brokers, broker: &str) -> usize {
+fn complaints(cluster: &Processes, broker: &str) -> usize {
     cluster.log(broker).matches("DAMAGED").count()
 }
 
 /// The broker runs on damaged bytes: `verify` names it, unless it met them by itself before; and the broker goes.
-fn found_by_verify(cluster: &Brokers, broker: &str, complained: usize) {
+fn found_by_verify(cluster: &Processes, broker: &str, complained: usize) {
     let report = cluster.run(&["admin", "verify", "--json"], b"");
     assert_eq!(report.code, 1, "{}", report.stdout);
     let report = report.rows().remove(0);
@@ -59,7 +59,7 @@ fn found_by_verify(cluster: &Brokers, broker: &str, complained: usize) {
     assert!(complaints(cluster, broker) > complained);
 }
 
-fn heal(cluster: &Brokers, broker: &str, group: &str) {
+fn heal(cluster: &Processes, broker: &str, group: &str) {
     // As often as it is started: the damage is there to stay.
     let again = cluster.run(&["cluster", "start", broker], b"");
     assert!(again.code != 0 && again.stderr.contains("DAMAGED"), "{}", again.stderr);
@@ -72,7 +72,7 @@ fn heal(cluster: &Brokers, broker: &str, group: &str) {
 
 #[test]
 fn one_flipped_bit_anywhere_costs_a_directory_and_nothing_else() {
-    let cluster = Brokers::start(SHARDS);
+    let cluster = Processes::up(1, SHARDS);
     for broker in BROKERS {
         cluster.node("stop", broker);
         cluster.configure(broker, "checkpoint_interval_ms", 300);

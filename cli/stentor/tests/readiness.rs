@@ -7,7 +7,7 @@ use std::{
 
 use serde_json::{Value, json};
 
-use crate::support::{brokers::eventually, processes::Processes, stentor};
+use crate::support::{eventually, processes::Processes, stentor};
 
 fn shard(cluster: &Processes) -> Value {
     cluster.run(&["admin", "shards", "--json"], b"").well().rows().remove(1)

@@ -13,7 +13,7 @@ use std::{
     thread::JoinHandle,
 };
 
-use support::brokers::{Brokers, eventually};
+use support::{eventually, processes::Processes};
 
 const SHARDS: u32 = 4;
 /// With the meta shard.
@@ -27,7 +27,7 @@ struct Traffic {
 }
 
 impl Traffic {
-    fn start(cluster: &Brokers, conversation: &str, first: u64, padding: usize) -> Self {
+    fn start(cluster: &Processes, conversation: &str, first: u64, padding: usize) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
         let (run, conversation, told) = (cluster.runner(), conversation.to_owned(), stop.clone());
         let sender = std::thread::spawn(move || {
@@ -52,7 +52,7 @@ impl Traffic {
 }
 
 /// Every line is there, each once, in the order in which they were sent, dense.
-fn all_there(cluster: &Brokers, conversation: &str, sent: u64) {
+fn all_there(cluster: &Processes, conversation: &str, sent: u64) {
     let messages = cluster.messages(conversation);
     let numbers: Vec<u64> = messages.iter().map(|(_, body)| body.split(' ').next().unwrap().parse().unwrap()).collect();
     assert_eq!(numbers, (0..sent).collect::<Vec<_>>());
@@ -62,7 +62,7 @@ fn all_there(cluster: &Brokers, conversation: &str, sent: u64) {
 
 #[test]
 fn lost_directories_are_replaced_under_traffic() {
-    let cluster = Brokers::start(SHARDS);
+    let cluster = Processes::up(1, SHARDS);
     let group = cluster.group(&["bob"]);
     let quiet = cluster.group(&[]);
     cluster.run(&["send", &quiet, "--stdin"], b"0 one\n1 two\n").well();
@@ -90,8 +90,8 @@ fn lost_directories_are_replaced_under_traffic() {
 }
 
 /// The log is purged almost at once, so that whoever is away for a moment needs a snapshot.
-fn with_a_short_log() -> Brokers {
-    let cluster = Brokers::start(SHARDS);
+fn with_a_short_log() -> Processes {
+    let cluster = Processes::up(1, SHARDS);
     for broker in ["broker-1", "broker-2", "broker-3"] {
         cluster.node("stop", broker);
         cluster.configure(broker, "keep_log_bytes", 1);

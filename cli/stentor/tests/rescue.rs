@@ -16,7 +16,7 @@ use stentor_proto::ids::{PlacementVersion, ReplicaId};
 use tokio::task::JoinSet;
 
 use crate::support::{
-    brokers::eventually,
+    eventually,
     processes::{APP, Processes},
     stentor,
 };

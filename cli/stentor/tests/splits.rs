@@ -19,8 +19,8 @@ use stentor_transport::grpc::{self, Channel};
 use crate::{
     api::ways::{Answer, Way},
     support::{
-        brokers::eventually,
         device::{Device, hello, resume},
+        eventually,
         processes::Processes,
     },
 };

@@ -7,8 +7,7 @@ use stentor_client::{ConversationId, Create, UserId};
 use stentor_proto::ids::Slot;
 
 use crate::support::{
-    DEADLINE,
-    brokers::eventually,
+    DEADLINE, eventually,
     processes::{APP, Processes},
 };
 

@@ -14,11 +14,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use chrono::{Local, NaiveDateTime, TimeZone};
 use serde_json::{Value, json};
 
-use crate::support::{
-    Cluster, DEADLINE, Ended,
-    brokers::{eventually, metric},
-    stentor,
-};
+use crate::support::{Cluster, DEADLINE, Ended, eventually, processes::metric, stentor};
 
 fn import(cluster: &Cluster, path: &Path) -> Ended {
     cluster.run(&["admin", "import", path.to_str().unwrap(), "--json"], b"")

@@ -15,7 +15,7 @@ use std::{
 use serde_json::Value;
 use stentor_engine::apply::LEVEL;
 
-use crate::support::{Ended, brokers::eventually, stentor};
+use crate::support::{Ended, eventually, stentor};
 
 /// A folder whose nodes are of either build.
 struct Mixed {

@@ -17,8 +17,8 @@ use stentor_transport::grpc::{self, Channel};
 use super::ways::{Answer, Way};
 use crate::support::{
     DEADLINE,
-    brokers::eventually,
     device::{Device, hello},
+    eventually,
     processes::{APP, Processes},
 };
 

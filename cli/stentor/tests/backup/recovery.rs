@@ -5,11 +5,7 @@ use std::{fs, path::Path};
 use serde_json::{Value, json};
 
 use super::{bodies, chat, chunks, create};
-use crate::support::{
-    Cluster, Ended,
-    brokers::{Brokers, eventually},
-    run,
-};
+use crate::support::{Cluster, Ended, eventually, processes::Processes, run};
 
 fn words(command: &str) -> Vec<&str> {
     command.split(' ').chain(["--json"]).collect()
@@ -158,7 +154,7 @@ fn no_seq_is_given_again_after_a_second_restore() {
 
 #[test]
 fn a_backup_reads_only_changes_under_any_leader() {
-    let (cluster, folder) = (Brokers::start(2), tempfile::tempdir().unwrap());
+    let (cluster, folder) = (Processes::up(1, 2), tempfile::tempdir().unwrap());
     let place = folder.path().to_str().unwrap();
     let says = |command: &str| cluster.run(&words(command), b"").well().rows().into_iter().next().unwrap_or_default();
     let read =
@@ -199,8 +195,7 @@ fn a_backup_reads_only_changes_under_any_leader() {
 
 #[test]
 fn healthy_shards_are_backed_up_without_a_meta_leader_and_an_interrupted_restore_continues() {
-    let (cluster, folder) = (Brokers::at(tempfile::tempdir().unwrap()), tempfile::tempdir().unwrap());
-    let _extra = Extra(&cluster);
+    let (cluster, folder) = (Processes::at(tempfile::tempdir().unwrap()), tempfile::tempdir().unwrap());
     let place = folder.path().to_str().unwrap();
     let says = |command: &str| cluster.run(&words(command), b"").well().rows().remove(0);
     cluster.run(&["cluster", "up", "--brokers", "5", "--shards", "5"], b"").well();
@@ -242,15 +237,4 @@ fn healthy_shards_are_backed_up_without_a_meta_leader_and_an_interrupted_restore
     eventually("bob has all conversations", || {
         (tries(&after, "conversation list --user bob").well().rows().len() == 12).then_some(())
     });
-}
-
-/// Stops the brokers that [`Brokers`] does not know of.
-struct Extra<'a>(&'a Brokers);
-
-impl Drop for Extra<'_> {
-    fn drop(&mut self) {
-        for broker in ["broker-4", "broker-5"] {
-            self.0.run(&["cluster", "kill", broker], b"");
-        }
-    }
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 
 use super::{Bot, Member, Scene, summary, until};
-use crate::support::{DEADLINE, brokers::eventually, processes::Processes, run};
+use crate::support::{DEADLINE, eventually, processes::Processes, run};
 
 const ROOMS: usize = 8;
 const PER_ROUND: usize = 20;

@@ -11,7 +11,7 @@ use std::{
 
 use serde_json::Value;
 
-use crate::support::{Cluster, Ended, brokers::eventually};
+use crate::support::{Cluster, Ended, eventually};
 
 /// Nobody else writes this. It is in every encrypted text.
 const SECRET: &str = "zq7secret";

@@ -22,7 +22,7 @@ use super::{
     device::{self, END, Process},
     events, intruders, text, texts, until, user,
 };
-use crate::support::{DEADLINE, brokers::eventually, processes::APP};
+use crate::support::{DEADLINE, eventually, processes::APP};
 
 /// The counts are of the whole run.
 struct Size {

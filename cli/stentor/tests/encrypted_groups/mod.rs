@@ -14,7 +14,7 @@ use std::{
 
 use stentor_client::{Builder, Client, ConversationId, Create, Event, EventKind, History, Item, Seq, UserId};
 
-use crate::support::{DEADLINE, Ended, brokers::eventually, processes::Processes};
+use crate::support::{DEADLINE, Ended, eventually, processes::Processes};
 
 /// A cluster whose app allows encryption.
 struct World(Processes);

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{BROKERS, SHARDS, files, quick};
 use crate::{
     file_http::wire::Http,
-    support::brokers::{Brokers, eventually},
+    support::{eventually, processes::Processes},
 };
 
 /// A file with a name that nobody else writes.
@@ -23,7 +23,7 @@ struct Known {
 }
 
 struct Scene {
-    cluster: Brokers,
+    cluster: Processes,
     admin: Http,
 }
 

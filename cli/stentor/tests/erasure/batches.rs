@@ -3,8 +3,8 @@
 use serde_json::json;
 use stentor_engine::scrub::SMALL_STORE_BYTES;
 
-use super::{BROKERS, GONE, files_with};
-use crate::support::brokers::{Brokers, eventually};
+use super::{BROKERS, GONE, Inspect, files_with};
+use crate::support::{eventually, processes::Processes};
 
 /// Lines of about so many bytes that do not compress.
 fn noise(bytes: u64) -> Vec<u8> {
@@ -19,7 +19,7 @@ fn noise(bytes: u64) -> Vec<u8> {
 
 #[test]
 fn an_absent_broker_catches_up_from_the_log_and_an_operator_forces_the_removal() {
-    let cluster = Brokers::start(1);
+    let cluster = Processes::up(1, 1);
     for broker in BROKERS {
         cluster.node("stop", broker);
         cluster.configure(broker, "checkpoint_interval_ms", 300);

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{EDITED, GONE, HELD, SHARDS, STAYS, eventually, quick};
+use super::{EDITED, GONE, HELD, Inspect, SHARDS, STAYS, eventually, quick};
 
 /// A conversation with messages of 2001.
 fn old(id: &str, text: &str) -> String {

@@ -2,12 +2,12 @@
 
 use serde_json::{Value, json};
 
-use super::{BROKERS, Brokers, Cluster, GONE, HELD, SHARDS, STAYS, eventually, quick};
+use super::{BROKERS, Cluster, GONE, HELD, Inspect, Processes, SHARDS, STAYS, eventually, quick};
 
 const NAME: &str = "zq7xk-walter";
 
 /// He does all that leaves a trace.
-fn live(cluster: &Brokers) {
+fn live(cluster: &Processes) {
     let others = format!("--participant {NAME} --participant {NAME}2 --participant bob");
     cluster.says(&format!("conversation create --id tea {others}"));
     cluster.says(&format!("conversation create --id held {others}"));

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{Setup, id, picture, wire::Http};
-use crate::support::brokers::eventually;
+use crate::support::eventually;
 
 const UNKNOWN: (u16, &str) = (404, "UNKNOWN_FILE");
 

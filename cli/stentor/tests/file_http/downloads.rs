@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::json;
 
 use super::{MIB, Setup, content, id, picture, wire::Http};
-use crate::support::brokers::eventually;
+use crate::support::eventually;
 
 #[test]
 fn downloads_are_ranged_and_safe_for_browsers() {

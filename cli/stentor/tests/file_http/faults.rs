@@ -14,7 +14,7 @@ use super::{
     Setup,
     wire::{Http, Message, TUS},
 };
-use crate::support::{DEADLINE, brokers::eventually, run};
+use crate::support::{DEADLINE, eventually, run};
 
 #[test]
 fn faults_of_the_store_and_the_scanner_are_retryable() {

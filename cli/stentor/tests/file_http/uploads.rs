@@ -6,7 +6,7 @@ use super::{
     MIB, Setup, content,
     wire::{BYTES, Http, Message, TUS, metadata},
 };
-use crate::support::brokers::eventually;
+use crate::support::eventually;
 
 #[test]
 fn uploads_follow_tus() {

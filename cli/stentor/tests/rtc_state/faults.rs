@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use stentor_proto::ids::{SLOTS, Slot};
 
 use super::{World, number, refused, users};
-use crate::support::{Ended, brokers::eventually, processes::APP};
+use crate::support::{Ended, eventually, processes::APP};
 
 /// Runs a command whose words have no blanks.
 fn run(world: &World, command: &str) -> Ended {

@@ -5,7 +5,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use super::Setup;
-use crate::support::brokers::eventually;
+use crate::support::eventually;
 
 pub(super) fn request(method: &str, url: &str) -> Value {
     let output = Command::new("curl").args(["-sf", "-X", method, url]).output().unwrap();

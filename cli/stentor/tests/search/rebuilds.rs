@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::json;
 
 use super::{HOLDER, Setup, is_built, is_refused, texts, upkeep::is_on_disk};
-use crate::support::{brokers::eventually, processes::Processes};
+use crate::support::{eventually, processes::Processes};
 
 fn until_gone(setup: &Setup, word: &str) {
     eventually(&format!("`{word}` leaves the disk"), || (!is_on_disk(setup, word)).then_some(()));

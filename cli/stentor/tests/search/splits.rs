@@ -4,7 +4,7 @@ use serde_json::json;
 use stentor_transport::grpc;
 
 use super::{Setup, is_built, upkeep::is_on_disk};
-use crate::{api::ways::Way, support::brokers::eventually};
+use crate::{api::ways::Way, support::eventually};
 
 const ROOMS: usize = 16;
 const MESSAGES: usize = 40;

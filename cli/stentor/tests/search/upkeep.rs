@@ -14,7 +14,7 @@ use tantivy::{
 };
 
 use super::{ERASE_WITHIN, Setup, is_built, is_refused};
-use crate::support::brokers::eventually;
+use crate::support::eventually;
 
 fn dictionaries(setup: &Setup) -> Vec<PathBuf> {
     let files = fs::read_dir(setup.cluster.dir.join("search/tantivy")).into_iter().flatten().flatten();

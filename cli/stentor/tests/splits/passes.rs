@@ -12,7 +12,7 @@ use stentor_proto::ids::{AppId, UserId};
 use stentor_transport::token::{self, Claims};
 
 use super::{Listing, ROOMS, World, list, number, rooms, users};
-use crate::support::{Cluster, DEADLINE, brokers::eventually, processes::Processes};
+use crate::support::{Cluster, DEADLINE, eventually, processes::Processes};
 
 /// From 1 shard to 16.
 const SPLITS: &[u32] = &[1, 2, 1, 4, 3, 2, 1, 8, 7, 6, 5, 4, 3, 2, 1];

@@ -133,7 +133,7 @@ pub(super) async fn records_wait_for_a_quorum_and_expire(scene: &Scene) {
     }
     survivor.ok("Admin/Scrub", json!({ "force": true, "local": true, "minAgeMs": 86_400_000 })).await;
     let log = || fs::read_to_string(cluster.dir.join("logs/broker-1.log")).unwrap();
-    crate::support::brokers::eventually("the act is logged", || log().contains("Admin/Scrub").then_some(()));
+    crate::support::eventually("the act is logged", || log().contains("Admin/Scrub").then_some(()));
     run(cluster, "cluster start broker-2").well();
     let has_one = |answer: &Answer| {
         answer.as_ref().is_ok_and(|page| page["records"].as_array().is_some_and(|all| all.len() == 1))

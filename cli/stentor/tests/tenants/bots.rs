@@ -13,8 +13,8 @@ use crate::{
     file_http::wire::Http,
     support::{
         DEADLINE,
-        brokers::eventually,
         device::{Device, hello},
+        eventually,
         processes::Processes,
     },
 };

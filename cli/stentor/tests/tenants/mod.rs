@@ -20,7 +20,7 @@ use stentor_transport::{grpc, token};
 
 use crate::{
     api::ways::{Answer, Way},
-    support::{DEADLINE, Ended, brokers::eventually, processes::Processes},
+    support::{DEADLINE, Ended, eventually, processes::Processes},
 };
 
 /// A cluster that is founded with all safeguards. It returns once the operator's key is accepted.

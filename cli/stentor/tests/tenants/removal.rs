@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{create_app, isolated, refused, signed, token_of, user_ids, way};
-use crate::{revocation::greeted, support::brokers::eventually};
+use crate::{revocation::greeted, support::eventually};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_removed_app_loses_its_connections_and_leaves_nothing() {
