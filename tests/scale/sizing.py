@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Recomputes the tables of docs/operations/sizing.md from its assumptions and the measured unit costs.
 
-The inputs are table rows of that page, of docs/performance.md and of docs/features/search.md. With --measure, the
-page's own unit costs are measured first, which takes about 3 minutes.
+The inputs are table rows of that page and of docs/performance.md. With --measure, the page's own unit costs are
+measured first, which takes about 3 minutes.
 """
 
 import argparse
@@ -86,7 +86,7 @@ def measure(binary: Path, folder: Path) -> Figures:
 
 def size(devices: float) -> tuple[Figures, Figures]:
     """The resources for so many devices, and the share of each limit that they use."""
-    performance, search = ROOT / "docs/performance.md", ROOT / "docs/features/search.md"
+    performance = ROOT / "docs/performance.md"
     per_day = devices * cell("messages per device and day")
     messages = per_day / 86_400 * cell("peak rate by mean rate")
     deliveries = messages * cell("deliveries per message")
@@ -111,7 +111,7 @@ def size(devices: float) -> tuple[Figures, Figures]:
     wanted = max(math.ceil(data / limit("SPLIT_BYTES") / SHARD_FILL), brokers * limit("SHARDS_PER_BROKER"))
     shards, each = min(wanted, limit("MAX_SHARDS")), devices / gateways
     reconnect_cpu_s = each * cell("gateway CPU per reconnect, µs") / 1e6
-    index = kept * float(find(search, r"size of the index \| \d+ s; (\d+) MB"))
+    index = kept * float(find(performance, r"size of the index \| \d+ s; (\d+) MB"))
     resources = {
         "messages per second at the peak": messages,
         "deliveries per second at the peak": deliveries,

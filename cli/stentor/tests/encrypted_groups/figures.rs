@@ -1,4 +1,4 @@
-//! The times to send, add and join in groups of 2, 100 and 500 devices (docs/features/encryption.md, "Measurements").
+//! The times to send, add and join in groups of 2, 100 and 500 devices (docs/performance.md, "End-to-end encryption").
 
 use std::time::{Duration, Instant};
 
