@@ -47,7 +47,7 @@ metrics! {
     sessions: Level;
     /// Streams of conversations to sessions
     subscriptions: Level;
-    /// Those of them that only wait for the next event, and cost a few bytes each
+    /// Subscriptions that only wait for the next event, and cost a few bytes each
     resting_subscriptions: Level;
     /// Events that came from brokers as live
     live_events: Counter;
@@ -57,7 +57,7 @@ metrics! {
     pulled_events: Counter;
     /// Live pushes that a session could not take at once and had to pull later
     dropped_pushes: Counter;
-    /// Signals that could not be handed on, or not to everybody
+    /// Signals and receipts that were lost
     dropped_signals: Counter;
     /// Sends that devices made
     sends: Counter;
@@ -109,9 +109,9 @@ metrics! {
     damaged_file_reads: Counter;
     /// Files in the store at the last sweep; 0 at gateways that do not sweep
     stored_files: Level;
-    /// The bytes of those files
+    /// Bytes in the file store at the last sweep
     stored_file_bytes: Level;
-    /// Those of the files that are deleted and wait for their removal
+    /// Stored files that are deleted and wait for their removal
     unused_files: Level;
     /// Files that the sweeper has removed
     removed_files: Counter;

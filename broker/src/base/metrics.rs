@@ -129,7 +129,7 @@ impl Metrics {
             self.rtc.joins.clone(),
         );
         broker.register("livekit_failures", "Requests to LiveKit that have failed", self.rtc.livekit_failures.clone());
-        broker.register("bundles", "Entries proposed", self.bundles.clone());
+        broker.register("bundles", "Raft entries proposed", self.bundles.clone());
         broker.register(
             "bundle_commands",
             "Commands of one entry, each send of a run counted",
@@ -137,7 +137,7 @@ impl Metrics {
         );
         broker.register("live_events", "Events carried to gateways", self.live_events.clone());
         broker.register("live_dropped_events", "Events that a gateway must pull", self.live_dropped.clone());
-        broker.register("read_pages", "Pages read", self.pages.clone());
+        broker.register("read_pages", "History pages read", self.pages.clone());
         broker.register("peer_connects", "Streams to peers that were opened", self.peer_connects.clone());
         broker.register("received_snapshots", "Snapshots installed", self.snapshots_received.clone());
         broker.register("resumed_snapshots", "Incoming snapshots that were resumed", self.snapshots_resumed.clone());
@@ -156,7 +156,8 @@ impl Metrics {
         broker.register("hosted_replicas", "Replicas hosted here", self.replicas.clone());
         broker.register("parked_replicas", "Replicas that are parked", self.parked.clone());
         broker.register("bundles_in_flight", "Entries proposed and not applied", self.bundles_in_flight.clone());
-        broker.register("ticking_replicas", "Replicas whose election timer runs", self.ticking.clone());
+        let help = "Replicas whose election timer runs, after 450 ms without a leader's message; normally 0";
+        broker.register("ticking_replicas", help, self.ticking.clone());
         let help = "Heartbeats and commit notices that replicas of data shards have received";
         broker.register("empty_appends", help, self.empty_appends.clone());
         broker.register("apply_lag_entries", "Entries committed and not applied", self.apply_lag.clone());

@@ -49,7 +49,7 @@ pub(super) fn figures(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
     let help = "Feed entries after a consumer's saved position, in the shards led here.";
     out.labelled("stentor_broker_feed_lag_entries", help, lags.iter().map(|(of, lag)| (of, lag.entries)))?;
     let ages = lags.iter().map(|(of, lag)| (of, lag.age_ms / 1_000));
-    out.labelled("stentor_broker_feed_lag_seconds", "The age of the oldest of those entries.", ages)?;
+    out.labelled("stentor_broker_feed_lag_seconds", "The age of a consumer's oldest unsaved entry.", ages)?;
     let help = "Shards led here in which entries have expired before a consumer read them.";
     out.labelled("stentor_broker_feed_expired_shards", help, lags.iter().map(|(of, lag)| (of, lag.expired_shards)))
 }

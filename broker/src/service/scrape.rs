@@ -48,7 +48,7 @@ fn figures(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
 fn store(stats: &Stats, out: &mut Figures<'_>) -> fmt::Result {
     for (name, help, count) in [
         ("stentor_store_log_operations", "Operations written to the log.", stats.wal_operations),
-        ("stentor_store_log_written_bytes", "Entries written to the log.", stats.wal_bytes),
+        ("stentor_store_log_written_bytes", "Bytes written to the log.", stats.wal_bytes),
         ("stentor_store_entries_applied", "Entries applied.", stats.entries_applied),
         ("stentor_store_commands_applied", "Commands applied.", stats.commands_applied),
         ("stentor_store_loads", "Entries that waited for rows from disk.", stats.loads),
@@ -108,7 +108,7 @@ fn erasure(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
     let stats = node.store.scrub_stats();
     let help = "How long the oldest deleted content has waited for its removal from the files.";
     out.gauge("stentor_broker_erase_backlog_age_seconds", help, stats.backlog_age_ms.unwrap_or(0) / 1_000)?;
-    let help = "The deadline for that removal.";
+    let help = "The deadline for removing deleted content from the files.";
     out.gauge("stentor_broker_erase_within_seconds", help, scrub::within_ms(node) / 1_000)?;
     let help = "Bytes of the tables that were written to remove deleted content.";
     out.counter("stentor_broker_erase_written_bytes", help, stats.written_bytes)?;

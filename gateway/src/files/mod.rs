@@ -98,7 +98,7 @@ impl Files {
         let pools = [("uploads", uploads.usage()), ("downloads", downloads.usage()), ("spare", spare.usage())];
         let (used, limits) = (pools.map(|(pool, it)| (pool, it.0 as u64)), pools.map(|(pool, it)| (pool, it.1 as u64)));
         out.gauges(("stentor_gateway_file_buffer_bytes", "pool"), "Memory that transfers of files hold.", used)?;
-        out.gauges(("stentor_gateway_file_buffer_limit_bytes", "pool"), "The most that they may hold.", limits)
+        out.gauges(("stentor_gateway_file_buffer_limit_bytes", "pool"), "The size of a buffer pool.", limits)
     }
 
     /// The refusal for an error of the store. Its text names buckets and paths, so only the log gets it.
