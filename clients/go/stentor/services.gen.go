@@ -53,32 +53,33 @@ func servicesOf(client *Client) Services {
 // ConversationsService calls stentor.v1.Conversations.
 type ConversationsService struct{ client *Client }
 
-// Create calls Conversations/Create. Refused with ALREADY_EXISTS if the id is in use. Either user can repeat the
-// creation of a direct conversation.
+// Create calls Conversations/Create. Creates a direct conversation, a group or a channel. Refused with ALREADY_EXISTS
+// if the id is in use. Either user can repeat the creation of a direct conversation.
 func (s ConversationsService) Create(ctx context.Context, request *stentorv1.CreateRequest) (*stentorv1.CreateResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/Create", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.CreateResponse))
 }
 
-// AddParticipant calls Conversations/AddParticipant. Owners manage all roles, admins the roles up to admin, and anyone
-// can leave (otherwise PERMISSION_DENIED). Also refused with ALREADY_PARTICIPANT or BANNED (add), NOT_A_PARTICIPANT
-// (change, remove), LAST_OWNER, TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the app's policy, also with
-// NOT_A_CONTACT or TOO_MANY_INVITATIONS (add).
+// AddParticipant calls Conversations/AddParticipant. Adds a user to a group or channel. Owners manage all roles, admins
+// the roles up to admin, and anyone can leave (otherwise PERMISSION_DENIED). Also refused with ALREADY_PARTICIPANT or
+// BANNED (add), NOT_A_PARTICIPANT (change, remove), LAST_OWNER, TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the
+// app's policy, also with NOT_A_CONTACT or TOO_MANY_INVITATIONS (add).
 func (s ConversationsService) AddParticipant(ctx context.Context, request *stentorv1.ParticipantRequest) (*stentorv1.ParticipantResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/AddParticipant", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.ParticipantResponse))
 }
 
-// RemoveParticipant calls Conversations/RemoveParticipant. Owners manage all roles, admins the roles up to admin, and
-// anyone can leave (otherwise PERMISSION_DENIED). Also refused with ALREADY_PARTICIPANT or BANNED (add),
-// NOT_A_PARTICIPANT (change, remove), LAST_OWNER, TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the app's policy,
-// also with NOT_A_CONTACT or TOO_MANY_INVITATIONS (add).
+// RemoveParticipant calls Conversations/RemoveParticipant. Removes a participant. Callers leave by removing themselves.
+// Owners manage all roles, admins the roles up to admin, and anyone can leave (otherwise PERMISSION_DENIED). Also
+// refused with ALREADY_PARTICIPANT or BANNED (add), NOT_A_PARTICIPANT (change, remove), LAST_OWNER,
+// TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the app's policy, also with NOT_A_CONTACT or TOO_MANY_INVITATIONS
+// (add).
 func (s ConversationsService) RemoveParticipant(ctx context.Context, request *stentorv1.ParticipantRequest) (*stentorv1.ParticipantResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/RemoveParticipant", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.ParticipantResponse))
 }
 
-// ChangeRole calls Conversations/ChangeRole. Owners manage all roles, admins the roles up to admin, and anyone can
-// leave (otherwise PERMISSION_DENIED). Also refused with ALREADY_PARTICIPANT or BANNED (add), NOT_A_PARTICIPANT
-// (change, remove), LAST_OWNER, TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the app's policy, also with
-// NOT_A_CONTACT or TOO_MANY_INVITATIONS (add).
+// ChangeRole calls Conversations/ChangeRole. Changes a participant's role. Owners manage all roles, admins the roles up
+// to admin, and anyone can leave (otherwise PERMISSION_DENIED). Also refused with ALREADY_PARTICIPANT or BANNED (add),
+// NOT_A_PARTICIPANT (change, remove), LAST_OWNER, TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the app's policy,
+// also with NOT_A_CONTACT or TOO_MANY_INVITATIONS (add).
 func (s ConversationsService) ChangeRole(ctx context.Context, request *stentorv1.ParticipantRequest) (*stentorv1.ParticipantResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/ChangeRole", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.ParticipantResponse))
 }
@@ -106,7 +107,7 @@ func (s ConversationsService) ListPublicAll(ctx context.Context, request *stento
 	return items(s.ListPublicPages(ctx, request), (*stentorv1.ListPublicResponse).GetConversations)
 }
 
-// Show calls Conversations/Show.
+// Show calls Conversations/Show. Returns one conversation.
 func (s ConversationsService) Show(ctx context.Context, request *stentorv1.ShowRequest) (*stentorv1.Conversation, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/Show", stentorv1.Retry_RETRY_READ, request, new(stentorv1.Conversation))
 }
@@ -154,7 +155,7 @@ func (s ConversationsService) Clear(ctx context.Context, request *stentorv1.Clea
 	return call(ctx, s.client, "/stentor.v1.Conversations/Clear", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.ClearResponse))
 }
 
-// ListParticipants calls Conversations/ListParticipants.
+// ListParticipants calls Conversations/ListParticipants. Lists the participants with their roles.
 func (s ConversationsService) ListParticipants(ctx context.Context, request *stentorv1.ListParticipantsRequest) (*stentorv1.ListParticipantsResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/ListParticipants", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListParticipantsResponse))
 }
@@ -182,7 +183,8 @@ func (s ConversationsService) SetAvatar(ctx context.Context, request *stentorv1.
 	return call(ctx, s.client, "/stentor.v1.Conversations/SetAvatar", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.SetAvatarResponse))
 }
 
-// GetAvatar calls Conversations/GetAvatar. Refused as Show is, or with UNKNOWN_AVATAR.
+// GetAvatar calls Conversations/GetAvatar. Returns the picture of a group or channel. Refused as Show is, or with
+// UNKNOWN_AVATAR.
 func (s ConversationsService) GetAvatar(ctx context.Context, request *stentorv1.GetConversationAvatarRequest) (*stentorv1.Avatar, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/GetAvatar", stentorv1.Retry_RETRY_READ, request, new(stentorv1.Avatar))
 }
@@ -203,7 +205,7 @@ func (s ConversationsService) Restrict(ctx context.Context, request *stentorv1.R
 	return call(ctx, s.client, "/stentor.v1.Conversations/Restrict", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.UpdateResponse))
 }
 
-// ListBans calls Conversations/ListBans. Allowed for admins and owners (PERMISSION_DENIED).
+// ListBans calls Conversations/ListBans. Lists the banned users. Allowed for admins and owners (PERMISSION_DENIED).
 func (s ConversationsService) ListBans(ctx context.Context, request *stentorv1.ListBansRequest) (*stentorv1.ListBansResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/ListBans", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListBansResponse))
 }
@@ -224,13 +226,13 @@ func (s ConversationsService) CreateLink(ctx context.Context, request *stentorv1
 	return call(ctx, s.client, "/stentor.v1.Conversations/CreateLink", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.CreateLinkResponse))
 }
 
-// ListLinks calls Conversations/ListLinks.
+// ListLinks calls Conversations/ListLinks. Lists the join links.
 func (s ConversationsService) ListLinks(ctx context.Context, request *stentorv1.ListLinksRequest) (*stentorv1.ListLinksResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/ListLinks", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListLinksResponse))
 }
 
-// RevokeLink calls Conversations/RevokeLink. Invalidates the link's token. Refused with UNKNOWN_LINK if `link` is not a
-// valid link name.
+// RevokeLink calls Conversations/RevokeLink. Revokes a join link. Invalidates the link's token. Refused with
+// UNKNOWN_LINK if `link` is not a valid link name.
 func (s ConversationsService) RevokeLink(ctx context.Context, request *stentorv1.RevokeLinkRequest) (*stentorv1.UpdateResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/RevokeLink", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.UpdateResponse))
 }
@@ -241,7 +243,8 @@ func (s ConversationsService) Join(ctx context.Context, request *stentorv1.JoinR
 	return call(ctx, s.client, "/stentor.v1.Conversations/Join", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.JoinResponse))
 }
 
-// ListApplicants calls Conversations/ListApplicants. Needs the invite permission (PERMISSION_DENIED).
+// ListApplicants calls Conversations/ListApplicants. Lists the users who have applied to join. Needs the invite
+// permission (PERMISSION_DENIED).
 func (s ConversationsService) ListApplicants(ctx context.Context, request *stentorv1.ListApplicantsRequest) (*stentorv1.ListApplicantsResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/ListApplicants", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListApplicantsResponse))
 }
@@ -256,9 +259,9 @@ func (s ConversationsService) ListApplicantsAll(ctx context.Context, request *st
 	return items(s.ListApplicantsPages(ctx, request), (*stentorv1.ListApplicantsResponse).GetApplicants)
 }
 
-// AnswerApplicant calls Conversations/AnswerApplicant. Accepts or refuses an applicant; a refused one can apply again.
-// Needs the invite permission (PERMISSION_DENIED). Refused with TOO_MANY_PARTICIPANTS, or LINK_ENDED if the applicant's
-// link has reached its maximum number of users.
+// AnswerApplicant calls Conversations/AnswerApplicant. Accepts or refuses an applicant. Accepts or refuses an
+// applicant; a refused one can apply again. Needs the invite permission (PERMISSION_DENIED). Refused with
+// TOO_MANY_PARTICIPANTS, or LINK_ENDED if the applicant's link has reached its maximum number of users.
 func (s ConversationsService) AnswerApplicant(ctx context.Context, request *stentorv1.AnswerApplicantRequest) (*stentorv1.UpdateResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/AnswerApplicant", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.UpdateResponse))
 }
@@ -269,8 +272,8 @@ func (s ConversationsService) AnswerInvitation(ctx context.Context, request *ste
 	return call(ctx, s.client, "/stentor.v1.Conversations/AnswerInvitation", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.AnswerInvitationResponse))
 }
 
-// WithdrawInvitation calls Conversations/WithdrawInvitation. Needs the invite permission (PERMISSION_DENIED). Succeeds
-// also without an invitation.
+// WithdrawInvitation calls Conversations/WithdrawInvitation. Ends a user's unanswered invitation. Needs the invite
+// permission (PERMISSION_DENIED). Succeeds also without an invitation.
 func (s ConversationsService) WithdrawInvitation(ctx context.Context, request *stentorv1.WithdrawInvitationRequest) (*stentorv1.WithdrawInvitationResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/WithdrawInvitation", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.WithdrawInvitationResponse))
 }
@@ -363,9 +366,9 @@ func (s MessagesService) Signal(ctx context.Context, request *stentorv1.Signal) 
 	return call(ctx, s.client, "/stentor.v1.Messages/Signal", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SignalResponse))
 }
 
-// Pin calls Messages/Pin. Needs the writer role, or admin in a channel (PERMISSION_DENIED). Refused with TOO_MANY_PINS
-// (above 100), BAD_KIND (not a message or action), or UNKNOWN_EVENT (as in ReactRequest). Admins and owners can also
-// unpin a hidden message.
+// Pin calls Messages/Pin. Pins or unpins an event. Needs the writer role, or admin in a channel (PERMISSION_DENIED).
+// Refused with TOO_MANY_PINS (above 100), BAD_KIND (not a message or action), or UNKNOWN_EVENT (as in ReactRequest).
+// Admins and owners can also unpin a hidden message.
 func (s MessagesService) Pin(ctx context.Context, request *stentorv1.PinRequest) (*stentorv1.RelateResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Messages/Pin", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.RelateResponse))
 }
@@ -383,8 +386,8 @@ func (s MessagesService) Vote(ctx context.Context, request *stentorv1.VoteReques
 	return call(ctx, s.client, "/stentor.v1.Messages/Vote", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.RelateResponse))
 }
 
-// EndPoll calls Messages/EndPoll. Allowed for the poll's author, admins and owners (PERMISSION_DENIED). Refused with
-// BAD_KIND (not a poll) or UNKNOWN_EVENT (as in ReactRequest).
+// EndPoll calls Messages/EndPoll. Ends a poll. Allowed for the poll's author, admins and owners (PERMISSION_DENIED).
+// Refused with BAD_KIND (not a poll) or UNKNOWN_EVENT (as in ReactRequest).
 func (s MessagesService) EndPoll(ctx context.Context, request *stentorv1.EndPollRequest) (*stentorv1.RelateResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Messages/EndPoll", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.RelateResponse))
 }
@@ -413,15 +416,15 @@ func (s MessagesService) Schedule(ctx context.Context, request *stentorv1.Schedu
 	return call(ctx, s.client, "/stentor.v1.Messages/Schedule", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.ScheduleResponse))
 }
 
-// Unschedule calls Messages/Unschedule. Works also after the author has left or was muted or banned. Refused with
-// UNKNOWN_EVENT if the message is no longer scheduled, or belongs to another user and the caller lacks the permission
-// to delete messages.
+// Unschedule calls Messages/Unschedule. Cancels scheduled messages. Works also after the author has left or was muted
+// or banned. Refused with UNKNOWN_EVENT if the message is no longer scheduled, or belongs to another user and the
+// caller lacks the permission to delete messages.
 func (s MessagesService) Unschedule(ctx context.Context, request *stentorv1.UnscheduleRequest) (*stentorv1.UnscheduleResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Messages/Unschedule", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.UnscheduleResponse))
 }
 
-// ListScheduled calls Messages/ListScheduled. Lists the caller's scheduled messages, also after the caller has left. A
-// page can be empty and still have `next`.
+// ListScheduled calls Messages/ListScheduled. Lists scheduled messages. Lists the caller's scheduled messages, also
+// after the caller has left. A page can be empty and still have `next`.
 func (s MessagesService) ListScheduled(ctx context.Context, request *stentorv1.ListScheduledRequest) (*stentorv1.ListScheduledResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Messages/ListScheduled", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListScheduledResponse))
 }
@@ -436,8 +439,8 @@ func (s MessagesService) ListScheduledAll(ctx context.Context, request *stentorv
 	return items(s.ListScheduledPages(ctx, request), (*stentorv1.ListScheduledResponse).GetMessages)
 }
 
-// History calls Messages/History. Refused with MALFORMED if both `after_seq` and `before_seq` are set, and with
-// ADMIN_ONLY (see `held`).
+// History calls Messages/History. Returns a page of a conversation's events. Refused with MALFORMED if both `after_seq`
+// and `before_seq` are set, and with ADMIN_ONLY (see `held`).
 func (s MessagesService) History(ctx context.Context, request *stentorv1.HistoryRequest) (*stentorv1.HistoryResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Messages/History", stentorv1.Retry_RETRY_READ, request, new(stentorv1.HistoryResponse))
 }
@@ -455,7 +458,7 @@ func (s MessagesService) CountReceipts(ctx context.Context, request *stentorv1.C
 	return call(ctx, s.client, "/stentor.v1.Messages/CountReceipts", stentorv1.Retry_RETRY_READ, request, new(stentorv1.CountReceiptsResponse))
 }
 
-// GetSendState calls Messages/GetSendState.
+// GetSendState calls Messages/GetSendState. Returns the send numbers of the caller's device in a conversation.
 func (s MessagesService) GetSendState(ctx context.Context, request *stentorv1.SendStateRequest) (*stentorv1.SendStateResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Messages/GetSendState", stentorv1.Retry_RETRY_READ, request, new(stentorv1.SendStateResponse))
 }
@@ -475,7 +478,7 @@ func (s UsersService) CountUnread(ctx context.Context, request *stentorv1.CountU
 	return call(ctx, s.client, "/stentor.v1.Users/CountUnread", stentorv1.Retry_RETRY_READ, request, new(stentorv1.UnreadTotal))
 }
 
-// ListDevices calls Users/ListDevices.
+// ListDevices calls Users/ListDevices. Lists a user's devices.
 func (s UsersService) ListDevices(ctx context.Context, request *stentorv1.ListDevicesRequest) (*stentorv1.ListDevicesResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Users/ListDevices", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListDevicesResponse))
 }
@@ -509,13 +512,14 @@ func (s UsersService) CreateDevicePassword(ctx context.Context, request *stentor
 	return call(ctx, s.client, "/stentor.v1.Users/CreateDevicePassword", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.CreateDevicePasswordResponse))
 }
 
-// UpdateProfile calls Users/UpdateProfile. Refused with BAD_PROFILE if a value is too long or the whole profile exceeds
-// 32 KiB.
+// UpdateProfile calls Users/UpdateProfile. Changes a user's profile. Refused with BAD_PROFILE if a value is too long or
+// the whole profile exceeds 32 KiB.
 func (s UsersService) UpdateProfile(ctx context.Context, request *stentorv1.UpdateProfileRequest) (*stentorv1.UpdateProfileResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Users/UpdateProfile", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.UpdateProfileResponse))
 }
 
-// GetProfiles calls Users/GetProfiles. Refused with TOO_MANY_PARTICIPANTS for more than 100 users.
+// GetProfiles calls Users/GetProfiles. Returns the profiles of users. Refused with TOO_MANY_PARTICIPANTS for more than
+// 100 users.
 func (s UsersService) GetProfiles(ctx context.Context, request *stentorv1.GetProfilesRequest) (*stentorv1.GetProfilesResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Users/GetProfiles", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetProfilesResponse))
 }
@@ -552,7 +556,7 @@ func (s UsersService) SetAvatar(ctx context.Context, request *stentorv1.SetUserA
 	return call(ctx, s.client, "/stentor.v1.Users/SetAvatar", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SetAvatarResponse))
 }
 
-// GetAvatar calls Users/GetAvatar. Refused with UNKNOWN_AVATAR.
+// GetAvatar calls Users/GetAvatar. Returns a user's picture. Refused with UNKNOWN_AVATAR.
 func (s UsersService) GetAvatar(ctx context.Context, request *stentorv1.GetUserAvatarRequest) (*stentorv1.Avatar, error) {
 	return call(ctx, s.client, "/stentor.v1.Users/GetAvatar", stentorv1.Retry_RETRY_READ, request, new(stentorv1.Avatar))
 }
@@ -615,10 +619,11 @@ func (s UsersService) ListInvitationsAll(ctx context.Context, request *stentorv1
 	return items(s.ListInvitationsPages(ctx, request), (*stentorv1.ListInvitationsResponse).GetInvitations)
 }
 
-// Block calls Users/Block. While either user blocks the other, they can neither create a direct conversation nor write
-// in an existing one (PERMISSION_DENIED), and the blocked user sees the blocker as offline. The block ends their
-// contact. The blocked user cannot add, invite or mention the blocker, but still writes in the groups and channels that
-// they share. Idempotent. Refused with TOO_MANY_BLOCKS above 10,000, and with MALFORMED if the user is the caller.
+// Block calls Users/Block. Blocks a user, or lifts the block. While either user blocks the other, they can neither
+// create a direct conversation nor write in an existing one (PERMISSION_DENIED), and the blocked user sees the blocker
+// as offline. The block ends their contact. The blocked user cannot add, invite or mention the blocker, but still
+// writes in the groups and channels that they share. Idempotent. Refused with TOO_MANY_BLOCKS above 10,000, and with
+// MALFORMED if the user is the caller.
 func (s UsersService) Block(ctx context.Context, request *stentorv1.BlockRequest) (*stentorv1.BlockResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Users/Block", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.BlockResponse))
 }
@@ -641,15 +646,15 @@ func (s UsersService) ListBlockedAll(ctx context.Context, request *stentorv1.Lis
 // PresenceService calls stentor.v1.Presence.
 type PresenceService struct{ client *Client }
 
-// Get calls Presence/Get. Refused with NOT_A_PARTICIPANT if one of `users` is not as described there or the caller is
-// not in one of the conversations, and with TOO_MANY_PARTICIPANTS above 500 users or 16 conversations. An admin token
-// can query anyone.
+// Get calls Presence/Get. Returns the presence of users. Refused with NOT_A_PARTICIPANT if one of `users` is not as
+// described there or the caller is not in one of the conversations, and with TOO_MANY_PARTICIPANTS above 500 users or
+// 16 conversations. An admin token can query anyone.
 func (s PresenceService) Get(ctx context.Context, request *stentorv1.GetPresenceRequest) (*stentorv1.GetPresenceResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Presence/Get", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetPresenceResponse))
 }
 
-// Set calls Presence/Set. Refused with BODY_TOO_LARGE if the text is too long, and with MALFORMED if it has control
-// characters.
+// Set calls Presence/Set. Sets the caller's state and status text. Refused with BODY_TOO_LARGE if the text is too long,
+// and with MALFORMED if it has control characters.
 func (s PresenceService) Set(ctx context.Context, request *stentorv1.SetPresenceRequest) (*stentorv1.SetPresenceResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Presence/Set", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SetPresenceResponse))
 }
@@ -657,7 +662,7 @@ func (s PresenceService) Set(ctx context.Context, request *stentorv1.SetPresence
 // GatewaysService calls stentor.v1.Gateways.
 type GatewaysService struct{ client *Client }
 
-// Locate calls Gateways/Locate.
+// Locate calls Gateways/Locate. Returns the gateways that a device should try, the best first.
 func (s GatewaysService) Locate(ctx context.Context, request *stentorv1.LocateRequest) (*stentorv1.LocateResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Gateways/Locate", stentorv1.Retry_RETRY_READ, request, new(stentorv1.LocateResponse))
 }
@@ -670,17 +675,17 @@ func (s GatewaysService) RedeemSignInCode(ctx context.Context, request *stentorv
 // AdminService calls stentor.v1.Admin.
 type AdminService struct{ client *Client }
 
-// Status calls Admin/Status.
+// Status calls Admin/Status. Returns the state of the cluster's nodes.
 func (s AdminService) Status(ctx context.Context, request *stentorv1.StatusRequest) (*stentorv1.StatusResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/Status", stentorv1.Retry_RETRY_READ, request, new(stentorv1.StatusResponse))
 }
 
-// Shards calls Admin/Shards.
+// Shards calls Admin/Shards. Returns the state of each shard.
 func (s AdminService) Shards(ctx context.Context, request *stentorv1.ShardsRequest) (*stentorv1.ShardsResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/Shards", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ShardsResponse))
 }
 
-// TransferLeader calls Admin/TransferLeader.
+// TransferLeader calls Admin/TransferLeader. Makes a broker the leader of a shard.
 func (s AdminService) TransferLeader(ctx context.Context, request *stentorv1.TransferLeaderRequest) (*stentorv1.TransferLeaderResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/TransferLeader", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.TransferLeaderResponse))
 }
@@ -703,7 +708,7 @@ func (s AdminService) Upgrade(ctx context.Context, request *stentorv1.UpgradeReq
 	return call(ctx, s.client, "/stentor.v1.Admin/Upgrade", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.UpgradeResponse))
 }
 
-// ListApps calls Admin/ListApps.
+// ListApps calls Admin/ListApps. Lists the apps and their keys.
 func (s AdminService) ListApps(ctx context.Context, request *stentorv1.ListAppsRequest) (*stentorv1.ListAppsResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/ListApps", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListAppsResponse))
 }
@@ -743,7 +748,7 @@ func (s AdminService) Rebalance(ctx context.Context, request *stentorv1.Rebalanc
 	return call(ctx, s.client, "/stentor.v1.Admin/Rebalance", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.RebalanceResponse))
 }
 
-// MoveReplica calls Admin/MoveReplica.
+// MoveReplica calls Admin/MoveReplica. Moves a shard's replica to another broker.
 func (s AdminService) MoveReplica(ctx context.Context, request *stentorv1.MoveReplicaRequest) (*stentorv1.MoveReplicaResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/MoveReplica", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.MoveReplicaResponse))
 }
@@ -1017,8 +1022,8 @@ func (s AdminService) GetPushDelivery(ctx context.Context, request *stentorv1.Ge
 	return call(ctx, s.client, "/stentor.v1.Admin/GetPushDelivery", stentorv1.Retry_RETRY_READ, request, new(stentorv1.PushDelivery))
 }
 
-// SetPushDelivery calls Admin/SetPushDelivery. Unset fields are unchanged. Refused with BAD_TIME, MALFORMED or
-// ADDRESS_DENIED.
+// SetPushDelivery calls Admin/SetPushDelivery. Changes the delays and the webhook of the app's push notifications.
+// Unset fields are unchanged. Refused with BAD_TIME, MALFORMED or ADDRESS_DENIED.
 func (s AdminService) SetPushDelivery(ctx context.Context, request *stentorv1.SetPushDeliveryRequest) (*stentorv1.PushDelivery, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/SetPushDelivery", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.PushDelivery))
 }
@@ -1263,7 +1268,7 @@ func (s PushService) Unregister(ctx context.Context, request *stentorv1.Unregist
 	return call(ctx, s.client, "/stentor.v1.Push/Unregister", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.PushSettings))
 }
 
-// GetSettings calls Push/GetSettings.
+// GetSettings calls Push/GetSettings. Returns a user's push settings.
 func (s PushService) GetSettings(ctx context.Context, request *stentorv1.GetPushSettingsRequest) (*stentorv1.PushSettings, error) {
 	return call(ctx, s.client, "/stentor.v1.Push/GetSettings", stentorv1.Retry_RETRY_READ, request, new(stentorv1.PushSettings))
 }
@@ -1338,7 +1343,8 @@ func (s CallsService) Decline(ctx context.Context, request *stentorv1.DeclineCal
 	return call(ctx, s.client, "/stentor.v1.Calls/Decline", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.CallResponse))
 }
 
-// Leave calls Calls/Leave. It changes nothing if the call has ended or the device is not in it.
+// Leave calls Calls/Leave. Removes the caller's device, or a user's devices, from a call. It changes nothing if the
+// call has ended or the device is not in it.
 func (s CallsService) Leave(ctx context.Context, request *stentorv1.LeaveCallRequest) (*stentorv1.CallResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Calls/Leave", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.CallResponse))
 }
@@ -1390,9 +1396,9 @@ func (s EncryptionService) GetGroup(ctx context.Context, request *stentorv1.GetG
 	return call(ctx, s.client, "/stentor.v1.Encryption/GetGroup", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetGroupResponse))
 }
 
-// GetWelcome calls Encryption/GetWelcome. GetWelcome is refused with UNKNOWN_WELCOME if it is not for the caller's
-// device, or is no longer stored. A former participant gets those from before its removal, since an open stream still
-// brings the messages of that time.
+// GetWelcome calls Encryption/GetWelcome. Returns a Welcome for the caller's device. A removed user can still read an
+// earlier one. GetWelcome is refused with UNKNOWN_WELCOME if it is not for the caller's device, or is no longer stored.
+// A former participant gets those from before its removal, since an open stream still brings the messages of that time.
 func (s EncryptionService) GetWelcome(ctx context.Context, request *stentorv1.WelcomeRequest) (*stentorv1.GetWelcomeResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Encryption/GetWelcome", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetWelcomeResponse))
 }
@@ -1440,7 +1446,7 @@ func (s EncryptionService) PutArchivePart(ctx context.Context, request *stentorv
 	return call(ctx, s.client, "/stentor.v1.Encryption/PutArchivePart", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.PutArchivePartResponse))
 }
 
-// ListArchiveParts calls Encryption/ListArchiveParts.
+// ListArchiveParts calls Encryption/ListArchiveParts. Lists the parts of the caller's history archive.
 func (s EncryptionService) ListArchiveParts(ctx context.Context, request *stentorv1.ListArchivePartsRequest) (*stentorv1.ListArchivePartsResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Encryption/ListArchiveParts", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListArchivePartsResponse))
 }
@@ -1455,7 +1461,7 @@ func (s EncryptionService) ListArchivePartsAll(ctx context.Context, request *ste
 	return items(s.ListArchivePartsPages(ctx, request), (*stentorv1.ListArchivePartsResponse).GetParts)
 }
 
-// GetArchivePart calls Encryption/GetArchivePart.
+// GetArchivePart calls Encryption/GetArchivePart. Returns one part of that archive.
 func (s EncryptionService) GetArchivePart(ctx context.Context, request *stentorv1.GetArchivePartRequest) (*stentorv1.GetArchivePartResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Encryption/GetArchivePart", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetArchivePartResponse))
 }

@@ -1,6 +1,6 @@
-// The public API, served by gRPC and by HTTP with JSON (docs/sdks/api.md), over TLS with `authorization: Bearer <token>`.
-// Any call about a conversation can be refused with BAD_ID, UNKNOWN_CONVERSATION or NOT_A_PARTICIPANT. Other refusals
-// are listed on the call's request message.
+// The public API, served by gRPC and by HTTP with JSON (docs/sdks/api.md), over TLS with `authorization: Bearer
+// <token>`. Any call about a conversation can be refused with BAD_ID, UNKNOWN_CONVERSATION or NOT_A_PARTICIPANT. Other
+// refusals are listed on the call's request message.
 //
 // The gRPC code and the HTTP status of each reason:
 // - invalid_argument, 400: EMPTY_BODY BAD_CONTENT_TYPE BAD_KIND BAD_ID MALFORMED BAD_REACTION FIRST_TRY_IN_FUTURE

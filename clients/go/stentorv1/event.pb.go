@@ -3260,7 +3260,7 @@ func (x *ConversationView) GetPushLevel() PushLevel {
 	return PushLevel_PUSH_LEVEL_UNSPECIFIED
 }
 
-// Why a call was refused. `reason` is stable (docs/sdks/api.md, "Refusal reasons"); `message` is human-readable.
+// Why a call was refused. `reason` is stable (docs/reference/errors.md); `message` is human-readable.
 type Refusal struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Reason        string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`

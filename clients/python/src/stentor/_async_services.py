@@ -84,29 +84,29 @@ class AsyncConversations:
         self._client = client
 
     async def create(self, request: v1.CreateRequest | None = None, *, timeout: float | None = None) -> v1.CreateResponse:
-        """Refused with ALREADY_EXISTS if the id is in use. Either user can repeat the creation of a direct
-        conversation."""
+        """Creates a direct conversation, a group or a channel. Refused with ALREADY_EXISTS if the id is in use. Either
+        user can repeat the creation of a direct conversation."""
         return await self._client._call(Method("/stentor.v1.Conversations/Create", v1.RETRY_KEYED, v1.CreateRequest, v1.CreateResponse), request, timeout)
 
     async def add_participant(self, request: v1.ParticipantRequest | None = None, *, timeout: float | None = None) -> v1.ParticipantResponse:
-        """Owners manage all roles, admins the roles up to admin, and anyone can leave (otherwise PERMISSION_DENIED).
-        Also refused with ALREADY_PARTICIPANT or BANNED (add), NOT_A_PARTICIPANT (change, remove), LAST_OWNER,
-        TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the app's policy, also with NOT_A_CONTACT or
-        TOO_MANY_INVITATIONS (add)."""
+        """Adds a user to a group or channel. Owners manage all roles, admins the roles up to admin, and anyone can
+        leave (otherwise PERMISSION_DENIED). Also refused with ALREADY_PARTICIPANT or BANNED (add), NOT_A_PARTICIPANT
+        (change, remove), LAST_OWNER, TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the app's policy, also with
+        NOT_A_CONTACT or TOO_MANY_INVITATIONS (add)."""
         return await self._client._call(Method("/stentor.v1.Conversations/AddParticipant", v1.RETRY_KEYED, v1.ParticipantRequest, v1.ParticipantResponse), request, timeout)
 
     async def remove_participant(self, request: v1.ParticipantRequest | None = None, *, timeout: float | None = None) -> v1.ParticipantResponse:
-        """Owners manage all roles, admins the roles up to admin, and anyone can leave (otherwise PERMISSION_DENIED).
-        Also refused with ALREADY_PARTICIPANT or BANNED (add), NOT_A_PARTICIPANT (change, remove), LAST_OWNER,
-        TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the app's policy, also with NOT_A_CONTACT or
-        TOO_MANY_INVITATIONS (add)."""
+        """Removes a participant. Callers leave by removing themselves. Owners manage all roles, admins the roles up to
+        admin, and anyone can leave (otherwise PERMISSION_DENIED). Also refused with ALREADY_PARTICIPANT or BANNED
+        (add), NOT_A_PARTICIPANT (change, remove), LAST_OWNER, TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the
+        app's policy, also with NOT_A_CONTACT or TOO_MANY_INVITATIONS (add)."""
         return await self._client._call(Method("/stentor.v1.Conversations/RemoveParticipant", v1.RETRY_KEYED, v1.ParticipantRequest, v1.ParticipantResponse), request, timeout)
 
     async def change_role(self, request: v1.ParticipantRequest | None = None, *, timeout: float | None = None) -> v1.ParticipantResponse:
-        """Owners manage all roles, admins the roles up to admin, and anyone can leave (otherwise PERMISSION_DENIED).
-        Also refused with ALREADY_PARTICIPANT or BANNED (add), NOT_A_PARTICIPANT (change, remove), LAST_OWNER,
-        TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the app's policy, also with NOT_A_CONTACT or
-        TOO_MANY_INVITATIONS (add)."""
+        """Changes a participant's role. Owners manage all roles, admins the roles up to admin, and anyone can leave
+        (otherwise PERMISSION_DENIED). Also refused with ALREADY_PARTICIPANT or BANNED (add), NOT_A_PARTICIPANT
+        (change, remove), LAST_OWNER, TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the app's policy, also with
+        NOT_A_CONTACT or TOO_MANY_INVITATIONS (add)."""
         return await self._client._call(Method("/stentor.v1.Conversations/ChangeRole", v1.RETRY_KEYED, v1.ParticipantRequest, v1.ParticipantResponse), request, timeout)
 
     async def change_participants(self, request: v1.ChangeParticipantsRequest | None = None, *, timeout: float | None = None) -> v1.BatchResponse:
@@ -128,6 +128,7 @@ class AsyncConversations:
         return (item async for page in self.list_public_pages(request, timeout=timeout) for item in page.conversations)
 
     async def show(self, request: v1.ShowRequest | None = None, *, timeout: float | None = None) -> v1.Conversation:
+        """Returns one conversation."""
         return await self._client._call(Method("/stentor.v1.Conversations/Show", v1.RETRY_READ, v1.ShowRequest, v1.Conversation), request, timeout)
 
     async def list(self, request: v1.ListRequest | None = None, *, timeout: float | None = None) -> v1.ListResponse:
@@ -166,6 +167,7 @@ class AsyncConversations:
         return await self._client._call(Method("/stentor.v1.Conversations/Clear", v1.RETRY_KEYED, v1.ClearRequest, v1.ClearResponse), request, timeout)
 
     async def list_participants(self, request: v1.ListParticipantsRequest | None = None, *, timeout: float | None = None) -> v1.ListParticipantsResponse:
+        """Lists the participants with their roles."""
         return await self._client._call(Method("/stentor.v1.Conversations/ListParticipants", v1.RETRY_READ, v1.ListParticipantsRequest, v1.ListParticipantsResponse), request, timeout)
 
     def list_participants_pages(self, request: v1.ListParticipantsRequest | None = None, *, timeout: float | None = None) -> AsyncIterator[v1.ListParticipantsResponse]:
@@ -188,7 +190,7 @@ class AsyncConversations:
         return await self._client._call(Method("/stentor.v1.Conversations/SetAvatar", v1.RETRY_KEYED, v1.SetConversationAvatarRequest, v1.SetAvatarResponse), request, timeout)
 
     async def get_avatar(self, request: v1.GetConversationAvatarRequest | None = None, *, timeout: float | None = None) -> v1.Avatar:
-        """Refused as Show is, or with UNKNOWN_AVATAR."""
+        """Returns the picture of a group or channel. Refused as Show is, or with UNKNOWN_AVATAR."""
         return await self._client._call(Method("/stentor.v1.Conversations/GetAvatar", v1.RETRY_READ, v1.GetConversationAvatarRequest, v1.Avatar), request, timeout)
 
     async def set_permissions(self, request: v1.SetPermissionsRequest | None = None, *, timeout: float | None = None) -> v1.UpdateResponse:
@@ -206,7 +208,7 @@ class AsyncConversations:
         return await self._client._call(Method("/stentor.v1.Conversations/Restrict", v1.RETRY_KEYED, v1.RestrictRequest, v1.UpdateResponse), request, timeout)
 
     async def list_bans(self, request: v1.ListBansRequest | None = None, *, timeout: float | None = None) -> v1.ListBansResponse:
-        """Allowed for admins and owners (PERMISSION_DENIED)."""
+        """Lists the banned users. Allowed for admins and owners (PERMISSION_DENIED)."""
         return await self._client._call(Method("/stentor.v1.Conversations/ListBans", v1.RETRY_READ, v1.ListBansRequest, v1.ListBansResponse), request, timeout)
 
     def list_bans_pages(self, request: v1.ListBansRequest | None = None, *, timeout: float | None = None) -> AsyncIterator[v1.ListBansResponse]:
@@ -223,10 +225,12 @@ class AsyncConversations:
         return await self._client._call(Method("/stentor.v1.Conversations/CreateLink", v1.RETRY_KEYED, v1.CreateLinkRequest, v1.CreateLinkResponse), request, timeout)
 
     async def list_links(self, request: v1.ListLinksRequest | None = None, *, timeout: float | None = None) -> v1.ListLinksResponse:
+        """Lists the join links."""
         return await self._client._call(Method("/stentor.v1.Conversations/ListLinks", v1.RETRY_READ, v1.ListLinksRequest, v1.ListLinksResponse), request, timeout)
 
     async def revoke_link(self, request: v1.RevokeLinkRequest | None = None, *, timeout: float | None = None) -> v1.UpdateResponse:
-        """Invalidates the link's token. Refused with UNKNOWN_LINK if `link` is not a valid link name."""
+        """Revokes a join link. Invalidates the link's token. Refused with UNKNOWN_LINK if `link` is not a valid link
+        name."""
         return await self._client._call(Method("/stentor.v1.Conversations/RevokeLink", v1.RETRY_KEYED, v1.RevokeLinkRequest, v1.UpdateResponse), request, timeout)
 
     async def join(self, request: v1.JoinRequest | None = None, *, timeout: float | None = None) -> v1.JoinResponse:
@@ -235,7 +239,7 @@ class AsyncConversations:
         return await self._client._call(Method("/stentor.v1.Conversations/Join", v1.RETRY_KEYED, v1.JoinRequest, v1.JoinResponse), request, timeout)
 
     async def list_applicants(self, request: v1.ListApplicantsRequest | None = None, *, timeout: float | None = None) -> v1.ListApplicantsResponse:
-        """Needs the invite permission (PERMISSION_DENIED)."""
+        """Lists the users who have applied to join. Needs the invite permission (PERMISSION_DENIED)."""
         return await self._client._call(Method("/stentor.v1.Conversations/ListApplicants", v1.RETRY_READ, v1.ListApplicantsRequest, v1.ListApplicantsResponse), request, timeout)
 
     def list_applicants_pages(self, request: v1.ListApplicantsRequest | None = None, *, timeout: float | None = None) -> AsyncIterator[v1.ListApplicantsResponse]:
@@ -247,9 +251,9 @@ class AsyncConversations:
         return (item async for page in self.list_applicants_pages(request, timeout=timeout) for item in page.applicants)
 
     async def answer_applicant(self, request: v1.AnswerApplicantRequest | None = None, *, timeout: float | None = None) -> v1.UpdateResponse:
-        """Accepts or refuses an applicant; a refused one can apply again. Needs the invite permission
-        (PERMISSION_DENIED). Refused with TOO_MANY_PARTICIPANTS, or LINK_ENDED if the applicant's link has reached
-        its maximum number of users."""
+        """Accepts or refuses an applicant. Accepts or refuses an applicant; a refused one can apply again. Needs the
+        invite permission (PERMISSION_DENIED). Refused with TOO_MANY_PARTICIPANTS, or LINK_ENDED if the applicant's
+        link has reached its maximum number of users."""
         return await self._client._call(Method("/stentor.v1.Conversations/AnswerApplicant", v1.RETRY_KEYED, v1.AnswerApplicantRequest, v1.UpdateResponse), request, timeout)
 
     async def answer_invitation(self, request: v1.AnswerInvitationRequest | None = None, *, timeout: float | None = None) -> v1.AnswerInvitationResponse:
@@ -258,7 +262,8 @@ class AsyncConversations:
         return await self._client._call(Method("/stentor.v1.Conversations/AnswerInvitation", v1.RETRY_IDEMPOTENT, v1.AnswerInvitationRequest, v1.AnswerInvitationResponse), request, timeout)
 
     async def withdraw_invitation(self, request: v1.WithdrawInvitationRequest | None = None, *, timeout: float | None = None) -> v1.WithdrawInvitationResponse:
-        """Needs the invite permission (PERMISSION_DENIED). Succeeds also without an invitation."""
+        """Ends a user's unanswered invitation. Needs the invite permission (PERMISSION_DENIED). Succeeds also without
+        an invitation."""
         return await self._client._call(Method("/stentor.v1.Conversations/WithdrawInvitation", v1.RETRY_IDEMPOTENT, v1.WithdrawInvitationRequest, v1.WithdrawInvitationResponse), request, timeout)
 
     async def list_invited(self, request: v1.ListInvitedRequest | None = None, *, timeout: float | None = None) -> v1.ListInvitedResponse:
@@ -338,9 +343,9 @@ class AsyncMessages:
         return await self._client._call(Method("/stentor.v1.Messages/Signal", v1.RETRY_IDEMPOTENT, v1.Signal, v1.SignalResponse), request, timeout)
 
     async def pin(self, request: v1.PinRequest | None = None, *, timeout: float | None = None) -> v1.RelateResponse:
-        """Needs the writer role, or admin in a channel (PERMISSION_DENIED). Refused with TOO_MANY_PINS (above 100),
-        BAD_KIND (not a message or action), or UNKNOWN_EVENT (as in ReactRequest). Admins and owners can also unpin a
-        hidden message."""
+        """Pins or unpins an event. Needs the writer role, or admin in a channel (PERMISSION_DENIED). Refused with
+        TOO_MANY_PINS (above 100), BAD_KIND (not a message or action), or UNKNOWN_EVENT (as in ReactRequest). Admins
+        and owners can also unpin a hidden message."""
         return await self._client._call(Method("/stentor.v1.Messages/Pin", v1.RETRY_KEYED, v1.PinRequest, v1.RelateResponse), request, timeout)
 
     async def list_pins(self, request: v1.ListPinsRequest | None = None, *, timeout: float | None = None) -> v1.ListPinsResponse:
@@ -354,8 +359,8 @@ class AsyncMessages:
         return await self._client._call(Method("/stentor.v1.Messages/Vote", v1.RETRY_KEYED, v1.VoteRequest, v1.RelateResponse), request, timeout)
 
     async def end_poll(self, request: v1.EndPollRequest | None = None, *, timeout: float | None = None) -> v1.RelateResponse:
-        """Allowed for the poll's author, admins and owners (PERMISSION_DENIED). Refused with BAD_KIND (not a poll) or
-        UNKNOWN_EVENT (as in ReactRequest)."""
+        """Ends a poll. Allowed for the poll's author, admins and owners (PERMISSION_DENIED). Refused with BAD_KIND (not
+        a poll) or UNKNOWN_EVENT (as in ReactRequest)."""
         return await self._client._call(Method("/stentor.v1.Messages/EndPoll", v1.RETRY_KEYED, v1.EndPollRequest, v1.RelateResponse), request, timeout)
 
     async def list_reactions(self, request: v1.ListReactionsRequest | None = None, *, timeout: float | None = None) -> v1.ListReactionsResponse:
@@ -379,13 +384,14 @@ class AsyncMessages:
         return await self._client._call(Method("/stentor.v1.Messages/Schedule", v1.RETRY_KEYED, v1.ScheduleRequest, v1.ScheduleResponse), request, timeout)
 
     async def unschedule(self, request: v1.UnscheduleRequest | None = None, *, timeout: float | None = None) -> v1.UnscheduleResponse:
-        """Works also after the author has left or was muted or banned. Refused with UNKNOWN_EVENT if the message is no
-        longer scheduled, or belongs to another user and the caller lacks the permission to delete messages."""
+        """Cancels scheduled messages. Works also after the author has left or was muted or banned. Refused with
+        UNKNOWN_EVENT if the message is no longer scheduled, or belongs to another user and the caller lacks the
+        permission to delete messages."""
         return await self._client._call(Method("/stentor.v1.Messages/Unschedule", v1.RETRY_KEYED, v1.UnscheduleRequest, v1.UnscheduleResponse), request, timeout)
 
     async def list_scheduled(self, request: v1.ListScheduledRequest | None = None, *, timeout: float | None = None) -> v1.ListScheduledResponse:
-        """Lists the caller's scheduled messages, also after the caller has left. A page can be empty and still have
-        `next`."""
+        """Lists scheduled messages. Lists the caller's scheduled messages, also after the caller has left. A page can
+        be empty and still have `next`."""
         return await self._client._call(Method("/stentor.v1.Messages/ListScheduled", v1.RETRY_READ, v1.ListScheduledRequest, v1.ListScheduledResponse), request, timeout)
 
     def list_scheduled_pages(self, request: v1.ListScheduledRequest | None = None, *, timeout: float | None = None) -> AsyncIterator[v1.ListScheduledResponse]:
@@ -397,7 +403,8 @@ class AsyncMessages:
         return (item async for page in self.list_scheduled_pages(request, timeout=timeout) for item in page.messages)
 
     async def history(self, request: v1.HistoryRequest | None = None, *, timeout: float | None = None) -> v1.HistoryResponse:
-        """Refused with MALFORMED if both `after_seq` and `before_seq` are set, and with ADMIN_ONLY (see `held`)."""
+        """Returns a page of a conversation's events. Refused with MALFORMED if both `after_seq` and `before_seq` are
+        set, and with ADMIN_ONLY (see `held`)."""
         return await self._client._call(Method("/stentor.v1.Messages/History", v1.RETRY_READ, v1.HistoryRequest, v1.HistoryResponse), request, timeout)
 
     async def read_thread(self, request: v1.ReadThreadRequest | None = None, *, timeout: float | None = None) -> v1.ReadThreadResponse:
@@ -411,6 +418,7 @@ class AsyncMessages:
         return await self._client._call(Method("/stentor.v1.Messages/CountReceipts", v1.RETRY_READ, v1.CountReceiptsRequest, v1.CountReceiptsResponse), request, timeout)
 
     async def get_send_state(self, request: v1.SendStateRequest | None = None, *, timeout: float | None = None) -> v1.SendStateResponse:
+        """Returns the send numbers of the caller's device in a conversation."""
         return await self._client._call(Method("/stentor.v1.Messages/GetSendState", v1.RETRY_READ, v1.SendStateRequest, v1.SendStateResponse), request, timeout)
 
 
@@ -429,6 +437,7 @@ class AsyncUsers:
         return await self._client._call(Method("/stentor.v1.Users/CountUnread", v1.RETRY_READ, v1.CountUnreadRequest, v1.UnreadTotal), request, timeout)
 
     async def list_devices(self, request: v1.ListDevicesRequest | None = None, *, timeout: float | None = None) -> v1.ListDevicesResponse:
+        """Lists a user's devices."""
         return await self._client._call(Method("/stentor.v1.Users/ListDevices", v1.RETRY_READ, v1.ListDevicesRequest, v1.ListDevicesResponse), request, timeout)
 
     async def remove_device(self, request: v1.RemoveDeviceRequest | None = None, *, timeout: float | None = None) -> v1.RemoveDeviceResponse:
@@ -457,11 +466,12 @@ class AsyncUsers:
         return await self._client._call(Method("/stentor.v1.Users/CreateDevicePassword", v1.RETRY_IDEMPOTENT, v1.CreateDevicePasswordRequest, v1.CreateDevicePasswordResponse), request, timeout)
 
     async def update_profile(self, request: v1.UpdateProfileRequest | None = None, *, timeout: float | None = None) -> v1.UpdateProfileResponse:
-        """Refused with BAD_PROFILE if a value is too long or the whole profile exceeds 32 KiB."""
+        """Changes a user's profile. Refused with BAD_PROFILE if a value is too long or the whole profile exceeds 32
+        KiB."""
         return await self._client._call(Method("/stentor.v1.Users/UpdateProfile", v1.RETRY_IDEMPOTENT, v1.UpdateProfileRequest, v1.UpdateProfileResponse), request, timeout)
 
     async def get_profiles(self, request: v1.GetProfilesRequest | None = None, *, timeout: float | None = None) -> v1.GetProfilesResponse:
-        """Refused with TOO_MANY_PARTICIPANTS for more than 100 users."""
+        """Returns the profiles of users. Refused with TOO_MANY_PARTICIPANTS for more than 100 users."""
         return await self._client._call(Method("/stentor.v1.Users/GetProfiles", v1.RETRY_READ, v1.GetProfilesRequest, v1.GetProfilesResponse), request, timeout)
 
     async def watch_profiles(self, request: v1.WatchProfilesRequest | None = None, *, timeout: float | None = None) -> v1.WatchProfilesResponse:
@@ -492,7 +502,7 @@ class AsyncUsers:
         return await self._client._call(Method("/stentor.v1.Users/SetAvatar", v1.RETRY_IDEMPOTENT, v1.SetUserAvatarRequest, v1.SetAvatarResponse), request, timeout)
 
     async def get_avatar(self, request: v1.GetUserAvatarRequest | None = None, *, timeout: float | None = None) -> v1.Avatar:
-        """Refused with UNKNOWN_AVATAR."""
+        """Returns a user's picture. Refused with UNKNOWN_AVATAR."""
         return await self._client._call(Method("/stentor.v1.Users/GetAvatar", v1.RETRY_READ, v1.GetUserAvatarRequest, v1.Avatar), request, timeout)
 
     async def set_view(self, request: v1.SetViewRequest | None = None, *, timeout: float | None = None) -> v1.SetViewResponse:
@@ -543,10 +553,11 @@ class AsyncUsers:
         return (item async for page in self.list_invitations_pages(request, timeout=timeout) for item in page.invitations)
 
     async def block(self, request: v1.BlockRequest | None = None, *, timeout: float | None = None) -> v1.BlockResponse:
-        """While either user blocks the other, they can neither create a direct conversation nor write in an existing
-        one (PERMISSION_DENIED), and the blocked user sees the blocker as offline. The block ends their contact. The
-        blocked user cannot add, invite or mention the blocker, but still writes in the groups and channels that they
-        share. Idempotent. Refused with TOO_MANY_BLOCKS above 10,000, and with MALFORMED if the user is the caller."""
+        """Blocks a user, or lifts the block. While either user blocks the other, they can neither create a direct
+        conversation nor write in an existing one (PERMISSION_DENIED), and the blocked user sees the blocker as
+        offline. The block ends their contact. The blocked user cannot add, invite or mention the blocker, but still
+        writes in the groups and channels that they share. Idempotent. Refused with TOO_MANY_BLOCKS above 10,000, and
+        with MALFORMED if the user is the caller."""
         return await self._client._call(Method("/stentor.v1.Users/Block", v1.RETRY_IDEMPOTENT, v1.BlockRequest, v1.BlockResponse), request, timeout)
 
     async def list_blocked(self, request: v1.ListBlockedRequest | None = None, *, timeout: float | None = None) -> v1.ListBlockedResponse:
@@ -567,13 +578,14 @@ class AsyncPresence:
         self._client = client
 
     async def get(self, request: v1.GetPresenceRequest | None = None, *, timeout: float | None = None) -> v1.GetPresenceResponse:
-        """Refused with NOT_A_PARTICIPANT if one of `users` is not as described there or the caller is not in one of the
-        conversations, and with TOO_MANY_PARTICIPANTS above 500 users or 16 conversations. An admin token can query
-        anyone."""
+        """Returns the presence of users. Refused with NOT_A_PARTICIPANT if one of `users` is not as described there or
+        the caller is not in one of the conversations, and with TOO_MANY_PARTICIPANTS above 500 users or 16
+        conversations. An admin token can query anyone."""
         return await self._client._call(Method("/stentor.v1.Presence/Get", v1.RETRY_READ, v1.GetPresenceRequest, v1.GetPresenceResponse), request, timeout)
 
     async def set(self, request: v1.SetPresenceRequest | None = None, *, timeout: float | None = None) -> v1.SetPresenceResponse:
-        """Refused with BODY_TOO_LARGE if the text is too long, and with MALFORMED if it has control characters."""
+        """Sets the caller's state and status text. Refused with BODY_TOO_LARGE if the text is too long, and with
+        MALFORMED if it has control characters."""
         return await self._client._call(Method("/stentor.v1.Presence/Set", v1.RETRY_IDEMPOTENT, v1.SetPresenceRequest, v1.SetPresenceResponse), request, timeout)
 
 
@@ -582,6 +594,7 @@ class AsyncGateways:
         self._client = client
 
     async def locate(self, request: v1.LocateRequest | None = None, *, timeout: float | None = None) -> v1.LocateResponse:
+        """Returns the gateways that a device should try, the best first."""
         return await self._client._call(Method("/stentor.v1.Gateways/Locate", v1.RETRY_READ, v1.LocateRequest, v1.LocateResponse), request, timeout)
 
     async def redeem_sign_in_code(self, request: v1.RedeemSignInCodeRequest | None = None, *, timeout: float | None = None) -> v1.RedeemSignInCodeResponse:
@@ -594,12 +607,15 @@ class AsyncAdmin:
         self._client = client
 
     async def status(self, request: v1.StatusRequest | None = None, *, timeout: float | None = None) -> v1.StatusResponse:
+        """Returns the state of the cluster's nodes."""
         return await self._client._call(Method("/stentor.v1.Admin/Status", v1.RETRY_READ, v1.StatusRequest, v1.StatusResponse), request, timeout)
 
     async def shards(self, request: v1.ShardsRequest | None = None, *, timeout: float | None = None) -> v1.ShardsResponse:
+        """Returns the state of each shard."""
         return await self._client._call(Method("/stentor.v1.Admin/Shards", v1.RETRY_READ, v1.ShardsRequest, v1.ShardsResponse), request, timeout)
 
     async def transfer_leader(self, request: v1.TransferLeaderRequest | None = None, *, timeout: float | None = None) -> v1.TransferLeaderResponse:
+        """Makes a broker the leader of a shard."""
         return await self._client._call(Method("/stentor.v1.Admin/TransferLeader", v1.RETRY_IDEMPOTENT, v1.TransferLeaderRequest, v1.TransferLeaderResponse), request, timeout)
 
     async def verify_local(self, request: v1.VerifyLocalRequest | None = None, *, timeout: float | None = None) -> v1.VerifyLocalResponse:
@@ -615,6 +631,7 @@ class AsyncAdmin:
         return await self._client._call(Method("/stentor.v1.Admin/Upgrade", v1.RETRY_IDEMPOTENT, v1.UpgradeRequest, v1.UpgradeResponse), request, timeout)
 
     async def list_apps(self, request: v1.ListAppsRequest | None = None, *, timeout: float | None = None) -> v1.ListAppsResponse:
+        """Lists the apps and their keys."""
         return await self._client._call(Method("/stentor.v1.Admin/ListApps", v1.RETRY_READ, v1.ListAppsRequest, v1.ListAppsResponse), request, timeout)
 
     async def put_app(self, request: v1.PutAppRequest | None = None, *, timeout: float | None = None) -> v1.PutAppResponse:
@@ -644,6 +661,7 @@ class AsyncAdmin:
         return await self._client._call(Method("/stentor.v1.Admin/Rebalance", v1.RETRY_IDEMPOTENT, v1.RebalanceRequest, v1.RebalanceResponse), request, timeout)
 
     async def move_replica(self, request: v1.MoveReplicaRequest | None = None, *, timeout: float | None = None) -> v1.MoveReplicaResponse:
+        """Moves a shard's replica to another broker."""
         return await self._client._call(Method("/stentor.v1.Admin/MoveReplica", v1.RETRY_IDEMPOTENT, v1.MoveReplicaRequest, v1.MoveReplicaResponse), request, timeout)
 
     async def split_shard(self, request: v1.SplitShardRequest | None = None, *, timeout: float | None = None) -> v1.SplitShardResponse:
@@ -858,7 +876,8 @@ class AsyncAdmin:
         return await self._client._call(Method("/stentor.v1.Admin/GetPushDelivery", v1.RETRY_READ, v1.GetPushDeliveryRequest, v1.PushDelivery), request, timeout)
 
     async def set_push_delivery(self, request: v1.SetPushDeliveryRequest | None = None, *, timeout: float | None = None) -> v1.PushDelivery:
-        """Unset fields are unchanged. Refused with BAD_TIME, MALFORMED or ADDRESS_DENIED."""
+        """Changes the delays and the webhook of the app's push notifications. Unset fields are unchanged. Refused with
+        BAD_TIME, MALFORMED or ADDRESS_DENIED."""
         return await self._client._call(Method("/stentor.v1.Admin/SetPushDelivery", v1.RETRY_IDEMPOTENT, v1.SetPushDeliveryRequest, v1.PushDelivery), request, timeout)
 
     async def get_content_checks(self, request: v1.GetContentChecksRequest | None = None, *, timeout: float | None = None) -> v1.ContentChecks:
@@ -1060,6 +1079,7 @@ class AsyncPush:
         return await self._client._call(Method("/stentor.v1.Push/Unregister", v1.RETRY_IDEMPOTENT, v1.UnregisterPushRequest, v1.PushSettings), request, timeout)
 
     async def get_settings(self, request: v1.GetPushSettingsRequest | None = None, *, timeout: float | None = None) -> v1.PushSettings:
+        """Returns a user's push settings."""
         return await self._client._call(Method("/stentor.v1.Push/GetSettings", v1.RETRY_READ, v1.GetPushSettingsRequest, v1.PushSettings), request, timeout)
 
     async def set_preferences(self, request: v1.SetPushPreferencesRequest | None = None, *, timeout: float | None = None) -> v1.PushSettings:
@@ -1128,7 +1148,8 @@ class AsyncCalls:
         return await self._client._call(Method("/stentor.v1.Calls/Decline", v1.RETRY_IDEMPOTENT, v1.DeclineCallRequest, v1.CallResponse), request, timeout)
 
     async def leave(self, request: v1.LeaveCallRequest | None = None, *, timeout: float | None = None) -> v1.CallResponse:
-        """It changes nothing if the call has ended or the device is not in it."""
+        """Removes the caller's device, or a user's devices, from a call. It changes nothing if the call has ended or
+        the device is not in it."""
         return await self._client._call(Method("/stentor.v1.Calls/Leave", v1.RETRY_IDEMPOTENT, v1.LeaveCallRequest, v1.CallResponse), request, timeout)
 
     async def end(self, request: v1.EndCallRequest | None = None, *, timeout: float | None = None) -> v1.CallResponse:
@@ -1175,9 +1196,9 @@ class AsyncEncryption:
         return await self._client._call(Method("/stentor.v1.Encryption/GetGroup", v1.RETRY_READ, v1.GetGroupRequest, v1.GetGroupResponse), request, timeout)
 
     async def get_welcome(self, request: v1.WelcomeRequest | None = None, *, timeout: float | None = None) -> v1.GetWelcomeResponse:
-        """GetWelcome is refused with UNKNOWN_WELCOME if it is not for the caller's device, or is no longer stored. A
-        former participant gets those from before its removal, since an open stream still brings the messages of that
-        time."""
+        """Returns a Welcome for the caller's device. A removed user can still read an earlier one. GetWelcome is
+        refused with UNKNOWN_WELCOME if it is not for the caller's device, or is no longer stored. A former
+        participant gets those from before its removal, since an open stream still brings the messages of that time."""
         return await self._client._call(Method("/stentor.v1.Encryption/GetWelcome", v1.RETRY_READ, v1.WelcomeRequest, v1.GetWelcomeResponse), request, timeout)
 
     async def confirm_welcome(self, request: v1.WelcomeRequest | None = None, *, timeout: float | None = None) -> v1.ConfirmWelcomeResponse:
@@ -1216,6 +1237,7 @@ class AsyncEncryption:
         return await self._client._call(Method("/stentor.v1.Encryption/PutArchivePart", v1.RETRY_IDEMPOTENT, v1.PutArchivePartRequest, v1.PutArchivePartResponse), request, timeout)
 
     async def list_archive_parts(self, request: v1.ListArchivePartsRequest | None = None, *, timeout: float | None = None) -> v1.ListArchivePartsResponse:
+        """Lists the parts of the caller's history archive."""
         return await self._client._call(Method("/stentor.v1.Encryption/ListArchiveParts", v1.RETRY_READ, v1.ListArchivePartsRequest, v1.ListArchivePartsResponse), request, timeout)
 
     def list_archive_parts_pages(self, request: v1.ListArchivePartsRequest | None = None, *, timeout: float | None = None) -> AsyncIterator[v1.ListArchivePartsResponse]:
@@ -1227,6 +1249,7 @@ class AsyncEncryption:
         return (item async for page in self.list_archive_parts_pages(request, timeout=timeout) for item in page.parts)
 
     async def get_archive_part(self, request: v1.GetArchivePartRequest | None = None, *, timeout: float | None = None) -> v1.GetArchivePartResponse:
+        """Returns one part of that archive."""
         return await self._client._call(Method("/stentor.v1.Encryption/GetArchivePart", v1.RETRY_READ, v1.GetArchivePartRequest, v1.GetArchivePartResponse), request, timeout)
 
 
