@@ -19,6 +19,8 @@ step format cargo fmt --all --check
 step "format, lints and types of TypeScript" scripts/web.sh check
 step "WebAssembly module is current" scripts/wasm.sh check
 step "one feature set" scripts/features.sh
+step "Dockerfile's Rust version" scripts/oldest-rust.sh tag
+step "ignored tests and features have soak steps" python3 tests/soak/covered.py
 scripts/lint-scripts.sh || failed=$((failed + 1))
 scripts/phones.sh check || failed=$((failed + 1))
 step dependencies scripts/deny.sh
