@@ -1,10 +1,8 @@
 #!/usr/bin/env bash
-# The device SDKs for Kotlin and Swift (docs/sdks/phones.md). Kotlin needs Java 17 and Maven.
+# The device SDKs for Kotlin and Swift (docs/sdks/phones.md). Kotlin needs Java 17 and Maven. tests/phones.sh tests them.
 #   generate     writes the generated sources, after a change of clients/ffi
 #   check        checks that they are current, and lints the Kotlin sources
 #   fix          formats them
-#   kotlin       installs the jar into an empty project with the example and the checks, and prints its class path
-#   swift        does the same with the Swift package in a Debian 13 root, and runs them; it needs root
 #   package DIR  writes the jar, its pom and the Swift package for this machine; STENTOR_FFI names a built library
 #   android DIR  writes the AAR and its pom; it needs the NDK and cargo-ndk
 #   ios DIR      writes the Swift package with an XCFramework; it needs macOS and Xcode
@@ -28,9 +26,6 @@ export MAVEN_OPTS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Djansi.noreset=true
 maven() { mvn --quiet --batch-mode "-Dmaven.repo.local=$cache/maven" "$@" >&2; }
 
 digest() { cat "$@" | shasum -a 256 | cut -c1-64; }
-
-# The first code block of a language in the manual.
-example() { awk -v start="\`\`\`$1" '$0 == start { on = 1; next } on && /^```/ { exit } on' docs/sdks/phones.md; }
 
 dev_library() {
   [ -n "${STENTOR_FFI:-}" ] || scripts/cargo.sh build --quiet -p stentor-ffi >&2
@@ -139,79 +134,6 @@ package() {
   package_kotlin "$library" "$out"
 }
 
-kotlin() {
-  local project=$cache/phones/project library stamp
-  library=$(dev_library)
-  stamp=$(example kotlin | digest - "$library" scripts/phones.sh clients/kotlin/{pom.xml,generated/*.kt} \
-    clients/kotlin/{src/main/kotlin/stentor,consumer/src/main/kotlin}/*.kt clients/kotlin/consumer/pom.xml)
-  if [ "$(cat "$project/stamp" 2>/dev/null)" != "$stamp" ]; then
-    package_kotlin "$library" "$scratch"
-    maven install:install-file "-Dfile=$scratch/$name.jar" "-DpomFile=$scratch/$name.pom"
-    rm -rf "$project" && cp -R clients/kotlin/consumer "$project"
-    example kotlin >"$project/src/main/kotlin/Example.kt"
-    maven --file "$project/pom.xml" "-Dstentor.version=$version" kotlin:compile dependency:build-classpath \
-      -Dmdep.outputFile=classpath
-    echo "$stamp" >"$project/stamp"
-  fi
-  echo "$project/target/classes:$(cat "$project/classpath")"
-}
-
-root=$cache/swift-6.0.3
-
-# Runs a command in the Debian root. Its mounts end with it.
-in_root() {
-  # shellcheck disable=SC2016 # for the inner shell
-  unshare --mount sh -c 'mount -t proc proc "$0/proc" && mount --bind "$1" "$0/mnt" && shift && exec chroot "$0" "$@"' \
-    "$root" "$scratch" env --chdir=/mnt PATH=/usr/bin:/usr/sbin:/usr/libexec/swift/bin HOME=/root LC_ALL=C.UTF-8 "$@"
-}
-
-# Debian 12 has no Swift compiler.
-install_swift() {
-  [ ! -f "$root/complete" ] || return 0
-  export DEBIAN_FRONTEND=noninteractive
-  command -v debootstrap >/dev/null || apt-get install -y -qq --no-install-recommends debootstrap
-  rm -rf --one-file-system "$root"
-  debootstrap --variant=minbase trixie "$root" >/dev/null
-  in_root apt-get install -y -qq --no-install-recommends ca-certificates swiftlang swiftlang-dev libc6-dev libstdc++-14-dev >/dev/null
-  in_root apt-get clean
-  touch "$root/complete"
-}
-
-prints_example() {
-  in_root env "$@" timeout 180 consumer/.build/debug/Example | diff - <(example text)
-}
-
-swift() {
-  local library stentor=${STENTOR_BIN:-$target/debug/stentor} settings user
-  [ "$(id -u)" = 0 ] || { echo "check Swift ... skipped: it needs root" && return; }
-  install_swift
-  library=$(dev_library)
-  [ -n "${STENTOR_BIN:-}" ] || scripts/cargo.sh build --quiet -p stentor-cli --bin stentor
-  package_swift "$library" "$scratch"
-  rm -r "$scratch/Stentor" && tar -xzf "$scratch"/stentor-swift-*.tar.gz -C "$scratch"
-  cp -R clients/swift/{consumer,.swift-format} "$scratch"
-  mkdir "$scratch/consumer/Sources/Example" && example swift >"$scratch/consumer/Sources/Example/main.swift"
-  step "Swift format" in_root sh -c \
-    'find Stentor consumer -name "*.swift" ! -name Generated.swift -exec swift-format lint --strict {} +'
-  in_root swift build --package-path consumer
-
-  export STENTOR_DIR=$scratch/cluster
-  # shellcheck disable=SC2064 # the variable is local
-  trap "'$stentor' cluster down >/dev/null; rm -rf '$scratch'" EXIT
-  "$stentor" cluster up --brokers 1 --gateways 1 --shards 2 >/dev/null
-  "$stentor" admin config set encryption.mode=allow >/dev/null
-  field() { python3 -c "import json, sys; c = json.load(sys.stdin); print($1)" <"$STENTOR_DIR/cluster.json"; }
-  cp "$(field 'c["ca"]')" "$scratch/ca.pem"
-  settings=(CA=ca.pem "GATEWAY=$(field 'next(n["quic"] for n in c["nodes"] if n["role"] == "gateway")')")
-  # A device can register only with a provider that the app has. Its address stays on this machine.
-  openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out "$scratch/AuthKey_KEY1234567.p8"
-  "$stentor" admin push set-apns "$scratch/AuthKey_KEY1234567.p8" --team-id TEAM123456 --topic org.example.chat \
-    --url "https://${settings[1]#GATEWAY=}" >/dev/null
-  step "Swift example" prints_example "${settings[@]}" "TOKEN=$("$stentor" token --user ann --device phone)"
-  for user in carol dave; do settings+=("TOKEN_$user=$("$stentor" token --user "$user" --device phone)"); done
-  step "Swift checks" in_root env "${settings[@]}" timeout 180 consumer/.build/debug/Checks
-}
-
 android() {
   local aar=$scratch/aar folder
   CARGO_TARGET_DIR=$target cargo ndk --platform 24 -t arm64-v8a -t armeabi-v7a -t x86_64 -o "$aar/jni" \
@@ -240,13 +162,15 @@ ios() {
   tar -czf "$out/stentor-swift-$version-apple.tar.gz" -C "$scratch" Stentor
 }
 
+# tests/phones.sh sources this file for its functions.
+[ "${BASH_SOURCE[0]}" = "$0" ] || return 0
 case ${1:-}:$# in
-  generate:1 | kotlin:1 | swift:1 | package:2 | android:2 | ios:2) "$1" ;;
+  generate:1 | package:2 | android:2 | ios:2) "$1" ;;
   check:1)
     step "generated Kotlin and Swift are current" is_current
     step "format and lints of Kotlin" lint_kotlin
     ;;
   fix:1) lint_kotlin --format ;;
-  *) sed -n '2,10s/^# //p' scripts/phones.sh >&2 && exit 2 ;;
+  *) sed -n '2,8s/^# //p' scripts/phones.sh >&2 && exit 2 ;;
 esac
 exit "$failed"

@@ -55,7 +55,7 @@ demo() {
 
 # The tests often wait, so the lints and two more builds use the idle CPU.
 tests_and_lints() {
-  { nice -n 19 tests/released.sh build; nice -n 19 scripts/phones.sh kotlin >/dev/null; nice -n 19 scripts/verify.sh; } >"$aside" 2>&1 &
+  { nice -n 19 tests/released.sh build; nice -n 19 tests/phones.sh kotlin >/dev/null; nice -n 19 scripts/verify.sh; } >"$aside" 2>&1 &
   local job=$! status=0
   tests_in_parallel || status=1
   wait "$job" || status=1
@@ -75,8 +75,9 @@ sdks_and_deploy_files() {
   local job=$!
   stage "doc tests" scripts/cargo.sh test --doc
   stage demo demo
+  stage "soak driver" tests/soak.sh
   stage "uploads and downloads" tests/files.sh --small
-  stage "backend SDKs" scripts/backends.sh test
+  stage "backend SDKs" tests/backends.sh test
   stage "OpenID Connect" tests/oidc.sh
   stage "released programs" tests/released.sh
   stage TypeScript scripts/web.sh unit

@@ -3,6 +3,7 @@
 #   build            writes web/dist
 #   sdk, node ARGS…  compiles the SDK into clients/web/dist; runs Node
 #   npm ARGS…        runs npm
+#   suite FILE ARGS… runs a program of tests/ that imports the cluster harness
 #   check, fix       format, lints and types
 #   unit             compares web/dist with a new build, and runs the unit tests
 #   test             the browser tests without the tag @soak
@@ -29,7 +30,17 @@ prepare() {
     npm ci --ignore-scripts --loglevel=error
     echo "$stamp" >node_modules/.stamp
   fi
-  npm run --silent generate
+  stamp=$(find package-lock.json clients/web/buf.gen.yaml proto/proto -type f -exec cksum {} + | sort | cksum)
+  if [ "$(cat clients/web/src/gen/.stamp 2>/dev/null)" != "$stamp" ]; then
+    npm run --silent generate
+    echo "$stamp" >clients/web/src/gen/.stamp
+  fi
+}
+
+# Node 20 does not run TypeScript, so the harness is compiled first.
+suite() {
+  node_modules/.bin/tsc --ignoreConfig --noCheck --target es2023 --module esnext --outDir web/tests/dist web/tests/support/cluster.ts
+  timeout --foreground "${NODE_TIMEOUT:-3600}" node "$@"
 }
 
 is_committed() {
@@ -38,10 +49,11 @@ is_committed() {
 }
 
 browser() {
-  . scripts/env.sh || return
-  # This builds the binary too.
-  scripts/cargo.sh test --quiet --test cli -- --ignored --exact api::cases::write_table >/dev/null || return
-  STENTOR_BIN=${STENTOR_BIN:-$CARGO_TARGET_DIR/debug/stentor} STENTOR_CASES=$CARGO_TARGET_DIR/tmp/cases.json \
+  if [ -z "${STENTOR_BIN:-}" ] || [ -z "${STENTOR_CASES:-}" ]; then
+    # This builds the binary too.
+    . scripts/env.sh && scripts/cargo.sh test --quiet --test cli -- --ignored --exact api::cases::write_table >/dev/null || return
+  fi
+  STENTOR_BIN=${STENTOR_BIN:-$CARGO_TARGET_DIR/debug/stentor} STENTOR_CASES=${STENTOR_CASES:-$CARGO_TARGET_DIR/tmp/cases.json} \
     env -u NO_COLOR npm run --silent test:browser -- "$@"
 }
 
@@ -50,10 +62,12 @@ step() {
   if "${@:2}"; then echo "check $1 ... ok"; else echo "check $1 ... FAILED" && failed=1; fi
 }
 
-prepare
+# Several suites start at once.
+{ flock 9 && prepare; } 9<package.json
 case ${1:-} in
   build | check | fix) npm run --silent "$1" ;;
-  sdk) npm run --silent prepack --workspace clients/web ;;
+  sdk) node_modules/.bin/tsc -p clients/web/tsconfig.build.json ;;
+  suite) suite "${@:2}" ;;
   node) timeout "${NODE_TIMEOUT:-120}" node "${@:2}" ;;
   npm) npm "${@:2}" ;;
   browser) browser "${@:2}" ;;
@@ -63,6 +77,6 @@ case ${1:-} in
     step "unit tests of TypeScript" npm test --silent
     ;;
   test) step "browser tests" browser --grep-invert @soak ;;
-  *) sed -n '2,10s/^# //p' scripts/web.sh >&2 && exit 2 ;;
+  *) sed -n '2,11s/^# //p' scripts/web.sh >&2 && exit 2 ;;
 esac
 exit "$failed"

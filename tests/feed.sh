@@ -8,4 +8,4 @@ if [ -z "${STENTOR_BIN:-}" ]; then
   . scripts/env.sh
   export STENTOR_BIN=$CARGO_TARGET_DIR/debug/stentor
 fi
-NODE_TIMEOUT=3600 scripts/web.sh node tests/feed/check.mjs "$@"
+scripts/web.sh suite tests/feed/check.mjs "$@"

@@ -8,9 +8,9 @@ if [ -z "${STENTOR_BIN:-}" ]; then
   . scripts/env.sh
   export STENTOR_BIN=$CARGO_TARGET_DIR/debug/stentor
 fi
-nginx=$(scripts/nginx.sh)
+nginx=$(tests/servers/nginx.sh)
 export PATH=$nginx/usr/sbin:$PATH
 if [[ " $* " != *" --small "* ]] && ! command -v weed >/dev/null; then
   if seaweedfs=$(STENTOR_PREBUILT=1 scripts/prebuilt.sh seaweedfs=4.18); then PATH=$PATH:$seaweedfs/bin; fi
 fi
-NODE_TIMEOUT=3600 scripts/web.sh node tests/files/check.mjs "$@"
+scripts/web.sh suite tests/files/check.mjs "$@"

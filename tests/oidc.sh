@@ -36,4 +36,4 @@ case $provider in
 esac
 
 scripts/web.sh sdk
-OIDC_TOOLS=$tools NODE_TIMEOUT=900 scripts/web.sh node tests/oidc/check.mjs "$provider"
+OIDC_TOOLS=$tools NODE_TIMEOUT=900 scripts/web.sh suite tests/oidc/check.mjs "$provider"

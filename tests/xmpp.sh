@@ -10,34 +10,7 @@ converse_version=14.0.0 aioxmpp_version=0.13.3
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/stentor/xmpp
 mkdir -p "$cache"
 export STENTOR_BIN=${STENTOR_BIN:-${CARGO_TARGET_DIR:-$cache/../target}/debug/stentor}
-export PYTHONDONTWRITEBYTECODE=1
-
-# venv NAME REQUIREMENTS: prints the Python that has them.
-venv() (
-  flock 9
-  if ! cmp -s "$2" "$cache/$1/requirements.txt"; then
-    python3 -m venv --clear "$cache/$1" &&
-      "$cache/$1/bin/pip" install --quiet --disable-pip-version-check -r "$2" >&2 &&
-      cp "$2" "$cache/$1/requirements.txt" || exit
-  fi
-  echo "$cache/$1/bin/python"
-) 9>"$cache/$1.lock"
-
-# unpack PACKAGE: unpacks a Debian package and its missing dependencies. Installing Prosody would start a server.
-unpack() (
-  flock 9
-  [ ! -d "$cache/$1" ] || exit 0
-  scratch=$(mktemp -d -p "$cache")
-  trap 'rm -rf "$scratch"' EXIT
-  cd "$scratch"
-  download() {
-    apt-get install --simulate --no-install-recommends "$@" | awk '$1 == "Inst" { print $2 }' |
-      xargs apt-get download -qq -o APT::Sandbox::User=root "$@"
-  }
-  { download "$@" || { apt-get update -qq && download "$@"; }; } >&2 || exit
-  for package in ./*.deb; do dpkg-deb -x "$package" root || exit; done
-  mv -T root "$cache/$1"
-) 9>"$cache/$1.lock"
+export PYTHONPATH=$PWD/tests:$PWD/tests/xmpp
 
 # The package on npm has the built page and depends on a folder that it lacks, so it is unpacked and not installed.
 converse() {
@@ -68,25 +41,24 @@ aioxmpp_source() (
 
 case ${1:-} in
 scenarios)
-  python=$(venv python tests/xmpp/requirements.txt)
+  python=$(scripts/python.sh)
   cd tests/xmpp
   step "XMPP scenarios" "$python" -m pytest -q -p no:cacheprovider --tb=short "${@:2}"
   ;;
 conformance)
-  python=$(venv aioxmpp tests/xmpp/aioxmpp-requirements.txt)
+  python=$(scripts/python.sh tests/xmpp/aioxmpp-requirements.txt)
   aioxmpp_source >&2
-  unpack prosody
-  export PYTHONPATH=$PWD/tests/xmpp
+  prosody=$(tests/servers/debian.sh --dependencies prosody)
   [ $# -gt 1 ] ||
     step "XMPP features are advertised" "$python" -m pytest -q -p no:cacheprovider tests/xmpp/test_advertised.py
   step "XMPP conformance" "$python" tests/xmpp/conformance.py --source "$cache/aioxmpp-$aioxmpp_version" \
-    --prosody "$cache/prosody" "${@:2}"
+    --prosody "$prosody" "${@:2}"
   ;;
 install)
   case ${2:-} in
-  slixmpp) venv python tests/xmpp/requirements.txt ;;
+  slixmpp) scripts/python.sh ;;
   converse) converse ;;
-  profanity) unpack profanity tmux && echo "$cache/profanity" ;;
+  profanity) tests/servers/debian.sh --dependencies profanity tmux ;;
   *) exit 2 ;;
   esac
   ;;

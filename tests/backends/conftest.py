@@ -3,13 +3,15 @@
 import contextlib
 import time
 import uuid
+from pathlib import Path
 
 import jwt
 import pytest
-from cluster import Cluster, Relay, until
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
-from drivers import LANGUAGES, Driver
+from drivers import LANGUAGES, TIMEOUT_S, Driver
+from relay import Relay
+from support.cluster import ApiError, Cluster
 
 KEYS = {
     "EdDSA": ed25519.Ed25519PrivateKey.generate(),
@@ -30,6 +32,23 @@ def fresh():
     return uuid.uuid4().hex[:12]
 
 
+class TwoGateways(Cluster):
+    timeout_s = TIMEOUT_S
+
+    def start(self):
+        self.up("--brokers=1", "--gateways=2", "--shards=4")
+        self.ca = Path(self.file["ca"]).read_text()
+        self.addresses = [node["quic"] for node in self.nodes("gateway")]
+        self.urls = [f"https://{address}" for address in self.addresses]
+
+    def http(self, token, method, request, gateway="gateway-2"):
+        """A call without an SDK. Returns the response, or the reason of a refusal."""
+        try:
+            return self.post(token, method, request, gateway)
+        except ApiError as error:
+            return error.reason
+
+
 class Sdk:
     """One SDK with its app. `user` and `admin` make calls without it."""
 
@@ -38,8 +57,7 @@ class Sdk:
         self.signer = {"app": self.app, "kid": "EdDSA", "key": pem(KEYS["EdDSA"])}
         keys = [{"kid": name, "algorithm": name, "publicKeyPem": public_pem(key)} for name, key in KEYS.items()]
         assert cluster.http(cluster.file["admin_token"], "Admin/PutApp", {"app": {"app": self.app, "keys": keys}}) == {}
-        for gateway in 0, 1:
-            until(lambda at=gateway: cluster.http(self.token("ann"), "Conversations/List", {}, at) == {})
+        cluster.everywhere(lambda gateway: cluster.http(self.token("ann"), "Conversations/List", {}, gateway) == {})
 
     def token(self, user, lifetime=3600, **claims):
         claims = {"app": self.app, "sub": user, "iat": time.time(), "exp": time.time() + lifetime, **claims}
@@ -80,10 +98,11 @@ class Sdk:
 
 
 @pytest.fixture(scope="session")
-def cluster(tmp_path_factory):
-    cluster = Cluster(tmp_path_factory.mktemp("cluster"))
-    yield cluster
-    cluster.run("cluster", "down")
+def cluster(request):
+    with TwoGateways() as cluster:
+        cluster.start()
+        yield cluster
+        cluster.failed = request.session.testsfailed > 0
 
 
 @pytest.fixture(scope="session")

@@ -4,12 +4,12 @@ import socket
 import time
 
 import pytest
-from cluster import until
 from conftest import KEYS, Sdk, fresh
 from cryptography import x509
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding
 from drivers import Failure
+from support.cluster import until
 
 
 def failure_of(function, *arguments, **options):
@@ -140,7 +140,11 @@ def test_pages_continue_after_a_rate_limit(sdk):
     sdk = Sdk(sdk.cluster, sdk.language, sdk.driver)
     request = {"conversation": sdk.group("ann", "bob", "carol"), "limit": 1}
     sdk.admin("Admin/SetAppConfig", config={"policy": {"userRates": {"calls": {"perMinute": 600, "burst": 1}}}})
-    until(lambda: sdk.cluster.http(sdk.token("bob"), "Conversations/ListParticipants", request, 0) == "RATE_LIMITED")
+    until(
+        lambda: (
+            sdk.cluster.http(sdk.token("bob"), "Conversations/ListParticipants", request, "gateway-1") == "RATE_LIMITED"
+        )
+    )
     listed = sdk.call("Conversations/ListParticipants", request, op="all")
     assert [participant["user"] for participant in listed] == ["ann", "bob", "carol"]
 

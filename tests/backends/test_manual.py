@@ -12,10 +12,10 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from cluster import until
 from conftest import Sdk
 from drivers import PROJECTS, TIMEOUT_S, Failure, Process
 from manual import code
+from support.cluster import until
 
 
 def program(name, language):

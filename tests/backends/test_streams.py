@@ -1,9 +1,10 @@
 """Subscriptions and feed consumers."""
 
 import pytest
-from cluster import Relay, until
 from conftest import fresh
 from drivers import Driver, Failure
+from relay import Relay
+from support.cluster import until
 
 
 @pytest.fixture

@@ -5,16 +5,14 @@ Usage: behind_nginx.py STENTOR NGINX_ROOT. The Python that runs it needs grpcio 
 
 import gzip
 import http.client
-import json
 import re
 import socket
 import ssl
 import subprocess
 import sys
-import tempfile
-import time
-from collections.abc import Callable
 from pathlib import Path
+
+from support.cluster import Cluster, until
 
 HERE = Path(__file__).resolve().parent
 MANUAL = HERE.parents[1] / "docs/operations/network.md"
@@ -25,40 +23,20 @@ def run(*command: object) -> str:
     return subprocess.run(list(map(str, command)), check=True, stdout=subprocess.PIPE, text=True, timeout=90).stdout
 
 
-def until(what: str, condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + 30
-    while not condition():
-        assert time.monotonic() < deadline, f"timeout: {what}"
-        time.sleep(0.1)
-
-
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return int(listener.getsockname()[1])
-
-
-class Setup:
+class Setup(Cluster):
     """A cluster whose gateway trusts 127.0.0.1 as a proxy, and the two ports of nginx."""
 
-    def __init__(self, stentor: str, folder: Path) -> None:
-        self.stentor, self.folder = stentor, folder
-        self.http_port, self.tcp_port = free_port(), free_port()
-        self.command("cluster", "up", "--brokers", "1", "--shards", "1")
-        config = folder / "config/gateway-1.toml"
-        limit = f"[limits]\nconnections_per_address = {CONNECTIONS_PER_ADDRESS}\n"
+    def start(self) -> None:
+        self.http_port, self.tcp_port = self.port(), self.port()
+        self.up("--brokers", 1, "--shards", 1)
+        config = self.folder / "config/gateway-1.toml"
         text = config.read_text().replace("origins = []", 'origins = ["capacitor://localhost"]')
-        config.write_text('trusted_proxies = ["127.0.0.1"]\n' + text.replace("[limits]\n", limit))
-        self.command("cluster", "kill", "gateway-1")
-        self.command("cluster", "start", "gateway-1")
-        cluster = json.loads((folder / "cluster.json").read_text())
-        self.gateway = next(node["quic"] for node in cluster["nodes"] if node["role"] == "gateway")
-        self.ca = cluster["ca"]
-        self.token = self.command("token", "--user", "ann", "--device", "backend").strip()
-        self.tls = ssl.create_default_context(cafile=self.ca)
-        self.tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
-
-    def command(self, *args: str) -> str:
-        return run(self.stentor, *args, "--dir", self.folder)
+        config.write_text('trusted_proxies = ["127.0.0.1"]\n' + text)
+        self.configure("gateway-1", "limits", connections_per_address=CONNECTIONS_PER_ADDRESS)
+        self.run("cluster", "kill", "gateway-1")
+        self.run("cluster", "start", "gateway-1")
+        self.gateway, self.ca = self.node("gateway-1")["quic"], self.file["ca"]
+        self.token = self.run("token", "--user", "ann", "--device", "backend").strip()
 
     def nginx_config(self, root: Path) -> str:
         recipe = re.findall(r"```nginx\n(.*?)```", MANUAL.read_text(), re.DOTALL)[0]
@@ -112,8 +90,8 @@ def check_http_proxy(setup: Setup) -> None:
     for origin, status in [("capacitor://localhost", 101), ("https://other.example", 403)]:
         assert setup.request("/stentor/1", {**upgrade, "Origin": origin}).status == status, origin
     assert setup.request("/stentor/1", {}).status == 400
-    until("the origin is logged", lambda: setup.is_logged("origin_refused", "https://other.example"))
-    until("the upgrade is logged", lambda: setup.is_logged("upgrade_refused", "a proxy must"))
+    until(lambda: setup.is_logged("origin_refused", "https://other.example"), what="the origin is logged")
+    until(lambda: setup.is_logged("upgrade_refused", "a proxy must"), what="the upgrade is logged")
 
 
 def check_secret_paths(setup: Setup) -> None:
@@ -121,7 +99,7 @@ def check_secret_paths(setup: Setup) -> None:
         assert setup.request(path, {}, b"").status == status, path
     assert setup.request("/logged", {}).status == 404
     log = setup.folder / "access.log"
-    until("other paths are logged", lambda: "/logged" in log.read_text())
+    until(lambda: "/logged" in log.read_text(), what="other paths are logged")
     assert "secret" not in log.read_text()
 
 
@@ -129,9 +107,9 @@ def check_tcp_balancer(setup: Setup) -> None:
     held = [setup.connect_from("127.0.0.2") for _ in range(CONNECTIONS_PER_ADDRESS)]
     assert all(held) and not setup.connect_from("127.0.0.2"), "the client's address is limited"
     assert setup.connect_from("127.0.0.3"), "another client behind the same balancer is not"
-    until("the limit is logged", lambda: setup.is_logged("address_limit_reached", "127.0.0.2"))
+    until(lambda: setup.is_logged("address_limit_reached", "127.0.0.2"), what="the limit is logged")
     held.clear()
-    until("closed connections stop counting", lambda: setup.connect_from("127.0.0.2") is not None)
+    until(lambda: setup.connect_from("127.0.0.2") is not None, what="closed connections stop counting")
     # An untrusted client cannot name another address: its header is taken for a plain HTTP request.
     host, port = setup.gateway.split(":")
     with socket.create_connection((host, int(port)), 30, ("127.0.0.4", 0)) as direct:
@@ -140,21 +118,15 @@ def check_tcp_balancer(setup: Setup) -> None:
 
 
 def main(stentor: str, root: Path) -> None:
-    with tempfile.TemporaryDirectory() as folder:
-        try:
-            setup = Setup(stentor, Path(folder))
-            (setup.folder / "nginx.conf").write_text(setup.nginx_config(root))
-            with subprocess.Popen([root / "usr/sbin/nginx", "-e", "stderr", "-c", f"{folder}/nginx.conf"]) as nginx:
-                try:
-                    until("nginx listens", lambda: setup.connect_from("127.0.0.1") is not None)
-                    check_http_proxy(setup)
-                    check_secret_paths(setup)
-                    check_tcp_balancer(setup)
-                finally:
-                    nginx.terminate()
-        finally:
-            for node in ("gateway-1", "broker-1"):
-                subprocess.run([stentor, "cluster", "kill", node, "--dir", folder], capture_output=True, check=False)
+    with Setup(stentor) as setup:
+        setup.start()
+        config = setup.folder / "nginx.conf"
+        config.write_text(setup.nginx_config(root))
+        setup.children["nginx"] = subprocess.Popen([root / "usr/sbin/nginx", "-e", "stderr", "-c", config])
+        until(lambda: setup.connect_from("127.0.0.1") is not None, what="nginx listens")
+        check_http_proxy(setup)
+        check_secret_paths(setup)
+        check_tcp_balancer(setup)
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@ It starts a cluster, a canary, load, and a Prometheus with the rules of the char
 without any alert it makes one fault after the other, and waits for the alerts that belong to it. It ends with exit code 1 if
 one does not come, or if one came before.
 
-    tests/deploy/alerts.py STENTOR [--only disk] [--healthy 60]
+    make alerts-test ARGS='--only disk --healthy 60'
 
 Needs root for a file system of its own in memory, and gcc. Prometheus and libfaketime are unpacked from Debian's packages
 if they are not installed.
@@ -17,11 +17,7 @@ import argparse
 import json
 import os
 import re
-import resource
 import shutil
-import signal
-import socket
-import ssl
 import subprocess
 import sys
 import tempfile
@@ -30,14 +26,16 @@ import urllib.parse
 import urllib.request
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
+from support import cluster as harness
+from support.cluster import BROKERS
+
 ROOT = Path(__file__).resolve().parents[2]
 RULES = ROOT / "deploy/helm/stentor/files/alerts.yaml"
-CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache")) / "stentor/alerts"
-BROKERS = ("broker-1", "broker-2", "broker-3")
 
 SHORTER = {"[5m]": "[20s]", "[10m]": "[30s]", "[1h]": "[10m]", "[6h]": "[5m]", "[1d]": "[10m]"}
 """Stretches that rules look back on, and those of this test."""
@@ -67,92 +65,24 @@ def say(text: str) -> None:
     print(f"{time.strftime('%H:%M:%S')} {text}", flush=True)
 
 
-def free_port() -> int:
-    """A TCP port that nobody has."""
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
-
-
 def unpacked(package: str, inside: str) -> Path:
     """A file of a Debian package, without installing that."""
-    folder = CACHE / package
-    found = next(folder.glob(inside), None) if folder.exists() else None
-    if found:
-        return found
-    say(f"unpacking Debian's package {package}")
-    folder.mkdir(parents=True, exist_ok=True)
-    subprocess.run(["apt-get", "download", "-qq", package], cwd=folder, check=True, stderr=subprocess.DEVNULL)
-    for deb in folder.glob("*.deb"):
-        subprocess.run(["dpkg", "-x", deb, folder], check=True)
-        deb.unlink()
-    return next(folder.glob(inside))
+    root = subprocess.check_output([ROOT / "tests/servers/debian.sh", package], text=True).strip()
+    return next(Path(root).glob(inside))
 
 
-@dataclass
-class Cluster:
-    """The processes of a `stentor cluster`, with a canary and load."""
+class Cluster(harness.Cluster):
+    """A cluster with a canary."""
 
-    stentor: str
-    folder: Path
-    children: dict[str, subprocess.Popen[bytes]] = field(default_factory=dict)
-    canary_port: int = field(default_factory=free_port)
+    timeout_s = DEADLINE_S
 
-    def run(self, *args: str, env: dict[str, str] | None = None, files: int | None = None) -> None:
-        """A command against it, which must succeed. What it starts inherits `env` and the bound of open files."""
-
-        def bound() -> None:
-            if files:
-                resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
-
-        command = [self.stentor, *args, "--dir", str(self.folder)]
-        done = subprocess.run(command, env={**os.environ, **(env or {})}, preexec_fn=bound, capture_output=True, check=False)
-        if done.returncode:
-            raise RuntimeError(f"{' '.join(args)}: {done.stderr.decode()}")
-
-    def restart(self, node: str, env: dict[str, str] | None = None, files: int | None = None) -> None:
-        """Stops a node and starts it with another environment."""
-        self.run("cluster", "stop", node)
-        self.run("cluster", "start", node, env=env, files=files)
-
-    def begin(self, name: str, *args: str) -> None:
-        """A command that goes on meanwhile."""
-        log = (self.folder / f"{name}.log").open("ab")
-        command = [self.stentor, *args, "--dir", str(self.folder)]
-        self.children[name] = subprocess.Popen(command, stdout=log, stderr=log)
-
-    def end(self, name: str) -> None:
-        """Ends one."""
-        child = self.children.pop(name, None)
-        if child:
-            child.send_signal(signal.SIGTERM)
-            child.wait(timeout=60)
+    @cached_property
+    def canary_port(self) -> int:
+        return self.port()
 
     def begin_canary(self) -> None:
         """As the chart runs it, but faster."""
-        self.begin("canary", "canary", "--every", "1s", "--within", "5s", "--listen", f"127.0.0.1:{self.canary_port}")
-
-    def begin_load(self) -> None:
-        """Some messages a second in many conversations."""
-        self.begin("load", "bench", "send", "--conversations", "20", "--rate", "100", "--seconds", "3600", "--repeats", "1")
-
-    def nodes(self) -> dict[str, dict[str, Any]]:
-        """By their names, as `cluster.json` has them."""
-        nodes = json.loads((self.folder / "cluster.json").read_text())["nodes"]
-        return {node["name"]: node for node in nodes}
-
-    def configure(self, node: str, section: str, key: str, value: int) -> None:
-        """Sets a key; it counts from the next start on."""
-        path = self.folder / "config" / f"{node}.toml"
-        before, head, after = path.read_text().partition(f"\n[{section}]\n")
-        after, found = re.subn(rf"^{key} = .*$", f"{key} = {value}", after, count=1, flags=re.MULTILINE)
-        path.write_text(before + head + ("" if found else f"{key} = {value}\n") + after)
-
-    def metric(self, node: str, name: str) -> float:
-        """One figure of a node."""
-        with urllib.request.urlopen(f"http://{self.nodes()[node]['http']}/metrics", timeout=10) as page:
-            text = page.read().decode()
-        return next(float(line.split()[-1]) for line in text.splitlines() if line.startswith(f"{name} "))
+        self.spawn("canary", "canary", "--every", "1s", "--within", "5s", "--listen", f"127.0.0.1:{self.canary_port}")
 
 
 @dataclass
@@ -187,8 +117,8 @@ def prometheus(folder: Path, cluster: Cluster) -> Iterator[Prometheus]:
         rules = rules.replace(usual, shorter)
     (folder / "alerts.yaml").write_text(rules)
     jobs = {"canary": [f"127.0.0.1:{cluster.canary_port}"]}
-    for name, node in cluster.nodes().items():
-        jobs.setdefault(name.split("-")[0], []).append(node["http"])
+    for node in cluster.nodes():
+        jobs.setdefault(node["role"], []).append(node["http"])
     config = {
         "global": {"scrape_interval": "1s", "scrape_timeout": "1s", "evaluation_interval": "1s"},
         "rule_files": ["alerts.yaml"],
@@ -199,7 +129,7 @@ def prometheus(folder: Path, cluster: Cluster) -> Iterator[Prometheus]:
     }
     # JSON is YAML too.
     (folder / "prometheus.yml").write_text(json.dumps(config))
-    at = f"127.0.0.1:{free_port()}"
+    at = f"127.0.0.1:{cluster.port()}"
     options = [f"--config.file={folder}/prometheus.yml", f"--storage.tsdb.path={folder}/data", f"--web.listen-address={at}"]
     with (folder / "prometheus.log").open("wb") as log, subprocess.Popen([binary, *options], stdout=log, stderr=log) as child:
         try:
@@ -298,41 +228,41 @@ def full_disk(cluster: Cluster) -> Iterator[None]:
 @contextmanager
 def no_spare_space(cluster: Cluster) -> Iterator[None]:
     """A broker must keep its whole disk free. With 3 % free, as in `full_disk`, it still takes new data."""
-    cluster.configure("broker-3", "store", "min_free_bytes", DISK_BYTES)
+    cluster.configure("broker-3", "store", min_free_bytes=DISK_BYTES)
     cluster.restart("broker-3")
     yield
-    cluster.configure("broker-3", "store", "min_free_bytes", 0)
+    cluster.configure("broker-3", "store", min_free_bytes=0)
     cluster.restart("broker-3")
 
 
 @contextmanager
 def few_connections(cluster: Cluster) -> Iterator[None]:
     """A gateway may have no more connections than it has."""
-    usual = int(cluster.metric("gateway-1", "stentor_gateway_connections_limit"))
-    cluster.configure("gateway-1", "limits", "connections", 3)
+    usual = int(cluster.metrics("gateway-1", "stentor_gateway_connections_limit")[0])
+    cluster.configure("gateway-1", "limits", connections=3)
     cluster.restart("gateway-1")
     yield
-    cluster.configure("gateway-1", "limits", "connections", usual)
+    cluster.configure("gateway-1", "limits", connections=usual)
     cluster.restart("gateway-1")
 
 
 @contextmanager
 def little_log(cluster: Cluster) -> Iterator[None]:
     """Checkpoints cannot keep up with what may wait for them."""
-    usual = int(cluster.metric("broker-1", 'stentor_broker_queue_limit_bytes{queue="undurable_log"}'))
+    usual = int(cluster.metrics("broker-1", 'stentor_broker_queue_limit_bytes{queue="undurable_log"}')[0])
     for broker in BROKERS:
-        cluster.configure(broker, "store", "undurable_log_bytes", 20_000)
+        cluster.configure(broker, "store", undurable_log_bytes=20_000)
         cluster.restart(broker)
     yield
     for broker in BROKERS:
-        cluster.configure(broker, "store", "undurable_log_bytes", usual)
+        cluster.configure(broker, "store", undurable_log_bytes=usual)
         cluster.restart(broker)
 
 
 @contextmanager
 def few_files(cluster: Cluster) -> Iterator[None]:
     """A gateway may open hardly more files than it has."""
-    cluster.restart("gateway-1", files=int(cluster.metric("gateway-1", "process_open_fds") * 1.1))
+    cluster.restart("gateway-1", max_files=int(cluster.metrics("gateway-1", "process_open_fds")[0] * 1.1))
     yield
     cluster.restart("gateway-1")
 
@@ -351,22 +281,16 @@ def crashes(cluster: Cluster) -> Iterator[None]:
 @contextmanager
 def old_backup(cluster: Cluster) -> Iterator[None]:
     """The newest backup was made three days ago."""
-    known = json.loads((cluster.folder / "cluster.json").read_text())
-    broker = next(node for node in known["nodes"] if node["role"] == "broker")
-    request = urllib.request.Request(
-        f"https://{broker['api']}/stentor.v1.Admin/NoteBackup",
-        json.dumps({"begunMs": int((time.time() - 3 * 24 * 3600) * 1000)}).encode(),
-        {"Authorization": f"Bearer {known['admin_token']}", "Content-Type": "application/json"},
-    )
-    with urllib.request.urlopen(request, timeout=DEADLINE_S, context=ssl.create_default_context(cafile=known["ca"])):
-        yield
+    begun_ms = int((time.time() - 3 * 24 * 3600) * 1000)
+    cluster.post(cluster.file["admin_token"], "Admin/NoteBackup", {"begunMs": begun_ms}, "broker-1")
+    yield
 
 
 @contextmanager
 def left_behind(cluster: Cluster) -> Iterator[None]:
     """A broker is away while the others have much to do."""
     cluster.run("cluster", "kill", "broker-3")
-    cluster.begin("burst", "bench", "send", "--conversations", "200", "--rate", "3000", "--seconds", "300", "--repeats", "1")
+    cluster.spawn("burst", "bench", "send", "--conversations", "200", "--rate", "3000", "--seconds", "300", "--repeats", "1")
     yield
     cluster.end("burst")
     cluster.run("cluster", "start", "broker-3")
@@ -406,21 +330,6 @@ def memory_disk() -> Iterator[Path]:
             subprocess.run(["umount", "--lazy", folder], check=True)
 
 
-@contextmanager
-def running(stentor: str, folder: Path) -> Iterator[Cluster]:
-    """A cluster with everything that belongs to it."""
-    cluster = Cluster(stentor, folder)
-    try:
-        cluster.run("cluster", "up", "--brokers", "3", "--gateways", "1", "--shards", "4")
-        cluster.begin_canary()
-        cluster.begin_load()
-        yield cluster
-    finally:
-        for name in list(cluster.children):
-            cluster.end(name)
-        cluster.run("cluster", "down")
-
-
 def check_fault(name: str, cluster: Cluster, watcher: Prometheus) -> list[str]:
     """Makes a fault, and says which of its alerts did not come."""
     fault, expected = FAULTS[name]
@@ -447,7 +356,10 @@ def main() -> int:
     args = parser.parse_args()
     with ExitStack() as stack:
         disk = stack.enter_context(memory_disk())
-        cluster = stack.enter_context(running(str(Path(args.stentor).resolve()), disk))
+        cluster = stack.enter_context(Cluster(Path(args.stentor).resolve(), disk))
+        cluster.up("--brokers", 3, "--gateways", 1, "--shards", 4)
+        cluster.begin_canary()
+        cluster.spawn("load", "bench", "send", "--conversations", 20, "--rate", 100, "--seconds", 3600, "--repeats", 1)
         own = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         watcher = stack.enter_context(prometheus(own, cluster))
         wait_until("all nodes are scraped", lambda: len(watcher.query("up == 1")) == 5)
@@ -460,6 +372,7 @@ def main() -> int:
         say(f"{float(sent[0]['value'][1]):.0f} messages a second; fired without a fault: {', '.join(wrong) or 'none'}")
         for name in args.only or FAULTS:
             wrong += check_fault(name, cluster, watcher)
+        cluster.failed = bool(wrong)
     print(f"{len(wrong)} alerts were wrong: {', '.join(wrong)}" if wrong else "every alert was right")
     return 1 if wrong else 0
 

@@ -1,7 +1,7 @@
 """Checks the chart in deploy/helm/stentor for the sets of values in cases.yaml, without a cluster. Prints a line for
 each check and ends with the count of those that failed.
 
-Usage: charts.py TOOL STENTOR, the program of main.go and the binary that checks the rendered configurations.
+Usage: charts.py HELM STENTOR, Helm 3 and the binary that checks the rendered configurations.
 """
 
 import functools
@@ -20,10 +20,10 @@ import calls
 import kubernetes_validate
 import options
 import yaml
+from helm import CHART, OLDEST_KUBERNETES, lint, render
 
 HERE = Path(__file__).resolve().parent
-CHART = HERE.parents[1] / "deploy/helm/stentor"
-VERSIONS = ("1.30", "1.37")  # the oldest that the chart supports, and the newest
+VERSIONS = (OLDEST_KUBERNETES, "1.37")  # the oldest that the chart supports, and the newest
 ROLES = ("broker", "gateway", "worker")
 # Keys of nodes' configurations that are no settings of the chart: it makes them of other values.
 MADE_BY_CHART = (
@@ -48,17 +48,8 @@ FOREIGN = ("cert-manager.io/", "monitoring.coreos.com/", "gateway.networking.k8s
 Object = dict[str, Any]
 
 
-def render(tool: str, cases: list[Object], chart: Path = CHART) -> list[Object]:
-    """What Helm says to each case."""
-    asked = json.dumps([{"kube": f"{VERSIONS[0]}.0"} | case for case in cases])
-    told = subprocess.run([tool, "chart", chart], input=asked, check=True, capture_output=True, text=True)
-    results: list[Object] = json.loads(told.stdout)
-    return results
-
-
-def objects(files: dict[str, str]) -> list[Object]:
-    texts = (text for name, text in sorted(files.items()) if name.endswith(".yaml"))
-    return [item for text in texts for item in yaml.load_all(text, yaml.CSafeLoader) if item]
+def objects(text: str) -> list[Object]:
+    return [item for item in yaml.load_all(text, yaml.CSafeLoader) if item]
 
 
 def pods(item: Object) -> Iterator[Object]:
@@ -272,7 +263,7 @@ def upgrade_faults(case: Object, told: Object) -> Iterator[str]:
         if case.get("says", "\n") not in told["error"]:
             yield told["error"] or "taken"
         return
-    text = "\n".join(told["files"].values())
+    text = told["text"]
     yield from (f"`{line}` is missing" for line in case.get("has", []) if line not in text)
     yield from (f"`{line}` is there" for line in case.get("lacks", []) if line in text)
 
@@ -289,7 +280,7 @@ def subchart_faults(tool: str) -> Iterator[str]:
     if told["error"]:
         yield told["error"]
         return
-    brokers = [(one["metadata"]["name"], one["spec"]["replicas"]) for one in objects(told["files"]) if one["kind"] == "StatefulSet"]
+    brokers = [(one["metadata"]["name"], one["spec"]["replicas"]) for one in objects(told["text"]) if one["kind"] == "StatefulSet"]
     if brokers != [("demo-chatbackbone-broker", 5)]:
         yield f"its brokers are {brokers}"
 
@@ -304,7 +295,7 @@ def reused_value_faults(tool: str) -> Iterator[str]:
         xmpp = {"xmpp": {"enabled": True, "domains": {"chat.example": "chat"}}}
         cases: list[Object] = [{}, backup, backup | {"files": {"enabled": True}}, turn, xmpp]
         for told in render(tool, [{"values": it} for it in cases], chart):
-            yield from [told["error"]] if told["error"] else pod_faults(objects(told["files"]))
+            yield from [told["error"]] if told["error"] else pod_faults(objects(told["text"]))
 
 
 def main() -> None:
@@ -325,11 +316,11 @@ def main() -> None:
         [
             f"{name}: {fault}"
             for name, told in good.items()
-            for fault in [*(told["lint"] or []), told["error"]]
+            for fault in [lint(tool, cases["good"][name]), told["error"]]
             if fault
         ],
     )
-    made = {name: objects(told["files"]) for name, told in good.items() if told["files"]}
+    made = {name: objects(told["text"]) for name, told in good.items() if told["text"]}
 
     def check_all(name: str, look: Callable[[list[Object]], Iterator[str]]) -> None:
         check(name, [f"{case}: {fault}" for case, items in made.items() for fault in look(items)])

@@ -4,8 +4,8 @@
 It names every metric and label in a query that no node has, every metric that the documentation lacks, every alert
 without a test, and every alert without a runbook section.
 
-    tests/deploy/dashboard.py STENTOR          # starts a cluster and a canary with this binary
-    tests/deploy/dashboard.py --metrics broker.txt gateway.txt http://127.0.0.1:7490/metrics
+    PYTHONPATH=tests tests/deploy/dashboard.py STENTOR          # starts a cluster and a canary with this binary
+    PYTHONPATH=tests tests/deploy/dashboard.py --metrics broker.txt gateway.txt http://127.0.0.1:7490/metrics
 """
 
 from __future__ import annotations
@@ -13,16 +13,15 @@ from __future__ import annotations
 import argparse
 import json
 import re
-import socket
-import subprocess
 import sys
-import tempfile
 import time
 import urllib.request
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
+
+from support.cluster import Cluster
 
 ROOT = Path(__file__).resolve().parents[2]
 FILES = ROOT / "deploy/helm/stentor/files"
@@ -202,7 +201,7 @@ def check_docs(metrics: Metrics) -> Iterator[str]:
     known = documented(DOCS / "monitoring.md")
     for name in sorted(families - known):
         yield f"docs/operations/monitoring.md lacks {name}"
-    source = "".join(path.read_text() for path in (ROOT / "crates/worker/src").rglob("*.rs"))
+    source = "".join(path.read_text() for folder in ("crates/worker/src", "extensions") for path in (ROOT / folder).rglob("*.rs"))
     for prefix, names in ON_FIRST_USE.items():
         families.update(prefix + name for name in names if re.search(rf'"(\w+_)?{name.removesuffix("_total")}",', source))
     for name in sorted(known - families):
@@ -217,35 +216,18 @@ def read(source: str) -> str:
     return Path(source).read_text()
 
 
-def free_port() -> int:
-    """A TCP port that nobody has."""
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
-
-
 @contextmanager
 def cluster(stentor: str) -> Iterator[list[str]]:
     """The `/metrics` addresses of a cluster and a canary, which run meanwhile."""
-    with tempfile.TemporaryDirectory() as folder:
+    with Cluster(stentor) as running:
         # Three brokers: fewer do not know whose clock is right.
-        up = [stentor, "cluster", "up", "--dir", folder, "--brokers", "3", "--gateways", "1", "--workers", "1", "--shards", "4"]
-        port = free_port()
-        canary = None
-        try:
-            subprocess.run(up, check=True, stdout=subprocess.DEVNULL, timeout=300)
-            canary = subprocess.Popen([stentor, "canary", "--dir", folder, "--every", "1s", "--listen", f"127.0.0.1:{port}"])
-            nodes = json.loads((Path(folder) / "cluster.json").read_text())["nodes"]
-            pages = [f"http://{address}/metrics" for address in [*(node["http"] for node in nodes), f"127.0.0.1:{port}"]]
-            wait_for(pages[-1], 'stentor_canary_messages_total{result="delivered"} 1')
-            gateway = next(node["http"] for node in nodes if node["name"] == "gateway-1")
-            wait_for(f"http://{gateway}/metrics", 'stentor_worker_shards{consumer="search"}')
-            yield pages
-        finally:
-            if canary:
-                canary.terminate()
-                canary.wait(timeout=60)
-            subprocess.run([stentor, "cluster", "down", "--dir", folder], check=False, stdout=subprocess.DEVNULL, timeout=300)
+        running.up("--brokers", 3, "--gateways", 1, "--workers", 1, "--shards", 4)
+        canary = f"127.0.0.1:{running.port()}"
+        running.spawn("canary", "canary", "--every", "1s", "--listen", canary)
+        pages = [f"http://{address}/metrics" for address in [*(node["http"] for node in running.nodes()), canary]]
+        wait_for(pages[-1], 'stentor_canary_messages_total{result="delivered"} 1')
+        wait_for(f"http://{running.node('gateway-1')['http']}/metrics", 'stentor_worker_shards{consumer="search"}')
+        yield pages
 
 
 def wait_for(page: str, line: str) -> None:

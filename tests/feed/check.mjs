@@ -1,6 +1,6 @@
 // The checks of the change feed on real processes; tests/feed.sh runs it.
 import { parseArgs } from "node:util";
-import { Cluster } from "./cluster.mjs";
+import { Cluster, exitOnSignals } from "../../web/tests/dist/cluster.js";
 import { cpu } from "./cpu.mjs";
 import { faults } from "./faults.mjs";
 
@@ -25,10 +25,9 @@ if (values.help || (values.only && !(values.only in PARTS))) {
 const [kills, rate, rounds, seconds, cpuRate, maxPercent] = ["kills", "rate", "rounds", "seconds", "cpu-rate", "max-percent"].map((name) => Number(values[name]));
 const options = { kills, rate, rounds, seconds, cpuRate, maxPercent, kafka: values.kafka !== "off" };
 
-let cluster;
-for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => cluster.stop().finally(() => process.exit(1)));
+exitOnSignals();
 for (const [name, part] of Object.entries(PARTS).filter(([name]) => !values.only || name === values.only)) {
-  cluster = new Cluster();
+  const cluster = new Cluster();
   try {
     await part(cluster, options);
     console.log(`check ${name} ... ok`);
@@ -36,6 +35,6 @@ for (const [name, part] of Object.entries(PARTS).filter(([name]) => !values.only
     console.log(`${error.stack}\ncheck ${name} ... FAILED`);
     process.exitCode = 1;
   } finally {
-    await cluster.stop();
+    await cluster.down();
   }
 }

@@ -1,6 +1,9 @@
 // Measures the brokers' CPU per send with the feed off, with an idle consumer group, and with a consumer that reads.
 import assert from "node:assert/strict";
-import { until } from "./cluster.mjs";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { STENTOR, until } from "../../web/tests/dist/cluster.js";
+import { total } from "./faults.mjs";
 
 const MODES = ["off", "idle group", "reading consumer"];
 
@@ -9,26 +12,31 @@ function median(values) {
   return (sorted[(sorted.length - 1) >> 1] + sorted[sorted.length >> 1]) / 2;
 }
 
+/** The CPU time of all nodes of a role so far, in µs. */
+function cpuUs(cluster, role) {
+  const ticks = cluster.nodes(role).flatMap(({ pid }) => readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1).split(" ").slice(11, 13));
+  return ticks.reduce((sum, count) => sum + Number(count) * 10_000, 0);
+}
+
 /** One run of `stentor bench send`. Returns µs per send, of all brokers and of the gateway. */
 async function measure(cluster, mode, { cpuRate, seconds }) {
   const lag = async () => (await cluster.rows("admin", "feed", "list"))[0]?.lag_entries;
-  if (mode !== "off") await cluster.stentor("admin", "feed", "create", "cost");
-  const reader = mode === "reading consumer" ? cluster.spawn(["admin", "feed", "tail", "cost"]) : undefined;
-  const counters = async () => [await cluster.metric("gateway", "stentor_gateway_sends_total"), cluster.cpuUs("broker"), cluster.cpuUs("gateway")];
+  if (mode !== "off") await cluster.run("admin", "feed", "create", "cost");
+  const reader = mode === "reading consumer" ? cluster.start("reader", "sh", ["-c", 'exec "$0" admin feed tail cost >/dev/null', STENTOR]) : undefined;
+  const counters = async () => [await total(cluster, "gateway", "stentor_gateway_sends_total"), cpuUs(cluster, "broker"), cpuUs(cluster, "gateway")];
   const before = await counters();
-  await cluster.stentor("bench", "send", "--rate", cpuRate, "--seconds", seconds, "--warm-up", 1, "--repeats", 1, "--json");
+  await cluster.run("bench", "send", "--rate", cpuRate, "--seconds", seconds, "--warm-up", 1, "--repeats", 1, "--json");
   if (reader) await until("the consumer has read everything", async () => (await lag()) === 0, 250);
   const [sends, brokers, gateway] = (await counters()).map((value, at) => value - before[at]);
   if (mode === "off") assert.equal(await lag(), undefined, "the app has no consumer");
   if (mode === "idle group") assert((await lag()) >= sends, "the feed has every send");
-  reader?.kill("SIGTERM");
-  await reader?.ended;
-  await cluster.stentor("admin", "feed", "delete", "cost");
+  if (reader?.kill("SIGTERM")) await once(reader, "exit");
+  await cluster.run("admin", "feed", "delete", "cost");
   return { brokers: brokers / sends, gateway: gateway / sends };
 }
 
 export async function cpu(cluster, options) {
-  await cluster.stentor("cluster", "up", "--no-search");
+  await cluster.run("cluster", "up", "--no-search");
   await measure(cluster, "off", options);
   const runs = new Map(MODES.map((mode) => [mode, []]));
   for (let round = 0; round < options.rounds; round += 1) {

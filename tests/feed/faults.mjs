@@ -6,10 +6,31 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Webhook } from "standardwebhooks";
-import { run, until } from "./cluster.mjs";
+import { run, STENTOR, until } from "../../web/tests/dist/cluster.js";
 
 const CONVERSATIONS = Array.from({ length: 12 }, (_, n) => `room-${n}`);
 const PARKED_FOR_MS = 20_000;
+
+/** The sum of a metric over all nodes of a role, and over its labels. */
+export async function total(cluster, role, name) {
+  const values = (await Promise.all(cluster.nodes(role).map((node) => cluster.metric(node.name, name)))).flat();
+  assert(values.length > 0, `no ${role} has the metric ${name}`);
+  return values.reduce((sum, value) => sum + value);
+}
+
+/** Starts a command. `take` gets each complete JSON line, and `ended` resolves to the exit code after the last. */
+function follow(cluster, log, words, take) {
+  const child = cluster.start(log, STENTOR, words, { piped: true });
+  let rest = "";
+  child.stdout.setEncoding("utf8").on("data", (text) => {
+    const lines = (rest + text).split("\n");
+    rest = lines.pop();
+    for (const line of lines) take(JSON.parse(line));
+  });
+  child.stdin.on("error", () => {});
+  child.ended = once(child, "close").then(([code]) => code);
+  return child;
+}
 
 /** What one receiver has got. An event may come again, but never before one that precedes it. */
 class Ledger {
@@ -55,17 +76,17 @@ async function addWebhook(cluster) {
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   cluster.cleanups.push(() => (server.close(), server.closeAllConnections()));
-  verifier = new Webhook(await cluster.stentor("admin", "webhook", "add", `http://127.0.0.1:${server.address().port}/`));
+  verifier = new Webhook(await cluster.run("admin", "webhook", "add", `http://127.0.0.1:${server.address().port}/`));
   return ledger;
 }
 
 /** Returns the function that reads the topic. */
 async function addKafka(cluster) {
-  const kafka = (verb, ...args) => run("scripts/kafka.sh", [verb, join(cluster.folder, "kafka"), ...args]);
-  cluster.cleanups.push(() => kafka("stop"));
+  const kafka = (verb, ...args) => run("tests/servers/kafka.sh", [verb, join(cluster.dir, "kafka"), ...args]);
+  cluster.cleanups.push(() => kafka("stop").catch(console.error));
   const address = await kafka("start");
   await kafka("create", "chat", 4);
-  await cluster.stentor("admin", "kafka", "set", "--brokers", address, "--topic", "chat", "--with-text");
+  await cluster.run("admin", "kafka", "set", "--brokers", address, "--topic", "chat", "--with-text");
   return async () => {
     const ledger = new Ledger("Kafka");
     for (const line of (await kafka("print", "chat")).split("\n")) ledger.take(JSON.parse(line.split("\t").at(-1)).data);
@@ -85,14 +106,14 @@ class Group {
   /** Kills all, and starts `parts` new ones. The first calls a gateway, and the others call brokers. */
   async restart(parts) {
     for (const child of this.#children) {
-      if (child.exitCode !== null) this.ledger.faults.push(`a consumer has ended by itself: ${child.errors}`);
+      if (child.exitCode !== null) this.ledger.faults.push(`a consumer has ended by itself; see consumers.log`);
       child.kill("SIGKILL");
     }
     await Promise.all(this.#children.map((child) => child.ended));
     const gateway = this.cluster.nodes("gateway")[parts % 2].quic;
     this.#children = Array.from({ length: parts }, (_, part) => {
       const options = ["--json", "--token", this.token, "--part", part, "--parts", parts, ...(part ? [] : ["--server", gateway])];
-      return this.cluster.spawn(["admin", "feed", "tail", "check", ...options], (entry) => this.ledger.take(entry));
+      return follow(this.cluster, "consumers", ["admin", "feed", "tail", "check", ...options], (entry) => this.ledger.take(entry));
     });
   }
 }
@@ -102,7 +123,7 @@ function startLoad(cluster, rate) {
   const acknowledged = [];
   const senders = CONVERSATIONS.map((conversation) => {
     const take = ({ line, seq }) => seq && acknowledged.push({ conversation, seq, text: `${conversation} line ${line}` });
-    return cluster.spawn(["send", conversation, "--stdin", "--json", "--timeout", 300, "--device", conversation], take);
+    return follow(cluster, "senders", ["send", conversation, "--stdin", "--json", "--timeout", 300, "--device", conversation], take);
   });
   const began = Date.now();
   let sent = 0;
@@ -116,7 +137,7 @@ function startLoad(cluster, rate) {
   return async () => {
     clearInterval(timer);
     for (const sender of senders) sender.stdin.end();
-    for (const sender of senders) assert.equal(await sender.ended, 0, sender.errors);
+    for (const sender of senders) assert.equal(await sender.ended, 0, "a sender has failed; see senders.log");
     assert.equal(acknowledged.length, sent, "every message is acknowledged");
     return acknowledged;
   };
@@ -124,18 +145,18 @@ function startLoad(cluster, rate) {
 
 /** Kills a node, and starts it again after the others have taken over or before, in turn. */
 async function crash(cluster, name, round) {
-  await cluster.stentor("cluster", "kill", name);
+  await cluster.run("cluster", "kill", name);
   if (round % 2 === 0) await sleep(6_000);
-  await cluster.stentor("cluster", "start", name);
+  await cluster.run("cluster", "start", name);
   return name;
 }
 
 export async function faults(cluster, { kills, rate, kafka }) {
-  await cluster.stentor("cluster", "up", "--no-search", "--gateways", 2, "--workers", 2, "--shards", 8);
-  const group = new Group(cluster, await cluster.stentor("admin", "feed", "create", "check"));
+  await cluster.run("cluster", "up", "--no-search", "--gateways", 2, "--workers", 2, "--shards", 8);
+  const group = new Group(cluster, await cluster.run("admin", "feed", "create", "check"));
   const [webhook, readKafka] = [await addWebhook(cluster), kafka ? await addKafka(cluster) : undefined];
   const live = [group.ledger, webhook];
-  for (const id of CONVERSATIONS) await cluster.stentor("conversation", "create", "--kind", "group", "--id", id);
+  for (const id of CONVERSATIONS) await cluster.run("conversation", "create", "--kind", "group", "--id", id);
   await group.restart(2);
   const endLoad = startLoad(cluster, rate);
   const victims = [
@@ -174,7 +195,7 @@ export async function faults(cluster, { kills, rate, kafka }) {
 
 /** All data shards stay parked while the consumers wait, and a message then reaches them. */
 async function checkParking(cluster, live) {
-  const metric = (name) => cluster.metric("broker", `stentor_broker_${name}`);
+  const metric = (name) => total(cluster, "broker", `stentor_broker_${name}`);
   // The meta shard never parks.
   const hosted = (await metric("hosted_replicas")) - cluster.nodes("broker").length;
   // Rebalancing after the last kill, and the workers' one look for unused consumers, wake shards for a while.
@@ -184,7 +205,7 @@ async function checkParking(cluster, live) {
     return Date.now() - since >= PARKED_FOR_MS;
   }, 250);
   const [before, began] = [live.map((ledger) => ledger.count), Date.now()];
-  await cluster.stentor("send", CONVERSATIONS[0], "awake");
+  await cluster.run("send", CONVERSATIONS[0], "awake");
   await until("a parked shard's message arrives", () => live.every((ledger, at) => ledger.count > before[at]), 10);
   const parked = `all ${hosted} replicas of data shards stayed parked for ${PARKED_FOR_MS / 1_000} s with consumers attached`;
   console.log(`parking: ${parked}; the next message took ${Date.now() - began} ms, its sender's start included`);

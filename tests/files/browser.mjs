@@ -5,7 +5,8 @@ import { copyFileSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { chromium } from "@playwright/test";
-import { GATEWAYS, MB, onPath, until } from "./setup.mjs";
+import { until } from "../../web/tests/dist/cluster.js";
+import { GATEWAYS, MB, onPath } from "./site.mjs";
 
 /** A TCP relay that passes on `limit` bytes of its clients, so that a kill always falls into the upload. */
 class Gate {
@@ -37,10 +38,10 @@ class Gate {
 }
 
 /** Runs `check` with a page that nginx serves through a gate. */
-export async function withPage(setup, check) {
-  writeFileSync(join(setup.pages, "index.html"), '<input type="file"><script src="tus.min.js"></script>');
-  copyFileSync("node_modules/tus-js-client/dist/tus.min.js", join(setup.pages, "tus.min.js"));
-  const gate = new Gate(setup.nginxPort);
+export async function withPage(site, check) {
+  writeFileSync(join(site.pages, "index.html"), '<input type="file"><script src="tus.min.js"></script>');
+  copyFileSync("node_modules/tus-js-client/dist/tus.min.js", join(site.pages, "tus.min.js"));
+  const gate = new Gate(site.nginxPort);
   await once(gate.server, "listening");
   const browser = await chromium.launch({ executablePath: onPath("chromium"), args: ["--disable-gpu", "--no-proxy-server"] });
   try {
@@ -54,7 +55,7 @@ export async function withPage(setup, check) {
 }
 
 /** Uploads a file, and returns its address or the error. */
-async function upload(page, setup, file, endpoint = new URL("/files", page.url()).href) {
+async function upload(page, site, file, endpoint = new URL("/files", page.url()).href) {
   await page.setInputFiles("input", file);
   const inPage = ([endpoint, token]) =>
     new Promise((resolve) => {
@@ -68,39 +69,39 @@ async function upload(page, setup, file, endpoint = new URL("/files", page.url()
       });
       upload.start();
     });
-  return page.evaluate(inPage, [endpoint, setup.token()]);
+  return page.evaluate(inPage, [endpoint, site.token()]);
 }
 
 /** Uploads `file` while each gateway is killed once. Returns the file's path and the offsets of the `PATCH` requests. */
-export async function uploadThroughKills(setup, page, gate, file, bytes) {
+export async function uploadThroughKills(site, page, gate, file, bytes) {
   const [requests, offsets] = [[], []];
   page.on("request", (request) => {
     requests.push(request.method());
     if (request.method() === "PATCH") offsets.push(Number(request.headers()["upload-offset"]));
   });
   let ended;
-  const serving = async (name) => (await setup.metric(name, 'file_buffer_bytes{pool="uploads"}')) > 0;
+  const serving = async (name) => (await site.metric(name, 'file_buffer_bytes{pool="uploads"}')) > 0;
   const passUpTo = async (part) => {
     gate.openTo(part * bytes);
     await until(`${part * 100} % are sent`, () => ended || gate.passed >= gate.limit);
     assert(!ended, `the upload has ended early: ${JSON.stringify(ended)}`);
   };
   gate.openTo(0.35 * bytes);
-  const uploading = upload(page, setup, file).then((result) => (ended = result), (error) => (ended = { error }));
+  const uploading = upload(page, site, file).then((result) => (ended = result), (error) => (ended = { error }));
   await passUpTo(0.35);
   const [first, second] = (await serving(GATEWAYS[0])) ? GATEWAYS : GATEWAYS.toReversed();
   const kill = async (name) => {
     assert(await serving(name), `${name} does not serve the upload`);
-    await until(`${name} has stored a piece`, () => setup.metric(name, "uploaded_bytes_total"));
-    await setup.stentor("cluster", "kill", name);
+    await until(`${name} has stored a piece`, () => site.metric(name, "uploaded_bytes_total"));
+    await site.cluster.run("cluster", "kill", name);
   };
   await kill(first);
   await passUpTo(0.7);
-  await setup.stentor("cluster", "start", first);
+  await site.cluster.run("cluster", "start", first);
   await kill(second);
   gate.openTo(Infinity);
   const { url, error } = await uploading;
-  await setup.stentor("cluster", "start", second);
+  await site.cluster.run("cluster", "start", second);
   assert(url, error);
   assert.equal(requests.filter((it) => it === "POST").length, 1, `the upload has started again: ${requests}`);
   assert(new Set(offsets).size >= 3, `the upload has not resumed twice: ${offsets}`);
@@ -115,12 +116,12 @@ function wave() {
 }
 
 /** From another origin: a page and a drawing are saved under their names and never run, and sound plays in a tab. */
-export async function openFiles(setup, page) {
-  const gateway = `https://${setup.node(GATEWAYS[0]).quic}`;
+export async function openFiles(site, page) {
+  const gateway = `https://${site.cluster.node(GATEWAYS[0]).quic}`;
   const address = async (name, mimeType, content) => {
-    const { url, error } = await upload(page, setup, { name, mimeType, buffer: Buffer.from(content) }, `${gateway}/files`);
+    const { url, error } = await upload(page, site, { name, mimeType, buffer: Buffer.from(content) }, `${gateway}/files`);
     assert(url, error);
-    const { files } = await setup.call("Files/Get", { conversation: "tea", ids: [url.split(".").at(-1)] });
+    const { files } = await site.call("Files/Get", { conversation: "tea", ids: [url.split(".").at(-1)] });
     return `${gateway}/${files[0].url}`;
   };
   for (const [name, type, content] of [

@@ -5,8 +5,9 @@ import { createWriteStream, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { parseArgs } from "node:util";
+import { exitOnSignals, run } from "../../web/tests/dist/cluster.js";
 import { openFiles, uploadThroughKills, withPage } from "./browser.mjs";
-import { GATEWAYS, MB, onPath, randomContent, run, Setup } from "./setup.mjs";
+import { GATEWAYS, MB, onPath, randomContent, Site } from "./site.mjs";
 
 const USAGE = `--stores folder,seaweedfs   the stores to check
 --megabytes 200             the file of the browser and of the download rate; at least 32
@@ -41,19 +42,19 @@ async function check(name, work) {
 }
 
 /** Uploads and downloads random bytes at the first gateway. */
-async function roundTrip(setup, bytes, user) {
-  const [hash, path] = [createHash("sha256"), (await setup.create(bytes, user)).headers.location];
-  const { status, text } = await setup.patch(path, 0, randomContent(bytes, hash), user);
+async function roundTrip(site, bytes, user) {
+  const [hash, path] = [createHash("sha256"), (await site.create(bytes, user)).headers.location];
+  const { status, text } = await site.patch(path, 0, randomContent(bytes, hash), user);
   assert.equal(status, 204, text);
-  assert.equal(await setup.digest(path, user), hash.digest("hex"));
-  assert.equal((await setup.request("DELETE", path, {}, null, user)).status, 204);
+  assert.equal(await site.digest(path, user), hash.digest("hex"));
+  assert.equal((await site.request("DELETE", path, {}, null, user)).status, 204);
 }
 
 /** The peak resident memory of a gateway during `work`, over what it has after a restart. */
-async function growth(setup, work) {
-  await setup.stentor("cluster", "stop", GATEWAYS[0]);
-  await setup.stentor("cluster", "start", GATEWAYS[0]);
-  const folder = `/proc/${setup.node(GATEWAYS[0]).pid}`;
+async function growth(site, work) {
+  await site.cluster.run("cluster", "stop", GATEWAYS[0]);
+  await site.cluster.run("cluster", "start", GATEWAYS[0]);
+  const folder = `/proc/${site.cluster.node(GATEWAYS[0]).pid}`;
   const memory = (name) => Number(new RegExp(`${name}:\\s*(\\d+)`).exec(readFileSync(`${folder}/status`, "utf8"))[1]) * 1024;
   const before = memory("VmRSS");
   await work();
@@ -64,11 +65,11 @@ async function growth(setup, work) {
 }
 
 /** Downloads the same bytes from a gateway and from nginx in turn. Each has one event loop, TLS 1.3 and the same cipher. */
-async function rate(setup, path, version, minRatio) {
+async function rate(site, path, version, minRatio) {
   const rates = [[], []];
   for (let round = 0; round < Number(options.rounds ?? 5); round++) {
-    for (const [at, source] of [path, `https://127.0.0.1:${setup.nginxPort}/static/content`].entries()) {
-      const told = await run("curl", [...setup.curl(source), version, "-f", "-o/dev/null", "-w%{size_download} %{time_total}"]);
+    for (const [at, source] of [path, `https://127.0.0.1:${site.nginxPort}/static/content`].entries()) {
+      const told = await run("curl", [...site.curl(source), version, "-f", "-o/dev/null", "-w%{size_download} %{time_total}"]);
       const [bytes, seconds] = told.split(" ").map(Number);
       assert.equal(bytes, BYTES);
       rates[at].push(bytes / seconds / MB);
@@ -80,64 +81,58 @@ async function rate(setup, path, version, minRatio) {
   return figures;
 }
 
-async function storeAway(setup) {
-  const path = (await setup.create(2)).headers.location;
-  const [bringBack, began] = [setup.takeStoreAway(), Date.now()];
+async function storeAway(site) {
+  const path = (await site.create(2)).headers.location;
+  const [bringBack, began] = [site.takeStoreAway(), Date.now()];
   try {
-    const refused = Promise.all([setup.create(1), setup.patch(path, 0, ["ab"]), setup.request("HEAD", path)]);
-    await setup.call("Messages/Send", { conversation: "tea", text: "messages go on" });
+    const refused = Promise.all([site.create(1), site.patch(path, 0, ["ab"]), site.request("HEAD", path)]);
+    await site.call("Messages/Send", { conversation: "tea", text: "messages go on" });
     const outcomes = (await refused).map(({ status, headers }) => `${status} ${headers["stentor-reason"]}`);
     assert.deepEqual(outcomes, ["503 UNAVAILABLE", "503 UNAVAILABLE", "423 UNAVAILABLE"]);
   } finally {
     bringBack();
   }
   const seconds = (Date.now() - began) / 1_000;
-  assert.equal((await setup.patch(path, 0, ["ab"])).status, 204);
+  assert.equal((await site.patch(path, 0, ["ab"])).status, 204);
   return `refused after ${seconds.toFixed(1)} s`;
 }
 
-async function checkStore(setup, store) {
-  await setup.start(store, options.small ? 1 : 3, USERS);
-  const [hash, file, size] = [createHash("sha256"), join(setup.pages, "content"), `${BYTES / MB} MB`];
+async function checkStore(site, store) {
+  await site.start(store, options.small ? 1 : 3, USERS);
+  const [hash, file, size] = [createHash("sha256"), join(site.pages, "content"), `${BYTES / MB} MB`];
   await pipeline(randomContent(BYTES, hash), createWriteStream(file));
   const digest = hash.digest("hex");
   let path;
-  await withPage(setup, async (page, gate) => {
+  await withPage(site, async (page, gate) => {
     await check(`${store}: ${size} by tus-js-client while both gateways are killed`, async () => {
-      const uploaded = await uploadThroughKills(setup, page, gate, file, BYTES);
+      const uploaded = await uploadThroughKills(site, page, gate, file, BYTES);
       path = uploaded.path;
-      assert.equal(await setup.digest(`https://127.0.0.1:${setup.nginxPort}/${path}`), digest);
+      assert.equal(await site.digest(`https://127.0.0.1:${site.nginxPort}/${path}`), digest);
       return `resumed at ${uploaded.resumedAt.join(" and ")} MB`;
     });
-    await check(`${store}: files in a browser tab`, () => openFiles(setup, page));
+    await check(`${store}: files in a browser tab`, () => openFiles(site, page));
   });
   if (!path) return;
   await check(`${store}: copy`, async () => {
-    const copy = await setup.call("Files/Copy", { conversation: "tea", id: path.split(".")[1], toConversation: "tea" });
-    assert.equal(await setup.digest(copy.url), digest);
+    const copy = await site.call("Files/Copy", { conversation: "tea", id: path.split(".")[1], toConversation: "tea" });
+    assert.equal(await site.digest(copy.url), digest);
   });
   for (const version of options.small ? [] : ["--http1.1", "--http2"]) {
     // The rate from SeaweedFS is reported only: it is that of a second server on the same cores.
-    await check(`${store}: download rate with ${version}`, () => rate(setup, path, version, store === "folder" ? 0.5 : 0));
+    await check(`${store}: download rate with ${version}`, () => rate(site, path, version, store === "folder" ? 0.5 : 0));
   }
   for (const bytes of [BYTES, LARGE_BYTES].filter(Boolean)) {
-    await check(`${store}: memory for ${bytes / MB} MB`, () => growth(setup, () => roundTrip(setup, bytes)));
+    await check(`${store}: memory for ${bytes / MB} MB`, () => growth(site, () => roundTrip(site, bytes)));
   }
-  const together = () => Promise.all(USERS.map((user) => roundTrip(setup, BYTES / 4, user)));
-  await check(`${store}: memory for ${USERS.length} users with ${BYTES / 4 / MB} MB each`, () => growth(setup, together));
-  await check(`${store}: the store is away`, () => storeAway(setup));
+  const together = () => Promise.all(USERS.map((user) => roundTrip(site, BYTES / 4, user)));
+  await check(`${store}: memory for ${USERS.length} users with ${BYTES / 4 / MB} MB each`, () => growth(site, together));
+  await check(`${store}: the store is away`, () => storeAway(site));
 }
 
+exitOnSignals();
 for (const store of STORES) {
   assert(["folder", "seaweedfs"].includes(store), USAGE);
   assert(store === "folder" || onPath("weed"), "SeaweedFS needs `weed` or `micromamba` on PATH");
-  const setup = new Setup();
-  const interrupted = () => setup.stop().finally(() => process.exit(1));
-  process.once("SIGINT", interrupted).once("SIGTERM", interrupted);
-  try {
-    await checkStore(setup, store);
-  } finally {
-    process.off("SIGINT", interrupted).off("SIGTERM", interrupted);
-    await setup.stop();
-  }
+  const site = new Site();
+  await checkStore(site, store).finally(() => site.cluster.down());
 }

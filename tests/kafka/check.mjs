@@ -3,20 +3,20 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { Cluster, exitOnSignals, STENTOR } from "../../web/tests/dist/cluster.js";
 
-const scratch = mkdtempSync(join(tmpdir(), "stentor-kafka-"));
-const [dir, kafkaDir] = [join(scratch, "cluster"), join(scratch, "kafka")];
+const cluster = new Cluster();
+const [dir, kafkaDir] = [cluster.dir, join(cluster.dir, "kafka")];
 
 function run(program, words, input) {
   return execFileSync(program, words, { input, encoding: "utf8", stdio: "pipe", maxBuffer: 64 << 20 }).trim();
 }
 
-const stentor = (words, input) => run(process.env.STENTOR_BIN, [...words, "--dir", dir], input);
-const kafka = (verb, ...words) => run("scripts/kafka.sh", [verb, kafkaDir, ...words]);
+const stentor = (words, input) => run(STENTOR, [...words, "--dir", dir], input);
+const kafka = (verb, ...words) => run("tests/servers/kafka.sh", [verb, kafkaDir, ...words]);
 const send = (conversation, lines) => stentor(["send", conversation, "--stdin", "--user=ann"], lines.join("\n"));
 const setSink = (...options) => stentor(["admin", "kafka", "set", "--type=message.*", ...options]);
 const status = () => JSON.parse(stentor(["admin", "kafka", "show", "--json"])).status;
@@ -62,7 +62,7 @@ async function missingTopicAndOrder(address) {
 
   // Kafka's own producer must choose the same partitions.
   kafka("create", "reference", "7");
-  const java = ["-cp", `${run("scripts/kafka.sh", ["install"])}/*`, "-Dfile.encoding=UTF-8", "org.apache.kafka.tools.ConsoleProducer"];
+  const java = ["-cp", `${run("tests/servers/kafka.sh", ["install"])}/*`, "-Dfile.encoding=UTF-8", "org.apache.kafka.tools.ConsoleProducer"];
   const options = ["--bootstrap-server", address, "--topic", "reference", "--reader-property", "parse.key=true"];
   run("java", [...java, ...options], names.map((name) => `demo/${name}\t{}\n`).join(""));
   const reference = kafka("print", "reference").split("\n").map((line) => line.split("\t"));
@@ -92,7 +92,7 @@ async function outage() {
 }
 
 async function tlsAndSasl() {
-  const [address, file] = [readFileSync(join(kafkaDir, "secure"), "utf8").trim(), join(scratch, "password")];
+  const [address, file] = [readFileSync(join(kafkaDir, "secure"), "utf8").trim(), join(dir, "password")];
   const sink = (sasl) => {
     setSink(`--brokers=${address}`, "--topic=secure", "--tls", `--sasl=${sasl}`, "--username=stentor", `--password-file=${file}`);
   };
@@ -117,15 +117,15 @@ async function tlsAndSasl() {
   assert(!stentor(["admin", "kafka", "show", "--json"]).includes("stentor-secret"));
 }
 
+exitOnSignals();
+cluster.cleanups.push(() => kafka("stop"));
 try {
   const address = kafka("start");
-  stentor(["cluster", "up", "--brokers=1", "--shards=4"]);
+  await cluster.up();
   for (const check of [missingTopicAndOrder, outage, tlsAndSasl]) {
     await check(address);
     console.log(`check Kafka: ${check.name} ... ok`);
   }
 } finally {
-  kafka("stop");
-  stentor(["cluster", "down"]);
-  rmSync(scratch, { recursive: true });
+  await cluster.down();
 }

@@ -3,12 +3,13 @@
 
 import assert from "node:assert/strict";
 import { Client } from "../../clients/web/dist/node.js";
-import { ca, dir, eventually, request, startCluster, stentor } from "./support.mjs";
+import { run, STENTOR } from "../../web/tests/dist/cluster.js";
+import { ca, dir, eventually, request, startCluster } from "./site.mjs";
 
 const provider = await import(`./${process.argv[2]}.mjs`);
 const { gateway, brokerApis } = await startCluster(provider.issuer, provider.adminClaim);
 const part = (token, place) => JSON.parse(Buffer.from(token.split(".")[place], "base64url"));
-const cli = (...args) => stentor(...args, "--server", gateway, "--ca", `${dir}/ca.pem`);
+const cli = (...args) => run(STENTOR, [...args, "--server", gateway, "--ca", `${dir}/ca.pem`]);
 
 async function call(method, token, json = {}, { server = gateway, headers } = {}) {
   const url = `https://${server}/stentor.v1.${method}`;

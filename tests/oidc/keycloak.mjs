@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { dir, eventually, freePorts, request, start } from "./support.mjs";
+import { cluster, dir, eventually, request } from "./site.mjs";
 
-const [port, plainPort] = await freePorts(2);
+const [port, plainPort] = await cluster.ports(2);
 const [origin, password] = [`https://127.0.0.1:${port}`, randomUUID()];
 export const issuer = `${origin}/realms/shop`;
 export const adminClaim = "realm_access.roles=chat-admin";
@@ -17,9 +17,8 @@ const options = [
   `--https-certificate-file=${dir}/login.pem`,
   `--https-certificate-key-file=${dir}/login.key`,
 ];
-start("keycloak", `${process.env.KEYCLOAK_HOME}/bin/kc.sh`, ["start-dev", ...options], {
-  KC_BOOTSTRAP_ADMIN_USERNAME: "admin",
-  KC_BOOTSTRAP_ADMIN_PASSWORD: password,
+cluster.start("keycloak", `${process.env.KEYCLOAK_HOME}/bin/kc.sh`, ["start-dev", ...options], {
+  env: { KC_BOOTSTRAP_ADMIN_USERNAME: "admin", KC_BOOTSTRAP_ADMIN_PASSWORD: password },
 });
 
 async function token(realm, client_id, username) {

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import https from "node:https";
 import { createRequire } from "node:module";
-import { dir, request } from "./support.mjs";
+import { dir, request } from "./site.mjs";
 
 const { Provider } = await import(createRequire(`${process.env.OIDC_TOOLS}/`).resolve("oidc-provider"));
 const client = { client_id: "app", redirect_uri: "https://app.invalid/back" };

@@ -9,7 +9,6 @@ import argparse
 import json
 import math
 import os
-import re
 import signal
 import subprocess
 import sys
@@ -21,9 +20,10 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from cluster import BROKERS, Cluster, Failure, Object
 from harness import Results, Row, conduct, cpu_s, install, log, running
 from main import amount, positive
+from measured import MeasuredCluster
+from support.cluster import BROKERS, Failure, Object
 
 VICTIM = "gateway-1"
 # The devices of a process share one UDP socket, so neither ports nor file descriptors limit them.
@@ -52,7 +52,7 @@ def options() -> argparse.Namespace:
 class Generator:
     """One process of `stentor bench hold`, and the last counts that it printed."""
 
-    def __init__(self, cluster: Cluster, devices: int, args: argparse.Namespace) -> None:
+    def __init__(self, cluster: MeasuredCluster, devices: int, args: argparse.Namespace) -> None:
         command = [str(cluster.binary), "bench", "hold", f"--devices={devices}", f"--group={args.group}", "--json"]
         command += ["--foreground"] * args.foreground
         self.process = subprocess.Popen(command, env=cluster.env, stdout=subprocess.PIPE, start_new_session=True)
@@ -102,7 +102,7 @@ class Devices:
 
 
 @contextmanager
-def connecting(cluster: Cluster, args: argparse.Namespace) -> Iterator[Devices]:
+def connecting(cluster: MeasuredCluster, args: argparse.Namespace) -> Iterator[Devices]:
     devices = Devices()
     try:
         for first in range(0, args.devices, DEVICES_PER_PROCESS):
@@ -129,7 +129,7 @@ def dropped_datagrams() -> int:
     return int(values[names.index("RcvbufErrors")])
 
 
-def make_room(cluster: Cluster, gateways: list[str], devices: int) -> None:
+def make_room(cluster: MeasuredCluster, gateways: list[str], devices: int) -> None:
     """Raises `connections` if the default is too low. A survivor can get all devices of the killed gateway."""
     needed = 2 * devices // len(gateways) + 1000
     limit = cluster.metrics(VICTIM, "stentor_gateway_connections_limit")[0]
@@ -138,11 +138,8 @@ def make_room(cluster: Cluster, gateways: list[str], devices: int) -> None:
         return
     log(f"raising `connections` from {limit:,.0f} to {needed:,}")
     for gateway in gateways:
-        path = cluster.folder / "config" / f"{gateway}.toml"
-        kept = re.sub(r"(?m)^connections = .*\n", "", path.read_text())
-        path.write_text(kept.replace("[limits]\n", f"[limits]\nconnections = {needed}\n"))
-        cluster.run("cluster", "stop", gateway)
-        cluster.run("cluster", "start", gateway)
+        cluster.configure(gateway, "limits", connections=needed)
+        cluster.restart(gateway)
 
 
 def idle(
@@ -162,7 +159,7 @@ def idle(
     ]
 
 
-def kill_gateway(args: argparse.Namespace, cluster: Cluster, devices: Devices) -> list[Row]:
+def kill_gateway(args: argparse.Namespace, cluster: MeasuredCluster, devices: Devices) -> list[Row]:
     moving, lost, dropped = devices.sum("connected")[VICTIM], devices.sum("lost").total(), dropped_datagrams()
     log(f"killing {VICTIM} with {moving:,} devices")
     os.kill(cluster.node(VICTIM)["pid"], signal.SIGKILL)

@@ -10,9 +10,10 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from cluster import BROKERS, Cluster, Failure, files
 from load import SENDS_PER_S, Load, Message
+from measured import MeasuredCluster, files
 from report import Figure, Report
+from support.cluster import BROKERS, Failure
 
 MB = 1e6
 # No other stored text has these characters, and none repeats. LZ4 therefore keeps the first marker of each block
@@ -47,7 +48,7 @@ def count_markers(folder: Path) -> int:
     return sum(counts.values())
 
 
-def plant(cluster: Cluster, size: str, count: int) -> list[Message]:
+def plant(cluster: MeasuredCluster, size: str, count: int) -> list[Message]:
     """Sends markers, each to its own conversation, so that later data buries them all over the key space."""
 
     def send(n: int) -> Message:
@@ -147,7 +148,7 @@ class EraseRun:
             if 2 * found < len(markers):
                 raise Failure(f"the search finds only {found} of {len(markers)} marked texts")
             report.record(self.found, 100 * found / len(markers))
-            cluster.restart({"erase_within": f"{self.within_s}s", "erase_bytes_per_s": self.budget})
+            cluster.restart_brokers(f"{self.within_s}s", self.budget)
             with self.sampling() as has_failed:
                 began = time.monotonic()
                 self.load.delete(markers, lambda: False)

@@ -13,8 +13,9 @@ from contextlib import contextmanager
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from cluster import Cluster, Failure
+from measured import MeasuredCluster
 from report import number
+from support.cluster import Failure
 
 BEGAN = time.monotonic()
 
@@ -83,17 +84,13 @@ def install(binary: Path, folder: Path) -> Path:
 
 
 @contextmanager
-def running(binary: Path, parent: Path, *options: object) -> Iterator[Cluster]:
+def running(binary: Path, parent: Path, *options: object) -> Iterator[MeasuredCluster]:
     """A new cluster of three brokers without search. Its processes and its folder are removed afterwards."""
-    with tempfile.TemporaryDirectory(dir=parent) as folder:
-        cluster = Cluster(binary, Path(folder) / "cluster")
+    with MeasuredCluster(binary, parent) as cluster:
         # Releases before 0.3.0 have no search.
         without_search = ["--no-search"] if "--no-search" in cluster.run("cluster", "up", "--help") else []
-        try:
-            cluster.run("cluster", "up", *without_search, "--brokers", 3, *options)
-            yield cluster
-        finally:
-            cluster.kill()
+        cluster.up(*without_search, "--brokers", 3, *options)
+        yield cluster
 
 
 def conduct(name: str, parent: Path, run: Callable[[Path, Results], None]) -> int:

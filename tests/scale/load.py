@@ -7,7 +7,8 @@ from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
-from cluster import Cluster, Failure, Object
+from measured import MeasuredCluster
+from support.cluster import Failure, Object
 
 DELETIONS_PER_S = 10
 SENDS_PER_S = 200
@@ -20,7 +21,7 @@ Message = tuple[str, int]
 
 
 class Load:
-    def __init__(self, cluster: Cluster, log: Callable[[str], None]) -> None:
+    def __init__(self, cluster: MeasuredCluster, log: Callable[[str], None]) -> None:
         self.cluster, self.log = cluster, log
         self.random = random.Random(1)
         self.conversations = 0

@@ -17,9 +17,10 @@ from pathlib import Path
 
 import erase
 import parts
-from cluster import Cluster, Failure
 from load import Load, Message
+from measured import MeasuredCluster
 from report import SIZES, Figure, Report
+from support.cluster import Failure
 
 PARTS = ("start", "away", "latency", "user", "backup", "erase")
 # Three replicas, a backup, and logs and compactions.
@@ -92,11 +93,11 @@ def measure(args: argparse.Namespace, load: Load, report: Report, markers: list[
             cluster.run("admin", "scrub", "--wait")
             report.record(SCRUB, time.monotonic() - began)
         erase.EraseRun(load, report, args.erase_within, args.erase_budget).run(markers, args.seconds)
-        cluster.restart({})
+        cluster.restart_brokers()
 
 
-def run(args: argparse.Namespace, cluster: Cluster, report: Report) -> None:
-    cluster.run("cluster", "up", "--no-search", "--brokers", 3, "--gateways", 1, "--shards", 16)
+def run(args: argparse.Namespace, cluster: MeasuredCluster, report: Report) -> None:
+    cluster.up("--no-search", "--brokers", 3, "--gateways", 1, "--shards", 16)
     load = Load(cluster, report.log)
     markers: list[Message] = []
     for size, factor in zip(SIZES, sorted({1, args.factor}), strict=False):
@@ -118,16 +119,16 @@ def main() -> int:
     for number in (signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) != signal.SIG_IGN:
             signal.signal(number, signal.default_int_handler)
-    with tempfile.TemporaryDirectory(prefix="stentor-scale-", dir=args.dir) as folder:
-        cluster = Cluster(args.binary.absolute(), Path(folder).absolute() / "cluster")
-        try:
-            run(args, cluster, report)
-        except (Failure, OSError, KeyboardInterrupt) as error:
-            report.log(f"FAILED, the run is incomplete: {str(error) or 'interrupted'}")
-        finally:
-            for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-                signal.signal(number, signal.SIG_IGN)
-            cluster.kill()
+    cluster = MeasuredCluster(args.binary, args.dir)
+    try:
+        run(args, cluster, report)
+    except (Failure, OSError, KeyboardInterrupt) as error:
+        report.log(f"FAILED, the run is incomplete: {str(error) or 'interrupted'}")
+    finally:
+        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+            signal.signal(number, signal.SIG_IGN)
+        cluster.failed = not report.passed()
+        cluster.close()
     report.save()
     print(report.table(), report.json(), sep="\n\n")
     return 0 if report.passed() else 1

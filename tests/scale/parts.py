@@ -4,9 +4,10 @@ import shutil
 import statistics
 import time
 
-from cluster import BROKERS, Cluster, Failure, Object
 from load import DELETIONS_PER_S, SENDS_PER_S, Load
+from measured import MeasuredCluster
 from report import Figure, Report
+from support.cluster import BROKERS, Failure, Object
 
 MB = 1e6
 START = Figure("start time of a broker", "s", floor=1)
@@ -21,10 +22,10 @@ BACKUP = Figure("read by a second backup, as it reports", "MB", floor=4)
 BACKUP_RCHAR = Figure("read by all brokers during a second backup", "MB", floor=16)
 
 
-def start(cluster: Cluster, report: Report) -> None:
+def start(cluster: MeasuredCluster, report: Report) -> None:
     """Restarts the brokers with the default configuration."""
     with report.measuring(START, MEMORY):
-        report.record(START, statistics.median(cluster.restart({})))
+        report.record(START, statistics.median(cluster.restart_brokers()))
         cluster.settle()
         report.record(MEMORY, max(cluster.proc(broker, "status", "VmRSS") for broker in BROKERS) * 1024 / MB)
 
@@ -56,7 +57,7 @@ def latency(load: Load, report: Report, seconds: float) -> None:
         report.record(P99, p99_ms)
 
 
-def erase_user(cluster: Cluster, user: str, expected_messages: int) -> float:
+def erase_user(cluster: MeasuredCluster, user: str, expected_messages: int) -> float:
     """The time of an erasure, without its wait for the next second after the revocation."""
     time.sleep((0.5 - time.time()) % 1)
     began, messages = time.monotonic() + 1 - time.time() % 1, 0
@@ -69,7 +70,7 @@ def erase_user(cluster: Cluster, user: str, expected_messages: int) -> float:
     return time.monotonic() - began
 
 
-def user(cluster: Cluster, report: Report) -> None:
+def user(cluster: MeasuredCluster, report: Report) -> None:
     """Erases three users with 5 messages in each of 10 conversations, and three who never existed."""
     with report.measuring(USER, UNKNOWN_USER):
         names = [f"erased-{report.size}-{n}" for n in range(3)]
@@ -84,7 +85,7 @@ def user(cluster: Cluster, report: Report) -> None:
         report.record(UNKNOWN_USER, statistics.median(erase_user(cluster, f"no-{name}", 0) for name in names))
 
 
-def create_backup(cluster: Cluster) -> Object:
+def create_backup(cluster: MeasuredCluster) -> Object:
     return cluster.json("admin", "backup", "create", cluster.folder.with_name("backup"))
 
 

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
-from cluster import Failure, Object
+from support.cluster import Failure, Object
 
 SIZES = ("small", "large")
 MAX_GROWTH = 2

@@ -12,8 +12,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-from cluster import Cluster, Failure, Object
 from harness import Results, Row, conduct, install, log, running
+from measured import MeasuredCluster
+from support.cluster import Failure, Object
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/operations/sizing.md"
@@ -52,7 +53,7 @@ def rounded(value: float) -> str:
 
 
 def measure(binary: Path, folder: Path) -> Figures:
-    def bench(cluster: Cluster, scenario: str, *options: object) -> list[Object]:
+    def bench(cluster: MeasuredCluster, scenario: str, *options: object) -> list[Object]:
         log(scenario)
         runs: list[Object] = cluster.json("bench", scenario, *options)["phases"][0]["runs"]
         if any(run["errors"] or not run["count"] for run in runs):
@@ -168,11 +169,14 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--measure", type=Path, metavar="BINARY", help="measure the unit costs with this binary")
     parser.add_argument("--dir", type=Path, default=tempfile.gettempdir(), help="where the temporary clusters go")
+    parser.add_argument("--print-only", action="store_true", help="with --measure: leave the page as it is")
     args = parser.parse_args()
 
     def run(folder: Path, results: Results) -> None:
         costs = measure(install(args.measure, folder / "bin"), folder)
         results.table("unit cost", [Row(*cost) for cost in costs.items()])
+        if args.print_only:
+            return
         text = PAGE.read_text()
         for label, value in costs.items():
             text = re.sub(rf"(?m)^\| {re.escape(label)} \|[^|]*\|", f"| {label} | {rounded(value)} |", text)
@@ -181,7 +185,8 @@ def main() -> int:
     if args.measure and conduct("sizing", args.dir, run):
         return 1
     try:
-        compute()
+        if not args.print_only:
+            compute()
     except Failure as error:
         log(f"FAILED: {error}")
         return 1

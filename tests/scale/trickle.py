@@ -7,6 +7,7 @@ figure could not be measured.
 """
 
 import argparse
+import copy
 import json
 import os
 import random
@@ -20,9 +21,10 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TypeVar
 
-from cluster import BROKERS, Cluster, Failure, Object, wait_for
 from harness import Results, Row, conduct, cpu_s, install, log, running
 from main import positive
+from measured import MeasuredCluster
+from support.cluster import BROKERS, Failure, Object, until
 
 PARTS = ("shards", "lone", "failover")
 FEW, MANY = 16, 256
@@ -69,16 +71,17 @@ class Trickle:
         named = {"old": args.old, "new": args.binary}
         self.builds = {name: install(binary, folder / name) for name, binary in named.items() if binary}
 
-    def send(self, cluster: Cluster, *options: object) -> Object:
+    def send(self, cluster: MeasuredCluster, *options: object) -> Object:
         """One run of `bench send`. The new binary makes the load for both builds."""
-        generator = Cluster(self.builds["new"], cluster.folder)
+        generator = copy.copy(cluster)
+        generator.binary = self.builds["new"]
         report = generator.json("bench", "send", "--size", 256, "--repeats", 1, *options)
         run: Object = report["phases"][0]["runs"][0]
         if run["errors"] or not run["count"]:
             raise Failure(f"{run['errors']} sends failed and {run['count']} succeeded: {run.get('first_error')}")
         return run
 
-    def spread(self, cluster: Cluster, rate: int | None) -> Object:
+    def spread(self, cluster: MeasuredCluster, rate: int | None) -> Object:
         """Sends to all conversations, at a rate or as fast as possible."""
         # Creating the conversations wakes all shards, and at the lowest rate most of them park again.
         warm_up = self.args.warm_up * (3 if rate == RATES[0] else 1)
@@ -137,7 +140,7 @@ class Trickle:
             def has_begun() -> bool:
                 return sending.done() or cluster.metrics("gateway-1", "stentor_gateway_sends_total")[0] >= FAILOVER_RATE
 
-            wait_for("the first sends", has_begun, 60)
+            until(has_begun, 60, "the first sends", 0.5)
             victim = cluster.node(statistics.mode(leaders(cluster)))["pid"]
             # The fault should fall anywhere between the brokers' periodic messages.
             time.sleep(random.uniform(0, 0.3))
@@ -175,23 +178,23 @@ def costs(load: str, run: Object) -> Figures:
     }
 
 
-def leaders(cluster: Cluster) -> list[str]:
+def leaders(cluster: MeasuredCluster) -> list[str]:
     """The leader of each shard, the meta shard included."""
     return [json.loads(line)["leader"] for line in cluster.run("admin", "shards", "--json").splitlines()]
 
 
-def wait_until_parked(cluster: Cluster) -> None:
+def wait_until_parked(cluster: MeasuredCluster) -> None:
     def is_parked(broker: str) -> bool:
         hosted, parked = cluster.metrics(broker, "stentor_broker_hosted_replicas", "stentor_broker_parked_replicas")
         # The meta shard never parks.
         return parked >= max(hosted - 1, 1)
 
-    wait_for("all shards to park", lambda: all(map(is_parked, BROKERS)), 120)
+    until(lambda: all(map(is_parked, BROKERS)), 120, "all shards to park", 0.5)
 
 
-def idle_ms_per_s(cluster: Cluster, seconds: float) -> float:
+def idle_ms_per_s(cluster: MeasuredCluster, seconds: float) -> float:
     wait_until_parked(cluster)
-    pids = [node["pid"] for node in cluster.description()["nodes"]]
+    pids = [node["pid"] for node in cluster.nodes()]
     before = cpu_s(pids)
     time.sleep(seconds)
     return (cpu_s(pids) - before) * 1e3 / seconds

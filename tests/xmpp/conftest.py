@@ -1,31 +1,29 @@
 """Fixtures: one cluster for all scenarios, and new users for each."""
 
 import itertools
-import tempfile
 
 import pytest
-from cluster import ApiError, Cluster, User, until
+from support.cluster import ApiError
+from world import User, XmppCluster
 
 numbers = itertools.count(1)
 
 
 @pytest.fixture(scope="session")
-def shared_cluster():
-    with tempfile.TemporaryDirectory(prefix="stentor-xmpp-") as folder:
-        cluster = Cluster(folder)
-        yield cluster
-        cluster.stop()
+def shared_cluster(request):
+    with XmppCluster() as cluster:
+        yield cluster.dev()
+        cluster.failed = request.session.testsfailed > 0
 
 
 @pytest.fixture
 def cluster(shared_cluster):
     logged = shared_cluster.log.stat().st_size
     yield shared_cluster
-    while shared_cluster.clients:
-        shared_cluster.clients.pop().drop()
+    shared_cluster.drop_clients()
     log = shared_cluster.log.read_bytes()[logged:].decode(errors="replace")
     print(log)
-    assert shared_cluster.process.poll() is None and "panicked" not in log
+    assert shared_cluster.children["dev"].poll() is None and "panicked" not in log
 
 
 @pytest.fixture
@@ -64,7 +62,7 @@ def policy(cluster):
     guest = cluster.token("guest", gst=True)
     for guests in (True, False):
         cluster.admin("Admin/SetAppConfig", config={"policy": {"guests": guests}})
-        until(lambda guests=guests: guests == accepts(cluster, guest))
+        cluster.everywhere(lambda _, guests=guests: guests == accepts(cluster, guest))
 
 
 def accepts(cluster, token):

@@ -7,7 +7,7 @@ import subprocess
 import sysconfig
 from pathlib import Path
 
-from cluster import until
+from world import until
 
 PASSWORD = "secret"
 CONFIG = """
@@ -90,6 +90,6 @@ class Prosody:
     def token(self, user, device):
         return PASSWORD
 
-    def stop(self):
+    def close(self):
         self.process.kill()
         self.process.wait()

@@ -4,8 +4,8 @@ import tempfile
 
 import aioxmpp
 from aioxmpp.e2etest.provision import AnyProvisioner
-from cluster import Cluster
 from prosody import Prosody
+from world import XmppCluster
 
 # The tests join rooms under these nicknames, and Stentor assigns the user id as the nickname.
 USERS = ("firstwitch", "secondwitch", "thirdwitch", "fourthwitch", "fifthwitch")
@@ -25,12 +25,14 @@ class Provisioner(AnyProvisioner):
 
     async def setup(self):
         self.folder, self.users = tempfile.TemporaryDirectory(prefix="stentor-xmpp-"), iter(USERS)
-        self.server = Prosody(self.folder.name, self.prosody, USERS) if self.prosody else Cluster(self.folder.name)
+        self.server = Prosody(self.folder.name, self.prosody, USERS) if self.prosody else XmppCluster()
+        if not self.prosody:
+            self.server.dev()
 
     async def teardown(self):
         await super().teardown()
         if self.server:
-            self.server.stop()
+            self.server.close()
             self.folder.cleanup()
             self.server = None
 

@@ -1,7 +1,7 @@
 """Each supported feature is advertised where clients look for it."""
 
 import pytest
-from cluster import advertised
+from world import advertised
 
 MUC = "http://jabber.org/protocol/muc"
 CONTENT = [

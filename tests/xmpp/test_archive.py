@@ -3,9 +3,9 @@
 import datetime
 
 import pytest
-from cluster import until
 from test_messages import join, said, send, stanza_id
 from wire import condition
+from world import until
 
 MAM = "urn:xmpp:mam:2"
 

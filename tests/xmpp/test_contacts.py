@@ -7,8 +7,9 @@ import struct
 import zlib
 
 import pytest
-from cluster import ApiError, until
+from support.cluster import ApiError
 from wire import condition
+from world import until
 
 ROSTER = "<query xmlns='jabber:iq:roster'/>"
 BLOCKLIST = "<blocklist xmlns='urn:xmpp:blocking'/>"

@@ -6,8 +6,8 @@ import json
 import uuid
 
 import pytest
-from cluster import until
 from wire import condition
+from world import until
 
 CARBONS = "<enable xmlns='urn:xmpp:carbons:2'/>"
 RETRACT = "urn:xmpp:message-retract:1"

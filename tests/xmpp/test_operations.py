@@ -1,43 +1,43 @@
 """Sessions and device passwords on real processes: splits, failovers, outages, restores and public certificates."""
 
 import contextlib
-import json
 import os
 import signal
 import subprocess
 
 import pytest
-from cluster import Processes, User, until
 from conftest import accepts
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from test_archive import Page, walk
 from test_messages import bodies, join, send, texts
 from test_passwords import create, is_refused
 from wire import SM
+from world import User, XmppCluster, until
 
 
 @pytest.fixture
-def start(tmp_path_factory):
+def start(request):
     """Starts a cluster that lasts until the test ends."""
-    with contextlib.ExitStack() as stack:
+    clusters, failed_before = [], request.session.testsfailed
 
-        def start(brokers=1, shards=1):
-            cluster = Processes(tmp_path_factory.mktemp("cluster"))
-            stack.callback(cluster.command, "cluster", "down")
-            stack.callback(lambda: [client.drop() for client in cluster.clients])
-            cluster.run("up", "--xmpp", f"--brokers={brokers}", f"--shards={shards}", "--no-search")
-            return cluster
+    def start(**size):
+        clusters.append(XmppCluster())
+        return clusters[-1].up(**size)
 
-        yield start
+    yield start
+    for cluster in clusters:
+        cluster.drop_clients()
+        cluster.failed = request.session.testsfailed > failed_before
+        cluster.close()
 
 
 def explain(cluster, conversation):
-    return json.loads(cluster.command("admin", "explain", conversation, "--json"))
+    return cluster.json("admin", "explain", conversation)
 
 
 @contextlib.contextmanager
 def frozen_broker(cluster):
-    pid = next(node["pid"] for node in cluster.file["nodes"] if node["role"] == "broker")
+    pid = cluster.node("broker-1")["pid"]
     os.kill(pid, signal.SIGSTOP)
     try:
         yield
@@ -60,11 +60,11 @@ def test_sessions_and_passwords_outlast_a_split_and_a_killed_leader(start):
                 send(writer, reader.jid, sent[-1])
 
     burst()
-    cluster.command("admin", "split", "1")
+    cluster.run("admin", "split", "1")
     assert len({explain(cluster, chat)["shard"] for chat in chats}) == 2
     leader = explain(cluster, chats[0])["leader"]
     burst()
-    cluster.run("kill", leader)
+    cluster.run("cluster", "kill", leader)
     burst()
     for client in clients:
         assert [client.expect("message/body", timeout=60).findtext("body") for _ in sent] == sent
@@ -98,13 +98,13 @@ def test_a_restore_keeps_passwords_missed_messages_and_archive_ids(start, tmp_pa
     for text in missed:
         ann.say(chat, text)
         ann.say(group, text)
-    old.command("admin", "backup", "create", tmp_path)
+    old.run("admin", "backup", "create", tmp_path)
     ann.say(chat, "lost")
     ann.say(group, "lost")
     before = {archive: Page(client, to=archive) for archive in (None, room)}
 
     new = start(shards=2)
-    new.command("admin", "restore", tmp_path)
+    new.run("admin", "restore", tmp_path)
     ann, bob = User(new, "ann"), User(new, "bob")
     assert min(ann.say(chat, "new"), ann.say(group, "new")) > 1_000_000, "seqs jump at a restore"
     client = bob.connect(password=password)
@@ -142,8 +142,7 @@ def test_both_ports_show_the_public_certificate(start, tmp_path):
     request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=public"
     name = f"subjectAltName=DNS:{cluster.domain}"
     subprocess.run([*request.split(), "-addext", name, "-keyout", key, "-out", cert], check=True)
-    cluster.run("kill", "gateway-1")
-    cluster.run("start", "gateway-1", public_tls__cert=cert, public_tls__key=key)
+    cluster.restart_gateway(public_tls__cert=cert, public_tls__key=key)
     cluster.ca = cert
     for transport in ("starttls", "tls"):
         client = User(cluster, "ann").connect(transport, transport)

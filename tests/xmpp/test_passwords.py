@@ -4,8 +4,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from cluster import ApiError, until
+from support.cluster import ApiError
 from wire import Closed, show
+from world import until
 
 
 def create(user, device="gajim", token=None):

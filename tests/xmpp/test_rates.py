@@ -2,9 +2,10 @@
 
 import time
 
-from cluster import ApiError, until
+from support.cluster import ApiError
 from test_rooms import GONE, OWN, enter, join, knock, of, shown
 from wire import TIMEOUT_S, condition
+from world import until
 
 RETRIES_S = 8
 

@@ -1,8 +1,8 @@
 """What users of other servers and clients have reported about reconnecting and signing in."""
 
 import pytest
-from cluster import until
 from wire import SM, condition
+from world import until
 
 
 def join(client, room, user, history=""):

@@ -3,8 +3,9 @@
 import base64
 import json
 
-from cluster import ApiError, User, until
+from support.cluster import ApiError
 from wire import condition, matches, show
+from world import User, until
 
 MUC = "http://jabber.org/protocol/muc"
 DISCO = "http://jabber.org/protocol/disco"

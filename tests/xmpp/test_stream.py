@@ -10,10 +10,10 @@ import time
 import urllib.request
 
 import pytest
-from cluster import Processes, User, address, until
 from websockets.exceptions import InvalidStatus
 from websockets.sync.client import connect as connect_websocket
 from wire import SM, STREAMS, TRANSPORTS, condition
+from world import User, XmppCluster, address, until
 
 SASL = "urn:ietf:params:xml:ns:xmpp-sasl"
 MUC_ADMIN = "http://jabber.org/protocol/muc#admin"
@@ -22,22 +22,16 @@ PING = "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>"
 
 
 @pytest.fixture(scope="module")
-def strict_cluster(tmp_path_factory):
-    cluster = Processes(tmp_path_factory.mktemp("strict"))
-    try:
-        cluster.run("up", "--xmpp", "--brokers=1", "--shards=1", "--no-search")
-        cluster.run("kill", "gateway-1")
-        cluster.run(
-            "start",
-            "gateway-1",
+def strict_cluster(request):
+    with XmppCluster() as cluster:
+        cluster.up().restart_gateway(
             xmpp__resume_timeout_ms="200",
             xmpp__failed_logins_per_minute="4",
             limits__connections_per_address="6",
             trusted_proxies='["127.0.0.1"]',
         )
         yield cluster
-    finally:
-        cluster.run("down")
+        cluster.failed = request.session.testsfailed > 0
 
 
 @pytest.fixture

@@ -2,13 +2,12 @@
 
 import base64
 import os
-import subprocess
 from urllib.parse import urlsplit
 from xml.sax.saxutils import escape, quoteattr
 
 import pytest
-from cluster import until
 from wire import condition
+from world import until
 
 UPLOAD = "urn:xmpp:http:upload:0"
 PNG = base64.b64decode(
@@ -196,6 +195,5 @@ def test_a_backup_with_staged_uploads_and_passwords_restores(cluster, ann, bob, 
     upload(cluster, client)
     share(client, bob.jid, upload(cluster, client))
     until(lambda: files(bob, conversation))
-    folder = cluster.dir / "cluster"
-    for words in (["create", tmp_path, "--files", folder / "files", "--dir", folder], ["drill", tmp_path]):
-        subprocess.run([os.environ["STENTOR_BIN"], "admin", "backup", *words], check=True)
+    cluster.run("admin", "backup", "create", tmp_path, "--files", cluster.folder / "files")
+    cluster.run("admin", "backup", "drill", tmp_path)

@@ -3,11 +3,11 @@
 
 import { randomBytes, randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { expect, test } from "@playwright/test";
+import { expect } from "@playwright/test";
 import { Bot, webhookCallback } from "grammy";
 import { Webhook } from "standardwebhooks";
 import { BotWorld, type Caller, until } from "./support/bot-world.js";
-import { FIGURES, numbered } from "./support/chat.js";
+import { FIGURES, numbered, test } from "./support/chat.js";
 import { Cluster } from "./support/cluster.js";
 
 const SECRET = `whsec_${randomBytes(24).toString("base64")}`;

@@ -39,7 +39,8 @@ async function bySdk(client: JSHandle, call: string, request: JsonObject): Promi
 let cluster: Cluster;
 
 test.beforeAll(async () => {
-  cluster = await Cluster.up();
+  // With three brokers, the gateway routes the calls to several leaders.
+  cluster = await Cluster.up({ brokers: 3 });
 });
 
 test.afterAll(() => cluster.down());

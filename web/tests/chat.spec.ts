@@ -5,6 +5,8 @@ import { Client, EntityKind } from "../../clients/web/src/node.js";
 import { group, numbered, test } from "./support/chat.js";
 import { expectAccessible, PHONE } from "./support/pages.js";
 
+test.use({ size: { gateways: 2 } });
+
 test("two users talk, with presence, typing, unread counts and marks", async ({ cluster, visit }) => {
   const ada = await visit("ada", { more: "with=ben" });
   await ada.say("hello");

@@ -1,6 +1,7 @@
 // The console's page for bots, checked by what the tokens that it shows can do.
 
-import { expect, test } from "@playwright/test";
+import { expect } from "@playwright/test";
+import { test } from "./support/chat.js";
 import { Cluster } from "./support/cluster.js";
 import { expectAccessible, PHONE, screenshot, WIDE, watch } from "./support/pages.js";
 

@@ -1,6 +1,7 @@
 // The console of an app's admin in a cluster that isolates its apps.
 
-import { expect, test } from "@playwright/test";
+import { expect } from "@playwright/test";
+import { test } from "./support/chat.js";
 import { Cluster } from "./support/cluster.js";
 
 test("an app's admin sees the app and nothing of the cluster", async ({ page }) => {

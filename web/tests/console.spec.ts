@@ -4,8 +4,8 @@ import { spawn } from "node:child_process";
 import { generateKeyPairSync } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, type Locator, type Page, test } from "@playwright/test";
-import { figure } from "./support/chat.js";
+import { expect, type Locator, type Page } from "@playwright/test";
+import { figure, test } from "./support/chat.js";
 import { Cluster, STENTOR } from "./support/cluster.js";
 import { expectAccessible, PHONE, screenshot, WIDE, watch } from "./support/pages.js";
 

@@ -48,6 +48,8 @@ async function another(tab: Tab): Promise<Tab> {
   return next;
 }
 
+test.use({ size: { gateways: 2 } });
+
 test.beforeEach(async ({ cluster }) => {
   // A gateway tells a device of the others when it connects.
   const known = async (): Promise<unknown[]> => (await (await fetch(`${cluster.url()}/gateways`)).json()).gateways;

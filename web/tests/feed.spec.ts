@@ -1,8 +1,9 @@
 // A consumer group: made in the console, and read by the SDK in Node.
 
 import { readFileSync } from "node:fs";
-import { expect, test } from "@playwright/test";
+import { expect } from "@playwright/test";
 import { consumeFeed } from "../../clients/web/src/node.js";
+import { test } from "./support/chat.js";
 import { Cluster } from "./support/cluster.js";
 import { expectAccessible, screenshot } from "./support/pages.js";
 

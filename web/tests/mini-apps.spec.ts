@@ -18,6 +18,8 @@ const PAGE = `<!doctype html><html lang="en"><meta charset="utf-8"><title>App</t
 </script>`;
 
 let world: BotWorld;
+test.use({ size: { gateways: 2 } });
+
 test.beforeEach(({ cluster }) => {
   world = new BotWorld(cluster);
 });

@@ -65,6 +65,8 @@ async function expectUpgrade({ page, box }: Tab): Promise<void> {
   await expect.poll(script).toContain("Stentor");
 }
 
+test.use({ size: { gateways: 2 } });
+
 test("the chat opens offline, and 100 sends survive two killed browsers", async ({ cluster }) => {
   await Promise.all(["trail", "camp"].map((id) => group(cluster, id, "ida", "jon")));
   await cluster.send("jon", "camp", ["never opened"]);

@@ -49,6 +49,8 @@ function looks(image: Locator): Promise<unknown[]> {
 const options = (tab: Tab): Locator => tab.page.getByRole("listbox").getByRole("option");
 const picker = (tab: Tab): Locator => tab.page.getByRole("dialog").getByRole("combobox");
 
+test.use({ size: { gateways: 2 } });
+
 test("people are found by name, and nobody is written to by mistake", async ({ cluster, visit }) => {
   await named(cluster, { p1: "Céline Pariel", p2: "王小明", [SAM]: "Sam Leeds", [TWIN]: "Sam  leeds" });
   const pia = await visit("pia");

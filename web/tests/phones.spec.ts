@@ -21,7 +21,7 @@ const running: ChildProcess[] = [];
 
 test.beforeAll(async () => {
   test.setTimeout(900_000);
-  classPath = (await promisify(execFile)(join(ROOT, "scripts/phones.sh"), ["kotlin"])).stdout.trim();
+  classPath = (await promisify(execFile)(join(ROOT, "tests/phones.sh"), ["kotlin"])).stdout.trim();
   cluster = await Cluster.up();
   mkdirSync(join(cluster.dir, "kotlin"));
 });

@@ -1,9 +1,9 @@
 // Push notifications from a real cluster: to local services for Web Push, APNs and FCM, and into Chromium's service worker.
 
 import { randomBytes } from "node:crypto";
-import { expect, type Page, test } from "@playwright/test";
+import { expect, type Page } from "@playwright/test";
 import { kept, signOut } from "./support/account.js";
-import { group, Tab } from "./support/chat.js";
+import { group, Tab, test } from "./support/chat.js";
 import { expectAccessible, screenshot } from "./support/pages.js";
 import { apnsError, type Team } from "./support/push/apns.js";
 import { PushBrowser } from "./support/push/browser.js";

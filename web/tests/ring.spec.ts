@@ -1,8 +1,8 @@
 // Calls by push and webhook: what Web Push, APNs and FCM get, and the ring in Chromium's service worker.
 
 import { randomBytes } from "node:crypto";
-import { expect, test } from "@playwright/test";
-import { group, Tab } from "./support/chat.js";
+import { expect } from "@playwright/test";
+import { group, Tab, test } from "./support/chat.js";
 import { apnsError } from "./support/push/apns.js";
 import { PushBrowser } from "./support/push/browser.js";
 import type { Attempt, Service } from "./support/push/service.js";

@@ -80,6 +80,8 @@ async function leaderOf(cluster: Cluster, conversation: string): Promise<string>
   return JSON.parse(await cluster.run("admin", "explain", conversation, "--json")).leader;
 }
 
+test.use({ size: { brokers: 3, gateways: 2 } });
+
 test("four tabs talk peer to peer, a fifth is refused, and a banned one loses its media", { tag: "@soak" }, async ({
   cluster,
   caller,

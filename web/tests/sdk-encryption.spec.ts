@@ -19,6 +19,8 @@ function create(client: sdk.Client, conversation: string, participants: string[]
   return client.create({ kind: sdk.ConversationKind.GROUP, conversation, participants, encrypted });
 }
 
+test.use({ size: { gateways: 2 } });
+
 // It comes first, while the app has no policy.
 test("sends that meet the switch to encryption arrive once and in order", async ({ cluster, device }) => {
   // It follows no conversation, so only the refusals of its sends tell it of the switch.

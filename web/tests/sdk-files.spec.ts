@@ -20,6 +20,8 @@ async function expectStored(client: Client, conversation: string, id: string): P
   expect(bytes.equals(Buffer.from(await (await downloadFile(client, conversation, id)).arrayBuffer()))).toBe(true);
 }
 
+test.use({ size: { gateways: 2 } });
+
 test("an upload survives a revoked token and the death of the only gateway that it was given", async ({ cluster }) => {
   await group(cluster, "archive", "porter");
   const [old, fresh] = [

@@ -12,6 +12,8 @@ async function statusOf(cluster: Cluster, token: string): Promise<number> {
   return (await fetch(url, { method: "POST", headers, body: "{}" })).status;
 }
 
+test.use({ size: { gateways: 2 } });
+
 test("a printed link works in one browser only, and not after signing out", async ({ cluster, newBrowser }) => {
   const link = await cluster.run("token", "--user=lin", "--link");
   const [own, other] = [await newBrowser(), await (await newBrowser({ locale: "zh-CN", viewport: PHONE })).newPage()];

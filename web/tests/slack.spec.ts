@@ -52,6 +52,8 @@ async function call(
   expect(response.status, await response.text()).toBe(200);
 }
 
+test.use({ size: { gateways: 2 } });
+
 test("Slack's client posts text, blocks and attachments that the chat shows", async ({ cluster, visit }) => {
   const { url } = await setUp(cluster, "ci");
   const [hook, ann] = [new IncomingWebhook(url, { username: "ignored" }), await visit("ann")];
@@ -154,7 +156,7 @@ test("an address posts only to its conversation, and only while its bot may", as
 
 /** Runs Alertmanager with the manual's configuration, on loopback and without clustering. */
 function alertmanager(cluster: Cluster, { token, path, chatId }: Address) {
-  const program = execFileSync(join(ROOT, "scripts/alertmanager.sh"), { encoding: "utf8" }).trim();
+  const program = execFileSync(join(ROOT, "tests/servers/alertmanager.sh"), { encoding: "utf8" }).trim();
   const gateway = cluster.url().replace("http:", "https:");
   const config = documented("Alertmanager", "yaml", "features/slack")
     .replaceAll("https://GATEWAY", gateway)

@@ -11,6 +11,8 @@ import { scopes, type Telegram, telegram } from "./support/telegram/bots.js";
 const PIXEL = Buffer.from("R0lGODlhAQABAIAAAAAAAP///yH5BAEAAAAALAAAAAABAAEAAAIBRAA7", "base64");
 
 let world: BotWorld;
+test.use({ size: { gateways: 2 } });
+
 test.beforeEach(({ cluster }) => {
   world = new BotWorld(cluster);
 });

@@ -21,6 +21,8 @@ const APP = `<!doctype html><html lang="en"><meta charset="utf-8"><title>Colours
 
 let world: BotWorld;
 const running: Pick<Running, "stop">[] = [];
+test.use({ size: { gateways: 2 } });
+
 test.beforeEach(({ cluster }) => {
   world = new BotWorld(cluster);
 });

@@ -2,7 +2,8 @@
 
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "@playwright/test";
+import { expect } from "@playwright/test";
+import { test } from "./support/chat.js";
 import { Cluster } from "./support/cluster.js";
 import { expectAccessible, screenshot, WIDE } from "./support/pages.js";
 import { Receiver, verifies } from "./support/receiver.js";

@@ -3,8 +3,8 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "@playwright/test";
-import { test as base, group, stored, type Tab } from "./support/chat.js";
-import { Cluster } from "./support/cluster.js";
+import { group, stored, type Tab, test } from "./support/chat.js";
+import type { Cluster } from "./support/cluster.js";
 import { Balancer } from "./support/xmpp/balancer.js";
 import { acknowledged, type Chat, CLIENTS, joins, type Running, type XmppClient } from "./support/xmpp/clients.js";
 
@@ -14,16 +14,7 @@ const CHATS = ["group", "direct"] as const;
 const MISSED = 25;
 const OFTEN = { intervals: [50] };
 
-const test = base.extend({
-  cluster: async ({ running }, use, { file }) => {
-    if (!running.cluster || running.file !== file) {
-      await running.cluster?.down();
-      [running.file, running.cluster] = [file, new Cluster()];
-      await running.cluster.run("cluster", "up", "--xmpp", "--brokers=1", "--gateways=3", "--shards=2");
-    }
-    await use(running.cluster);
-  },
-});
+test.use({ size: { gateways: 3, shards: 2, flags: ["--xmpp"] } });
 
 /** The client's gateways. The people in the chat use gateway-1. */
 const gateway = (round: number): string => `gateway-${2 + (round % 2)}`;

@@ -31,8 +31,7 @@ function signIn(page: Page, url: string, jid: string, password: string): Promise
 let cluster: Cluster;
 
 test.beforeAll(async () => {
-  cluster = new Cluster();
-  await cluster.run("cluster", "up", "--brokers=1", "--gateways=1", "--shards=2", "--xmpp");
+  cluster = await Cluster.up({ shards: 2, flags: ["--xmpp"] });
 });
 
 test.afterAll(() => cluster.down());

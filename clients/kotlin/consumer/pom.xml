@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- An application with nothing but the installed SDK. `scripts/phones.sh kotlin` adds the manual's example. -->
+<!-- An application with nothing but the installed SDK. `tests/phones.sh kotlin` adds the manual's example. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>example</groupId>

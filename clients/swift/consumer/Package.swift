@@ -1,5 +1,5 @@
 // swift-tools-version:6.0
-// An application with nothing but the unpacked SDK. `scripts/phones.sh swift` adds the manual's example.
+// An application with nothing but the unpacked SDK. `tests/phones.sh swift` adds the manual's example.
 
 import PackageDescription
 

@@ -8,11 +8,13 @@ import {
   type Locator,
   type Page,
 } from "@playwright/test";
-import { Cluster } from "./cluster.js";
+import { Cluster, keepLogs, type Size } from "./cluster.js";
 import { WIDE, watch } from "./pages.js";
 
 /** `STENTOR_FIGURES=1`: the sizes and times of docs/performance.md, with their limits asserted. */
 export const FIGURES: boolean = !!process.env.STENTOR_FIGURES;
+
+export const REPLICATED: Size = { brokers: 3, gateways: 2 };
 
 export function figure(name: string, value: number, limit: number): void {
   console.log(`figure: ${name}: ${Math.round(value)} ms`);
@@ -79,6 +81,10 @@ export interface Visit extends BrowserContextOptions {
 }
 
 interface Fixtures {
+  /** An option for the cluster: `test.use({ size: { gateways: 2 } })`. The default is one broker and one gateway. */
+  size: Size;
+  /** A failed test gets the logs of its clusters into its folder of results. */
+  nodeLogs: undefined;
   /** Each file has its own, so that the ids of two files never collide. */
   cluster: Cluster;
   /** A browser of its own. Uncaught errors and violations of the content security policy fail the test. */
@@ -87,6 +93,15 @@ interface Fixtures {
 }
 
 export const test = base.extend<Fixtures, { running: { file?: string; cluster?: Cluster } }>({
+  size: [{}, { option: true }],
+  nodeLogs: [
+    async ({ browserName: _ }, use, info) => {
+      const began = Date.now();
+      await use(undefined);
+      if (info.status !== info.expectedStatus) keepLogs(info.outputPath("nodes"), began);
+    },
+    { auto: true },
+  ],
   running: [
     async ({ browserName: _ }, use) => {
       const running: { cluster?: Cluster } = {};
@@ -95,10 +110,11 @@ export const test = base.extend<Fixtures, { running: { file?: string; cluster?: 
     },
     { scope: "worker", timeout: 120_000 },
   ],
-  cluster: async ({ running }, use, { file }) => {
+  cluster: async ({ running, size }, use, { file }) => {
     if (!running.cluster || running.file !== file) {
       await running.cluster?.down();
-      [running.file, running.cluster] = [file, await Cluster.up({ gateways: 2 })];
+      // The documented figures are those of a replicated cluster.
+      [running.file, running.cluster] = [file, await Cluster.up({ ...(FIGURES && REPLICATED), ...size })];
     }
     await use(running.cluster);
   },

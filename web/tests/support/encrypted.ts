@@ -1,6 +1,6 @@
 // Devices with end-to-end encryption, in Node and in pages that have only the served SDK.
 
-import { type BrowserContext, expect, type Page } from "@playwright/test";
+import type { BrowserContext, Page } from "@playwright/test";
 import * as sdk from "../../../clients/web/src/node.js";
 import { test as base } from "./chat.js";
 import type { Cluster } from "./cluster.js";
@@ -10,17 +10,18 @@ declare global {
 }
 
 /** Sets the app's policy, and waits until a gateway announces it. `url` is where this process reaches that gateway. */
-export async function setPolicy(cluster: Cluster, mode: "allow" | "require", url = cluster.url()): Promise<void> {
+export async function setPolicy(cluster: Cluster, mode: "allow" | "require", url?: string): Promise<void> {
   await cluster.run("admin", "config", "set", `encryption.mode=${mode}`);
   const token = await cluster.token("policy");
-  const announced = async (): Promise<unknown> => {
-    const client = new sdk.Client({ url, token });
+  const announced = async (gateway: string): Promise<unknown> => {
+    const client = new sdk.Client({ url: url ?? cluster.url(gateway), token });
     await client.ready;
     const { status } = client;
     await client.close();
     return status.state === "online" && status.encryption;
   };
-  await expect.poll(announced).toBe(mode === "allow" ? sdk.EncryptionMode.ALLOW : sdk.EncryptionMode.REQUIRE);
+  const wanted = mode === "allow" ? sdk.EncryptionMode.ALLOW : sdk.EncryptionMode.REQUIRE;
+  await cluster.everywhere(async (gateway) => (await announced(gateway)) === wanted);
 }
 
 /** The last 100 messages, with the cause in place of one that cannot be decrypted. */

@@ -5,7 +5,7 @@ import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { type Browser, type BrowserContext, type BrowserType, expect, type Page } from "@playwright/test";
 import { Client } from "../../../clients/web/src/node.js";
-import { test as base } from "./chat.js";
+import { test as base, FIGURES, REPLICATED } from "./chat.js";
 import { LAUNCH } from "./chromium.js";
 import { Cluster } from "./cluster.js";
 import { ROOT } from "./docs.js";
@@ -23,7 +23,7 @@ const [TURN_PORT, LIVEKIT_PORT] = [3478, 7880];
 
 /** The folder of coturn's programs. */
 export function coturn(): string {
-  return execFileSync(join(ROOT, "scripts/coturn.sh"), { encoding: "utf8" }).trim();
+  return execFileSync(join(ROOT, "tests/servers/coturn.sh"), { encoding: "utf8" }).trim();
 }
 
 /** The command that runs coturn as the chart and Compose do. */
@@ -191,12 +191,14 @@ export const test = base.extend<Fixtures, WorkerFixtures>({
     },
     { scope: "worker", timeout: 120_000 },
   ],
-  cluster: async ({ current, network, servers }, use, { file }) => {
+  cluster: async ({ current, network, servers, size }, use, { file }) => {
     const [key, env] = [`${file} ${servers}`, await startServers(network, servers)];
     if (!current.cluster || current.key !== key) {
       await current.cluster?.down();
       current.cluster = undefined;
-      [current.key, current.cluster] = [key, await Cluster.up({ gateways: 2, env, enter: network.enter })];
+      const cluster = new Cluster(network.enter);
+      Object.assign(cluster.env, env);
+      [current.key, current.cluster] = [key, await cluster.up({ ...(FIGURES && REPLICATED), ...size })];
     }
     await use(current.cluster);
   },

@@ -1,47 +1,30 @@
 // A production set-up on loopback: nodes without `development`, an identity provider, and nginx with TLS under a path prefix.
 
-import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { request } from "node:https";
-import { type AddressInfo, createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { promisify } from "node:util";
 import { expect } from "@playwright/test";
-import { STENTOR } from "./cluster.js";
+import { Cluster, run } from "./cluster.js";
 import { Provider, RESOURCE } from "./provider.js";
 
 const ROOT = join(import.meta.dirname, "../../..");
 
-async function run(program: string, ...words: string[]): Promise<string> {
-  return (await promisify(execFile)(program, words)).stdout.trim();
-}
-
-async function freeAddresses(count: number): Promise<string[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
-  await Promise.all(servers.map((server) => once(server, "listening")));
-  const addresses = servers.map((server) => `127.0.0.1:${(server.address() as AddressInfo).port}`);
-  await Promise.all(servers.map((server) => once(server.close(), "close")));
-  return addresses;
-}
-
 export class Site {
-  readonly dir: string = mkdtempSync(join(tmpdir(), "stentor-site-"));
-  readonly #children: ChildProcess[] = [];
+  readonly #cluster = new Cluster();
+  readonly dir: string = this.#cluster.dir;
   /** The gateway as browsers reach it. */
   base = "";
   provider!: Provider;
 
   async up(): Promise<void> {
-    for (const [name, role] of Object.entries({ broker: "broker", gateway: "gateway", public: "gateway" }))
-      await run(STENTOR, "config", "certificates", this.dir, `--name=${name}`, `--role=${role}`, "--host=127.0.0.1");
-    const [proxy = "", gateway = "", ...others] = await freeAddresses(6);
+    await this.#cluster.certify({ broker: "broker", gateway: "gateway", public: "gateway" });
+    const [proxy = "", gateway = "", ...others] = (await this.#cluster.ports(4)).map((port) => `127.0.0.1:${port}`);
     this.base = `https://${proxy}/team/`;
     const tls = { cert: readFileSync(join(this.dir, "public.pem")), key: readFileSync(join(this.dir, "public.key")) };
-    this.provider = await Provider.start(await run(join(ROOT, "tests/oidc.sh"), "tools"), tls, this.base);
-    this.#startNodes(gateway, others);
+    this.provider = await Provider.start(await run(join(ROOT, "tests/oidc.sh"), ["tools"]), tls, this.base);
+    await this.#startNodes(gateway, others);
     await this.#startNginx(proxy, gateway);
     // Once the cluster serves, it refuses a code that it does not know.
     const code = Buffer.from(`${"x".repeat(16)}team/nobody`).toString("base64url");
@@ -49,12 +32,7 @@ export class Site {
     await expect.poll(ask, { timeout: 90_000 }).toBe("UNKNOWN_CODE");
   }
 
-  #start(name: string, program: string, words: string[]): void {
-    const log = openSync(join(this.dir, `${name}.log`), "a");
-    this.#children.push(spawn(program, words, { stdio: ["ignore", log, log] }));
-  }
-
-  #startNodes(gateway: string, [peer, api, ...probes]: string[]): void {
+  async #startNodes(gateway: string, [peer, api]: string[]): Promise<void> {
     const { issuer } = this.provider;
     const broker = `broker = 1, name = "broker", peer_addr = "${peer}"`;
     mkdirSync(join(this.dir, "files"));
@@ -82,12 +60,7 @@ export class Site {
         scopes = ["openid", "profile", "chat"]
         parameters = ["resource=${RESOURCE}"]`,
     };
-    for (const [role, own] of Object.entries(settings)) {
-      const tls = `tls = { ca = "ca.pem", cert = "${role}.pem", key = "${role}.key" }`;
-      const file = join(this.dir, `${role}.toml`);
-      writeFileSync(file, `name = "${role}"\nhttp_listen = "${probes.pop()}"\n${tls}\n${own}\n`);
-      this.#start(role, STENTOR, [role, "--config", file]);
-    }
+    for (const [role, own] of Object.entries(settings)) await this.#cluster.startNode(role, role, own);
   }
 
   /** With the manual's configuration, and its two lines for a prefix. */
@@ -105,8 +78,8 @@ export class Site {
     const temporary = kinds.map((kind) => `${kind}_temp_path ${this.dir}/${kind};`).join("");
     const process = `daemon off; master_process off; pid ${this.dir}/nginx.pid; error_log stderr; events {}`;
     writeFileSync(join(this.dir, "nginx.conf"), `${process} http { access_log off; ${temporary} ${recipe} }`);
-    const nginx = join(await run(join(ROOT, "scripts/nginx.sh")), "usr/sbin/nginx");
-    this.#start("nginx", nginx, ["-e", "stderr", "-c", join(this.dir, "nginx.conf")]);
+    const nginx = join(await run(join(ROOT, "tests/servers/nginx.sh"), []), "usr/sbin/nginx");
+    this.#cluster.start("nginx", nginx, ["-e", "stderr", "-c", join(this.dir, "nginx.conf")]);
   }
 
   /** A request from outside any browser; a POST if it has a body. */
@@ -133,9 +106,7 @@ export class Site {
   }
 
   async down(): Promise<void> {
-    const running = this.#children.filter((child) => child.exitCode === null);
-    await Promise.all(running.map((child) => child.kill("SIGKILL") && once(child, "exit")));
+    await this.#cluster.down();
     this.provider?.server.close().closeAllConnections();
-    rmSync(this.dir, { recursive: true, force: true });
   }
 }

@@ -21,7 +21,7 @@ export interface Running {
 }
 
 async function onPython({ gateway, token, app }: Settings): Promise<Running> {
-  const python = execFileSync(join(ROOT, "scripts/python-telegram-bot.sh"), { encoding: "utf8" }).trim();
+  const python = execFileSync(join(ROOT, "scripts/python.sh"), { encoding: "utf8" }).trim();
   const env = { ...process.env, STENTOR_URL: gateway, BOT_TOKEN: token, APP_URL: app, no_proxy: "*" };
   const program = spawn(python, [join(import.meta.dirname, "bot.py")], { env });
   const [lines, ended, texts] = [createInterface(program.stdout), once(program, "close"), [] as string[]];

@@ -1,24 +1,14 @@
-"""A `stentor dev --xmpp` process, its users and their tokens, and native calls by HTTP JSON."""
+"""A cluster with XMPP, its users and their tokens, and native calls by HTTP JSON."""
 
 import base64
-import http.client
 import json
-import os
-import ssl
-import subprocess
 import time
+from contextlib import closing
 from pathlib import Path
 
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
+from support import cluster as harness
 from wire import TIMEOUT_S, Client, show
-
-
-class ApiError(AssertionError):
-    """A refused native call. `code` is Connect's, and `reason` is Stentor's, such as NOT_A_PARTICIPANT."""
-
-    def __init__(self, method, body):
-        super().__init__(f"{method}: {body}")
-        self.code, self.reason = body["code"], body["details"][0]["debug"]["reason"]
 
 
 def localpart(name):
@@ -28,12 +18,7 @@ def localpart(name):
 
 
 def until(check, timeout=TIMEOUT_S):
-    """Polls until `check` returns something true, and returns that."""
-    deadline = time.monotonic() + timeout
-    while not (value := check()):
-        assert time.monotonic() < deadline, f"timeout: the last value was {value!r}"
-        time.sleep(0.02)
-    return value
+    return harness.until(check, timeout)
 
 
 def address(text):
@@ -41,32 +26,31 @@ def address(text):
     return host, int(port)
 
 
-class Cluster:
-    def __init__(self, folder, *flags, env=None):
-        self.dir, self.clients = Path(folder), []
-        self.log = self.dir / "dev.log"
-        command = [os.environ["STENTOR_BIN"], "dev", "--xmpp", "--brokers=1", "--shards=2", "--no-search", *flags]
-        with self.log.open("w") as log:
-            self.process = subprocess.Popen(
-                [*command, "--json", "--dir", self.dir / "cluster"],
-                stdout=subprocess.PIPE,
-                stderr=log,
-                env=os.environ | (env or {}),
-            )
-        line = self.process.stdout.readline()
-        assert line, f"stentor dev has ended:\n{self.log.read_text()}"
-        try:
-            self.describe(json.loads(line))
-        except BaseException:
-            self.stop()
-            raise
+class XmppCluster(harness.Cluster):
+    timeout_s = TIMEOUT_S
 
-    def describe(self, file):
-        self.file, self.ca, self.app = file, file["ca"], file["app"]
-        self.gateway = next(node for node in file["nodes"] if node["role"] == "gateway")
-        self.key = load_pem_private_key(Path(file["signing_key"]["private_key"]).read_bytes(), None)
-        self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        self.tls.load_verify_locations(self.ca)
+    def __init__(self):
+        super().__init__()
+        self.clients, self.log = [], self.logs / "dev.log"
+
+    def dev(self):
+        super().dev("--xmpp", "--brokers=1", "--shards=2", "--no-search")
+        return self.describe()
+
+    def up(self, brokers=1, shards=1):
+        super().up("--xmpp", f"--brokers={brokers}", f"--shards={shards}", "--no-search")
+        return self.describe()
+
+    def restart_gateway(self, **settings):
+        """Kills the gateway, and starts it with these settings in its environment."""
+        self.run("cluster", "kill", "gateway-1")
+        env = {f"STENTOR__{key.upper()}": str(value) for key, value in settings.items()}
+        self.run("cluster", "start", "gateway-1", env=env)
+        self.describe()
+
+    def describe(self):
+        self.ca, self.app, self.gateway = self.file["ca"], self.file["app"], self.node("gateway-1")
+        self.key = load_pem_private_key(Path(self.file["signing_key"]["private_key"]).read_bytes(), None)
         xmpp = self.gateway["xmpp"]
         self.domain, self.websocket_url = xmpp["domain"], xmpp["websocket"]
         self.rooms, self.uploads = f"rooms.{self.domain}", f"upload.{self.domain}"
@@ -75,10 +59,11 @@ class Cluster:
             "tls": address(xmpp["tls"]),
             "websocket": address(self.gateway["quic"]),
         }
+        return self
 
-    def stop(self):
-        self.process.kill()
-        self.process.communicate()
+    def drop_clients(self):
+        while self.clients:
+            self.clients.pop().drop()
 
     def token(self, user, device=None, kid=None, **claims):
         def encode(data):
@@ -93,20 +78,13 @@ class Cluster:
 
     def http(self, method, path, body=None, headers=None):
         """A request to the gateway. Returns the status, the headers and the body."""
-        connection = http.client.HTTPSConnection(self.gateway["quic"], context=self.tls, timeout=TIMEOUT_S)
-        try:
+        with closing(self.connect()) as connection:
             connection.request(method, path, body, headers or {})
             response = connection.getresponse()
             return response.status, response.headers, response.read()
-        finally:
-            connection.close()
 
     def call(self, token, method, /, **request):
-        headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
-        status, _, body = self.http("POST", f"/stentor.v1.{method}", json.dumps(request), headers)
-        if status != 200:
-            raise ApiError(method, json.loads(body))
-        return json.loads(body)
+        return self.post(token, method, request)
 
     def admin(self, method, /, **request):
         return self.call(self.file["admin_token"], method, **request)
@@ -118,21 +96,6 @@ class Cluster:
         """A connection on which nothing has been sent. It is dropped after the test."""
         self.clients.append(Client(self, transport))
         return self.clients[-1]
-
-
-class Processes(Cluster):
-    """A `stentor cluster`, whose nodes take their settings from the environment."""
-
-    def __init__(self, folder):
-        self.dir, self.clients = folder, []
-
-    def command(self, *words, **settings):
-        env = os.environ | {f"STENTOR__{key.upper()}": str(value) for key, value in settings.items()}
-        return subprocess.check_output([os.environ["STENTOR_BIN"], *words, "--dir", self.dir], env=env)
-
-    def run(self, *words, **settings):
-        self.command("cluster", *words, **settings)
-        self.describe(json.loads((self.dir / "cluster.json").read_text()))
 
 
 class User:

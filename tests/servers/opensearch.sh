@@ -7,7 +7,7 @@
 # it, with TLS (authority DIR/ca.pem) and basic authentication (user `stentor`, password in DIR/password).
 # OpenSearch refuses to run as root. Under root it runs as `nobody`, who must be able to reach DIR.
 set -euo pipefail
-scripts=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 as_user=()
 [ "$(id -u)" != 0 ] || as_user=(setpriv --reuid nobody --regid "$(id -g nobody)" --clear-groups)
 
@@ -39,7 +39,7 @@ configure_proxy() {
     -keyout "$dir/proxy/key.pem" -out "$dir/ca.pem" 2>/dev/null
   openssl rand -hex 16 >"$dir/password"
   echo "stentor:{PLAIN}$(cat "$dir/password")" >"$dir/proxy/users"
-  cp "$("$scripts/nginx.sh")/usr/sbin/nginx" "$dir/proxy/"
+  cp "$("$here/nginx.sh")/usr/sbin/nginx" "$dir/proxy/"
   cat >"$dir/proxy/nginx.conf" <<NGINX
 daemon off;
 master_process off;
@@ -62,7 +62,7 @@ NGINX
 }
 
 start() {
-  prefix=$(STENTOR_PREBUILT=1 "$scripts/prebuilt.sh" opensearch=3.5) ||
+  prefix=$(STENTOR_PREBUILT=1 "$here/../../scripts/prebuilt.sh" opensearch=3.5) ||
     { echo "OpenSearch needs micromamba and conda-forge" >&2 && exit 3; }
   home=$dir/programs/libexec/opensearch
   read -r plain transport secure < <(python3 -c '

@@ -4,39 +4,20 @@ import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { createCipheriv, createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
+import { Cluster, run, until } from "../../web/tests/dist/cluster.js";
 
 export const MB = 1_000_000;
 export const GATEWAYS = ["gateway-1", "gateway-2"];
 const KEYS = { accessKey: "stentor-test", secretKey: randomBytes(16).toString("hex") };
 
-export const run = async (program, args, options) => (await promisify(execFile)(program, args, options)).stdout.trim();
 export const onPath = (program) =>
   process.env.PATH.split(delimiter)
     .map((folder) => join(folder, program))
     .find(existsSync);
-
-export async function until(what, condition) {
-  for (const deadline = Date.now() + 180_000; ; await sleep(25)) {
-    const value = await condition();
-    if (value) return value;
-    assert(Date.now() < deadline, `timeout: ${what}`);
-  }
-}
-
-async function freePorts(count) {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
-  await Promise.all(servers.map((server) => once(server, "listening")));
-  const ports = servers.map((server) => server.address().port);
-  await Promise.all(servers.map((server) => new Promise((done) => server.close(done))));
-  return ports;
-}
 
 /** Random bytes in chunks, which also go into `hash`. */
 export function* randomContent(bytes, hash) {
@@ -48,50 +29,33 @@ export function* randomContent(bytes, hash) {
   }
 }
 
-export class Setup {
-  folder = mkdtempSync(join(tmpdir(), "stentor-files."));
-  dir = join(this.folder, "cluster");
+export class Site {
+  cluster = new Cluster();
+  dir = this.cluster.dir;
   /** What nginx serves at `/static/`. */
-  pages = join(this.folder, "static");
-  #children = [];
+  pages = join(this.dir, "static");
   #weed;
   #tokens = new Map();
-  #env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(AWS_|STENTOR__)/.test(name)));
 
   async start(store, brokers, users) {
+    for (const name of Object.keys(process.env).filter((it) => /^(AWS_|STENTOR__)/.test(it))) this.cluster.env[name] = undefined;
     const flags = store === "seaweedfs" ? ["--file-store", await this.#startSeaweedFs()] : [];
-    await this.stentor("cluster", "up", "--no-search", "--brokers", brokers, "--gateways", 2, "--shards", 2, ...flags);
+    await this.cluster.up({ brokers, gateways: 2, shards: 2, flags: ["--no-search", ...flags] });
     const participants = users.flatMap((user) => ["--participant", user]);
-    await this.stentor("conversation", "create", "--kind", "group", "--id", "tea", ...participants);
-    for (const user of ["ann", ...users]) this.#tokens.set(user, await this.stentor("token", "--user", user, "--device", "check"));
+    await this.cluster.run("conversation", "create", "--kind", "group", "--id", "tea", ...participants);
+    for (const user of ["ann", ...users]) this.#tokens.set(user, await this.cluster.token(user, "check"));
     await this.#startNginx();
     // SeaweedFS creates its volumes at the first write.
     await until("the store takes uploads", async () => (await this.create(0)).status === 201);
-  }
-
-  async stop() {
-    await this.stentor("cluster", "down").catch(() => {});
-    await Promise.all(this.#children.filter((child) => child.kill("SIGKILL")).map((child) => once(child, "exit")));
-    rmSync(this.folder, { recursive: true, force: true });
-  }
-
-  stentor(...args) {
-    return run(process.env.STENTOR_BIN, [...args.map(String), "--dir", this.dir], { env: this.#env });
   }
 
   token(user = "ann") {
     return this.#tokens.get(user);
   }
 
-  node(name) {
-    return JSON.parse(readFileSync(join(this.dir, "cluster.json"))).nodes.find((node) => node.name === name);
-  }
-
   /** A gateway's metric; 0 while the gateway is down. */
   async metric(gateway, name) {
-    const text = await fetch(`http://${this.node(gateway).http}/metrics`).then((it) => it.text(), () => "");
-    const line = text.split("\n").find((it) => it.startsWith(`stentor_gateway_${name} `));
-    return Number(line?.split(" ")[1] ?? 0);
+    return (await this.cluster.metric(gateway, `stentor_gateway_${name}`).catch(() => []))[0] ?? 0;
   }
 
   /** Makes the store stop responding, and returns the function that brings it back. */
@@ -106,7 +70,7 @@ export class Setup {
 
   /** The arguments of curl for a path of the first gateway, or for a URL. */
   curl(path, user) {
-    const url = path.startsWith("https:") ? path : `https://${this.node(GATEWAYS[0]).quic}/${path}`;
+    const url = path.startsWith("https:") ? path : `https://${this.cluster.node(GATEWAYS[0]).quic}/${path}`;
     const tls = ["--cacert", join(this.dir, "pki/ca.pem"), "--tls13-ciphers", "TLS_AES_128_GCM_SHA256"];
     return ["-sS", "--noproxy", "*", ...tls, "-H", `authorization: Bearer ${this.token(user)}`, url];
   }
@@ -147,32 +111,27 @@ export class Setup {
     return hash.digest("hex");
   }
 
-  #spawn(program, args, stderr) {
-    this.#children.push(spawn(program, args, { cwd: this.folder, stdio: ["ignore", "ignore", stderr] }));
-    return this.#children.at(-1);
-  }
-
   async #startSeaweedFs() {
-    const [data, config, ports] = [join(this.folder, "weed"), join(this.folder, "s3.json"), await freePorts(8)];
+    const [data, config, ports] = [join(this.dir, "weed"), join(this.dir, "s3.json"), await this.cluster.ports(8)];
     mkdirSync(data);
     const identity = { name: "stentor", credentials: [KEYS], actions: ["Admin", "Read", "Write", "List"] };
     writeFileSync(config, JSON.stringify({ identities: [identity] }));
     const parts = ["s3", "master", "volume", "filer"];
-    this.#weed = this.#spawn(
+    this.#weed = this.cluster.start(
+      "weed",
       "weed",
       [
         ...["server", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", `-dir=${data}`],
         ...parts.flatMap((part, at) => [`-${part}.port=${ports[at]}`, `-${part}.port.grpc=${ports[4 + at]}`]),
         ...["-s3", `-s3.config=${config}`, "-s3.port.iceberg=0", "-volume.max=32", "-master.volumeSizeLimitMB=1024"],
-        ...["s3", "filer"].map((part) => `-${part}.localSocket=${this.folder}/${part}.sock`),
+        ...["s3", "filer"].map((part) => `-${part}.localSocket=${this.dir}/${part}.sock`),
       ],
-      "ignore",
     );
     const endpoint = `http://127.0.0.1:${ports[0]}`;
     const signed = ["-fsS", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:s3", "-u", Object.values(KEYS).join(":")];
     const put = (path) => run("curl", [...signed, "-X", "PUT", `${endpoint}/${path}`]).then(() => true, () => false);
     await until("SeaweedFS has a bucket", () => put("files"));
-    Object.assign(this.#env, {
+    Object.assign(this.cluster.env, {
       AWS_ENDPOINT_URL: endpoint,
       AWS_REGION: "us-east-1",
       AWS_ACCESS_KEY_ID: KEYS.accessKey,
@@ -182,25 +141,25 @@ export class Setup {
   }
 
   async #startNginx() {
-    [this.nginxPort] = await freePorts(1);
+    [this.nginxPort] = await this.cluster.ports(1);
     mkdirSync(this.pages);
     let recipe = /```nginx\n(.*?)```/s.exec(readFileSync("docs/operations/network.md", "utf8"))[1];
     const replace = (example, real) => {
       assert(recipe.search(example) >= 0, `the manual has no ${example}`);
       recipe = recipe.replace(example, real);
     };
-    replace(/server 10\.0\.1\.1:7443(.*?;)/g, GATEWAYS.map((name) => `server ${this.node(name).quic}$1`).join(""));
-    replace(/listen 443(.*;)/, `listen 127.0.0.1:${this.nginxPort}$1 ssl_protocols TLSv1.3; location /static/ { root ${this.folder}; }`);
+    replace(/server 10\.0\.1\.1:7443(.*?;)/g, GATEWAYS.map((name) => `server ${this.cluster.node(name).quic}$1`).join(""));
+    replace(/listen 443(.*;)/, `listen 127.0.0.1:${this.nginxPort}$1 ssl_protocols TLSv1.3; location /static/ { root ${this.dir}; }`);
     replace(/\/etc\/stentor\/public/g, `${this.dir}/pki/gateway-1`);
     replace(/\/etc\/stentor\/ca/g, `${this.dir}/pki/ca`);
-    const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((it) => `${it}_temp_path ${this.folder}/${it};`);
-    const config = join(this.folder, "nginx.conf");
+    const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((it) => `${it}_temp_path ${this.dir}/${it};`);
+    const config = join(this.dir, "nginx.conf");
     writeFileSync(
       config,
-      `daemon off; master_process off; pid ${this.folder}/nginx.pid; error_log stderr crit; events {}
+      `daemon off; master_process off; pid ${this.dir}/nginx.pid; error_log stderr crit; events {}
        http { access_log off; ${temporary.join("")} ${recipe} }`,
     );
-    this.#spawn("nginx", ["-e", "stderr", "-c", config], "inherit");
+    this.cluster.start("nginx", "nginx", ["-e", "stderr", "-c", config]);
     const options = () => this.request("OPTIONS", `https://127.0.0.1:${this.nginxPort}/files`);
     await until("nginx reaches a gateway", () => options().then((it) => it.status === 204, () => false));
   }
