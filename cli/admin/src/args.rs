@@ -42,11 +42,11 @@ pub enum UpgradeVerb {
 #[derive(Debug, Subcommand)]
 #[expect(missing_docs, reason = "flattened options have no help text of their own")]
 pub enum AdminVerb {
-    /// Nodes, their states and leaders, and the quorum of every shard
+    /// Nodes, their states and leaders, and the quorum of every shard; exit code 1 if a shard has none
     Status(ContextArgs),
-    /// Every shard's leader, term, positions, slots and size
+    /// Every shard's leader, term, positions, slots, size and parent; with --json also each replica's size
     Shards(ContextArgs),
-    /// Which brokers hold which shard
+    /// Which brokers hold which shard; with --json also the sizes
     Placement(ContextArgs),
     /// Make a broker the leader of a shard
     TransferLeader {
@@ -119,7 +119,7 @@ pub enum AdminVerb {
     Search(crate::search::SearchVerb),
     /// Show or change the stricter rules of the whole cluster
     Safeguards(SafeguardsArgs),
-    /// List the users of the app
+    /// List the users of the app; with --json also their profiles
     Users(UsersArgs),
     /// Refuse all tokens of a user, old and new, and close their connections; their data stays
     Suspend(SuspendArgs),
@@ -197,7 +197,8 @@ pub enum AdminVerb {
     Explain {
         #[command(flatten)]
         context: ContextArgs,
-        /// The shard's number, or an id
+        /// A shard's number, the id of a conversation or user, or a message's client id, which is searched in the
+        /// newest 500 events of each conversation of --user
         subject: String,
     },
     /// Wait until replicas and leaders are spread evenly over the brokers
@@ -250,7 +251,8 @@ pub enum AdminVerb {
         #[arg(long)]
         dry_run: bool,
     },
-    /// Recover shards that have lost their majority for good; without confirmation it only says what may be lost
+    /// Recover shards that have lost their majority for good. Without confirmation or --dry-run, it only says what may
+    /// be lost, with exit code 1
     Rescue(RescueArgs),
     /// Back up a cluster and manage its backups
     #[command(subcommand)]

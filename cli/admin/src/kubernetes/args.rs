@@ -9,13 +9,17 @@ use serde_json::{Map, Value};
 #[derive(Debug, Subcommand)]
 #[expect(missing_docs, reason = "flattened options have no help text of their own")]
 pub enum KubernetesVerb {
-    /// Make the Secrets that a cluster of Stentor needs, or renew them; what is good for longer stays
+    /// Make the Secrets that a cluster of Stentor needs, or renew them; what is good for longer stays.
+    /// Needs `get`, `create` and `update` of Secrets
     Secrets(SecretsArgs),
-    /// Write a broker's configuration, with `[bootstrap]` only if the broker still has its first volume
+    /// Write a broker's configuration, with `[bootstrap]` only if the broker still has its first volume.
+    /// Keeps the file `volume-id` in the data directory. Needs `get` and `update` of the ConfigMap
     Bootstrap(BootstrapArgs),
-    /// Replace the ports of a Service, which a patch cannot do when TCP and UDP share a number
+    /// Replace the ports of a Service, which a patch cannot do when TCP and UDP share a number.
+    /// Needs `get` and `update` of the Service
     Service(ServiceArgs),
-    /// Write the zone of a node of Kubernetes into a file (`zone_file`); an empty one if it has none
+    /// Write a Kubernetes node's label `topology.kubernetes.io/zone` into a file (`zone_file`); an empty one if it has
+    /// none. Needs `get` of Nodes
     Zone {
         #[command(flatten)]
         pod: PodArgs,
@@ -56,7 +60,7 @@ pub struct SecretsArgs {
     /// A name or an IP address by which clients reach the nodes; `*.NAME` stands for all below NAME. May be repeated
     #[arg(long = "host", value_name = "HOST")]
     pub(crate) hosts: Vec<String>,
-    /// The Secret of the key that signs tokens of the app `operator` (operator.key, operator.pub)
+    /// The Secret of the key that signs tokens of the app `operator` (operator.key, operator.pub); it also works alone
     #[arg(long, value_name = "SECRET", value_parser = name)]
     pub(crate) operator_key: Option<String>,
     /// A label for new Secrets; may be repeated
