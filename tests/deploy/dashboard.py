@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Checks that alerts and dashboard ask only for what the binary exposes.
 
-It names every metric and label in a query that no node has, every metric that the documentation lacks, every alert
-without a test, and every alert without a runbook section.
+It names every metric and label in a query that no node has, every alert without a test, and every alert without a
+runbook section.
 
     PYTHONPATH=tests tests/deploy/dashboard.py STENTOR          # starts a cluster and a canary with this binary
     PYTHONPATH=tests tests/deploy/dashboard.py --metrics broker.txt gateway.txt http://127.0.0.1:7490/metrics
@@ -25,19 +25,12 @@ from support.cluster import Cluster
 
 ROOT = Path(__file__).resolve().parents[2]
 FILES = ROOT / "deploy/helm/stentor/files"
-DOCS = ROOT / "docs/operations"
 
 # What Prometheus itself adds.
 TARGET_LABELS = {"namespace", "job", "instance", "pod", "container", "endpoint", "service", "node", "alertname", "alertstate", "severity"}
 OWN_METRICS = {"up", "ALERTS"}
 # Metrics of kube-state-metrics begin with this.
 OF_KUBERNETES = "kube_"
-# Families that have no series before a webhook, a notification or a failure. The worker's source must register them.
-ON_FIRST_USE = {
-    "stentor_worker_": ["restarts_total", "bot_webhook_requests_total"],
-    "stentor_worker_push_": ["attempts_total", "skipped_total"],
-    "stentor_worker_webhook_": ["requests_total", "dead_letters", "failing_conversations", "pending_conversations"],
-}
 
 LABEL_LISTS = {"by", "without", "on", "ignoring", "group_left", "group_right"}
 WORDS = {"and", "or", "unless", "bool", "offset", "inf", "nan"}
@@ -179,35 +172,6 @@ def check_dashboard(metrics: Metrics) -> Iterator[str]:
             yield from problems_of(f"variable {variable['name']}", f"count by ({found[2]}) ({found[1]})", metrics)
 
 
-def documented(page: Path) -> set[str]:
-    """The metrics in tables whose first heading is a prefix: `stentor_store_…`."""
-    names: set[str] = set()
-    prefix = None
-    for line in page.read_text().splitlines():
-        cells = line.split("|")
-        if len(cells) < 3:
-            prefix = None
-        elif heading := re.fullmatch(r" *`(\w+_)…` *", cells[1]):
-            prefix = heading[1]
-        elif prefix:
-            names.update(prefix + name for name in re.findall(r"`(\w+)(?:\{[^`]*\})?`", cells[1]))
-    return names
-
-
-def check_docs(metrics: Metrics) -> Iterator[str]:
-    """Everything that is exposed is documented, and the other way round."""
-    families = {re.sub(r"_(bucket|count|sum)$", "", name) if "le" in labels or name.endswith(("_count", "_sum")) else name
-                for name, labels in metrics.items()}
-    known = documented(DOCS / "monitoring.md")
-    for name in sorted(families - known):
-        yield f"docs/operations/monitoring.md lacks {name}"
-    source = "".join(path.read_text() for folder in ("crates/worker/src", "extensions") for path in (ROOT / folder).rglob("*.rs"))
-    for prefix, names in ON_FIRST_USE.items():
-        families.update(prefix + name for name in names if re.search(rf'"(\w+_)?{name.removesuffix("_total")}",', source))
-    for name in sorted(known - families):
-        yield f"docs/operations/monitoring.md has {name}, which no node exposes"
-
-
 def read(source: str) -> str:
     """A file, or a node's page."""
     if source.startswith("http://"):
@@ -249,7 +213,7 @@ def check(sources: list[str]) -> int:
     for source in sources:
         for name, labels in exposed(read(source)).items():
             metrics.setdefault(name, set()).update(labels)
-    problems = [*check_alerts(metrics), *check_dashboard(metrics), *check_docs(metrics)]
+    problems = [*check_alerts(metrics), *check_dashboard(metrics)]
     for problem in problems:
         print(problem)
     print(f"{len(metrics)} metrics, {len(problems)} problems", file=sys.stderr)
@@ -261,12 +225,17 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("stentor", nargs="?", help="the binary to start a cluster with")
     parser.add_argument("--metrics", nargs="+", help="files or http:// addresses with /metrics texts instead")
+    parser.add_argument("--print", action="store_true", help="only print the cluster's metrics, for scripts/reference.py")
     args = parser.parse_args()
     if args.metrics:
         return min(check(args.metrics), 1)
     if not args.stentor:
         parser.error("give it the binary, or --metrics of a broker, a gateway and a canary")
     with cluster(args.stentor) as pages:
+        if args.print:
+            wait_for(pages[0], "stentor_broker_clock_offset_seconds")
+            print("".join(map(read, pages)))
+            return 0
         return min(check(pages), 1)
 
 

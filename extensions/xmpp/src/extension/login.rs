@@ -38,7 +38,11 @@ pub(super) struct Metrics {
 impl Metrics {
     pub(super) fn register(registry: &mut Registry) -> Self {
         let all = Self::default();
-        registry.register("xmpp_connections", "Connections of XMPP clients that are open", all.connections.clone());
+        registry.register(
+            "xmpp_connections",
+            "Open connections of XMPP clients; they also count in `connections`",
+            all.connections.clone(),
+        );
         for (name, help, counter) in [
             ("xmpp_received_stanzas", "Stanzas that XMPP clients sent", &all.received_stanzas),
             ("xmpp_sent_stanzas", "Stanzas that were sent to XMPP clients", &all.sent_stanzas),
