@@ -1,5 +1,5 @@
-//! Refusal reasons: the stable error codes of the API (docs/sdks/api.md, "Refusal reasons"). Their numbers are stored
-//! in logs and state, so a number can never be reused or change its meaning.
+//! Refusal reasons: the stable error codes of the API (docs/reference/errors.md). Their numbers are stored in logs and
+//! state, so a number can never be reused or change its meaning.
 //!
 //! Invalid input is refused through [`Reason::invalid`] or [`Reason::at_most`], which name the field. `apply` returns
 //! only a reason, so the default texts state its frozen limits.

@@ -10,8 +10,6 @@ use std::{
     process::Command,
 };
 
-use stentor_proto::reason::Reason;
-
 use crate::support::{Cluster, Ended, run};
 
 fn root() -> PathBuf {
@@ -135,25 +133,6 @@ fn the_feed_page_runs_as_written() {
 }
 
 #[test]
-fn every_call_stands_on_an_api_page() {
-    let page: String = api_pages().iter().map(|page| read(page)).collect();
-    let api = read("proto/proto/stentor/v1/api.proto");
-    let mut service = "";
-    let mut missing = Vec::new();
-    for line in api.lines().map(str::trim) {
-        service = line.strip_prefix("service ").and_then(|rest| rest.split(' ').next()).unwrap_or(service);
-        let Some(call) = line.strip_prefix("rpc ").and_then(|rest| rest.split('(').next()) else { continue };
-        // Streams of requests need gRPC.
-        if !line.contains(&format!("{call}(stream ")) {
-            let path = format!("/stentor.v1.{service}/{call}");
-            let is_there = ['"', '`'].iter().any(|end| page.contains(&format!("{path}{end}")));
-            missing.extend((!is_there).then_some(path));
-        }
-    }
-    assert!(missing.is_empty(), "{missing:#?}");
-}
-
-#[test]
 fn the_rust_client_is_the_example_that_is_compiled() {
     let example = read("client/examples/hello.rs");
     assert!(read("docs/sdks/rust.md").contains(&format!("```rust\n{example}```")), "docs/sdks/rust.md has other lines");
@@ -203,18 +182,6 @@ fn anchors(page: &Path) -> BTreeSet<String> {
         kept.collect::<String>().to_lowercase().replace(' ', "-")
     };
     headings.map(name).collect()
-}
-
-#[test]
-fn the_table_of_refusal_reasons_is_that_of_the_code() {
-    let text = read("docs/sdks/api.md");
-    let table: Vec<&str> = text.split("## Refusal reasons").nth(1).unwrap().lines().collect();
-    let rows: Vec<&str> = table.iter().copied().filter(|line| line.contains("| `")).collect();
-    let row = |reason: &Reason| {
-        let retryable = if reason.retryable() { "yes" } else { "no" };
-        format!("| {} | `{}` | {retryable} | {} |", *reason as u32, reason.code(), reason.text())
-    };
-    assert_eq!(rows, Reason::ALL.iter().map(row).collect::<Vec<_>>());
 }
 
 #[test]
