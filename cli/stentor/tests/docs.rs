@@ -227,12 +227,12 @@ fn the_table_of_events_is_that_of_the_code() {
     for folder in ["broker", "gateway", "raft-store"] {
         files(&root().join(folder).join("src"), "rs", &mut sources);
     }
-    for name in ["api", "files", "gossip", "search", "telemetry", "transport", "worker"] {
+    for name in ["api", "files", "gossip", "telemetry", "transport", "worker"] {
         files(&root().join("crates").join(name).join("src"), "rs", &mut sources);
     }
-    sources.extend(
-        ["cli-user/src/canary.rs", "cli/src/logs.rs", "cli/src/node.rs"].map(|file| root().join("crates").join(file)),
-    );
+    files(&root().join("extensions"), "rs", &mut sources);
+    let commands = ["user/src/canary.rs", "stentor/src/logs.rs", "stentor/src/node.rs"];
+    sources.extend(commands.map(|file| root().join("cli").join(file)));
     let mut in_code = BTreeSet::new();
     for source in sources.iter().filter(|source| !source.to_str().unwrap().ends_with("tests.rs")) {
         for event in events(&fs::read_to_string(source).unwrap()) {
