@@ -121,7 +121,8 @@ def api() -> Iterator[str]:
         for index, service in enumerate(file.service):
             rows = []
             for place, method in enumerate(service.method):
-                number = options.FromString(method.options.SerializeToString()).Extensions[retry]  # type: ignore[index]
+                declared = options.FromString(method.options.SerializeToString())
+                number: int = declared.Extensions[retry]  # type: ignore[index]
                 request = "stream of " * method.client_streaming + type_link(method.input_type, "types.md")
                 response = "stream of " * method.server_streaming + type_link(method.output_type, "types.md")
                 retry_class = f"`{classes.values_by_number[number].name}`" if number else ""
@@ -214,15 +215,16 @@ def read_command(binary: Path, *words: str) -> Command:
     """Parses clap's help. The environment is empty, since help shows the values of variables."""
     about, _, rest = run(binary, *words, "--help", env={}).partition("Usage: ")
     usage, *sections = re.split(r"\n\n([A-Z][\w ]*):\n", rest)
-    command = Command(" ".join(("stentor", *words)), about, "", [], [])
-    command.usage = " ".join(usage.replace(binary.name, "stentor").split("\n")[0].split())
+    usage = usage.replace(binary.name, "stentor", 1).splitlines()[0]
+    command = Command(" ".join(("stentor", *words)), about, usage, [], [])
     for title, body in zip(sections[::2], sections[1::2], strict=True):
         for entry in re.split(r"(?m)^(?= {2}\S| {6}-)", body)[1:]:
             name, text = re.split(r" {2,}|\n", entry.strip() + "\n", maxsplit=1)
             if title == "Commands":
                 command.subcommands.append(read_command(binary, *words, name))
             elif name != "-h, --help":
-                command.options.append((name, prose(re.sub(r"\[env: (\w+)=\]", r"[env: \1]", text))))
+                lines = re.sub(r"\[env: (\w+)=\]", r"[env: \1]", text).splitlines()
+                command.options.append((name, "<br>".join(filter(None, map(prose, lines)))))
     return command
 
 
@@ -352,7 +354,7 @@ def update(name: str, paragraphs: Iterable[str], is_check: bool) -> bool:
     old = path.read_text() if path.exists() else ""
     if old != text:
         changes = difflib.unified_diff(old.splitlines(), text.splitlines(), path.name, "generated", n=0, lineterm="")
-        print(*list(changes)[:20], "run 'scripts/reference.sh generate'", sep="\n")
+        print(*list(changes)[:20], "run 'make reference'", sep="\n")
     return old == text
 
 
