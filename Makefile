@@ -53,7 +53,7 @@ test-rust test-clients:
 	@scripts/setup.sh test && scripts/test.sh $(@:test-%=%)
 
 one: setup
-	@scripts/cargo.sh test -p stentor-$(or $(CRATE),$(error name a crate, as in CRATE=engine)) \
+	@scripts/cargo.sh nextest --profile one -p stentor-$(or $(CRATE),$(error name a crate, as in CRATE=engine)) \
 	  $(if $(TEST),--test $(TEST),--lib) -- $(T) $(ARGS)
 
 web:
