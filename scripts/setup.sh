@@ -30,6 +30,7 @@ command -v git >/dev/null || packages+=(git)
 have_libclang || packages+=(libclang-dev clang)
 if [ "${1:-}" = test ]; then
   command -v curl >/dev/null || packages+=(curl ca-certificates)
+  command -v pkill >/dev/null || packages+=(procps)
   command -v chromium >/dev/null || packages+=(chromium fonts-dejavu-core)
   PATH=$PATH:/usr/sbin:/sbin command -v ip >/dev/null || packages+=(iproute2)
 fi
