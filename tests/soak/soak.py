@@ -6,6 +6,7 @@ import json
 import os
 import re
 import secrets
+import shlex
 import signal
 import subprocess
 import sys
@@ -147,6 +148,7 @@ class Soak:
         seeds = choose_seeds(step)
         result.seed = seeds.get("STENTOR_SEEDS", seeds["SEED"])
         repeat = f"{'STENTOR_SEEDS' if step.seeds else 'STENTOR_SEED'}={result.seed} make soak ONLY={step.name}"
+        repeat += f" ARGS={shlex.quote(shlex.join(self.args))}" if self.args else ""
         notify(f"{step.name}: about {step.minutes:g} min; repeat with: {repeat}")
         log.write(f"commit {commit}; repeat with: {repeat}\n".encode())
         began = time.monotonic()

@@ -130,7 +130,8 @@ class Cluster:
             check=False,
         )
         if done.returncode:
-            raise Failure(f"`stentor {' '.join(words[:3])}` exited with {done.returncode}: {done.stderr[-2000:]}")
+            output = (done.stdout + done.stderr)[-2000:]
+            raise Failure(f"`stentor {' '.join(words[:3])}` exited with {done.returncode}: {output}")
         return done.stdout
 
     def json(self, *args: object) -> Object:
