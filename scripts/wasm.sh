@@ -11,15 +11,8 @@ target=wasm32-unknown-unknown
 module=clients/web/wasm/stentor-mls.wasm
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/stentor
 
-# Tests and lines with only a comment are left out, so that their changes need no build.
-sources() {
-  git ls-files --cached --others --exclude-standard client/mls-wasm client/mls/{Cargo.toml,build.rs,proto,src} \
-    crates/engine/src/{entities,fields}.rs proto/{build.rs,src} proto/proto/stentor/{v1,device} scripts/wasm.sh |
-    grep -Ev '(^|/|_)test(s|ing)(/|\.rs$)' | LC_ALL=C sort -u | xargs grep -Ev '^\s*(//|$)'
-}
-
 hashes() {
-  echo "sources $(sources | sha256sum | cut -c1-64)"
+  echo "sources $(python3 -B scripts/wasm_sources.py)"
   echo "module $(sha256sum <"$module" | cut -c1-64)"
 }
 
@@ -68,6 +61,9 @@ build() {
 
 case ${1:-} in
   "") build ;;
-  check) hashes | cmp -s - "${module%.wasm}.sha256" || { echo "$module is out of date: run 'make wasm'" && false; } ;;
+  check)
+    python3 -B tests/wasm/test_sources.py --quiet
+    hashes | cmp -s - "${module%.wasm}.sha256" || { echo "$module is out of date: run 'make wasm'" && false; }
+    ;;
   *) sed -n '2,5s/^# //p' scripts/wasm.sh >&2 && exit 2 ;;
 esac
