@@ -130,14 +130,12 @@ const importStores: Plugin = {
     id.endsWith("/src/offline/index.ts") ? `export * from "../stores/index.js";${code}` : undefined,
 };
 
-/** A library's assets would be inlined, or get addresses from the site's root. These two are files beside the modules. */
+/** A library's assets would be inlined, or get addresses from the site's root. Gateways serve these two beside the modules. */
 const beside: Plugin = {
   name: "beside",
   enforce: "pre",
   buildStart() {
     const worker = readFileSync(new URL(import.meta.resolve("livekit-client/e2ee-worker")), "utf8");
-    const module = readFileSync(new URL("wasm/stentor-mls.wasm", import.meta.url));
-    this.emitFile({ type: "asset", fileName: "stentor-mls.wasm", source: module });
     this.emitFile({ type: "asset", fileName: WORKER, source: `${CREDIT.livekit}\n${minifySync(WORKER, worker).code}` });
   },
   transform(code, id) {

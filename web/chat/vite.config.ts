@@ -5,4 +5,4 @@ import { emojiData } from "./emoji-data.ts";
 const entryFileNames = ({ name }: { name: string }): string => (name === "main" ? "worker.js" : "[name].js");
 const worker = { rolldownOptions: { output: { entryFileNames } } };
 
-export default { ...page("chat"), worker, plugins: [emojiData] };
+export default { ...page("chat", emojiData), worker };

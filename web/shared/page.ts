@@ -1,7 +1,7 @@
 // How a page is built: into files with fixed names, which the gateway embeds.
 
 import { resolve } from "node:path";
-import type { UserConfig } from "vite";
+import type { Plugin, UserConfig } from "vite";
 
 /** Where built files go. `STENTOR_PAGES` names another folder than the committed one. */
 export const PAGES: string = process.env.STENTOR_PAGES ?? resolve(import.meta.dirname, "../dist");
@@ -14,9 +14,18 @@ export const CREDIT = {
   page: "/*! With Preact and Preact Signals (MIT; Jason Miller, the Preact team), oauth4webapi (MIT; Filip Skokan), ThumbHash (MIT; Evan Wallace), qr (MIT; Paul Miller), Emojibase (MIT; Miles Johnson; data of Unicode), in the console Connect (Apache-2.0). */",
 };
 
-export function page(name: string): UserConfig {
+/** The binary embeds the WebAssembly module from clients/web/wasm, so the built files need no copy. */
+const withoutWasm: Plugin = {
+  name: "without-wasm",
+  generateBundle(_, bundle) {
+    for (const file of Object.keys(bundle)) if (file.endsWith(".wasm")) delete bundle[file];
+  },
+};
+
+export function page(name: string, ...plugins: Plugin[]): UserConfig {
   return {
     base: "./",
+    plugins: [withoutWasm, ...plugins],
     resolve: { tsconfigPaths: true },
     build: {
       outDir: resolve(PAGES, name),

@@ -1,5 +1,5 @@
-//! Embeds `web/dist` for gateways to serve. It is embedded in the last crate, so that an edit of the web chat
-//! recompiles only this one.
+//! Embeds `web/dist` and the WebAssembly module for gateways to serve. They are embedded in the last crate, so that an
+//! edit of the web chat recompiles only this one.
 
 use stentor_transport::assets::File;
 
@@ -9,10 +9,10 @@ macro_rules! built {
     };
 }
 
-/// The chat has the same module under another name. It is embedded once.
-const MLS: File = built!("/stentor-mls.wasm");
+/// The SDK and the chat load this module under different paths. A `static` is embedded once.
+static MLS: &[u8] = include_bytes!("../../../clients/web/wasm/stentor-mls.wasm");
 
-/// Every file of `web/dist`.
+/// Every file of `web/dist`, and the module.
 pub(crate) static ASSETS: &[File] = &[
     File { is_for_anybody: true, ..built!("/stentor.js") },
     File { is_for_anybody: true, ..built!("/stentor-files.js") },
@@ -23,8 +23,8 @@ pub(crate) static ASSETS: &[File] = &[
     File { is_for_anybody: true, ..built!("/stentor-livekit.js") },
     File { is_for_anybody: true, ..built!("/stentor-livekit-worker.js") },
     File { is_for_anybody: true, ..built!("/stentor-encryption.js") },
-    File { is_for_anybody: true, ..MLS },
-    File { path: "/chat/chat.wasm", ..MLS },
+    File { path: "/stentor-mls.wasm", bytes: MLS, is_for_anybody: true },
+    File { path: "/chat/chat.wasm", bytes: MLS, is_for_anybody: false },
     built!("/chat/index.html"),
     built!("/chat/chat.js"),
     built!("/chat/chat.css"),
@@ -54,7 +54,7 @@ mod tests {
 
     #[test]
     fn every_built_file_is_embedded_and_only_the_sdk_is_for_other_origins() {
-        let mut built = BTreeSet::new();
+        let mut built = BTreeSet::from(["/stentor-mls.wasm", "/chat/chat.wasm"].map(str::to_owned));
         for folder in ["/", "/chat/", "/console/"] {
             let entries = std::fs::read_dir(format!("{}/../../web/dist{folder}", env!("CARGO_MANIFEST_DIR"))).unwrap();
             let files = entries.map(Result::unwrap).filter(|file| file.path().is_file());
@@ -63,7 +63,11 @@ mod tests {
         assert_eq!(built, ASSETS.iter().map(|file| file.path.to_owned()).collect());
         for file in ASSETS {
             assert_eq!(file.is_for_anybody, file.path.starts_with("/stentor"), "{}", file.path);
-            let stored = std::fs::read(format!("{}/../../web/dist{}", env!("CARGO_MANIFEST_DIR"), file.path)).unwrap();
+            let source = match file.path {
+                "/stentor-mls.wasm" | "/chat/chat.wasm" => "clients/web/wasm/stentor-mls.wasm".to_owned(),
+                path => format!("web/dist{path}"),
+            };
+            let stored = std::fs::read(format!("{}/../../{source}", env!("CARGO_MANIFEST_DIR"))).unwrap();
             assert!(file.bytes == stored, "{}", file.path);
         }
     }
