@@ -285,11 +285,11 @@ def subchart_faults(tool: str) -> Iterator[str]:
         yield f"its brokers are {brokers}"
 
 
-def reused_value_faults(tool: str) -> Iterator[str]:
-    """`helm upgrade --reuse-values` renders this chart with the defaults of the released one."""
+def reused_value_faults(tool: str, defaults: Path) -> Iterator[str]:
+    """`helm upgrade --reuse-values` renders this chart with the defaults of a released one."""
     with tempfile.TemporaryDirectory() as folder:
         chart = shutil.copytree(CHART, Path(folder, "stentor"))
-        shutil.copy(HERE / "released-values.yaml", chart / "values.yaml")
+        shutil.copy(defaults, chart / "values.yaml")
         backup = {"backup": {"enabled": True, "url": "s3://a/b"}}
         turn = {"calls": {"turnSecret": "turn", "coturn": {"enabled": True, "host": "turn.example"}}}
         xmpp = {"xmpp": {"enabled": True, "domains": {"chat.example": "chat"}}}
@@ -339,7 +339,8 @@ def main() -> None:
     every_pod = [pod for item in made.get("a platform", []) for pod in pods(item)]
     check("every pod takes the options", list(options.pod_option_faults(every_pod, cases["good"]["a platform"])))
     check("the chart as a subchart", list(subchart_faults(tool)))
-    check("the chart with the released defaults", list(reused_value_faults(tool)))
+    for defaults in sorted((HERE / "released-values").iterdir()):
+        check(f"the chart with the defaults of {defaults.stem}", list(reused_value_faults(tool, defaults)))
     compose = yaml.safe_load((HERE.parents[1] / "deploy/compose.yaml").read_text())
     check("no node of the compose file gets the authority's key", list(options.authority_faults(compose)))
     if subprocess.run([stentor, "config", "--help"], capture_output=True).returncode == 0:
