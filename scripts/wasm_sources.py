@@ -6,6 +6,7 @@ Use is judged by name, so the hash can cover more than the module uses. Comments
 import hashlib
 import re
 import tomllib
+from collections import Counter
 from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
@@ -44,12 +45,12 @@ def read_files() -> dict[str, str]:
     return {str(path.relative_to(ROOT)): path.read_text("utf-8") for path in paths}
 
 
-def item_end(tokens: list[str], start: int) -> int:
+def item_end(tokens: list[str], start: int, ends: tuple[str, ...] = (";", "}", ",")) -> int:
     """The index after the item, statement or field at `start`."""
     depth = 0
     for at in range(start, len(tokens)):
         depth += (tokens[at] in ("(", "[", "{")) - (tokens[at] in (")", "]", "}"))
-        if depth < 0 or (depth == 0 and tokens[at] in (";", ",", "}")):
+        if depth < 0 or (depth == 0 and tokens[at] in ends and tokens[at + 1 : at + 2] != [";"]):
             return at + (depth == 0)
     return len(tokens)
 
@@ -91,8 +92,17 @@ def extends_other_types(module: str) -> bool:
     return any(not re.search(rf"\b(struct|enum) (\$ )?{name}\b", module) for name in types)
 
 
+def without_unnamed(module: str, counts: Counter[str]) -> str:
+    """Removes the public functions and constants whose name occurs only in their definition."""
+    tokens = list(tokenize(module))
+    for at in reversed(range(len(tokens) - 2)):
+        if tokens[at] == "pub" and tokens[at + 1] in ("const", "fn") and counts[tokens[at + 2]] == 1:
+            del tokens[at : item_end(tokens, at, (";", "}"))]
+    return " ".join(tokens)
+
+
 def used_rust(own: str, shared: dict[str, str]) -> list[str]:
-    """The modules of proto/src that `own` reaches, with only the refusal reasons that it names."""
+    """The modules of proto/src that `own` reaches, with only the reasons, functions and constants that it names."""
     modules = {
         name: " ".join(code for path, code in shared.items() if re.match(rf"proto/src/{name}[./]", path))
         for name in re.findall(r"\bmod (\w+) ;", shared["proto/src/lib.rs"])
@@ -107,7 +117,8 @@ def used_rust(own: str, shared: dict[str, str]) -> list[str]:
     if not re.search(r"\bReason :: (from\w*|ALL)\b", code):
         words = set(re.findall(r"\w+", code + REASON.sub("", used["reason"])))
         used["reason"] = REASON.sub(lambda row: row[0] if words & set(row.groups()) else "", used["reason"])
-    return [module for _, module in sorted(used.items())]
+    counts = Counter(re.findall(r"\w+", f"{code} {used['reason']}"))
+    return [without_unnamed(module, counts) for _, module in sorted(used.items())]
 
 
 def used_protobuf(code: str, tokens: list[str]) -> list[str]:

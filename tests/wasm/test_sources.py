@@ -21,12 +21,14 @@ UNUSED = {
     "a reason": [(REASONS, "\nreasons! {", REASON)],
     "a server module": [("proto/src/feed.rs", "", "fn frob() {}")],
     "a module that nothing names": [("proto/src/bundle.rs", "", "fn frob() {}")],
+    "a constant": [("proto/src/encryption.rs", "", "pub const FROB: Frob = Frob { a: 1 };")],
+    "a function": [("proto/src/content.rs", "impl Send {", "pub fn frob() -> Result<A, B> {}")],
     "a unit test": [("proto/src/ids.rs", "mod tests {", "fn frob() {}")],
     "an internal file": [("proto/build.rs", "let internal = [", '"stentor/internal/v1/frob.proto",')],
 }
 USED = {
     "the device": [(DEVICE, "impl Device {", "fn frob() {}")],
-    "a string that looks like a comment": [("proto/src/encryption.rs", '"message/mls', "// frob")],
+    "a string that looks like a comment": [("client/mls/build.rs", '"stentor/', "// frob")],
     "a named module": [("proto/src/record.rs", "", "fn frob() {}")],
     "a method of a generated type": [("proto/src/content.rs", "impl Send {", "fn frob() {}")],
     "a named reason": [(REASONS, '"COMMIT_NEEDED", false, "', "frob")],
@@ -56,6 +58,7 @@ class Sources(unittest.TestCase):
         for name, use in (
             ("an RPC", "messages::Frob"),
             ("a reason", "Reason::ALL"),
+            ("a constant", "encryption::FROB"),
             ("a module that nothing names", "bundle::A"),
         ):
             uses = [(DEVICE, "", f"use {use};")]
