@@ -1,7 +1,7 @@
 //! Opens the data and backups of released versions with this build. Users must read what they read then.
 //!
-//! The fixtures in `released/` were written by those versions and are never regenerated. `tests/released.sh` runs the
-//! SDK programs beside them.
+//! The fixtures in `released/` were written by those versions and are never regenerated. The tests of the SDKs run
+//! the programs beside them.
 
 use std::{
     path::{Path, PathBuf},
@@ -14,11 +14,12 @@ use stentor_transport::grpc;
 
 use crate::{
     api::ways::Way,
-    support::{processes::Processes, run},
+    support::{brokers::eventually, processes::Processes, run},
 };
 
-/// Each conversation of `cac3629` has a message that is scheduled for 2027-12-24. From then on it has one more event.
-fn scheduled_messages_are_due() -> bool {
+/// Whether the date is 2027-12-24 or later. Within a week of it, the scheduled message of each recorded conversation of
+/// `cac3629` and `465fcf0` adds an event, and the audit records of `465fcf0` expire.
+fn a_year_has_passed() -> bool {
     SystemTime::now() > UNIX_EPOCH + Duration::from_secs(1_829_650_000)
 }
 
@@ -64,7 +65,7 @@ fn assert_histories(cluster: &Processes, version: &str) {
         assert_eq!(now.code as i64, then["exit"].as_i64().unwrap(), "{conversation} as {user}: {}", now.stderr);
         if now.code == 0 {
             let (mut rows, events) = (now.rows(), then["events"].as_array().unwrap());
-            if scheduled_messages_are_due() {
+            if a_year_has_passed() {
                 rows.retain(|row| row["body"] != "next year");
             }
             // A restore skips the seqs that the lost cluster may have given out after the backup.
@@ -84,7 +85,7 @@ async fn assert_responses(cluster: &Processes, version: &str) {
     for then in recorded(version, "responses") {
         let (method, request) = (then["method"].as_str().unwrap(), &then["request"]);
         let shows_head = ["/History", "/Show", "/List", "/ListScheduled"].iter().any(|name| method.ends_with(name));
-        if shows_head && scheduled_messages_are_due() {
+        if shows_head && a_year_has_passed() {
             continue;
         }
         let token = then["user"].as_str().map_or_else(|| cluster.admin_token(), |user| cluster.token(user, "phone"));
@@ -94,6 +95,32 @@ async fn assert_responses(cluster: &Processes, version: &str) {
             Err(reason) => then["status"] == 403 && reason == "NOT_A_PARTICIPANT",
         };
         assert!(is_same, "{now:?} instead of {then}");
+    }
+}
+
+/// Runs the recorded commands that `is_wanted` selects by their words.
+fn assert_commands(cluster: &Processes, version: &str, is_wanted: impl Fn(&[&str]) -> bool) {
+    for then in recorded(version, "commands") {
+        let words = |key: &str| then[key].as_array().unwrap().iter().map(|word| word.as_str().unwrap()).collect();
+        let (args, prints): (Vec<&str>, Vec<&str>) = (words("args"), words("prints"));
+        if is_wanted(&args) {
+            // The search index opens, or is rebuilt, in the background.
+            eventually(&format!("{args:?} prints {prints:?}"), || {
+                let printed = cluster.run(&args, b"").stdout;
+                prints.iter().all(|text| printed.contains(text)).then_some(())
+            });
+        }
+    }
+}
+
+/// The two frozen device stores exchange new messages in their encrypted conversation.
+fn assert_encryption_continues(cluster: &Processes) {
+    for (sender, reader) in [("ann", "bob"), ("bob", "ann")] {
+        let text = format!("new from {sender}");
+        cluster.run(&["send", "vault", &text, "--user", sender, "--device", "laptop"], b"").well();
+        let history = ["history", "vault", "--linearizable", "--user", reader, "--device", "laptop"];
+        let printed = cluster.run(&history, b"").well().stdout;
+        assert!(["read before", "not read yet", text.as_str()].iter().all(|text| printed.contains(text)), "{printed}");
     }
 }
 
@@ -119,13 +146,37 @@ async fn the_data_of_0_2_0_opens_whole() {
     assert_writable(&cluster, "cac3629");
 }
 
-#[test]
-fn a_backup_of_0_2_0_is_restored_whole() {
-    let (backup, _folder) = unpack("cac3629", "backup");
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_data_of_0_3_0_opens_whole() {
+    let cluster = start("465fcf0");
+    assert_histories(&cluster, "465fcf0");
+    assert_responses(&cluster, "465fcf0").await;
+    assert_commands(&cluster, "465fcf0", |args| !(args == ["admin", "audit"] && a_year_has_passed()));
+    assert_encryption_continues(&cluster);
+    assert_writable(&cluster, "465fcf0");
+}
+
+fn assert_restored(version: &str) -> Processes {
+    let (backup, _folder) = unpack(version, "backup");
     let backup = backup.to_str().unwrap();
     run(&["admin", "backup", "verify", backup], b"").well();
     let cluster = Processes::up(1, 2);
     cluster.run(&["admin", "restore", backup], b"").well();
-    assert_histories(&cluster, "cac3629");
-    assert_writable(&cluster, "cac3629");
+    assert_histories(&cluster, version);
+    assert_writable(&cluster, version);
+    cluster
+}
+
+#[test]
+fn a_backup_of_0_2_0_is_restored_whole() {
+    assert_restored("cac3629");
+}
+
+#[test]
+fn a_backup_of_0_3_0_is_restored_whole() {
+    let cluster = assert_restored("465fcf0");
+    // A backup has no device stores, and so no keys for the encrypted history.
+    assert_commands(&cluster, "465fcf0", |args| {
+        args[0] != "history" && !(args == ["admin", "audit"] && a_year_has_passed())
+    });
 }
