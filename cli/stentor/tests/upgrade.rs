@@ -2,6 +2,7 @@
 //! works until it is finalized, and nothing is lost or duplicated. `make upgrade-test` builds the old binaries.
 
 use std::{
+    cell::Cell,
     io::Write,
     path::PathBuf,
     process::{Command, Stdio},
@@ -61,6 +62,18 @@ impl Mixed {
         self.run(Build::This, &["admin", "upgrade", verb, "--json"]).well().rows().remove(0)
     }
 
+    /// The output of a command that must succeed. Spaces separate its words.
+    fn output(&self, build: Build, line: &str) -> String {
+        self.run(build, &line.split(' ').collect::<Vec<_>>()).well().stdout
+    }
+
+    fn split_all_shards(&self) {
+        for shard in ["1", "2", "3", "4"] {
+            let is_split = || self.run(Build::This, &["admin", "split", shard]).code == 0;
+            eventually("the shard is split", || is_split().then_some(()));
+        }
+    }
+
     fn verified(&self) {
         eventually("verify is clean", || (self.run(Build::This, &["admin", "verify"]).code == 0).then_some(()));
     }
@@ -114,14 +127,14 @@ impl Traffic {
 #[test]
 #[ignore = "needs a released binary: make upgrade-test"]
 fn the_first_release_is_upgraded_under_load_and_can_return_until_it_is_finalized() {
-    upgrade_and_roll_back(&Mixed::start("ba6ca41"), 3, |_| {}, || {});
+    upgrade_and_roll_back(&Mixed::start("ba6ca41"), 3, |_| {}, split_once_no_gateway_is_old);
 }
 
 #[test]
 #[ignore = "needs a released binary: make upgrade-test"]
 fn the_second_release_is_upgraded_and_serves_its_calls_in_every_mix() {
     let cluster = Mixed::start("cac3629");
-    let old = |line: &str| cluster.run(Build::Released, &line.split(' ').collect::<Vec<_>>()).well().stdout;
+    let old = |line: &str| cluster.output(Build::Released, line);
     for line in [
         "conversation create --id tea --participant bob --participant carol",
         "send tea hello",
@@ -136,39 +149,94 @@ fn the_second_release_is_upgraded_and_serves_its_calls_in_every_mix() {
     }
     let reads = ["history tea", "message scheduled tea", "conversation link list tea", "conversation bans tea"];
     let reads = [&reads[..], &["conversation explain tea bob", "profile show ann --user bob", "block"]].concat();
-    let expected: Vec<String> = reads.iter().map(|line| old(&format!("{line} --json"))).collect();
-    let check = |cluster: &Mixed| {
-        for (line, expected) in reads.iter().zip(&expected) {
-            let args: Vec<_> = line.split(' ').chain(["--json"]).collect();
-            assert_eq!(&cluster.run(Build::Released, &args).well().stdout, expected, "{line}");
-            cluster.run(Build::This, &args).well();
-        }
-    };
+    let check = same_reads(&cluster, &reads);
     let place = cluster.folder.path().join("backups").display().to_string();
-    upgrade_and_roll_back(&cluster, 4, check, || {
+    upgrade_and_roll_back(&cluster, 4, check, |cluster| {
         // The act leaves an audit record, which the released backup job does not know.
         old("admin revoke --user carol");
         old(&format!("admin backup create {place}"));
+        split_once_no_gateway_is_old(cluster);
     });
     let after_splits = cluster.run(Build::Released, &["admin", "backup", "create", &place]);
     assert_ne!(after_splits.code, 0, "the released job cannot follow splits");
     crate::support::run(&["admin", "backup", "drill", &place], b"").well();
 }
 
-/// Splits all four shards. A released gateway cannot follow a split, so it has to be replaced first.
+#[test]
+#[ignore = "needs a released binary: make upgrade-test"]
+fn the_third_release_is_upgraded_and_exchanges_encrypted_messages_in_every_mix() {
+    let cluster = Mixed::start("465fcf0");
+    let old = |line: &str| cluster.output(Build::Released, line);
+    let folder = cluster.folder.path().display().to_string();
+    std::fs::write(format!("{folder}/menu.txt"), "soup").unwrap();
+    old("admin config set encryption.mode=allow");
+    for user in ["ann", "bob"] {
+        let status = ["encryption", "status", "--user", user, "--device", "laptop"];
+        eventually("the policy allows keys", || (cluster.run(Build::Released, &status).code == 0).then_some(()));
+    }
+    for line in [
+        "conversation create --id vault --participant bob --encrypted --device laptop",
+        "conversation create --id work --participant bob",
+        format!("send work rhubarb --file {folder}/menu.txt").as_str(),
+        "card tasks work Packing Tent Stove",
+        "card tick work 4 1 --user bob",
+        "push set --user bob --level mentions",
+        "contact request bob",
+        "contact accept ann --user bob",
+    ] {
+        old(line);
+    }
+    let reads = ["history work", "card show work 4", "push show --user bob", "contact list"];
+    let (check_reads, round) = (same_reads(&cluster, &reads), Cell::new(0));
+    let check = |cluster: &Mixed| {
+        check_reads(cluster);
+        assert_eq!(cluster.output(Build::This, "file get work 3 --output - --user bob"), "soup");
+        eventually("search finds the message", || {
+            cluster.run(Build::Released, &["search", "rhubarb"]).stdout.contains("work").then_some(())
+        });
+        // Ann's device stays on the release. Bob's store was written by it, and moves to this build.
+        let (ann, bob) = ((Build::Released, "--user ann --device laptop"), (Build::This, "--user bob --device laptop"));
+        for ((sender_build, sender), (reader_build, reader)) in [(ann, bob), (bob, ann)] {
+            let text = format!("secret-{}.", round.replace(round.get() + 1));
+            cluster.output(sender_build, &format!("send vault {text} {sender}"));
+            let history = cluster.output(reader_build, &format!("history vault --linearizable {reader}"));
+            assert!(history.contains(&text), "{text} is not in {history}");
+        }
+    };
+    upgrade_and_roll_back(&cluster, 5, check, |cluster| {
+        // Gateways and backup jobs of this release follow splits.
+        cluster.replace("gateway-1", Build::Released);
+        cluster.split_all_shards();
+        old(&format!("admin backup create {folder}/backups"));
+    });
+    crate::support::run(&["admin", "backup", "drill", &format!("{folder}/backups")], b"").well();
+}
+
+/// Returns a check that the released command line still prints what it prints now, and that this one succeeds.
+fn same_reads(cluster: &Mixed, reads: &[&str]) -> impl Fn(&Mixed) + use<> {
+    let reads: Vec<String> = reads.iter().map(|line| format!("{line} --json")).collect();
+    let expected: Vec<String> = reads.iter().map(|line| cluster.output(Build::Released, line)).collect();
+    move |cluster: &Mixed| {
+        for (line, expected) in reads.iter().zip(&expected) {
+            assert_eq!(&cluster.output(Build::Released, line), expected, "{line}");
+            cluster.output(Build::This, line);
+        }
+    }
+}
+
+/// Splits all four shards. A gateway older than 0.3.0 cannot follow a split, so it has to be replaced first.
 fn split_once_no_gateway_is_old(cluster: &Mixed) {
     let split = |shard, options: &[&str]| cluster.run(Build::This, &[&["admin", "split", shard], options].concat());
     cluster.replace("gateway-1", Build::Released);
     eventually("the old gateway is seen", || split("1", &["--dry-run"]).stderr.contains("gateway-1").then_some(()));
     assert!(split("1", &[]).stderr.contains("NOT_BUILT"));
     cluster.replace("gateway-1", Build::This);
-    for shard in ["1", "2", "3", "4"] {
-        eventually("the shard is split", || (split(shard, &[]).code == 0).then_some(()));
-    }
+    cluster.split_all_shards();
 }
 
-/// Upgrades a cluster from `level`, rolls it back, upgrades it for good and splits it. `check` runs after each replaced node.
-fn upgrade_and_roll_back(cluster: &Mixed, level: u32, check: impl Fn(&Mixed), before_splits: impl FnOnce()) {
+/// Upgrades a cluster from `level`, rolls it back, upgrades it for good and calls `split`. `check` runs after each
+/// replaced node.
+fn upgrade_and_roll_back(cluster: &Mixed, level: u32, check: impl Fn(&Mixed), split: impl FnOnce(&Mixed)) {
     let replace = |node, build| {
         cluster.replace(node, build);
         check(cluster);
@@ -182,9 +250,11 @@ fn upgrade_and_roll_back(cluster: &Mixed, level: u32, check: impl Fn(&Mixed), be
     replace("broker-2", Build::This);
     assert_eq!(cluster.upgrade("hold")["active_level"], level);
     replace("broker-3", Build::This);
+    // A release that has the newest level leaves nothing to wait for.
+    let waits_for = if level < LEVEL.0 { "it is held back until it is finalized" } else { "" };
     eventually("all brokers are seen to be new", || {
         let told = cluster.upgrade("status");
-        (told["waits_for"] == "it is held back until it is finalized" && told["active_level"] == level).then_some(())
+        (told["waits_for"] == waits_for && told["active_level"] == level).then_some(())
     });
     // The way back.
     replace("gateway-1", Build::Released);
@@ -197,8 +267,7 @@ fn upgrade_and_roll_back(cluster: &Mixed, level: u32, check: impl Fn(&Mixed), be
     replace("gateway-1", Build::This);
     eventually("the level rises", || (cluster.upgrade("finalize")["active_level"] == LEVEL.0).then_some(()));
     check(cluster);
-    before_splits();
-    split_once_no_gateway_is_old(cluster);
+    split(cluster);
     check(cluster);
     let sent = traffic.stop();
     assert!(sent > 100);
