@@ -32,6 +32,10 @@ in_root() {
   # shellcheck disable=SC2016 # for the inner shell
   unshare --mount sh -c 'mount -t proc proc "$0/proc" && mount --bind "$1" "$0/mnt" && shift && exec chroot "$0" "$@"' \
     "$root" "$scratch" env --chdir=/mnt PATH=/usr/bin:/usr/sbin:/usr/libexec/swift/bin HOME=/root LC_ALL=C.UTF-8 "$@"
+# The commits whose manual has these examples.
+released=cli/stentor/tests/released
+releases() { printf '%s\n' "$released"/*/programs | cut -d/ -f5; }
+
 }
 
 # Debian 12 has no Swift compiler.
@@ -46,12 +50,13 @@ install_swift() {
   touch "$root/complete"
 }
 
+# prints_example PROGRAM EXPECTED_FILE VARIABLES…
 prints_example() {
-  in_root env "$@" timeout 180 consumer/.build/debug/Example | diff - <(example text)
+  in_root env "${@:3}" timeout 180 "consumer/.build/debug/$1" | diff - "$2"
 }
 
 swift() {
-  local library stentor=${STENTOR_BIN:-$target/debug/stentor} settings user
+  local library stentor=${STENTOR_BIN:-$target/debug/stentor} settings user commit token
   [ "$(id -u)" = 0 ] || { echo "check Swift ... skipped: it needs root" && return; }
   install_swift
   library=$(dev_library)
@@ -62,6 +67,9 @@ swift() {
   mkdir "$scratch/consumer/Sources/Example" && example swift >"$scratch/consumer/Sources/Example/main.swift"
   step "Swift format" in_root sh -c \
     'find Stentor consumer -name "*.swift" ! -name Generated.swift -exec swift-format lint --strict {} +'
+  for commit in $(releases); do
+    install -D -m 644 "$released/$commit/programs/main.swift" "$scratch/consumer/Sources/Example_$commit/main.swift"
+  done
   in_root swift build --package-path consumer
 
   export STENTOR_DIR=$scratch/cluster
@@ -76,7 +84,13 @@ swift() {
   openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out "$scratch/AuthKey_KEY1234567.p8"
   "$stentor" admin push set-apns "$scratch/AuthKey_KEY1234567.p8" --team-id TEAM123456 --topic org.example.chat \
     --url "https://${settings[1]#GATEWAY=}" >/dev/null
-  step "Swift example" prints_example "${settings[@]}" "TOKEN=$("$stentor" token --user ann --device phone)"
+  token=TOKEN=$("$stentor" token --user ann --device phone)
+  example text >"$scratch/example.txt"
+  step "Swift example" prints_example Example "$scratch/example.txt" "${settings[@]}" "$token"
+  for commit in $(releases); do
+    step "Swift example of $commit" prints_example "Example_$commit" "$released/$commit/programs/example.txt" \
+      "${settings[@]}" "$token"
+  done
   for user in carol dave; do settings+=("TOKEN_$user=$("$stentor" token --user "$user" --device phone)"); done
   step "Swift checks" in_root env "${settings[@]}" timeout 180 consumer/.build/debug/Checks
 }

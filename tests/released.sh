@@ -43,6 +43,12 @@ run_node() {
 prints_ok() { [ "$("$@" | tail -1)" = ok ]; }
 token() { "$stentor" token --user "$1" --device "$2"; }
 
+# The manual's program reads variables, and keeps its cursors in the working directory.
+says_hello() (
+  cd "$STENTOR_DIR" && GATEWAY=${server[0]} CA=${server[1]} TOKEN=$(token "$1" laptop) timeout 120 "$app/target/debug/$1" |
+    tail -1 | grep -xE "[0-9]+ $1: hello" >/dev/null
+)
+
 # With the argument `build`, the script only fills the build cache.
 [ "${1:-}" != build ] || { build_rust; exit; }
 step "released Rust programs compile" build_rust
@@ -51,5 +57,6 @@ server=("$(sed -n 's/.*"quic": "\(.*\)".*/\1/p' "$STENTOR_DIR/cluster.json")" "$
 step "Rust program of 0.1.0" prints_ok timeout 120 "$app/target/debug/ba6ca41" "${server[@]}" \
   "$(token ann first)" "$(token bob first)" "$STENTOR_DIR"
 step "Rust program of 0.2.0" prints_ok timeout 120 "$app/target/debug/cac3629" "${server[@]}" "$(token ann second)"
+step "Rust program of 0.3.0" says_hello 465fcf0
 step "Node program of 0.2.0" prints_ok run_node "${server[@]}" "$(token ann node)"
 exit "$failed"

@@ -14,25 +14,26 @@ from pathlib import Path
 import pytest
 from conftest import Sdk
 from drivers import PROJECTS, TIMEOUT_S, Failure, Process
-from manual import code
+from manual import code, editions
 from support.cluster import until
 
 
-def program(name, language):
+def program(name, language, release):
     if language == "go":
-        return [PROJECTS / "go/bin" / name]
+        return [PROJECTS / "go/bin" / (name + release)]
     is_node = language == "node"
     file = PROJECTS / language / (f"{name}.mjs" if is_node else f"{name}.py")
-    file.write_text(code(name, "js" if is_node else "python"))
+    file.write_text(code(name, "js" if is_node else "python", release))
     return ["node" if is_node else PROJECTS / language / "bin/python", file]
 
 
-def test_first_program(sdk):
-    words = ["bash", "-c", code("first", "sh") + 'exec "$@"', "bash", *program("first", sdk.language)]
+@pytest.mark.parametrize("release", editions("first"))
+def test_first_program(sdk, release):
+    words = ["bash", "-c", code("first", "sh", release) + 'exec "$@"', "bash", *program("first", sdk.language, release)]
     env = {**os.environ, "STENTOR_DIR": str(sdk.cluster.folder)}
     done = subprocess.run(words, env=env, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
     assert (done.returncode, done.stderr) == (0, "")
-    assert re.sub(r"\bey\S+", "ey…", done.stdout) == code("first", "text")
+    assert re.sub(r"\bey\S+", "ey…", done.stdout) == code("first", "text", release)
     assert sdk.cluster.http(done.stdout.split()[1], "Users/ListDevices", {}) == {}
 
 
@@ -45,7 +46,8 @@ def status_of_unsigned(url):
         return None
 
 
-def test_receivers_verify_the_servers_webhooks_through_a_rotation(sdks, closing):
+@pytest.mark.parametrize("release", editions("receiver"))
+def test_receivers_verify_the_servers_webhooks_through_a_rotation(sdks, closing, release):
     sdk, receivers = sdks["go"], {}
     conversation = sdk.group()
     for language in "go", "python", "node":
@@ -54,7 +56,8 @@ def test_receivers_verify_the_servers_webhooks_through_a_rotation(sdks, closing)
         url = f"http://127.0.0.1:{port}/"
         settings = {"url": url, "filter": {"conversationPrefix": conversation}}
         made = sdks[language].call("Admin/CreateWebhook", {"settings": settings}, {"token": sdk.token("a", adm=True)})
-        receiver = closing(Process(program("receiver", language), {"SECRET": made["secret"], "PORT": str(port)}))
+        variables = {"SECRET": made["secret"], "PORT": str(port)}
+        receiver = closing(Process(program("receiver", language, release), variables))
         receivers[made["webhook"]["id"]] = receiver
         assert until(lambda url=url: status_of_unsigned(url)) == 400
     text = 'grüße 👋 <&> "\\'

@@ -12,6 +12,7 @@ import { figure, Tab, test } from "./support/chat.js";
 import { STENTOR } from "./support/cluster.js";
 import { documented, ROOT } from "./support/docs.js";
 import { expectAccessible, PHONE, screenshot } from "./support/pages.js";
+import { editions } from "./support/released.js";
 
 test("the demo's addresses lead into its conversations", async ({ newBrowser }) => {
   const since = Date.now();
@@ -59,17 +60,20 @@ test("the demo's addresses lead into its conversations", async ({ newBrowser }) 
 test("the first page shows its message", async ({ cluster, newBrowser }) => {
   const html = documented("A first page", "html");
   expect(html.trim().split("\n").length).toBeLessThanOrEqual(15);
-  const filled = html
-    .replaceAll("$GATEWAY", new URL(cluster.url()).host)
-    .replace("$TOKEN", await cluster.token("ann", "page"));
-  const server = createServer((_, answer) => answer.setHeader("content-type", "text/html").end(filled));
-  await once(server.listen(0, "127.0.0.1").unref(), "listening");
-  const page = await (await newBrowser()).newPage();
-  await page.goto(`http://localhost:${(server.address() as AddressInfo).port}/hello.html`);
-  await expect(page.locator("p")).toHaveText(["ann: hello from a page"]);
-  await cluster.send("bob", "direct/ann/bob", ["hello back"]);
-  await expect(page.locator("p")).toHaveText(["ann: hello from a page", "bob: hello back"]);
-  server.close();
+  for (const { suffix, files } of editions({ "hello.html": html })) {
+    const ann = `ann${suffix}`;
+    const filled = files["hello.html"]
+      .replaceAll("$GATEWAY", new URL(cluster.url()).host)
+      .replace("$TOKEN", await cluster.token(ann, "page"));
+    const server = createServer((_, answer) => answer.setHeader("content-type", "text/html").end(filled));
+    await once(server.listen(0, "127.0.0.1").unref(), "listening");
+    const page = await (await newBrowser()).newPage();
+    await page.goto(`http://localhost:${(server.address() as AddressInfo).port}/hello.html`);
+    await expect(page.locator("p")).toHaveText([`${ann}: hello from a page`]);
+    await cluster.send("bob", `direct/${ann}/bob`, ["hello back"]);
+    await expect(page.locator("p")).toHaveText([`${ann}: hello from a page`, "bob: hello back"]);
+    server.close();
+  }
 });
 
 test("the SDK has less than 60 kB compressed", async ({ cluster }) => {

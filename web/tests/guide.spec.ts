@@ -6,26 +6,30 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
-import { expect } from "@playwright/test";
+import { type Browser, expect } from "@playwright/test";
 import { test } from "./support/chat.js";
 import { ROOT } from "./support/docs.js";
 import { PushBrowser } from "./support/push/browser.js";
 import { World } from "./support/push/world.js";
+import { editions } from "./support/released.js";
 
 const run = promisify(execFile);
 const guide = readFileSync(join(ROOT, "docs/guide.md"), "utf8");
-const world = new World();
+const [project = "", start = ""] = [...guide.matchAll(/```sh\n(.*?)```/gs)].map((block) => block[1]);
+const printed = [...guide.matchAll(/^`([\w./]+)`:\n\n```\w+\n(.*?)```/gms)].map((block) => block.slice(1));
+let world: World;
 let backend: ChildProcess | undefined;
 let bob: PushBrowser | undefined;
 
-test.afterAll(async () => {
+test.afterEach(async () => {
   if (backend?.pid) process.kill(-backend.pid);
   await bob?.context.close();
   await world.down();
+  [backend, bob] = [undefined, undefined];
 });
 
 /** Follows the guide, and returns the address that it prints. */
-async function follow(): Promise<string> {
+async function follow(files: Record<string, string>): Promise<string> {
   const { dir } = world.cluster;
   const packed = await run("npm", ["pack", "--workspace=clients/web", `--pack-destination=${dir}`], { cwd: ROOT });
   const own = Object.entries(process.env).filter(([name]) => !/^(npm_|NODE_PATH$)/.test(name));
@@ -33,11 +37,10 @@ async function follow(): Promise<string> {
   const env = { ...Object.fromEntries(own), npm_config_prefer_offline: "true", STENTOR_DIR: dir, SDK, PORT: "0" };
   const cwd = join(dir, "messenger");
   mkdirSync(cwd);
-  const [project = "", start = ""] = [...guide.matchAll(/```sh\n(.*?)```/gs)].map((block) => block[1]);
+  const { "project.sh": project = "", "start.sh": start = "", ...sources } = files;
   await run("bash", ["-euc", project], { cwd, env });
-  const files = [...guide.matchAll(/^`([\w./]+)`:\n\n```\w+\n(.*?)```/gms)];
-  expect(files).toHaveLength(6);
-  for (const [, name = "", content = ""] of files) writeFileSync(join(cwd, name), content);
+  expect(printed).toHaveLength(6);
+  for (const [name, content] of Object.entries(sources)) writeFileSync(join(cwd, name), content);
   const child = spawn("bash", ["-euc", start], { cwd, env, detached: true, stdio: ["ignore", "pipe", "inherit"] });
   backend = child;
   for await (const line of createInterface(child.stdout)) if (line.startsWith("http://")) return line;
@@ -45,9 +48,15 @@ async function follow(): Promise<string> {
   throw new Error(`the backend ended with ${child.exitCode ?? (await once(child, "exit"))}`);
 }
 
-test("the guide's messenger has an inbox, files and push notifications", async ({ browser }) => {
+const today: Record<string, string> = { "project.sh": project, "start.sh": start, ...Object.fromEntries(printed) };
+for (const { suffix, files } of editions(today, "guide"))
+  test(`the guide's messenger${suffix} has an inbox, files and push notifications`, ({ browser }) =>
+    expectMessenger(browser, files));
+
+async function expectMessenger(browser: Browser, files: Record<string, string>): Promise<void> {
+  world = new World();
   await world.up();
-  const address = await follow();
+  const address = await follow(files);
   expect((await fetch(`${address}session?device=d`)).status).toBe(401);
 
   const context = await browser.newContext({ httpCredentials: { username: "ann", password: "secret" } });
@@ -77,4 +86,4 @@ test("the guide's messenger has an inbox, files and push notifications", async (
   await page.keyboard.press("Enter");
   await expect(ann.locator("main p")).toHaveText(["ann: <b>minutes</b> a.txt", "bob: thanks"]);
   expect([...world.faults, ...bob.faults]).toEqual([]);
-});
+}

@@ -8,11 +8,13 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { expect } from "@playwright/test";
+import { type BrowserContext, expect } from "@playwright/test";
+import type { Client } from "../../clients/web/src/node.js";
 import { group } from "./support/chat.js";
 import type { Cluster } from "./support/cluster.js";
 import { documented, ROOT } from "./support/docs.js";
 import { setPolicy } from "./support/encrypted.js";
+import { type Edition, editions } from "./support/released.js";
 import { test } from "./support/users.js";
 
 const manifest = (folder: string) => JSON.parse(readFileSync(join(ROOT, folder, "package.json"), "utf8"));
@@ -36,15 +38,23 @@ async function project(cluster: Cluster, name: string, packages: string[]): Prom
   return folder;
 }
 
-async function expectRunsInNode(cluster: Cluster, folder: string, user: string): Promise<void> {
-  writeFileSync(join(folder, "bot.mjs"), documented("In Node", "js"));
-  const env = { GATEWAY: new URL(cluster.url()).host, CA: cluster.file.ca, TOKEN: await cluster.token(user) };
-  expect(await run(folder, ["node", "bot.mjs"], env)).toBe(`${user}: hello from Node\n`);
-  writeFileSync(join(folder, "files.mjs"), documented("Sending files", "js"));
-  expect(await run(folder, ["node", "files.mjs"], env)).toBe("ca.pem -----BEGIN CERTIFICATE-----\n");
-  await setPolicy(cluster, "allow");
-  writeFileSync(join(folder, "encrypted.mjs"), documented("TypeScript SDK", "js", "features/encryption"));
-  expect(await run(folder, ["node", "encrypted.mjs"], env)).toBe(`only for members: ${user}\n`);
+const NODE_PROGRAMS = editions({
+  "bot.mjs": documented("In Node", "js"),
+  "files.mjs": documented("Sending files", "js"),
+  "encrypted.mjs": documented("TypeScript SDK", "js", "features/encryption"),
+});
+
+async function expectRunsInNode(cluster: Cluster, project: string, name: string): Promise<void> {
+  for (const { suffix, files } of NODE_PROGRAMS) {
+    const [folder, user] = [join(project, `node${suffix}`), name + suffix];
+    mkdirSync(folder);
+    for (const [file, source] of Object.entries(files)) writeFileSync(join(folder, file), source);
+    const env = { GATEWAY: new URL(cluster.url()).host, CA: cluster.file.ca, TOKEN: await cluster.token(user) };
+    expect(await run(folder, ["node", "bot.mjs"], env)).toBe(`${user}: hello from Node\n`);
+    expect(await run(folder, ["node", "files.mjs"], env)).toBe("ca.pem -----BEGIN CERTIFICATE-----\n");
+    await setPolicy(cluster, "allow");
+    expect(await run(folder, ["node", "encrypted.mjs"], env)).toBe(`only for members: ${user}\n`);
+  }
 }
 
 test("the repository's root describes the same package as clients/web", () => {
@@ -82,8 +92,19 @@ test("the packed SDK runs in Node, and in the React chat of the docs", async ({ 
   const react = ["react", "react-dom", "@types/react", "@types/react-dom"].map((it) => `${it}@${devDependencies[it]}`);
   const folder = await project(cluster, "from-archive", [join(cluster.dir, `stentor-client-${version}.tgz`), ...react]);
   await expectRunsInNode(cluster, folder, "bot");
+  for (const edition of editions({ "main.tsx": source }))
+    await expectReactChat(cluster, folder, edition, await connect(`bea${edition.suffix}`), await newBrowser());
+});
 
-  writeFileSync(join(folder, "main.tsx"), source);
+async function expectReactChat(
+  cluster: Cluster,
+  folder: string,
+  { suffix, files }: Edition<"main.tsx">,
+  bea: Client,
+  context: BrowserContext,
+): Promise<void> {
+  const [al, choir] = [`al${suffix}`, `choir${suffix}`];
+  writeFileSync(join(folder, "main.tsx"), files["main.tsx"]);
   writeFileSync(join(folder, "index.html"), '<div id="root"></div><script type="module" src="main.tsx"></script>');
   const options = "--noEmit --strict --jsx react-jsx --module esnext --moduleResolution bundler --target es2023";
   await run(folder, [tool("tsc"), ...options.split(" "), "main.tsx"]);
@@ -96,32 +117,31 @@ test("the packed SDK runs in Node, and in the React chat of the docs", async ({ 
   });
   await once(server.listen(0, "127.0.0.1").unref(), "listening");
 
-  const bea = await connect("bea");
   await bea.updateProfile({ profile: { name: "Bea Lund" } });
-  await group(cluster, "choir", "bea", "al");
-  const direct = await bea.direct("al");
+  await group(cluster, choir, `bea${suffix}`, al);
+  const direct = await bea.direct(al);
   await bea.send(direct, "hello");
-  await bea.send("choir", "rehearsal");
-  const page = await (await newBrowser()).newPage();
+  await bea.send(choir, "rehearsal");
+  const page = await context.newPage();
   const warnings: string[] = [];
   page.on("console", (line) => line.type() === "error" && warnings.push(line.text()));
   const address = `http://localhost:${(server.address() as AddressInfo).port}/`;
-  await page.goto(`${address}#url=${cluster.url()}&token=${await cluster.token("al")}`);
+  await page.goto(`${address}#url=${cluster.url()}&token=${await cluster.token(al)}`);
   const [inbox, lines] = [page.locator("nav button"), page.locator("main p")];
-  await expect(inbox).toHaveText(["choir (1) rehearsal", "Bea Lund (1) hello"]);
+  await expect(inbox).toHaveText([`${choir} (1) rehearsal`, "Bea Lund (1) hello"]);
   await expect(page.getByRole("heading")).toHaveText("2 unread");
   await inbox.last().click();
   await expect(lines).toHaveText(["Bea Lund: hello"]);
-  await expect.poll(() => cluster.run("inbox", "--count", "--json", "--user=al")).toMatch(/"messages": ?1\b/);
+  await expect.poll(() => cluster.run("inbox", "--count", "--json", `--user=${al}`)).toMatch(/"messages": ?1\b/);
   await page.getByLabel("Message").fill("hi");
   await page.keyboard.press("Enter");
-  await expect(lines).toHaveText(["Bea Lund: hello", "al: hi"]);
+  await expect(lines).toHaveText(["Bea Lund: hello", `${al}: hi`]);
   bea.typing(direct);
   await expect(page.locator("main i")).toHaveText("Bea Lund is typing…");
   await bea.updateProfile({ profile: { name: "Bea" } });
   await bea.send(direct, "how are you?");
-  await expect(inbox).toHaveText(["Bea (0) how are you?", "choir (1) rehearsal"]);
+  await expect(inbox).toHaveText(["Bea (0) how are you?", `${choir} (1) rehearsal`]);
   await expect(page.getByRole("heading")).toHaveText("1 unread");
   expect(warnings).toEqual([]);
   server.close();
-});
+}

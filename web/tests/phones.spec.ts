@@ -14,6 +14,7 @@ import { byHttp, runCases } from "./support/cases.js";
 import { Cluster } from "./support/cluster.js";
 import { documented, ROOT } from "./support/docs.js";
 import { openPage, setPolicy, test, textsIn } from "./support/encrypted.js";
+import { editions } from "./support/released.js";
 
 let cluster: Cluster;
 let classPath: string;
@@ -80,10 +81,13 @@ function scenario(name: string, devices: string[], env?: Record<string, string>)
 }
 
 test("the documented example runs as printed", async () => {
-  // The table of cases needs ann for itself.
-  const example = await java(["ExampleKt"], [], { TOKEN: await cluster.token("anna", "phone") });
-  expect(`${await example.line()}\n`).toBe(documented("Kotlin", "text", "sdks/phones").replace("ann", "anna"));
-  await example.finished();
+  const [source, text] = [documented("Kotlin", "kotlin", "sdks/phones"), documented("Kotlin", "text", "sdks/phones")];
+  for (const { suffix, files } of editions({ "Example.kt": source, "example.txt": text })) {
+    // The table of cases needs ann for itself.
+    const example = await java([`Example${suffix}Kt`], [], { TOKEN: await cluster.token("anna", "phone") });
+    expect(`${await example.line()}\n`).toBe(files["example.txt"].replace("ann", "anna"));
+    await example.finished();
+  }
 });
 
 test("the table of cases through Kotlin", async () => {

@@ -1,10 +1,12 @@
 // swift-tools-version:6.0
-// An application with nothing but the unpacked SDK. `tests/phones.sh swift` adds the manual's example.
+// An application with nothing but the unpacked SDK. `tests/phones.sh swift` adds the manuals' examples.
 
 import PackageDescription
+
+let programs = ["Example", "Example_465fcf0", "Checks"]
 
 let package = Package(
   name: "Consumer",
   dependencies: [.package(path: "../Stentor")],
-  targets: ["Example", "Checks"].map { .executableTarget(name: $0, dependencies: ["Stentor"]) }
+  targets: programs.map { .executableTarget(name: $0, dependencies: ["Stentor"]) }
 )

@@ -1,0 +1,42 @@
+import { FileCache, isMessage, text, uploadFile } from "@stentor/client";
+import { client, draw, element, stores } from "./client.js";
+
+const [main, form, output] = ["main", "form", "output"].map((name) => document.querySelector(name));
+const files = new FileCache(client);
+let close = () => {};
+
+export function open(conversation) {
+  close();
+  const messages = stores.messages(conversation);
+  const watched = new Map();
+
+  function link({ id }) {
+    if (!watched.has(id)) watched.set(id, files.watch(conversation, id, render));
+    const { file } = files.get(conversation, id);
+    return file ? element("a", { href: file.url }, file.name) : "";
+  }
+
+  function render() {
+    const { events, outgoing, upto } = messages.getSnapshot();
+    const line = (event) =>
+      element("p", {}, `${event.sender}: ${event.deleted ? "(deleted)" : text(event)} `, ...event.files.map(link));
+    const pending = ({ send, refusal }) => element("p", {}, `${send.text} (${refusal?.message ?? "sending"})`);
+    main.replaceChildren(...events.filter(isMessage).map(line), ...outgoing.map(pending));
+    if (upto && document.hasFocus()) client.read(conversation, upto);
+  }
+
+  async function send(text, file) {
+    const uploads = file ? [await uploadFile(client, conversation, file)] : [];
+    await client.send(conversation, { text, files: uploads.map(({ id }) => id) });
+  }
+
+  const stop = draw(messages, render);
+  close = () => [stop, ...watched.values()].forEach((end) => end());
+  window.onfocus = render;
+  form.hidden = false;
+  form.onsubmit = (event) => {
+    event.preventDefault();
+    send(form.text.value, form.file.files[0]).catch((error) => (output.value = error.message));
+    form.reset();
+  };
+}

@@ -1,0 +1,3 @@
+npm init --yes
+npm install "$SDK" vite@8
+mkdir public

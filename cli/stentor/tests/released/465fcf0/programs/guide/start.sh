@@ -1,0 +1,2 @@
+npx vite build
+node backend.mjs
