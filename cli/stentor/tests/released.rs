@@ -3,6 +3,11 @@
 //! The fixtures in `released/` were written by those versions and are never regenerated. The tests of the SDKs run
 //! the programs beside them.
 
+#[rustfmt::skip]
+#[allow(dead_code, unused_variables, clippy::all, clippy::large_futures, reason = "compiling it is the test")]
+#[path = "released/465fcf0/snippets.rs"]
+mod snippets_of_0_3_0;
+
 use std::{
     path::{Path, PathBuf},
     process::Command,
