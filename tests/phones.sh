@@ -8,16 +8,22 @@
 # The first code block of a language in the manual.
 example() { awk -v start="\`\`\`$1" '$0 == start { on = 1; next } on && /^```/ { exit } on' docs/sdks/phones.md; }
 
+# The commits whose manual has these examples.
+released=cli/stentor/tests/released
+releases() { printf '%s\n' "$released"/*/programs | cut -d/ -f5; }
+
 kotlin() {
-  local project=$cache/phones/project library stamp
+  local project=$cache/phones/project library stamp commit
   library=$(dev_library)
   stamp=$(example kotlin | digest - "$library" {scripts,tests}/phones.sh clients/kotlin/{pom.xml,generated/*.kt} \
-    clients/kotlin/{src/main/kotlin/stentor,consumer/src/main/kotlin}/*.kt clients/kotlin/consumer/pom.xml)
+    clients/kotlin/{src/main/kotlin/stentor,consumer/src/main/kotlin}/*.kt clients/kotlin/consumer/pom.xml \
+    "$released"/*/programs/Example.kt)
   if [ "$(cat "$project/stamp" 2>/dev/null)" != "$stamp" ]; then
     package_kotlin "$library" "$scratch"
     maven install:install-file "-Dfile=$scratch/$name.jar" "-DpomFile=$scratch/$name.pom"
     rm -rf "$project" && cp -R clients/kotlin/consumer "$project"
     example kotlin >"$project/src/main/kotlin/Example.kt"
+    for commit in $(releases); do cp "$released/$commit/programs/Example.kt" "$project/src/main/kotlin/Example_$commit.kt"; done
     maven --file "$project/pom.xml" "-Dstentor.version=$version" kotlin:compile dependency:build-classpath \
       -Dmdep.outputFile=classpath
     echo "$stamp" >"$project/stamp"
@@ -32,10 +38,6 @@ in_root() {
   # shellcheck disable=SC2016 # for the inner shell
   unshare --mount sh -c 'mount -t proc proc "$0/proc" && mount --bind "$1" "$0/mnt" && shift && exec chroot "$0" "$@"' \
     "$root" "$scratch" env --chdir=/mnt PATH=/usr/bin:/usr/sbin:/usr/libexec/swift/bin HOME=/root LC_ALL=C.UTF-8 "$@"
-# The commits whose manual has these examples.
-released=cli/stentor/tests/released
-releases() { printf '%s\n' "$released"/*/programs | cut -d/ -f5; }
-
 }
 
 # Debian 12 has no Swift compiler.

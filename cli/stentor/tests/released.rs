@@ -19,7 +19,7 @@ use stentor_transport::grpc;
 
 use crate::{
     api::ways::Way,
-    support::{brokers::eventually, processes::Processes, run},
+    support::{eventually, processes::Processes, run},
 };
 
 /// Whether the date is 2027-12-24 or later. Within a week of it, the scheduled message of each recorded conversation of
