@@ -5,6 +5,7 @@
 
 pub mod body;
 mod error;
+pub mod feature;
 pub mod fsyncs;
 pub mod histogram;
 pub mod hold;

@@ -11,6 +11,14 @@ pub(crate) fn count(range: impl RangeBounds<i64>) -> RangedI64ValueParser<usize>
     RangedI64ValueParser::new().range(range)
 }
 
+/// A whole number from 1 to 100 million, where `k` and `M` stand for thousands and millions.
+pub(crate) fn amount(text: &str) -> Result<usize, String> {
+    let unit = [("k", 1e3), ("M", 1e6)].into_iter().find_map(|(unit, factor)| Some((text.strip_suffix(unit)?, factor)));
+    let (digits, factor) = unit.unwrap_or((text, 1.0));
+    let number = digits.parse::<f64>().ok().map(|number| number * factor).filter(|number| (1.0..=1e8).contains(number));
+    number.map(|number| number as usize).ok_or_else(|| "a number from 1 to 100M, such as 500, 50k or 1M".into())
+}
+
 pub(crate) fn size(text: &str) -> Result<BodySize, String> {
     if text == "real" {
         return Ok(BodySize::Real);

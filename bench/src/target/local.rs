@@ -46,29 +46,39 @@ impl Local {
     }
 
     /// The same with more flags of `cluster up`.
-    pub(crate) async fn start_with(binary: &Path, size: Size, flags: &[&str]) -> Result<Self, BenchError> {
+    pub async fn start_with(binary: &Path, size: Size, flags: &[&str]) -> Result<Self, BenchError> {
         // Whose it is can be seen from outside.
         let prefix = format!("stentor-bench-{}-", std::process::id());
         let folder = tempfile::Builder::new().prefix(&prefix).tempdir();
         let folder = folder.map_err(BenchError::io("make a folder for the cluster"))?;
         // Made before it starts, so that a start that fails or is given up is cleared away too.
         let mut local = Self { binary: binary.to_owned(), starting: None, folder };
-        let io = |error| BenchError::io(format!("start {}", binary.display()))(error);
-        let mut said = tempfile::tempfile().map_err(io)?;
         let numbers = [size.brokers, size.gateways, size.shards].map(|number| number.to_string());
         let [brokers, gateways, shards] = &numbers;
-        let mut command = tokio::process::Command::from(local.command(&["cluster", "up", "--no-search"]));
-        command.args(["--brokers", brokers, "--gateways", gateways, "--shards", shards]).args(flags);
+        let up = ["cluster", "up", "--no-search", "--brokers", brokers, "--gateways", gateways, "--shards", shards];
+        local.run(&[&up[..], flags].concat()).await?;
+        Ok(local)
+    }
+
+    /// Runs a command of the binary on this cluster, and waits for its end.
+    pub(crate) async fn run(&mut self, arguments: &[&str]) -> Result<(), BenchError> {
+        let io = |error| BenchError::io(format!("start {}", self.binary.display()))(error);
+        let mut said = tempfile::tempfile().map_err(io)?;
+        let mut command = tokio::process::Command::from(self.command(arguments));
         command.stdout(Stdio::null()).stderr(said.try_clone().map_err(io)?);
-        let starting = local.starting.insert(command.spawn().map_err(io)?);
+        let starting = self.starting.insert(command.spawn().map_err(io)?);
         let ended = starting.wait().await.map_err(io)?;
-        local.starting = None;
+        self.starting = None;
         if ended.success() {
-            return Ok(local);
+            return Ok(());
         }
         let mut why = String::new();
         let _ = said.rewind().and_then(|()| said.read_to_string(&mut why));
         Err(BenchError::Cluster(format!("the cluster did not start: {}", why.trim())))
+    }
+
+    pub(crate) fn dir(&self) -> &Path {
+        self.folder.path()
     }
 
     /// How to use it.

@@ -185,12 +185,21 @@ impl Target {
 
     /// A token for a user's device.
     pub fn token(&self, user: &UserId, device: &str) -> Result<String, BenchError> {
+        self.mint(user.clone(), Some(DeviceId::new(device).map_err(BenchError::cluster)?))
+    }
+
+    /// A token for the app's backend.
+    pub(crate) fn admin_token(&self) -> Result<String, BenchError> {
+        self.mint(UserId::new("admin").map_err(BenchError::cluster)?, None)
+    }
+
+    fn mint(&self, user: UserId, device: Option<DeviceId>) -> Result<String, BenchError> {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let claims = Claims {
             app: self.app.clone(),
-            user: user.clone(),
-            device: Some(DeviceId::new(device).map_err(BenchError::cluster)?),
-            admin: false,
+            user,
+            admin: device.is_none(),
+            device,
             expires_s: (now + TOKEN_LIFETIME).as_secs(),
         };
         token::mint_with(&self.private_key_pem, &self.kid, &claims, &self.envelope).map_err(BenchError::cluster)

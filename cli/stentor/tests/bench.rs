@@ -6,6 +6,7 @@
 use crate::support;
 
 use std::{
+    collections::BTreeMap,
     io::{BufRead, BufReader},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
@@ -105,6 +106,30 @@ fn every_scenario_runs_and_its_counts_are_right() {
         // A machine that is busy with other tests may hold no rate at all; that is told, and is no wrong count.
         assert!(searched.code == 0 || searched.stderr.contains("no rate holds"), "{}", searched.stderr);
     }
+}
+
+/// Runs a scenario that starts its own cluster, and returns its phases by name.
+fn feature(arguments: &str, code: i32) -> (BTreeMap<String, Value>, Ended) {
+    let arguments = format!("bench {arguments} --local --shards 2 --json");
+    let ended = run(&arguments.split(' ').collect::<Vec<_>>(), b"");
+    assert_eq!(ended.code, code, "{arguments}: {}", ended.stderr);
+    let phases = ended.rows()[0]["phases"].as_array().unwrap().clone();
+    (phases.into_iter().map(|phase| (phase["name"].as_str().unwrap().to_owned(), phase)).collect(), ended)
+}
+
+#[test]
+fn a_figure_above_its_limit_is_reported_and_fails_the_scenario() {
+    let (phases, ended) = feature("inbox --conversations 60 --unread 3 --calls 2 --limit-ms 0.001", 1);
+    assert!(ended.stderr.contains("above the limit of 0.001"), "{}", ended.stderr);
+    assert_eq!(phases["first page"]["runs"].as_array().unwrap().len(), 2);
+    assert!(phases["after a restart"]["median"]["server_cpu_us"].as_f64().unwrap() > 0.0);
+}
+
+#[test]
+fn a_flood_reaches_every_transport_and_is_limited() {
+    let (phases, _) = feature("flood --seconds 2 --rounds 1 --users 4 --rate 20 --calls 2 --limit 100000", 0);
+    assert!(figure(&phases["beside the flood"], "limited_calls") > 0.0);
+    assert_eq!(phases["beside the flood"]["median"]["errors"], 0);
 }
 
 /// A load generator that waits for coordinators; killed when dropped.

@@ -4,6 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, Subcommand, ValueEnum};
 use stentor_bench::{
+    feature::{DirectorySettings, FloodSettings, InboxSettings, SearchSettings},
     hold::HoldSettings,
     parse::{rate, seconds},
     scenario::{
@@ -90,6 +91,34 @@ pub(crate) enum BenchVerb {
         #[arg(long, value_name = "N", value_parser = rate)]
         rate: Option<f64>,
     },
+    /// The first page of one user's many conversations
+    Inbox {
+        #[command(flatten)]
+        cluster: OwnClusterArgs,
+        #[command(flatten)]
+        load: InboxSettings,
+    },
+    /// Searches by name among many users
+    Directory {
+        #[command(flatten)]
+        cluster: OwnClusterArgs,
+        #[command(flatten)]
+        load: DirectorySettings,
+    },
+    /// One user's message searches in a large app
+    Search {
+        #[command(flatten)]
+        cluster: OwnClusterArgs,
+        #[command(flatten)]
+        load: SearchSettings,
+    },
+    /// Sends alone, and beside one user who floods every transport
+    Flood {
+        #[command(flatten)]
+        cluster: OwnClusterArgs,
+        #[command(flatten)]
+        load: FloodSettings,
+    },
     /// A load generator that waits for a coordinator: `stentor bench SCENARIO --workers HOST:PORT,…`
     Worker(WorkerBenchArgs),
     /// Remove the apps of all runs with this signing key: those that were killed, and those that still run
@@ -144,6 +173,20 @@ pub(crate) struct RunArgs {
     /// Write the report as a page with plots
     #[arg(long, value_name = "FILE")]
     pub(crate) html: Option<PathBuf>,
+}
+
+/// The cluster of a scenario that restarts nodes or changes settings: 3 brokers and a gateway.
+#[derive(Debug, Args)]
+pub(crate) struct OwnClusterArgs {
+    /// Start a cluster for the run, in a temporary folder (TMPDIR); this scenario runs on no other
+    #[arg(id = "local", long = "local", required = true)]
+    _local: bool,
+    /// Data shards of the cluster
+    #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=4096))]
+    pub(crate) shards: u32,
+    /// Print the report as JSON
+    #[arg(id = "json", long = "json")]
+    _json: bool,
 }
 
 /// A cluster that is known by its address. The flags are those of the other commands.

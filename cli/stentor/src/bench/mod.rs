@@ -2,6 +2,7 @@
 //! started, removes any app that it created, and prints no figures for a run with wrong counts.
 
 pub(crate) mod args;
+mod feature;
 mod hold;
 #[cfg(feature = "peers")]
 mod peers;
@@ -16,6 +17,7 @@ use std::path::Path;
 use indicatif::ProgressBar;
 use stentor_bench::{
     BenchError, Live, Local, Observer, Report, Size, Target, Timing,
+    feature::Feature,
     report::{self, Cluster},
     scenario::Work,
     workers::{self, Keys, Run},
@@ -57,6 +59,18 @@ pub(crate) async fn run(verb: BenchVerb, output: Output) -> Result<(), Failure> 
         BenchVerb::Mixed { run, load } => (run, Work::Mixed(load)),
         BenchVerb::Presence { run, load, rate } => (run, Work::Presence { load, pace: pace(rate) }),
         BenchVerb::Steady { run, load, rate } => (run, Work::Steady { load, pace: pace(Some(rate)) }),
+        BenchVerb::Inbox { cluster, load } => {
+            return Box::pin(feature::run(&cluster, Feature::Inbox(load), output)).await;
+        }
+        BenchVerb::Directory { cluster, load } => {
+            return Box::pin(feature::run(&cluster, Feature::Directory(load), output)).await;
+        }
+        BenchVerb::Search { cluster, load } => {
+            return Box::pin(feature::run(&cluster, Feature::Search(load), output)).await;
+        }
+        BenchVerb::Flood { cluster, load } => {
+            return Box::pin(feature::run(&cluster, Feature::Flood(load), output)).await;
+        }
         BenchVerb::Hold(args) => return Box::pin(hold::run(&args, output)).await,
         BenchVerb::Worker(args) => return Box::pin(worker::run(&args, output)).await,
         BenchVerb::Clean(args) => return Box::pin(temporary::clean(&args, output)).await,

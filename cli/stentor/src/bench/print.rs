@@ -9,13 +9,28 @@ use stentor_cli_core::{
     output::{Cell, Output},
 };
 
+const COLUMNS: [&str; 11] =
+    ["", "rate/s", "p50 ms", "p99 ms", "p99.9 ms", "max ms", "server µs", "bench µs", "flushes", "bytes", "errors"];
+
+/// Prints a report of many short repeats. Only its JSON form has each of them.
+pub(super) fn medians(report: &Report, output: Output) -> Result<(), Failure> {
+    if output.json() {
+        return output.value(report);
+    }
+    output.table(&COLUMNS, report.phases.iter().map(|phase| row(&phase.name, &phase.median)))?;
+    for phase in &report.phases {
+        for (name, value) in &phase.median.figures {
+            output.text(&format!("{}: {name} {}", phase.name, number(*value)))?;
+        }
+    }
+    Ok(())
+}
+
 /// Prints a whole report.
 pub(super) fn report(report: &Report, output: Output) -> Result<(), Failure> {
     if output.json() {
         return output.value(report);
     }
-    let names =
-        ["", "rate/s", "p50 ms", "p99 ms", "p99.9 ms", "max ms", "server µs", "bench µs", "flushes", "bytes", "errors"];
     let mut rows = Vec::new();
     for phase in &report.phases {
         rows.push(row(&phase.name, &phase.median));
@@ -23,7 +38,7 @@ pub(super) fn report(report: &Report, output: Output) -> Result<(), Failure> {
             rows.extend(phase.runs.iter().enumerate().map(|(n, run)| row(&format!("  repeat {}", n + 1), run)));
         }
     }
-    output.table(&names, rows)?;
+    output.table(&COLUMNS, rows)?;
     if !report.workers.is_empty() {
         output.text("")?;
         let rows = report.workers.iter().map(|worker| {

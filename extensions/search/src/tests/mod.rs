@@ -77,7 +77,7 @@ pub(crate) async fn until(what: &str, mut is_done: impl AsyncFnMut() -> bool) {
     }
 }
 
-/// The server of `scripts/opensearch.sh`: through its proxy with TLS and a password, and directly.
+/// The server of `tests/servers/opensearch.sh`: through its proxy with TLS and a password, and directly.
 pub(crate) fn opensearch(index: &str) -> (OpenSearchConfig, String) {
     let folder = std::path::PathBuf::from(std::env::var("STENTOR_OPENSEARCH").expect("run `make opensearch-test`"));
     let read = |name: &str| std::fs::read_to_string(folder.join(name)).unwrap().trim().to_owned();
