@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use futures_util::future::join_all;
 use stentor_client::{
     Client, ConversationId, Create, Details, History, Item, MemoryCursors, Message, SendOptions, Seq,
 };
@@ -81,9 +82,12 @@ async fn survive(wrong: usize, days: i64, restarts: bool) {
     sleep(SETTLE).await;
     chat.assert_texts(&["before", "before", "during", "during"], &case).await;
 
-    // Two clocks are enough for time to pass.
-    cluster.crash_broker(away, Death::Process);
-    (0..3).for_each(|broker| set_clock(broker, 33));
+    // Two clocks are enough for time to pass. Stamps, by which timers fire, jump only with a new term.
+    for broker in 0..3 {
+        cluster.crash_broker(broker, Death::Process);
+        set_clock(broker, 33);
+    }
+    join_all((0..3).filter(|&broker| broker != away).map(|broker| cluster.start_broker(broker))).await;
     sleep(2 * SETTLE).await;
     chat.assert_texts(&["scheduled"], &case).await;
     assert_eq!(cluster.problems(), [""; 0]);
