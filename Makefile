@@ -63,7 +63,7 @@ wasm:
 	@scripts/wasm.sh && scripts/web.sh build
 
 reference: dev
-	@. scripts/env.sh && STENTOR_BIN=$(DEV) scripts/reference.sh generate
+	@scripts/setup.sh verify && . scripts/env.sh && STENTOR_BIN=$(DEV) scripts/reference.sh generate
 
 deploy-check: dev
 	@scripts/setup.sh test && tests/deploy-check.sh

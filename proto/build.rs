@@ -34,7 +34,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     fs::write(out.join("descriptors.bin"), compiler.encode_file_descriptor_set())?;
     fs::write(out.join("methods.rs"), methods(&compiler.descriptor_pool())?)?;
     let descriptors = protox::compile(public.into_iter().chain(internal), ["proto"])?;
-    let builder = tonic_prost_build::configure()
+    tonic_prost_build::configure()
         .bytes(".")
         // What stands in a log and in rows must be the same on every replica.
         .btree_map(".")
@@ -72,10 +72,9 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".stentor.internal.v1.PutIntegrations.integrations")
         // The transport crate owns sockets; generated clients take any tower service.
         .build_transport(false)
-        .build_client(cfg!(feature = "server"));
-    builder.clone().build_server(cfg!(feature = "server")).compile_fds(descriptors)?;
-    // The public services are served as encoded messages, so their file is written again without servers.
-    builder.build_server(false).compile_fds(protox::compile(public, ["proto"])?)?;
+        .build_client(cfg!(feature = "server"))
+        .build_server(cfg!(feature = "server"))
+        .compile_fds(descriptors)?;
     Ok(())
 }
 

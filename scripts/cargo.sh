@@ -8,7 +8,12 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export RUSTC_WRAPPER=${RUSTC_WRAPPER:-$PWD/scripts/rustc.sh}
 
 command=(cargo "$1")
-[ "$1" != nextest ] || command=("$(scripts/tool.sh cargo-nextest 0.9.132)" nextest run)
+if [ "$1" = nextest ]; then
+  command=("$(scripts/tool.sh cargo-nextest 0.9.132)" nextest run)
+  # Most tests wait for processes, so there are more of them than cores. The harness has port ranges for 13.
+  threads=$(($(nproc) + 2))
+  export NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-$((threads < 13 ? threads : 13))}
+fi
 shift
 packages=(--workspace)
 case " $* " in

@@ -36,9 +36,7 @@ rust_tests() {
 
 # Tests of documented deadlines run alone. Without root, the tests that need it count as skipped.
 tests_in_parallel() {
-  # Most tests wait for processes, so there are more of them than cores. The harness has port ranges for 13.
-  local threads=$(($(nproc) + 2)) status
-  export NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-$((threads < 13 ? threads : 13))}
+  local status
   rust_tests -E 'not test(_in_time)'
   status=$?
   [ "$(id -u)" != 0 ] || rust_tests --run-ignored only -E 'test(_as_root)' || status=1

@@ -4,16 +4,7 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . scripts/env.sh || exit 1
-
-failed=0
-step() {
-  local name=$1
-  shift
-  if "$@"; then echo "check $name ... ok"; else
-    echo "check $name ... FAILED"
-    failed=$((failed + 1))
-  fi
-}
+. scripts/steps.sh
 
 step format cargo fmt --all --check
 step "format, lints and types of TypeScript" scripts/web.sh check

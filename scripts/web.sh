@@ -57,10 +57,7 @@ browser() {
     env -u NO_COLOR npm run --silent test:browser -- "$@"
 }
 
-failed=0
-step() {
-  if "${@:2}"; then echo "check $1 ... ok"; else echo "check $1 ... FAILED" && failed=1; fi
-}
+. scripts/steps.sh
 
 # Several suites start at once.
 { flock 9 && prepare; } 9<package.json

@@ -84,12 +84,8 @@ fi
 PYTHONPATH=tests step "dashboard and alerts against live metrics" "$python" tests/deploy/dashboard.py "$stentor"
 
 step "compose file" load_compose deploy/compose.yaml
-if "$stentor" config --help >/dev/null 2>&1; then
-  for role in broker gateway worker; do step "compose file's $role" compose_node "$role"; done
-  step "compose files for calls" compose_calls
-else
-  skip "configurations of the compose file" "this binary has no \`stentor config\`"
-fi
+for role in broker gateway worker; do step "compose file's $role" compose_node "$role"; done
+step "compose files for calls" compose_calls
 if command -v systemd-analyze >/dev/null; then
   step "systemd units" units
 else

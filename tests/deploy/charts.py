@@ -343,14 +343,11 @@ def main() -> None:
         check(f"the chart with the defaults of {defaults.stem}", list(reused_value_faults(tool, defaults)))
     compose = yaml.safe_load((HERE.parents[1] / "deploy/compose.yaml").read_text())
     check("no node of the compose file gets the authority's key", list(options.authority_faults(compose)))
-    if subprocess.run([stentor, "config", "--help"], capture_output=True).returncode == 0:
-        with tempfile.TemporaryDirectory() as folder:
-            certificates = certify(stentor, folder)
-            check_all("configurations of the chart", lambda items: config_faults(items, stentor, certificates))
-        check_all("commands of the chart", lambda items: command_faults(items, stentor))
-        check("settings of the chart", list(setting_faults(stentor)))
-    else:
-        print("check configurations of the chart ... skipped: this binary has no `stentor config`")
+    with tempfile.TemporaryDirectory() as folder:
+        certificates = certify(stentor, folder)
+        check_all("configurations of the chart", lambda items: config_faults(items, stentor, certificates))
+    check_all("commands of the chart", lambda items: command_faults(items, stentor))
+    check("settings of the chart", list(setting_faults(stentor)))
     upgrades = cases["upgrades"]
     answers = zip(
         upgrades.items(),

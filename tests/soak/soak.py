@@ -162,7 +162,7 @@ class Soak:
         # Arguments and ranges of another length make another test, which must not replace the step's result and log.
         first, _, end = os.environ.get("STENTOR_SEEDS", f"0..{step.seeds}").partition("..")
         is_smaller = step.seeds and (int(end) - int(first) < step.seeds or "STENTOR_SEED" in os.environ)
-        is_recorded = not self.args and not is_smaller
+        is_recorded = not self.args and not is_smaller and "STENTOR_PRESENCE_USERS" not in os.environ
         path = step.log if is_recorded else step.log.with_suffix(".unrecorded.log")
         with path.open("wb") as log:
             if need := self.missing_need(step, log):
@@ -170,6 +170,8 @@ class Soak:
             else:
                 result.note = self.build_and_run(step, result.commit, log, result)
                 result.outcome = "failed" if result.note else "passed"
+                if binary := os.environ.get("STENTOR_BIN"):
+                    result.note = f"{result.note} (STENTOR_BIN={binary})".strip()
         if result.outcome == "failed" and not self.shows_output:
             print(*path.read_text(errors="replace").splitlines()[-20:], sep="\n", file=sys.stderr)
         notify(

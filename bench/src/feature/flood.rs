@@ -101,22 +101,28 @@ pub(super) async fn run(
     let mut load = SendLoad::prepare(&target, &sends, Bodies::real(texts)).await?;
     let timing = Timing { warm_up_s: settings.seconds.min(3.0), seconds: settings.seconds, repeats: 1 };
     let how = (Rhythm::Steady, Pace::Open { rate_per_s: settings.rate }, timing);
-    let (mut alone, mut beside, counts) = (Vec::new(), Vec::new(), Arc::new(Counts::default()));
+    let (mut alone, mut beside) = (Vec::new(), Vec::new());
     for _ in 0..settings.rounds {
         alone.extend(Box::pin(workers::alone(&target, &mut load, how, &Observer::default())).await?);
+        let counts = Arc::new(Counts::default());
         let flood = Flood::start(&target, settings.calls, &counts);
-        beside.extend(Box::pin(workers::alone(&target, &mut load, how, &Observer::default())).await?);
+        let runs = Box::pin(workers::alone(&target, &mut load, how, &Observer::default())).await?;
         flood.stop().await?;
+        let [accepted, limited] = [&counts.accepted, &counts.limited].map(|count| count.load(Ordering::Relaxed));
+        let was_flooded = accepted > 0 && (limited > 0 || settings.no_preset);
+        check(was_flooded, || format!("{accepted} of the flooder's calls were accepted and {limited} limited"))?;
+        let figures = [("accepted_calls".into(), accepted as f64), ("limited_calls".into(), limited as f64)];
+        beside.extend(runs.into_iter().map(|mut run| {
+            run.figures.extend(figures.clone());
+            run
+        }));
     }
     load.close().await;
+    check(alone.iter().chain(&beside).all(|run| run.count > 0), || "a measurement has no acknowledged message".into())?;
 
-    let [accepted, limited] = [&counts.accepted, &counts.limited].map(|count| count.load(Ordering::Relaxed));
-    let was_flooded = accepted > 0 && (limited > 0 || settings.no_preset);
-    check(was_flooded, || format!("{accepted} of the flooder's calls were accepted and {limited} limited"))?;
     let (alone, mut beside) = (Phase::new("alone", alone), Phase::new("beside the flood", beside));
     let (mut measured, factor) = (Measured::default(), beside.median.latency.p99_ms / alone.median.latency.p99_ms);
-    let figures = [("p99_factor", factor), ("accepted_calls", accepted as f64), ("limited_calls", limited as f64)];
-    beside.median.figures.extend(figures.map(|(name, value)| (name.to_owned(), value)));
+    beside.median.figures.insert("p99_factor".into(), factor);
     measured.limit("the flood's factor on the p99", factor, settings.limit);
     measured.phases = vec![alone, beside];
     Ok(measured)

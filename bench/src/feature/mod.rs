@@ -57,7 +57,7 @@ pub struct Measured {
 
 impl Measured {
     fn limit(&mut self, what: &str, value: f64, limit: f64) {
-        if value > limit {
+        if value > limit || value.is_nan() {
             self.exceeded.push(format!("{what} is {value:.1}, above the limit of {limit}"));
         }
     }

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use parking_lot::Mutex;
 use stentor_engine::cluster_time::{self, ClusterTime};
-use stentor_proto::ids::{BrokerId, StampMs};
+use stentor_proto::ids::BrokerId;
 use tokio::time::Instant;
 
 /// Older readings do not count.
@@ -33,7 +33,6 @@ impl Reading {
 struct State {
     peers: BTreeMap<BrokerId, Reading>,
     agreed: Option<Reading>,
-    stored_ms: u64,
     is_alone: bool,
 }
 
@@ -47,21 +46,17 @@ impl Clocks {
         self.0.lock().peers.insert(peer, Reading { wall_ms, at });
     }
 
-    /// Records the last stamp of a replica that has been opened.
-    pub(crate) fn note_stored(&self, stamp: StampMs) {
-        let mut state = self.0.lock();
-        state.stored_ms = state.stored_ms.max(stamp.0);
-    }
-
     /// Records whether this is the cluster's only broker. Until then it counts as one of several.
     pub(crate) fn set_alone(&self, is_alone: bool) {
         self.0.lock().is_alone = is_alone;
     }
 
-    /// The fresh clocks of these peers at `now`.
-    pub(crate) fn of(&self, peers: impl Iterator<Item = BrokerId>, now: Instant) -> Vec<u64> {
+    /// The clocks whose lower median begins a term's stamps. Until the first agreement, the estimate `wall_ms` may be far
+    /// ahead, and stamps never go back, so the peers' fresh clocks count too.
+    pub(crate) fn for_new_term(&self, wall_ms: u64, now: Instant) -> Vec<u64> {
         let state = self.0.lock();
-        peers.filter_map(|peer| state.peers.get(&peer)?.if_fresh(now)).collect()
+        let peers = state.peers.values().filter(|_| state.agreed.is_none());
+        peers.filter_map(|reading| reading.if_fresh(now)).chain([wall_ms]).collect()
     }
 
     /// The cluster's time. An agreed time is remembered for the moments in which too few clocks are known.
@@ -69,8 +64,7 @@ impl Clocks {
         let mut state = self.0.lock();
         let peers_ms: &Vec<u64> = &state.peers.values().filter_map(|reading| reading.if_fresh(now)).collect();
         let remembered_ms = state.agreed.map(|reading| reading.advanced_to(now));
-        let (stored_ms, is_alone) = (state.stored_ms, state.is_alone);
-        let time = cluster_time::Clocks { own_ms, peers_ms, remembered_ms, stored_ms, is_alone }.time();
+        let time = cluster_time::Clocks { own_ms, peers_ms, remembered_ms, is_alone: state.is_alone }.time();
         if time.is_agreed {
             state.agreed = Some(Reading { wall_ms: time.now_ms, at: now });
         }
@@ -95,9 +89,17 @@ mod tests {
         clocks.heard(BrokerId(3), 5_000, start);
         let later = start + Duration::from_millis(300);
         clocks.heard(BrokerId(3), 6_000, later + Duration::from_secs(2));
-        let all = || [BrokerId(1), BrokerId(2), BrokerId(3)].into_iter();
-        assert_eq!(clocks.of(all(), later), [1_300, 6_000]);
-        assert_eq!(clocks.of(all(), start + Duration::from_millis(2_100)), [6_000]);
+        assert_eq!(clocks.for_new_term(7, later), [1_300, 6_000, 7]);
+        assert_eq!(clocks.for_new_term(7, start + Duration::from_millis(2_100)), [6_000, 7]);
+    }
+
+    #[test]
+    fn after_an_agreement_a_clock_that_is_behind_does_not_hold_back_a_new_term() {
+        let (clocks, start) = (Clocks::default(), Instant::now());
+        clocks.heard(BrokerId(2), 500_000, start);
+        assert!(clocks.time(500_000, start).is_agreed);
+        clocks.heard(BrokerId(2), 5, start);
+        assert_eq!(clocks.for_new_term(clocks.wall_ms(500_000, start), start), [500_000]);
     }
 
     #[test]

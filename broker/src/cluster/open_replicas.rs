@@ -97,7 +97,6 @@ async fn start(
             clocks: node.clocks.clone(),
             leadership: leadership.clone(),
             metrics: node.metrics.clone(),
-            own: node.broker,
             host: node.host.clone(),
             idle: idle.clone(),
             levels: node.levels.clone(),
@@ -107,7 +106,6 @@ async fn start(
     );
     node.spawn(batching);
     let reader = parts.reader;
-    node.clocks.note_stored(reader.last_stamp());
     let hosted = Arc::new(HostedShard {
         shard,
         own,

@@ -200,7 +200,6 @@ pub(crate) struct Parts {
     pub(crate) clocks: Arc<Clocks>,
     pub(crate) leadership: watch::Receiver<Leadership>,
     pub(crate) metrics: Arc<Metrics>,
-    pub(crate) own: BrokerId,
     pub(crate) host: Host,
     pub(crate) idle: Arc<Idle>,
     pub(crate) levels: Arc<Levels>,
@@ -433,9 +432,7 @@ impl Batcher {
             _ => {
                 // The first entry of the term is applied, so everything before it is, and this is the log's last.
                 let last = self.parts.reader.last_stamp();
-                let peers = self.parts.raft.voter_ids().map(|id| id.broker).filter(|&b| b != self.parts.own);
-                let mut clocks = self.parts.clocks.of(peers, Instant::now());
-                clocks.push(wall);
+                let clocks = self.parts.clocks.for_new_term(wall, Instant::now());
                 let mut clock = StampClock::begin(last, &clocks, now);
                 let stamp = clock.stamp(now, wall);
                 self.stamps = Some((term, clock));

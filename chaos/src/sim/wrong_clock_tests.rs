@@ -85,7 +85,7 @@ async fn survive(wrong: usize, days: i64, restarts: bool) {
     // Two clocks are enough for time to pass. Stamps, by which timers fire, jump only with a new term.
     for broker in 0..3 {
         cluster.crash_broker(broker, Death::Process);
-        set_clock(broker, 33);
+        set_clock(broker, 75);
     }
     join_all((0..3).filter(|&broker| broker != away).map(|broker| cluster.start_broker(broker))).await;
     sleep(2 * SETTLE).await;

@@ -17,8 +17,6 @@ pub struct Clocks<'a> {
     pub peers_ms: &'a [u64],
     /// The last agreed time, advanced by the monotonic clock. `None` until the first agreement after a start.
     pub remembered_ms: Option<u64>,
-    /// The newest stamp in its data directory at the start.
-    pub stored_ms: u64,
     /// Whether it is the cluster's only broker.
     pub is_alone: bool,
 }
@@ -28,8 +26,8 @@ pub struct Clocks<'a> {
 pub struct ClusterTime {
     /// The best estimate. New events get it.
     pub now_ms: u64,
-    /// The latest time that most of the known clocks, and at least two, have reached. Only this time may delete data or fire a
-    /// timer. It is 0 while no other clock is known, so that nothing is due.
+    /// The agreed time, or else the earliest of at least two clocks. Only this time may delete data or fire a timer.
+    /// It is 0 while no other clock is known, so that nothing is due.
     pub reached_ms: u64,
     /// Whether two clocks agree on `now_ms`, or the cluster has only one.
     pub is_agreed: bool,
@@ -44,17 +42,20 @@ impl Clocks<'_> {
             _ if self.is_alone => (own_ms, own_ms, true),
             [] => (self.remembered_ms.filter(|&ms| !agree(ms, own_ms)).unwrap_or(own_ms), 0, false),
             [peer_ms] if agree(own_ms, peer_ms) => (own_ms, own_ms.min(peer_ms), true),
-            // Two clocks contradict each other, and the past breaks the tie. The lower one would not do: events that are
-            // dated by a clock that is behind expire as soon as it is corrected.
+            // Two clocks contradict each other, and the last agreed time breaks the tie. Without one, the later clock is
+            // safer: events that are dated by a clock that is behind expire as soon as it is corrected.
             [peer_ms] => {
-                let past_ms = self.remembered_ms.unwrap_or(self.stored_ms);
+                let past_ms = self.remembered_ms.unwrap_or(u64::MAX);
                 let nearer_ms = std::cmp::min_by_key(own_ms, peer_ms, |ms| ms.abs_diff(past_ms));
                 (nearer_ms, own_ms.min(peer_ms), false)
             }
             _ => {
                 let all = [self.peers_ms, &[own_ms]].concat();
                 let median_ms = median(&all).unwrap_or(own_ms);
-                (median_ms, median_ms, all.iter().filter(|&&ms| agree(ms, median_ms)).count() >= 2)
+                match all.iter().filter(|&&ms| agree(ms, median_ms)).count() {
+                    2.. => (median_ms, median_ms, true),
+                    _ => (median_ms, all.into_iter().min().unwrap_or(0), false),
+                }
             }
         };
         ClusterTime { now_ms, reached_ms, is_agreed }
@@ -71,7 +72,7 @@ mod tests {
     const DAY: u64 = 86_400_000;
 
     fn time(own_ms: u64, peers_ms: &[u64], remembered_ms: Option<u64>) -> (u64, u64, bool) {
-        let time = Clocks { own_ms, peers_ms, remembered_ms, stored_ms: NOW - DAY, is_alone: false }.time();
+        let time = Clocks { own_ms, peers_ms, remembered_ms, is_alone: false }.time();
         (time.now_ms, time.reached_ms, time.is_agreed)
     }
 
@@ -79,15 +80,21 @@ mod tests {
     fn nothing_is_due_by_one_clock_unless_the_cluster_has_no_other() {
         assert_eq!(time(NOW, &[], None), (NOW, 0, false));
         assert_eq!(time(NOW + 40 * DAY, &[], Some(NOW)), (NOW, 0, false));
-        let alone = Clocks { own_ms: NOW, peers_ms: &[5], remembered_ms: Some(7), stored_ms: 0, is_alone: true };
+        let alone = Clocks { own_ms: NOW, peers_ms: &[5], remembered_ms: Some(7), is_alone: true };
         assert_eq!(alone.time(), ClusterTime { now_ms: NOW, reached_ms: NOW, is_agreed: true });
     }
 
     #[test]
     fn of_two_clocks_the_later_one_waits_for_the_earlier() {
         assert_eq!(time(NOW + 300, &[NOW], None), (NOW + 300, NOW, true));
-        assert_eq!(time(NOW + 40 * DAY, &[NOW], None), (NOW, NOW, false));
+        assert_eq!(time(NOW + 40 * DAY, &[NOW], Some(NOW)), (NOW, NOW, false));
+        assert_eq!(time(NOW, &[NOW - 40 * DAY], Some(NOW)), (NOW, NOW - 40 * DAY, false));
+    }
+
+    #[test]
+    fn a_broker_that_has_just_started_dates_no_event_by_the_earlier_of_two_clocks() {
         assert_eq!(time(NOW, &[NOW - 40 * DAY], None), (NOW, NOW - 40 * DAY, false));
+        assert_eq!(time(NOW - 40 * DAY, &[NOW], None), (NOW, NOW - 40 * DAY, false));
     }
 
     #[test]
@@ -96,8 +103,8 @@ mod tests {
     }
 
     #[test]
-    fn three_clocks_that_all_differ_give_the_median_without_agreement() {
-        assert_eq!(time(NOW + DAY, &[NOW, NOW - DAY], None), (NOW, NOW, false));
+    fn three_clocks_that_all_differ_give_the_median_and_delete_by_the_earliest() {
+        assert_eq!(time(NOW + DAY, &[NOW, NOW - DAY], None), (NOW, NOW - DAY, false));
     }
 
     proptest! {

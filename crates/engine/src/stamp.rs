@@ -1,5 +1,5 @@
 //! Assigns entry stamps: a time that never goes back, advances with the monotonic clock and slews towards the wall
-//! clock. A term starts from the median of a quorum's clocks, so one wrong clock has no effect. Users are shown the
+//! clock. A term starts from the cluster's time, so one wrong clock has no effect. Users are shown the
 //! wall clock instead, which can go back.
 
 use std::time::Duration;
@@ -17,8 +17,8 @@ pub struct StampClock {
 }
 
 impl StampClock {
-    /// Begins a term. `last_in_log` is the last stamp in the log; `wall_clocks_ms` are those that a quorum of the
-    /// shard's replicas, this one included, sent within the last 2 s; `now` is monotonic, since any origin.
+    /// Begins a term. `last_in_log` is the last stamp in the log; the lower median of `wall_clocks_ms` is
+    /// the cluster's time; `now` is monotonic, since any origin.
     pub fn begin(last_in_log: StampMs, wall_clocks_ms: &[u64], now: Duration) -> Self {
         let median = median(wall_clocks_ms).map_or(StampMs(0), StampMs);
         Self { last: last_in_log.max(median), at: now }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use stentor_proto::{internal::Integrations, reason::Reason, v1::Refusal};
+use stentor_proto::{reason::Reason, v1::Refusal};
 use stentor_transport::outbound::Url;
 
 use crate::web_push;
@@ -77,15 +77,6 @@ impl Target {
             }
             Self::Apns { sandbox: true, .. } => "apns-sandbox".into(),
             _ => self.label().into(),
-        }
-    }
-
-    /// Whether the app has credentials for this provider.
-    pub fn has_credentials(&self, integrations: &Integrations) -> bool {
-        match self {
-            Self::WebPush { .. } => integrations.vapid.is_some(),
-            Self::Apns { .. } => integrations.apns.is_some(),
-            Self::Fcm { .. } => integrations.fcm.is_some(),
         }
     }
 }

@@ -8,7 +8,7 @@ use stentor_proto::v1::StatusResponse;
 pub(super) struct Time {
     /// This machine's clock, unless two brokers agree on another time.
     pub(super) now_ms: u64,
-    /// Whether at least half of the brokers confirm this machine's clock. Nothing may be pruned otherwise.
+    /// Whether most of the brokers confirm this machine's clock. Nothing may be pruned otherwise.
     pub(super) is_confirmed: bool,
 }
 
@@ -16,7 +16,9 @@ pub(super) struct Time {
 pub(super) fn check(own_ms: u64, status: &StatusResponse) -> Time {
     let offsets = status.nodes.iter().filter_map(|node| node.ahead_ms).filter(|_| status.time_ms > 0);
     let brokers: Vec<u64> = offsets.map(|ahead_ms| status.time_ms.saturating_add_signed(ahead_ms)).collect();
-    let is_confirmed = 2 * brokers.iter().filter(|ms| ms.abs_diff(own_ms) <= MAX_SKEW_MS).count() >= brokers.len();
+    let agreeing = brokers.iter().filter(|ms| ms.abs_diff(own_ms) <= MAX_SKEW_MS).count();
+    // Half is too few: this machine may be the broker with the wrong clock.
+    let is_confirmed = brokers.is_empty() || 2 * agreeing > brokers.len();
     let theirs =
         brokers.split_first().map(|(&own_ms, peers_ms)| Clocks { own_ms, peers_ms, ..Clocks::default() }.time());
     let now_ms = theirs.filter(|time| time.is_agreed && !is_confirmed).map_or(own_ms, |time| time.now_ms);
@@ -30,12 +32,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clock_needs_half_of_the_brokers_and_is_replaced_only_by_two() {
+    fn a_clock_needs_most_of_the_brokers_and_is_replaced_only_by_two() {
         const NOW: u64 = 1_800_000_000_000;
         const DAY: i64 = 86_400_000;
         for (own, brokers, used, is_confirmed) in [
             (0, &[0, 0, DAY][..], 0, true),
-            (0, &[-DAY, 0], 0, true),
+            (DAY, &[DAY, 0], DAY, false),
             (DAY, &[], DAY, true),
             (DAY, &[0, 0, DAY], 0, false),
             (-DAY, &[0, 0], 0, false),

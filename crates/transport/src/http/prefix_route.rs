@@ -9,7 +9,7 @@ use axum::{
     routing::any,
 };
 use bytes::Bytes;
-use futures_util::{Stream, StreamExt, TryStreamExt, stream};
+use futures_util::{Stream, StreamExt, TryStreamExt};
 use stentor_proto::{reason::Reason, v1::Refusal};
 use tokio::{runtime::Handle, time::timeout};
 use tonic::service::Routes;
@@ -101,11 +101,6 @@ impl RequestBody {
             whole.extend_from_slice(&chunk);
         }
         Ok(whole.into())
-    }
-
-    /// The rest as a stream, which ends after an error.
-    pub fn into_stream(self) -> impl Stream<Item = Result<Bytes, Refusal>> + Send + 'static {
-        stream::unfold(self, async |mut body| Some((body.chunk().await.transpose()?, body)))
     }
 }
 
