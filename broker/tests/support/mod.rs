@@ -2,6 +2,9 @@
 
 #![allow(dead_code, clippy::unwrap_used, clippy::panic, unreachable_pub)]
 
+#[path = "../../../raft-store/tests/support/exit.rs"]
+mod exit;
+
 use std::{future::Future, path::Path, time::Duration};
 
 use stentor_broker::{AppConfig, Bootstrap, Broker, BrokerConfig, Environment, KeyConfig, PeerConfig, StoreTuning};
@@ -65,6 +68,7 @@ impl Cluster {
     }
 
     pub fn configure(brokers: u32, shards: u32) -> Self {
+        exit::wait_for_stores();
         let _ = tracing_subscriber::fmt()
             .with_env_filter(tracing_subscriber::EnvFilter::from_default_env())
             .with_test_writer()

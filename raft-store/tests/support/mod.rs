@@ -3,6 +3,8 @@
 
 #![allow(dead_code, clippy::unwrap_used, clippy::panic, unreachable_pub)]
 
+mod exit;
+
 use std::{collections::BTreeSet, future::Future, path::Path, sync::Arc, time::Duration};
 
 use bytes::{Bytes, BytesMut};
@@ -45,6 +47,7 @@ impl ApplyHook for Quiet {
 
 /// Small bounds, so that everything that bounds trigger happens within a test.
 pub fn config(dir: &Path) -> StoreConfig {
+    exit::wait_for_stores();
     StoreConfig {
         cache_bytes: 1 << 20,
         checkpoint_log_bytes: 64 << 10,
