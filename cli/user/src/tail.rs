@@ -10,7 +10,6 @@ use stentor_cli_core::{
     failure::Failure,
     output::Output,
     session::{self, Connected, Need},
-    text::one_line,
 };
 use stentor_client::{About, Client, From, Incoming};
 use stentor_proto::ids::{ConversationId, Seq};
@@ -75,7 +74,8 @@ pub(crate) async fn run(args: TailArgs, output: Output) -> Result<(), Failure> {
             Some(Incoming::Disconnected { .. }) => output.news("disconnected; connecting again"),
             #[cfg(feature = "encryption")]
             Some(Incoming::Encryption(stentor_client::encryption::Notice::Warning(warning))) => {
-                output.notice(&format!("warning: {}", one_line(&event_line::encryption::warning(&warning))));
+                let text = event_line::encryption::warning(&warning);
+                output.notice(&format!("warning: {}", stentor_cli_core::text::one_line(&text)));
             }
             Some(_) => {}
             None => return Err(ended(&session.client)),
