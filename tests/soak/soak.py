@@ -24,6 +24,7 @@ RECORD = STATE / "record.jsonl"
 # A step that hangs is stopped after this multiple of its minutes, plus the time of a cold build.
 TIMEOUT_FACTOR, BUILD_MINUTES = 4, 60
 STOP_TIMEOUT_S = 30
+INTERRUPTS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
 @dataclass
@@ -94,6 +95,7 @@ def stop(process: subprocess.Popen[bytes]) -> None:
             time.sleep(0.1)
     with suppress(ProcessLookupError):
         os.killpg(process.pid, signal.SIGKILL)
+    process.wait()
 
 
 class Soak:
@@ -118,9 +120,12 @@ class Soak:
             threading.Thread(target=copy, args=(source, log, *[shown.buffer] * self.shows_output), daemon=True)
             for source, shown in ((process.stdout, sys.stdout), (process.stderr, sys.stderr))
         ]
+        # An interrupt waits until the threads have started, and then reaches only this one.
+        signal.pthread_sigmask(signal.SIG_BLOCK, INTERRUPTS)
         for copier in copiers:
             copier.start()
         try:
+            signal.pthread_sigmask(signal.SIG_UNBLOCK, INTERRUPTS)
             return f"exit code {code}" if (code := process.wait(timeout_s)) else ""
         except subprocess.TimeoutExpired:
             return "timeout"
@@ -246,9 +251,8 @@ def main() -> int:
 
 if __name__ == "__main__":
     # A background job ignores SIGINT. Its steps would inherit that, and `stop` could not interrupt them.
-    signal.signal(signal.SIGINT, signal.default_int_handler)
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        if signal.getsignal(number) != signal.SIG_IGN:
+    for number in INTERRUPTS:
+        if number == signal.SIGINT or signal.getsignal(number) != signal.SIG_IGN:
             signal.signal(number, signal.default_int_handler)
     try:
         sys.exit(main())
