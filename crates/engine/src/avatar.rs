@@ -48,17 +48,14 @@ pub(crate) fn write<R: Rows>(
 
 #[cfg(test)]
 mod tests {
-    use bytes::BytesMut;
     use stentor_proto::{
-        ids::{AppId, ApplyLevel, StampMs, UserId},
+        ids::{AppId, ApplyLevel, UserId},
         v1::Profile,
     };
 
     use super::*;
     use crate::{
-        apply::{Context, apply_command},
-        command,
-        effect::{Applied, Outcome},
+        effect::Outcome,
         rows::{MemoryRows, Row},
         rules::LEVEL_4,
         user::update_profile::with_avatar,
@@ -68,9 +65,7 @@ mod tests {
         let (app, ann) = (AppId::new("app").unwrap(), UserId::new("ann").unwrap());
         let profile = Profile { picture: Some(named.into()), ..Profile::default() };
         let made = with_avatar(&app, &ann, (profile, Vec::new()), Bytes::copy_from_slice(image));
-        let (mut out, ctx) = (Applied::default(), Context { stamp: StampMs(5), level, time_ms: 0 });
-        apply_command(rows, &ctx, &command::encode(&made), &mut BytesMut::new(), &mut out).unwrap();
-        out.outcomes.remove(0) == Outcome::Done
+        rows.outcome(5, level, &made) == Outcome::Done
     }
 
     fn stored(rows: &MemoryRows) -> Option<&[u8]> {

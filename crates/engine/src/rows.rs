@@ -276,6 +276,9 @@ impl Rows for MemoryRows {
 }
 
 #[cfg(test)]
+mod commands;
+
+#[cfg(test)]
 mod tests {
     use super::*;
 

@@ -185,12 +185,10 @@ impl Operation for FinishSplit {
 
 #[cfg(test)]
 mod tests {
-    use stentor_proto::ids::{PlacementVersion, ReplicaId, Slot, StampMs};
+    use stentor_proto::ids::{PlacementVersion, ReplicaId, Slot};
 
     use super::*;
     use crate::{
-        apply::{Context, apply_command},
-        effect::Applied,
         placement::{SlotMap, plan},
         rows::MemoryRows,
     };
@@ -201,9 +199,7 @@ mod tests {
     }
 
     fn apply(rows: &mut MemoryRows, level: ApplyLevel, command: &Command) -> Outcome {
-        let (ctx, mut out) = (Context { stamp: StampMs(1), level, time_ms: 0 }, Applied::default());
-        apply_command(rows, &ctx, &command::encode(command), &mut bytes::BytesMut::new(), &mut out).unwrap();
-        out.outcomes.remove(0)
+        rows.outcome(1, level, command)
     }
 
     fn placement(rows: &mut MemoryRows) -> PlacementRow {

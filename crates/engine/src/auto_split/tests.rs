@@ -1,18 +1,17 @@
 //! Runs the planner against a model of a cluster, whose slots have sizes and rates.
 
-use bytes::BytesMut;
 use proptest::{collection::vec, prelude::*};
 use stentor_proto::{
-    ids::{ApplyLevel, Incarnation, PlacementVersion, ReplicaId, StampMs},
+    ids::{ApplyLevel, Incarnation, PlacementVersion, ReplicaId},
     internal::{AutoSplitState, Command},
     v1::SetAutoSplitRequest,
 };
 
 use super::*;
 use crate::{
-    apply::{Context, LEVEL, apply_command},
+    apply::LEVEL,
     command,
-    effect::{Applied, Outcome},
+    effect::Outcome,
     meta::cluster_key,
     placement::{self, SlotMap},
     planner::{self, Broker, Duty},
@@ -232,9 +231,7 @@ fn a_repeated_request_finds_its_split_after_later_ones() {
 fn settings_after(commands: &[Command]) -> Settings {
     let mut rows = MemoryRows::default();
     for command in [command::put_cluster("c", 4)].iter().chain(commands) {
-        let (mut out, ctx) = (Applied::default(), Context { stamp: StampMs(1), level: LEVEL, time_ms: 0 });
-        apply_command(&mut rows, &ctx, &command::encode(command), &mut BytesMut::new(), &mut out).unwrap();
-        assert_eq!(out.outcomes.remove(0), Outcome::Done);
+        assert_eq!(rows.outcome(1, LEVEL, command), Outcome::Done);
     }
     let Some(Row::Cluster(row)) = rows.rows.get(&cluster_key()) else { unreachable!() };
     row.auto_split.unwrap_or_default().into()

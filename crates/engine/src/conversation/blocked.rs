@@ -69,18 +69,16 @@ impl Operation for Blocked {
 
 #[cfg(test)]
 mod tests {
-    use bytes::BytesMut;
     use stentor_proto::{
-        ids::{Seq, StampMs},
+        ids::Seq,
         internal::{ChangeDetails, Create, Position, Relate, Send},
         v1::{Details, Relation},
     };
 
     use super::*;
     use crate::{
-        apply::{Context, LEVEL, apply_command},
+        apply::LEVEL,
         conversation::{receive::receive, relate::relate},
-        effect::Applied,
         rows::MemoryRows,
     };
 
@@ -110,10 +108,7 @@ mod tests {
         }
 
         fn apply(&mut self, command: &Command) -> Outcome {
-            let (mut out, mut records) = (Applied::default(), BytesMut::new());
-            let ctx = Context { stamp: StampMs(5), level: LEVEL, time_ms: 0 };
-            apply_command(&mut self.0, &ctx, &command::encode(command), &mut records, &mut out).unwrap();
-            out.outcomes.remove(0)
+            self.0.outcome(5, LEVEL, command)
         }
 
         fn told(&mut self, by: &str, seq: u64, lifted: bool) -> Outcome {

@@ -1,20 +1,14 @@
 //! Tests of scheduled and vanishing messages on in-memory rows.
 
-use bytes::BytesMut;
 use stentor_proto::{
-    ids::{Seq, StampMs, UserId},
+    ids::{Seq, UserId},
     internal::{Actor, ClientKey, Create, ErasedRow, Relate, RelatedRow, RunItem, Schedule, SetPermissions},
     record,
     v1::{ConversationKind, Details, Permissions, Relation, Role},
 };
 
 use super::*;
-use crate::{
-    apply::{Context, LEVEL, apply_command},
-    conversation::relate::relate,
-    effect::Applied,
-    rows::MemoryRows,
-};
+use crate::{apply::LEVEL, conversation::relate::relate, rows::MemoryRows};
 
 struct Tea(MemoryRows);
 
@@ -45,10 +39,7 @@ impl Tea {
     }
 
     fn at(&mut self, now_ms: u64, command: &Command) -> Outcome {
-        let (mut out, mut records) = (Applied::default(), BytesMut::new());
-        let ctx = Context { stamp: StampMs(now_ms), level: LEVEL, time_ms: 0 };
-        apply_command(&mut self.0, &ctx, &command::encode(command), &mut records, &mut out).unwrap();
-        out.outcomes.remove(0)
+        self.0.outcome(now_ms, LEVEL, command)
     }
 
     fn send(&mut self, now_ms: u64, vanish_after_ms: u64) -> u64 {

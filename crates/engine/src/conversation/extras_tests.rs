@@ -1,22 +1,14 @@
 //! Tests of custom fields, silent messages, predecessors and the setup of a conversation, on in-memory rows.
 
-use bytes::BytesMut;
 use stentor_proto::{
-    ids::{AppId, ApplyLevel, ConversationId, Seq, StampMs},
+    ids::{AppId, ApplyLevel, ConversationId, Seq},
     internal::{Admission, ClientKey, Command, Create, CreateSetup, Join, Predecessor, SendRun},
     record,
     v1::{Details, EventHeader, Permissions},
 };
 
 use super::*;
-use crate::{
-    apply::{Context, LEVEL, apply_command},
-    command,
-    effect::{Applied, Outcome},
-    key::Entity,
-    rows::MemoryRows,
-    rules::LEVEL_4,
-};
+use crate::{apply::LEVEL, command, effect::Outcome, key::Entity, rows::MemoryRows, rules::LEVEL_4};
 
 fn ids() -> (AppId, ConversationId) {
     (AppId::new("app").unwrap(), ConversationId::new("tea").unwrap())
@@ -27,9 +19,7 @@ fn actor(user: &'static str) -> Option<Actor> {
 }
 
 fn apply(rows: &mut MemoryRows, command: &Command, level: ApplyLevel) -> Result<u64, Reason> {
-    let (mut out, ctx) = (Applied::default(), Context { stamp: StampMs(1_000), level, time_ms: 0 });
-    apply_command(rows, &ctx, &command::encode(command), &mut BytesMut::new(), &mut out).unwrap();
-    match out.outcomes.remove(0) {
+    match rows.outcome(1_000, level, command) {
         Outcome::Accepted { seq, .. } => Ok(seq.0),
         Outcome::Refused { reason, .. } => Err(reason),
         other => panic!("{other:?}"),

@@ -106,19 +106,13 @@ impl Operation for Receive {
 
 #[cfg(test)]
 mod tests {
-    use bytes::BytesMut;
     use stentor_proto::{
-        ids::StampMs,
         internal::{ConversationRow, Create, Send},
         v1::{ConversationKind, Role},
     };
 
     use super::*;
-    use crate::{
-        apply::{Context, LEVEL, apply_command},
-        effect::Applied,
-        rows::MemoryRows,
-    };
+    use crate::{apply::LEVEL, effect::Applied, rows::MemoryRows};
 
     struct Tea(MemoryRows);
 
@@ -138,10 +132,7 @@ mod tests {
         }
 
         fn apply(&mut self, level: ApplyLevel, command: &Command) -> Applied {
-            let (mut out, mut records) = (Applied::default(), BytesMut::new());
-            let ctx = Context { stamp: StampMs(5), level, time_ms: 0 };
-            apply_command(&mut self.0, &ctx, &command::encode(command), &mut records, &mut out).unwrap();
-            out
+            self.0.applied(5, level, command)
         }
 
         fn send(&mut self) {

@@ -176,20 +176,14 @@ fn write<R: Rows>(
 
 #[cfg(test)]
 mod tests {
-    use bytes::BytesMut;
     use stentor_proto::{
-        ids::{DeviceId, StampMs, UserId},
+        ids::{DeviceId, UserId},
         internal::{Create, RestoredRow, Send},
         v1::ConversationKind,
     };
 
     use super::*;
-    use crate::{
-        access::View,
-        apply::{Context, LEVEL, apply_command},
-        effect::Applied,
-        rows::MemoryRows,
-    };
+    use crate::{access::View, apply::LEVEL, rows::MemoryRows};
 
     fn app() -> AppId {
         AppId::new("app").unwrap()
@@ -200,10 +194,7 @@ mod tests {
     }
 
     fn apply(rows: &mut MemoryRows, command: &Command) -> Outcome {
-        let (mut out, mut records) = (Applied::default(), BytesMut::new());
-        let ctx = Context { stamp: StampMs(5), level: LEVEL, time_ms: 0 };
-        apply_command(rows, &ctx, &command::encode(command), &mut records, &mut out).unwrap();
-        out.outcomes.remove(0)
+        rows.outcome(5, LEVEL, command)
     }
 
     fn message(conversation: &str, body: &str) -> Command {

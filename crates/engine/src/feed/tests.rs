@@ -2,9 +2,9 @@
 
 mod splits;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use stentor_proto::{
-    ids::{AppId, StampMs},
+    ids::AppId,
     internal::{
         Actor, ChangeFeed, Clear, ClientKey, Command, ConversationRow, Create, DeleteConversation, Due, Expire,
         FeedNote, FeedProgress, Purge, Restore, RestoredRow, RunItem, SendRun, TrimFeed, command::Op,
@@ -15,9 +15,9 @@ use stentor_proto::{
 
 use super::*;
 use crate::{
-    apply::{Context, LEVEL, apply_command},
+    apply::LEVEL,
     command,
-    effect::{Applied, Outcome},
+    effect::Outcome,
     rows::{MemoryRows, Row},
 };
 
@@ -54,9 +54,7 @@ impl Shard {
     }
 
     fn apply_at(&mut self, level: ApplyLevel, command: &Command) -> Outcome {
-        let (mut out, ctx) = (Applied::default(), Context { stamp: StampMs(self.now_ms), level, time_ms: 0 });
-        apply_command(&mut self.rows, &ctx, &command::encode(command), &mut BytesMut::new(), &mut out).unwrap();
-        out.outcomes.remove(0)
+        self.rows.outcome(self.now_ms, level, command)
     }
 
     fn apply(&mut self, target: &'static str, op: Op) -> Outcome {

@@ -1,8 +1,8 @@
 //! Checks each rule of the table against what the operations really do, with a sample row of every kind.
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use stentor_proto::{
-    ids::{AppId, ConversationId, Seq, StampMs},
+    ids::{AppId, ConversationId, Seq},
     internal::{
         AccessRow, Actor, AppConfigRow, AppRow, ApplicantRow, AppliedRow, BanRow, Blocked, BlockedRow, BrokerRow,
         ClientKeyRow, ClientOrderRow, ClientScopeRow, ClusterRow, Command, ConversationRow, CursorRow, DetailsRow,
@@ -17,10 +17,10 @@ use stentor_proto::{
 
 use super::*;
 use crate::{
-    apply::{Context, LEVEL, apply_command},
+    apply::LEVEL,
     command,
     conversation::{expire, forget},
-    effect::{Applied, Outcome},
+    effect::Outcome,
     key::{Class, Entity, RowKey},
     rows::MemoryRows,
 };
@@ -203,9 +203,7 @@ fn is_ledger(kind: Kind) -> bool {
 }
 
 fn apply(rows: &mut MemoryRows, command: &Command) -> Outcome {
-    let (mut out, ctx) = (Applied::default(), Context { stamp: StampMs(5), level: LEVEL, time_ms: 0 });
-    apply_command(rows, &ctx, &command::encode(command), &mut BytesMut::new(), &mut out).unwrap();
-    out.outcomes.remove(0)
+    rows.outcome(5, LEVEL, command)
 }
 
 /// All samples after these commands. A legal hold refuses retention, so it is put back afterwards.

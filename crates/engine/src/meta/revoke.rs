@@ -139,13 +139,11 @@ fn covers(one: &Revoke, other: &Revoke) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use bytes::{Bytes, BytesMut};
-    use stentor_proto::ids::StampMs;
+    use bytes::Bytes;
 
     use super::*;
     use crate::{
-        apply::{Context, LEVEL, apply_command},
-        effect::Applied,
+        apply::LEVEL,
         rows::{MemoryRows, Row},
     };
 
@@ -159,10 +157,7 @@ mod tests {
     }
 
     fn apply_at(level: ApplyLevel, rows: &mut MemoryRows, at_ms: u64, what: Revoke) -> Outcome {
-        let ctx = Context { stamp: StampMs(at_ms), level, time_ms: 0 };
-        let mut out = Applied::default();
-        apply_command(rows, &ctx, &command::encode(&revoke(what)), &mut BytesMut::new(), &mut out).unwrap();
-        out.outcomes.remove(0)
+        rows.outcome(at_ms, level, &revoke(what))
     }
 
     fn kept(rows: &MemoryRows) -> Vec<Revoke> {

@@ -83,16 +83,10 @@ fn merge_oldest(all: &mut Vec<Revoke>, user: &Bytes) -> Result<(), Reason> {
 
 #[cfg(test)]
 mod tests {
-    use bytes::BytesMut;
-    use stentor_proto::ids::{AppId, StampMs};
+    use stentor_proto::ids::AppId;
 
     use super::*;
-    use crate::{
-        apply::{Context, LEVEL, apply_command},
-        effect::Applied,
-        rows::MemoryRows,
-        rules::LEVEL_5,
-    };
+    use crate::{apply::LEVEL, rows::MemoryRows, rules::LEVEL_5};
 
     fn sign_out(user: usize, n: usize) -> Revoke {
         let (token, user) = (format!("{user:016}{n:016}").into(), format!("{SIGNED_OUT}{user}").into());
@@ -128,8 +122,7 @@ mod tests {
         assert!(command::check(&command::revoke(Revoke { token: "short".into(), ..sign_out(1, 1) })).is_err());
         let removal = command::remove_app(&AppId::new("a").unwrap());
         for (made, left) in [(made, vec![signed_out_key("a")]), (removal, vec![])] {
-            let (ctx, mut out) = (Context { stamp: StampMs(5), level: LEVEL, time_ms: 0 }, Applied::default());
-            apply_command(&mut rows, &ctx, &command::encode(&made), &mut BytesMut::new(), &mut out).unwrap();
+            rows.applied(5, LEVEL, &made);
             assert_eq!(rows.rows.keys().cloned().collect::<Vec<_>>(), left);
         }
     }

@@ -1,8 +1,7 @@
 //! Tests the settings of an app in the meta shard: suspensions, configuration, and their removal with the app.
 
-use bytes::BytesMut;
 use stentor_proto::{
-    ids::{AppId, StampMs, UserId},
+    ids::{AppId, UserId},
     internal::{Command, SuspendedRow},
     reason::Reason,
     v1::{AppConfig, AppLimits, Policy, Suspension},
@@ -10,9 +9,9 @@ use stentor_proto::{
 
 use super::{app_config_key, suspend::MAX_SUSPENSIONS, suspended_key};
 use crate::{
-    apply::{Context, LEVEL, apply_command},
+    apply::LEVEL,
     command,
-    effect::{Applied, Outcome},
+    effect::Outcome,
     rows::{MemoryRows, Row, Rows},
 };
 
@@ -21,9 +20,7 @@ fn app(name: &str) -> AppId {
 }
 
 fn apply(rows: &mut MemoryRows, at_ms: u64, command: &Command) -> Outcome {
-    let (mut out, ctx) = (Applied::default(), Context { stamp: StampMs(at_ms), level: LEVEL, time_ms: 0 });
-    apply_command(rows, &ctx, &command::encode(command), &mut BytesMut::new(), &mut out).unwrap();
-    out.outcomes.remove(0)
+    rows.outcome(at_ms, LEVEL, command)
 }
 
 /// The apps `a` and `b`.

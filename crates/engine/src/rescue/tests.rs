@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use bytes::BytesMut;
 use stentor_proto::{
-    ids::{AppId, ConversationId, DeviceId, Seq, SessionNo, ShardId, StampMs, UserId},
+    ids::{AppId, ConversationId, DeviceId, Seq, SessionNo, ShardId, UserId},
     internal::{
         BrokerState, Command, Create, FenceBrokers, Holder, Membership, MembershipConfig, PutBroker, RaftLogId,
         ReplicaSurvey, Send, ShardPlacement, Stay,
@@ -15,9 +14,9 @@ use stentor_proto::{
 
 use super::*;
 use crate::{
-    apply::{Context, LEVEL, apply_command},
+    apply::LEVEL,
     command,
-    effect::{Applied, Outcome},
+    effect::Outcome,
     key::Entity,
     meta,
     rows::{MOST, MemoryRows, Row},
@@ -192,9 +191,7 @@ fn an_empty_shard_goes_to_a_survivor_with_a_copy_of_the_meta_shard() {
 }
 
 fn apply_at(level: ApplyLevel, rows: &mut MemoryRows, command: &Command) -> Outcome {
-    let (mut out, ctx) = (Applied::default(), Context { stamp: StampMs(5), level, time_ms: 0 });
-    apply_command(rows, &ctx, &command::encode(command), &mut BytesMut::new(), &mut out).unwrap();
-    out.outcomes.remove(0)
+    rows.outcome(5, level, command)
 }
 
 fn apply(rows: &mut MemoryRows, command: &Command) -> Outcome {

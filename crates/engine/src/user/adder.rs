@@ -52,18 +52,17 @@ pub(super) fn overflow(limits: &mut UserLimitsRow, adder: u32, beyond: u32) -> R
 
 #[cfg(test)]
 mod tests {
-    use bytes::BytesMut;
     use stentor_proto::{
-        ids::{AppId, ConversationId, DeviceId, Seq, StampMs, UserId},
+        ids::{AppId, ConversationId, DeviceId, Seq, UserId},
         internal::{Create, CursorRow, UserRow},
         v1::ConversationKind,
     };
 
     use super::*;
     use crate::{
-        apply::{Context, LEVEL, apply_command},
+        apply::LEVEL,
         command,
-        effect::{Applied, Outcome},
+        effect::Outcome,
         key::Entity,
         rows::{MemoryRows, Row, Rows},
         rules::Rules,
@@ -79,10 +78,8 @@ mod tests {
             next += 1;
             let (app, ann) = (AppId::new("app").unwrap(), UserId::new("ann").unwrap());
             let id = ConversationId::new(format!("c{next}")).unwrap();
-            let made = command::encode(&command::user_conversation_by(&app, &ann, &id, (Seq(1), false), adder));
-            let (ctx, mut out) = (Context { stamp: StampMs(5), level: LEVEL, time_ms: 0 }, Applied::default());
-            apply_command(&mut rows, &ctx, &made, &mut BytesMut::new(), &mut out).unwrap();
-            out.outcomes == [Outcome::Done]
+            let made = command::user_conversation_by(&app, &ann, &id, (Seq(1), false), adder);
+            rows.applied(5, LEVEL, &made).outcomes == [Outcome::Done]
         };
         assert_eq!((0..500).filter(|_| add(7)).count(), OVERFLOW_SHARE as usize);
         assert!(add(8), "a friend");
@@ -91,8 +88,7 @@ mod tests {
     }
 
     fn apply(rows: &mut MemoryRows, made: &Command) {
-        let (ctx, mut out) = (Context { stamp: StampMs(5), level: LEVEL, time_ms: 0 }, Applied::default());
-        apply_command(rows, &ctx, &command::encode(made), &mut BytesMut::new(), &mut out).unwrap();
+        let out = rows.applied(5, LEVEL, made);
         assert!(out.outcomes[0].refusal().is_none(), "{:?}", out.outcomes);
     }
 

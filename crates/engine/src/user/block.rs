@@ -147,13 +147,11 @@ fn partner<'c>(conversation: &'c str, user: &str) -> Option<&'c str> {
 
 #[cfg(test)]
 mod tests {
-    use bytes::BytesMut;
-    use stentor_proto::ids::{ConversationId, Seq, StampMs};
+    use stentor_proto::ids::{ConversationId, Seq};
 
     use super::*;
     use crate::{
-        apply::{Context, LEVEL, apply_command},
-        effect::Applied,
+        apply::LEVEL,
         rows::{MemoryRows, Row},
     };
 
@@ -171,9 +169,7 @@ mod tests {
     impl Ann {
         /// The outcome, and whether there is something to tell.
         fn apply(&mut self, command: &Command) -> (Outcome, bool) {
-            let (mut out, mut records) = (Applied::default(), BytesMut::new());
-            let ctx = Context { stamp: StampMs(5), level: LEVEL, time_ms: 0 };
-            apply_command(&mut self.0, &ctx, &command::encode(command), &mut records, &mut out).unwrap();
+            let mut out = self.0.applied(5, LEVEL, command);
             let has_news = out.effects.contains(&Effect::Tasks);
             (out.outcomes.remove(0), has_news)
         }

@@ -131,13 +131,10 @@ impl Operation for NoteInvitation {
 
 #[cfg(test)]
 mod tests {
-    use bytes::BytesMut;
-    use stentor_proto::ids::StampMs;
 
     use super::*;
     use crate::{
-        apply::{Context, LEVEL, apply_command},
-        effect::Applied,
+        apply::LEVEL,
         rows::{MemoryRows, Row},
     };
 
@@ -150,9 +147,7 @@ mod tests {
 
     impl Ann {
         fn apply(&mut self, command: &Command) {
-            let ctx = Context { stamp: StampMs(5), level: LEVEL, time_ms: 0 };
-            apply_command(&mut self.0, &ctx, &command::encode(command), &mut BytesMut::new(), &mut Applied::default())
-                .unwrap();
+            self.0.applied(5, LEVEL, command);
         }
 
         fn note(&mut self, conversation: &str, inviter: &str, version: u64) {

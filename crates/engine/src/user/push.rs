@@ -245,19 +245,13 @@ impl Departure {
 
 #[cfg(test)]
 mod tests {
-    use bytes::BytesMut;
     use stentor_proto::{
-        ids::StampMs,
         internal::{PushRemoval, SignIn},
         v1::QuietHours,
     };
 
     use super::*;
-    use crate::{
-        apply::{Context, LEVEL, apply_command},
-        effect::Applied,
-        rows::MemoryRows,
-    };
+    use crate::{apply::LEVEL, rows::MemoryRows};
 
     #[derive(Default)]
     struct Ann(MemoryRows);
@@ -268,12 +262,7 @@ mod tests {
 
     impl Ann {
         fn apply(&mut self, made: &Command) -> Result<(), Reason> {
-            let (ctx, mut out) = (Context { stamp: StampMs(5), level: LEVEL, time_ms: 0 }, Applied::default());
-            apply_command(&mut self.0, &ctx, &command::encode(made), &mut BytesMut::new(), &mut out).unwrap();
-            match out.outcomes.remove(0) {
-                Outcome::Refused { reason, .. } => Err(reason),
-                _ => Ok(()),
-            }
+            self.0.result(5, LEVEL, made)
         }
 
         fn change(&mut self, what: Change) -> Result<(), Reason> {

@@ -96,25 +96,17 @@ fn count(user: &mut UserRow, row: &mut Row) {
 
 #[cfg(test)]
 mod tests {
-    use bytes::{Bytes, BytesMut};
+    use bytes::Bytes;
     use stentor_proto::{
-        ids::{ConversationId, StampMs},
+        ids::ConversationId,
         internal::{BlockedRow, CursorRow, DeviceRow, DraftRow, ProfileRow, UserConversationRow, ViewRow},
     };
 
     use super::*;
-    use crate::{
-        apply::{Context, LEVEL, apply_command},
-        effect::Applied,
-        rows::MemoryRows,
-        user::head,
-    };
+    use crate::{apply::LEVEL, rows::MemoryRows, user::head};
 
     fn apply(rows: &mut MemoryRows, command: &Command) -> Outcome {
-        let (mut out, mut records) = (Applied::default(), BytesMut::new());
-        let ctx = Context { stamp: StampMs(5), level: LEVEL, time_ms: 0 };
-        apply_command(rows, &ctx, &command::encode(command), &mut records, &mut out).unwrap();
-        out.outcomes.remove(0)
+        rows.outcome(5, LEVEL, command)
     }
 
     #[test]

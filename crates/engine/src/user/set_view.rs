@@ -195,13 +195,12 @@ pub(super) fn unmark<R: Rows>(
 
 #[cfg(test)]
 mod tests {
-    use bytes::BytesMut;
-    use stentor_proto::ids::{DeviceId, Seq, SessionNo, StampMs};
+    use stentor_proto::ids::{DeviceId, Seq, SessionNo};
 
     use super::*;
     use crate::{
-        apply::{Context, LEVEL, apply_command},
-        effect::{Applied, Effect},
+        apply::LEVEL,
+        effect::Effect,
         rows::{MemoryRows, Row},
     };
 
@@ -216,9 +215,7 @@ mod tests {
         }
 
         fn apply(&mut self, command: &Command) -> (Outcome, bool) {
-            let (mut out, mut records) = (Applied::default(), BytesMut::new());
-            let ctx = Context { stamp: StampMs(5), level: LEVEL, time_ms: 0 };
-            apply_command(&mut self.0, &ctx, &command::encode(command), &mut records, &mut out).unwrap();
+            let mut out = self.0.applied(5, LEVEL, command);
             let is_told = out.effects.iter().any(|effect| matches!(effect, Effect::UserChanged { .. }));
             (out.outcomes.remove(0), is_told)
         }

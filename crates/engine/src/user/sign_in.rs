@@ -111,18 +111,13 @@ impl Plan {
 
 #[cfg(test)]
 mod tests {
-    use bytes::BytesMut;
     use stentor_proto::{
-        ids::{AppId, DeviceId, StampMs, UserId},
+        ids::{AppId, DeviceId, UserId},
         internal::Command,
     };
 
     use super::*;
-    use crate::{
-        apply::{Context, LEVEL, apply_command},
-        effect::{Applied, Outcome},
-        rows::MemoryRows,
-    };
+    use crate::{apply::LEVEL, rows::MemoryRows};
 
     const NOW_MS: u64 = 50_500;
 
@@ -135,12 +130,7 @@ mod tests {
 
     impl Ann {
         fn apply(&mut self, made: &Command) -> Result<(), Reason> {
-            let (ctx, mut out) = (Context { stamp: StampMs(NOW_MS), level: LEVEL, time_ms: 0 }, Applied::default());
-            apply_command(&mut self.0, &ctx, &command::encode(made), &mut BytesMut::new(), &mut out).unwrap();
-            match out.outcomes.remove(0) {
-                Outcome::Refused { reason, .. } => Err(reason),
-                _ => Ok(()),
-            }
+            self.0.result(NOW_MS, LEVEL, made)
         }
 
         fn open(&mut self, device: &str, nonce: u8, sign_in: Option<SignIn>) -> Result<(), Reason> {

@@ -100,15 +100,10 @@ impl Operation for UseSignInCode {
 
 #[cfg(test)]
 mod tests {
-    use bytes::{Bytes, BytesMut};
-    use stentor_proto::ids::StampMs;
+    use bytes::Bytes;
 
     use super::*;
-    use crate::{
-        apply::{Context, LEVEL, apply_command},
-        effect::Applied,
-        rows::MemoryRows,
-    };
+    use crate::{apply::LEVEL, rows::MemoryRows};
 
     fn hash(byte: u8) -> Bytes {
         vec![byte; HASH_BYTES].into()
@@ -121,9 +116,7 @@ mod tests {
             None => put(&app, &ann, PutSignInCode { hash: hash(code), sealed_token: "x".into(), lifetime_s: 1 }),
             Some(redeemer) => redeem(&app, &ann, UseSignInCode { hash: hash(code), redeemer: hash(redeemer) }),
         };
-        let (ctx, mut out) = (Context { stamp: StampMs(at_ms), level: LEVEL, time_ms: 0 }, Applied::default());
-        apply_command(rows, &ctx, &command::encode(&made), &mut BytesMut::new(), &mut out).unwrap();
-        out.outcomes == [Outcome::Done]
+        rows.applied(at_ms, LEVEL, &made).outcomes == [Outcome::Done]
     }
 
     #[test]

@@ -130,13 +130,10 @@ impl Operation for UpdateProfile {
 
 #[cfg(test)]
 mod tests {
-    use bytes::BytesMut;
-    use stentor_proto::ids::StampMs;
 
     use super::*;
     use crate::{
-        apply::{Context, LEVEL, apply_command},
-        effect::Applied,
+        apply::LEVEL,
         rows::{MemoryRows, Row},
     };
 
@@ -147,13 +144,7 @@ mod tests {
     fn update_with(rows: &mut MemoryRows, profile: Profile, reserved: &[&str]) -> Outcome {
         let reserved = reserved.iter().map(|name| (*name).to_owned()).collect();
         let (app, ann) = (AppId::new("app").unwrap(), UserId::new("ann").unwrap());
-        let (mut out, mut records) = (Applied::default(), BytesMut::new());
-        let (ctx, command) = (
-            Context { stamp: StampMs(5), level: LEVEL, time_ms: 0 },
-            update_profile_with(&app, &ann, profile, reserved),
-        );
-        apply_command(rows, &ctx, &command::encode(&command), &mut records, &mut out).unwrap();
-        out.outcomes.remove(0)
+        rows.outcome(5, LEVEL, &update_profile_with(&app, &ann, profile, reserved))
     }
 
     fn named(name: &str) -> Profile {

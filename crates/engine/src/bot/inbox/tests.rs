@@ -2,16 +2,12 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use bytes::BytesMut;
 use proptest::prelude::*;
-use stentor_proto::{
-    ids::StampMs,
-    internal::{BotEvents, BotNumberRow, BotRequest},
-};
+use stentor_proto::internal::{BotEvents, BotNumberRow, BotRequest};
 
 use super::*;
 use crate::{
-    apply::{Context, LEVEL, apply_command},
+    apply::LEVEL,
     effect::{Applied, Effect},
     rows::MemoryRows,
     rules::LEVEL_4,
@@ -41,9 +37,7 @@ fn request(user: &str, client_id: &str) -> Step {
 impl Inbox {
     fn applied(&mut self, level: ApplyLevel, step: Step) -> Applied {
         let made = change(&AppId::new("app").unwrap(), (&UserId::new("echo").unwrap(), NUMBER), step);
-        let (ctx, mut out) = (Context { stamp: StampMs(5), level, time_ms: 0 }, Applied::default());
-        apply_command(&mut self.0, &ctx, &command::encode(&made), &mut BytesMut::new(), &mut out).unwrap();
-        out
+        self.0.applied(5, level, &made)
     }
 
     /// The outcome's number, or 0.

@@ -1,9 +1,8 @@
 //! Tests of uploads and of the files of messages, on in-memory rows. `raft-store/tests/operations/files.rs` mixes them with
 //! deletion, retention, erasure and legal holds.
 
-use bytes::BytesMut;
 use stentor_proto::{
-    ids::{AppId, ApplyLevel, ConversationId, Seq, StampMs},
+    ids::{AppId, ApplyLevel, ConversationId, Seq},
     internal::{
         Actor, ClientKey, CompleteFile, Create, CreateFile, Due, ExpireUpload, Relate, RemoveUpload, Restrict, RunItem,
         Schedule, SendRun, command::Op,
@@ -14,9 +13,9 @@ use stentor_proto::{
 
 use super::*;
 use crate::{
-    apply::{Context, LEVEL, apply_command},
+    apply::LEVEL,
     command,
-    effect::{Applied, Outcome},
+    effect::Outcome,
     key::Kind,
     rows::{MemoryRows, Row},
     rules::LEVEL_4,
@@ -70,10 +69,7 @@ impl Group {
     }
 
     fn outcomes(&mut self, op: Op) -> Vec<Outcome> {
-        let ctx = Context { stamp: StampMs(self.now_ms), level: self.level, time_ms: 0 };
-        let (command, mut out) = (command::encode(&command::wrap("app".into(), "tea".into(), op)), Applied::default());
-        apply_command(&mut self.rows, &ctx, &command, &mut BytesMut::new(), &mut out).unwrap();
-        out.outcomes
+        self.rows.applied(self.now_ms, self.level, &command::wrap("app".into(), "tea".into(), op)).outcomes
     }
 
     fn apply(&mut self, op: Op) -> Result<u64, Reason> {
@@ -310,10 +306,8 @@ fn the_largest_header_with_files_fits_a_record() {
 fn a_staged_upload_needs_no_conversation_and_leads_to_its_copy_until_it_expires() {
     let (mut group, staged) = (Group::new(), staging::id("app", "ann"));
     let apply = |group: &mut Group, op: Op| {
-        let ctx = Context { stamp: StampMs(group.now_ms), level: LEVEL, time_ms: 0 };
-        let (made, mut out) = (command::wrap("app".into(), staged.clone().into(), op), Applied::default());
-        apply_command(&mut group.rows, &ctx, &command::encode(&made), &mut BytesMut::new(), &mut out).unwrap();
-        result(&out.outcomes[0])
+        let made = command::wrap("app".into(), staged.clone().into(), op);
+        result(&group.rows.outcome(group.now_ms, LEVEL, &made))
     };
     let create = Create { actor: actor("bob"), kind: ConversationKind::Group.into(), ..Create::default() };
     assert_eq!(apply(&mut group, Op::Create(create)), Err(Reason::BadId));

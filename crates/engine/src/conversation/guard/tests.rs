@@ -1,6 +1,5 @@
 //! Tests of permissions, bans, mutes and join links on in-memory rows.
 
-use bytes::BytesMut;
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, DeviceId, StampMs, UserId},
     internal::{
@@ -13,7 +12,7 @@ use stentor_proto::{
 use super::*;
 use crate::{
     access::View,
-    apply::{Context, LEVEL, apply_command},
+    apply::LEVEL,
     effect::Applied,
     key::Kind,
     rights::{NEVER, SINCE},
@@ -48,10 +47,7 @@ impl Club {
     }
 
     fn apply(&mut self, command: &Command, level: ApplyLevel) -> Applied {
-        let (mut out, mut records) = (Applied::default(), BytesMut::new());
-        let ctx = Context { stamp: StampMs(self.now), level, time_ms: 0 };
-        apply_command(&mut self.rows, &ctx, &command::encode(command), &mut records, &mut out).unwrap();
-        out
+        self.rows.applied(self.now, level, command)
     }
 
     /// The seq, or why not and until when.

@@ -1,6 +1,5 @@
 //! Tests of invitations and message requests in the conversation's shard.
 
-use bytes::BytesMut;
 use stentor_proto::{
     internal::{
         ClientKey, CreateSetup, ForgetParticipant, Position, Relate, RequestSide, Restrict, Send, forget::Step,
@@ -10,9 +9,8 @@ use stentor_proto::{
 
 use super::*;
 use crate::{
-    apply::{Context, LEVEL, apply_command},
+    apply::LEVEL,
     conversation::{receive::receive, relate::relate},
-    effect::Applied,
     rows::MemoryRows,
 };
 
@@ -55,9 +53,7 @@ impl Talk {
 
     /// The seq of the outcome; 0 if it has none.
     fn apply(&mut self, command: impl FnOnce(&ConversationId) -> Command) -> Result<u64, Reason> {
-        let (mut out, ctx) = (Applied::default(), Context { stamp: StampMs(5), level: LEVEL, time_ms: 0 });
-        apply_command(&mut self.0, &ctx, &command::encode(&command(&self.1)), &mut BytesMut::new(), &mut out).unwrap();
-        match out.outcomes.remove(0).into_result()? {
+        match self.0.outcome(5, LEVEL, &command(&self.1)).into_result()? {
             Outcome::Accepted { seq, .. } => Ok(seq.0),
             _ => Ok(0),
         }

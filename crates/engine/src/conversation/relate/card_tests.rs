@@ -1,8 +1,7 @@
 //! Tests of tasks, responses and reminders on in-memory rows.
 
-use bytes::BytesMut;
 use stentor_proto::{
-    ids::{AppId, ApplyLevel, ConversationId, Seq, StampMs, key_crc},
+    ids::{AppId, ApplyLevel, ConversationId, Seq, key_crc},
     internal::{Actor, ClientKey, Command, ConversationRow, Create, Send},
     record,
     v1::ConversationKind,
@@ -10,10 +9,10 @@ use stentor_proto::{
 
 use super::*;
 use crate::{
-    apply::{Context, LEVEL, apply_command},
+    apply::LEVEL,
     command,
     conversation::{forget, relate, reminder::remind},
-    effect::{Applied, Outcome},
+    effect::Outcome,
     rows::{MemoryRows, Row},
     task::{Task, TaskKind},
 };
@@ -68,10 +67,7 @@ impl Tea {
 
     /// The seq of the new event, the reason of the refusal, or `done`.
     fn apply(&mut self, command: &Command) -> String {
-        let (mut out, ctx) =
-            (Applied::default(), Context { stamp: StampMs(self.now_ms), level: self.level, time_ms: 0 });
-        apply_command(&mut self.rows, &ctx, &command::encode(command), &mut BytesMut::new(), &mut out).unwrap();
-        match out.outcomes.remove(0) {
+        match self.rows.outcome(self.now_ms, self.level, command) {
             Outcome::Accepted { seq, .. } => seq.to_string(),
             outcome => outcome.refusal().map_or_else(|| "done".into(), |refusal| refusal.reason),
         }

@@ -1,18 +1,13 @@
 //! Tests of reactions, edits, deletions, pins and votes on in-memory rows.
 
-use bytes::BytesMut;
 use stentor_proto::{
-    ids::{DeviceId, StampMs, UserId},
+    ids::{DeviceId, UserId},
     internal::{ClientKey, Create, DetailsRow, ErasedRow, PollRules, RunItem, Send, SendRun},
     v1::{ConversationKind, Role},
 };
 
 use super::*;
-use crate::{
-    apply::{Context, LEVEL, apply_command},
-    effect::Applied,
-    rows::MemoryRows,
-};
+use crate::{apply::LEVEL, effect::Applied, rows::MemoryRows};
 
 struct Tea(MemoryRows);
 
@@ -33,10 +28,7 @@ impl Tea {
     }
 
     fn apply(&mut self, level: ApplyLevel, command: &Command) -> Applied {
-        let (mut out, mut records) = (Applied::default(), BytesMut::new());
-        let ctx = Context { stamp: StampMs(5), level, time_ms: 0 };
-        apply_command(&mut self.0, &ctx, &command::encode(command), &mut records, &mut out).unwrap();
-        out
+        self.0.applied(5, level, command)
     }
 
     fn react(&mut self, user: &str, seq: u64, reaction: &str, remove: bool) -> Outcome {

@@ -1,16 +1,12 @@
 //! Tests of the limits of scheduled messages, and of messages and keys that level 4 stored.
 
-use bytes::BytesMut;
 use stentor_proto::{
-    ids::StampMs,
     internal::{ClientKey, Create, Due, FoundScheduled, Restrict, SendRun, SetPermissions},
     v1::{ConversationKind, Permissions, Restriction},
 };
 
 use super::*;
 use crate::{
-    apply::{Context, apply_command},
-    effect::Applied,
     key::Kind,
     rows::{MOST, MemoryRows, Row},
 };
@@ -42,11 +38,7 @@ impl Group {
     }
 
     fn apply(&mut self, op: Op) -> Outcome {
-        let (ctx, mut out) =
-            (Context { stamp: StampMs(self.now_ms), level: self.level, time_ms: 0 }, Applied::default());
-        let command = command::encode(&command::wrap("app".into(), "tea".into(), op));
-        apply_command(&mut self.rows, &ctx, &command, &mut BytesMut::new(), &mut out).unwrap();
-        out.outcomes.remove(0)
+        self.rows.outcome(self.now_ms, self.level, &command::wrap("app".into(), "tea".into(), op))
     }
 
     fn add(&mut self, user: &'static str, id: u64, at_ms: u64) -> Outcome {

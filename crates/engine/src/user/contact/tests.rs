@@ -1,12 +1,10 @@
 //! Runs the contact protocol of a few users over a network that repeats, loses and reorders deliveries.
 
-use bytes::BytesMut;
-use stentor_proto::{ids::StampMs, internal::SocialRow};
+use stentor_proto::internal::SocialRow;
 
 use super::*;
 use crate::{
-    apply::{Context, LEVEL, apply_command},
-    effect::Applied,
+    apply::LEVEL,
     key::Parts,
     rows::{MemoryRows, Row},
     session::client::Draws,
@@ -37,9 +35,7 @@ struct World {
 
 impl World {
     fn apply(&mut self, command: &Command) -> Outcome {
-        let (mut out, ctx) = (Applied::default(), Context { stamp: StampMs(self.now_ms), level: LEVEL, time_ms: 0 });
-        apply_command(&mut self.rows, &ctx, &command::encode(command), &mut BytesMut::new(), &mut out).unwrap();
-        out.outcomes.remove(0)
+        self.rows.outcome(self.now_ms, LEVEL, command)
     }
 
     fn step(&mut self, by: &str, step: Step, other: &str) -> Outcome {

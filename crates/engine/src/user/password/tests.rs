@@ -1,12 +1,10 @@
 //! What ends a password, and what keeps one from being created.
 
-use bytes::BytesMut;
-use stentor_proto::{ids::StampMs, internal::SignIn};
+use stentor_proto::internal::SignIn;
 
 use super::*;
 use crate::{
-    apply::{Context, LEVEL, apply_command},
-    effect::Applied,
+    apply::LEVEL,
     rows::{MemoryRows, Row},
 };
 
@@ -40,9 +38,7 @@ fn of_device(device: &str, issued_upto_ms: u64) -> KeyRevocation {
 
 impl Ann {
     fn apply(&mut self, made: &Command) -> Result<(), Reason> {
-        let (ctx, mut out) = (Context { stamp: StampMs(self.now_ms), level: LEVEL, time_ms: 0 }, Applied::default());
-        apply_command(&mut self.rows, &ctx, &command::encode(made), &mut BytesMut::new(), &mut out).unwrap();
-        if let Outcome::Refused { reason, .. } = out.outcomes[0] { Err(reason) } else { Ok(()) }
+        self.rows.result(self.now_ms, LEVEL, made)
     }
 
     fn put(&mut self, device: &str, secret: u8, creator: PasswordCreator) -> Result<(), Reason> {
