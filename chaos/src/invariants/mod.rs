@@ -1,5 +1,5 @@
-//! The invariants of docs/internals/architecture.md, one file each. A check is a pure function from the history that
-//! clients observed to its violations.
+//! The invariants of docs/internals/architecture.md. A check is a pure function from the history that clients observed
+//! to its violations.
 
 mod i10_device_order;
 mod i1_lost;

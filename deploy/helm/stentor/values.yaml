@@ -1,4 +1,4 @@
-# Every value has a default that starts a cluster of 3 brokers and 2 gateways. docs/operations/kubernetes.md explains them.
+# Every value has a default that starts a cluster of 3 brokers and 2 gateways. docs/operations/kubernetes.md is the manual.
 
 enabled: true # for the `condition` of a parent chart; this chart ignores it
 gitOps: false # for `helm template` with server-side apply: no hooks, and objects may be applied in any order
@@ -24,8 +24,8 @@ cluster:
   isolateApps: true # only the operator administers the cluster
   peopleRates: true # user tokens have the rates of the preset for people
 
-# Options of every pod. `broker`, `gateway`, `worker`, `canary`, `backup` and `jobs` take the same keys except `fixedUser`: their lists are
-# appended to these, and their other entries win.
+# Options of every pod. `broker`, `gateway`, `worker`, `search`, `canary`, `backup` and `jobs` take the same keys except `fixedUser`: their
+# lists are appended to these, and their other entries win.
 pods:
   nodeSelector: {}
   tolerations: []
