@@ -48,7 +48,7 @@ pub struct SearchSettings {
     #[arg(long, value_name = "N", default_value = "1M", value_parser = parse::amount)]
     messages: usize,
     /// Conversations in the app, at least 50; default: one per 20 messages
-    #[arg(long, value_name = "N", value_parser = parse::amount)]
+    #[arg(long, value_name = "N", value_parser = parse_conversations)]
     conversations: Option<usize>,
     /// Chat logs as for `dev --demo`, a file or a folder; default: the bundled sample
     #[arg(long, value_name = "PATH")]
@@ -70,6 +70,11 @@ pub struct SearchSettings {
     memory_mb: f64,
 }
 
+fn parse_conversations(text: &str) -> Result<usize, String> {
+    let count = parse::amount(text)?;
+    if count < OWN_CONVERSATIONS { Err(format!("at least {OWN_CONVERSATIONS}")) } else { Ok(count) }
+}
+
 /// A search, and the fewest messages that it must find.
 type Query = (v1::SearchRequest, usize);
 
@@ -79,7 +84,7 @@ pub(super) async fn run(
     texts: &[Bytes],
 ) -> Result<Measured, BenchError> {
     let texts: Vec<&str> = texts.iter().filter_map(|text| str::from_utf8(text).ok()).collect();
-    let conversations = settings.conversations.unwrap_or(settings.messages / 20).max(OWN_CONVERSATIONS);
+    let conversations = settings.conversations.unwrap_or((settings.messages / 20).max(OWN_CONVERSATIONS));
     let messages = draw_messages(&texts, settings.messages, conversations);
     let own: Vec<&str> = messages.iter().filter(|(at, _)| *at < OWN_CONVERSATIONS).map(|(_, text)| *text).collect();
     let queries = draw_queries(&own, settings.queries)?;
