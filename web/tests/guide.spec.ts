@@ -8,7 +8,7 @@ import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import { type Browser, expect } from "@playwright/test";
 import { test } from "./support/chat.js";
-import { ROOT } from "./support/docs.js";
+import { packSdk, ROOT } from "./support/docs.js";
 import { PushBrowser } from "./support/push/browser.js";
 import { World } from "./support/push/world.js";
 import { editions } from "./support/released.js";
@@ -31,9 +31,8 @@ test.afterEach(async () => {
 /** Follows the guide, and returns the address that it prints. */
 async function follow(files: Record<string, string>): Promise<string> {
   const { dir } = world.cluster;
-  const packed = await run("npm", ["pack", "--workspace=clients/web", `--pack-destination=${dir}`], { cwd: ROOT });
   const own = Object.entries(process.env).filter(([name]) => !/^(npm_|NODE_PATH$)/.test(name));
-  const SDK = join(dir, packed.stdout.trim().split("\n").at(-1) ?? "");
+  const SDK = await packSdk(dir);
   const env = { ...Object.fromEntries(own), npm_config_prefer_offline: "true", STENTOR_DIR: dir, SDK, PORT: "0" };
   const cwd = join(dir, "messenger");
   mkdirSync(cwd);

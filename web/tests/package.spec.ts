@@ -12,7 +12,7 @@ import { type BrowserContext, expect } from "@playwright/test";
 import type { Client } from "../../clients/web/src/node.js";
 import { group } from "./support/chat.js";
 import type { Cluster } from "./support/cluster.js";
-import { documented, ROOT } from "./support/docs.js";
+import { documented, packSdk, ROOT } from "./support/docs.js";
 import { setPolicy } from "./support/encrypted.js";
 import { type Edition, editions } from "./support/released.js";
 import { test } from "./support/users.js";
@@ -87,10 +87,9 @@ test("the packed SDK runs in Node, and in the React chat of the docs", async ({ 
   const source = documented("A React chat", "tsx");
   expect(source.trimEnd().split("\n").length).toBeLessThanOrEqual(60);
   expect(source.split("\n").filter((line) => line.length > 120)).toEqual([]);
-  const { version, devDependencies } = manifest(".");
-  await run(ROOT, ["npm", "pack", "--workspace=clients/web", `--pack-destination=${cluster.dir}`]);
+  const { devDependencies } = manifest(".");
   const react = ["react", "react-dom", "@types/react", "@types/react-dom"].map((it) => `${it}@${devDependencies[it]}`);
-  const folder = await project(cluster, "from-archive", [join(cluster.dir, `stentor-client-${version}.tgz`), ...react]);
+  const folder = await project(cluster, "from-archive", [await packSdk(cluster.dir), ...react]);
   await expectRunsInNode(cluster, folder, "bot");
   for (const edition of editions({ "main.tsx": source }))
     await expectReactChat(cluster, folder, edition, await connect(`bea${edition.suffix}`), await newBrowser());
