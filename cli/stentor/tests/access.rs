@@ -8,7 +8,7 @@ use stentor_client::{
     UserId,
 };
 
-use crate::support::{Cluster, DEADLINE, processes::Processes};
+use crate::support::{Cluster, processes::Processes, soon};
 
 /// A development cluster with a group of ann, bob and carol.
 struct Club {
@@ -150,10 +150,6 @@ fn users_join_by_links() {
         assert!(history.contains(line), "{line}: {history}");
     }
     assert!(!history.contains(link["token"].as_str().unwrap()));
-}
-
-async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(DEADLINE, future).await.unwrap_or_else(|_| panic!("{what} did not happen in time"))
 }
 
 /// A new cluster follows its newest rules a moment after its start.

@@ -16,7 +16,7 @@ use std::{
 use stentor_client::{Client, Connection, ConversationId, Create, Incoming, Message, UserId};
 use tokio::{net::UdpSocket, task::JoinSet};
 
-use crate::support::{DEADLINE, processes::Processes};
+use crate::support::{DEADLINE, processes::Processes, soon};
 
 const PASSED_ON: &str = "stentor_gateway_passed_on_total";
 
@@ -66,10 +66,6 @@ fn gateway_of(client: &Client) -> Option<String> {
         Connection::Online { gateway, .. } => Some(gateway),
         Connection::Offline { .. } => None,
     }
-}
-
-async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(DEADLINE, future).await.unwrap_or_else(|_| panic!("{what} did not happen in time"))
 }
 
 async fn conversation(client: &Client) -> ConversationId {

@@ -6,14 +6,11 @@ mod conversation;
 mod retention;
 mod user;
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{fs, path::Path};
 
 use serde_json::{Value, json};
 
-use crate::support::{Cluster, eventually, processes::Processes};
+use crate::support::{Cluster, eventually, files, processes::Processes};
 
 const SHARDS: u32 = 2;
 const BROKERS: [&str; 3] = ["broker-1", "broker-2", "broker-3"];
@@ -23,12 +20,6 @@ const EDITED: &str = "2604-edited-8123-7740";
 const VANISHES: &str = "7028-vanishes-5530-1846";
 const HELD: &str = "6650-held-1198-3407";
 const STAYS: &str = "3391-stays-4417-0926";
-
-/// All files below a folder.
-fn files(dir: &Path) -> Vec<PathBuf> {
-    let paths = fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
-    paths.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
-}
 
 fn has(file: &Path, text: &str) -> bool {
     String::from_utf8_lossy(&fs::read(file).unwrap_or_default()).contains(text)

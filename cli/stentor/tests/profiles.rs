@@ -8,7 +8,7 @@ use stentor_client::{
     View,
 };
 
-use crate::support::{Cluster, DEADLINE, Ended, processes::Processes};
+use crate::support::{Cluster, DEADLINE, Ended, processes::Processes, soon};
 
 /// What a command prints.
 fn told(cluster: &Cluster, args: &[&str], user: &str) -> Vec<Value> {
@@ -114,10 +114,6 @@ fn who_is_blocked_writes_in_groups_only() {
     told(&cluster, &["block", "cid", "--remove"], "ann");
     direct("ann", "cid").well();
     assert_eq!(told(&cluster, &["block"], "ann"), [Value::Null; 0]);
-}
-
-async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(DEADLINE, future).await.unwrap_or_else(|_| panic!("{what} did not happen in time"))
 }
 
 /// The same for calls of the SDK.

@@ -5,11 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 use stentor_client::{Client, ConversationId, Create, From, Incoming, Message, Seq, UserId};
 
-use crate::support::{DEADLINE, processes::Processes};
-
-async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(DEADLINE, future).await.unwrap_or_else(|_| panic!("{what} did not happen in time"))
-}
+use crate::support::{processes::Processes, soon};
 
 /// Follows a conversation from its beginning until this event has come.
 async fn follow(client: &Client, conversation: &ConversationId, upto: Seq) {

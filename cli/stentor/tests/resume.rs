@@ -13,16 +13,12 @@ use std::{
 use stentor_client::{Builder, Client, ConversationId, Create, From, Incoming, MemoryCursors, Message, Seq, UserId};
 use stentor_proto::frame::ClientFrame;
 use support::{
-    DEADLINE,
     device::{Device, Resumed, hello, resume},
     processes::Processes,
+    soon,
 };
 
 const GATEWAY: &str = "gateway-1";
-
-async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(DEADLINE, future).await.unwrap_or_else(|_| panic!("{what} did not happen in time"))
-}
 
 /// Creates conversations of ann and bob under ids of their own.
 async fn conversations(ann: &Client, count: usize) -> Vec<ConversationId> {

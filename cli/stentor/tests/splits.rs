@@ -20,7 +20,7 @@ use crate::{
     api::ways::{Answer, Way},
     support::{
         device::{Device, hello, resume},
-        eventually,
+        eventually, number,
         processes::Processes,
     },
 };
@@ -56,11 +56,6 @@ impl Caller {
 /// JSON leaves an empty list out.
 fn list(value: &Value) -> Vec<Value> {
     value.as_array().cloned().unwrap_or_default()
-}
-
-/// JSON has a 64-bit number as a string.
-fn number(value: &Value) -> u64 {
-    value.as_str().map_or(0, |text| text.parse().unwrap())
 }
 
 struct World {

@@ -1,6 +1,6 @@
 //! Tests creating apps and changing their keys through a gateway while the cluster runs.
 
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 use stentor_proto::ids::{AppId, UserId};
@@ -9,8 +9,8 @@ use stentor_transport::{
     token::{self, Claims},
 };
 
-use super::ways::{Answer, Way};
-use crate::support::{DEADLINE, processes::Processes};
+use super::ways::{Way, until};
+use crate::support::processes::Processes;
 
 pub(super) fn token_of(private_key: &str, kid: &str, admin: bool) -> String {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
@@ -21,19 +21,6 @@ pub(super) fn token_of(private_key: &str, kid: &str, admin: bool) -> String {
 
 pub(super) fn put(kid: &str, public_key: &str) -> Value {
     json!({ "app": { "app": "shop", "keys": [{ "kid": kid, "algorithm": "EdDSA", "publicKeyPem": public_key }] } })
-}
-
-/// Gateways hear of keys a moment later.
-pub(super) async fn until(way: &Way, call: &str, wanted: impl Fn(&Answer) -> bool) {
-    let deadline = Instant::now() + DEADLINE;
-    loop {
-        let answer = way.call(call, &json!({})).await;
-        if wanted(&answer) {
-            return;
-        }
-        assert!(Instant::now() < deadline, "{call} stays at {answer:?}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -54,11 +41,11 @@ async fn an_app_comes_and_changes_its_keys_while_the_cluster_runs() {
     }
 
     let eve = caller(token_of(&first, "k1", true));
-    until(&eve, "Conversations/List", Result::is_ok).await;
+    until(&eve, "Conversations/List", json!({}), Result::is_ok).await.unwrap();
     assert_eq!(operator.call("Admin/PutApp", &put("k2", &second_public)).await, refused("WRONG_APP"));
     assert_eq!(eve.call("Admin/PutApp", &put("k2", &second_public)).await, Ok(json!({})));
-    until(&eve, "Conversations/List", |answer| *answer == refused("UNAUTHENTICATED")).await;
-    until(&caller(token_of(&second, "k2", false)), "Conversations/List", Result::is_ok).await;
+    until(&eve, "Conversations/List", json!({}), |answer| *answer == refused("UNAUTHENTICATED")).await.unwrap_err();
+    until(&caller(token_of(&second, "k2", false)), "Conversations/List", json!({}), Result::is_ok).await.unwrap();
     let apps = operator.call("Admin/ListApps", &json!({})).await.unwrap();
     let shop = apps["apps"].as_array().unwrap().iter().find(|app| app["app"] == "shop").unwrap();
     assert_eq!(shop["keys"][0]["kid"], "k2");

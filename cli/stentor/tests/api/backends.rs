@@ -4,15 +4,13 @@
 mod guests;
 mod public;
 
-use std::time::{Duration, Instant};
-
 use serde_json::{Value, json};
 use stentor_client::{ConversationId, Message, SendOptions};
 use stentor_proto::v1::{SubscribeRequest, SubscribeResponse, event::Content, messages_client::MessagesClient};
 use stentor_transport::grpc::{self, Channel};
 use tonic::{Request, Streaming};
 
-use super::ways::{Answer, Way, refused};
+use super::ways::{Answer, Way, refused, until};
 use crate::support::{
     DEADLINE,
     processes::{APP, Processes},
@@ -39,13 +37,8 @@ impl Bearer {
 
     /// Repeats a call until it is refused with this reason, or with `None` until it succeeds.
     pub(super) async fn until(&self, call: &str, request: Value, reason: Option<&str>) {
-        let deadline = Instant::now() + DEADLINE;
-        while let answer = self.call(call, request.clone()).await
-            && answer.as_ref().err().map(String::as_str) != reason
-        {
-            assert!(Instant::now() < deadline, "{call}: {answer:?} instead of {reason:?}");
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        let way = Way::Http(self.0.clone(), self.1.clone());
+        let _ = until(&way, call, request, |answer| answer.as_ref().err().map(String::as_str) == reason).await;
     }
 
     pub(super) async fn send(&self, conversation: &str, text: &str) {

@@ -1,8 +1,6 @@
 //! The server's part of an encrypted conversation over every transport, with commits as large as those of 500 devices. The
 //! bodies are no MLS, which the server does not parse.
 
-use std::time::{Duration, Instant};
-
 use base64::{Engine, prelude::BASE64_STANDARD};
 use futures_util::future::join_all;
 use serde_json::{Value, json};
@@ -24,6 +22,7 @@ use crate::support::{
     DEADLINE,
     device::{Device, hello, resume},
     processes::{APP, Processes},
+    until,
 };
 
 /// Bytes of a commit, of its Welcome and of its GroupInfo.
@@ -171,11 +170,8 @@ async fn every_transport_carries_an_encrypted_group() {
     assert_eq!(within("probe", &admin, "Conversations/Create", creation()).await, refused("ENCRYPTION_FORBIDDEN"));
     let config = json!({ "config": { "encryption": { "mode": "ENCRYPTION_MODE_REQUIRE" } } });
     admin.call("Admin/SetAppConfig", &config).await.unwrap();
-    let deadline = Instant::now() + DEADLINE;
-    while within("probe", &admin, "Conversations/Create", creation()).await.is_err() {
-        assert!(Instant::now() < deadline, "the gateway does not learn the policy");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    let is_created = async || within("probe", &admin, "Conversations/Create", creation()).await.is_ok();
+    until("the gateway learns the policy", is_created).await;
     let plain = json!({ "kind": "CONVERSATION_KIND_GROUP" });
     assert_eq!(within("plain", &admin, "Conversations/Create", plain).await, refused("ENCRYPTION_REQUIRED"));
     let frames = async |device: Device, name: &str| {

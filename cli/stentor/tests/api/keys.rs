@@ -1,7 +1,7 @@
 //! Users' keys on real processes: how changes of devices reach encrypted conversations, claims, the archive, and what the
 //! operator's tools do with ciphertext. The server parses no MLS, so the keys and messages here are arbitrary bytes.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use futures_util::{StreamExt, stream};
@@ -16,10 +16,10 @@ use stentor_transport::grpc::{self, Channel};
 
 use super::ways::{Answer, Way};
 use crate::support::{
-    DEADLINE,
     device::{Device, hello},
-    eventually,
+    eventually, list, number,
     processes::{APP, Processes},
+    until,
 };
 
 struct App {
@@ -31,28 +31,12 @@ fn coded(bytes: impl AsRef<[u8]>) -> String {
     STANDARD.encode(bytes)
 }
 
-fn number(value: &Value) -> u64 {
-    value.as_str().map_or(0, |text| text.parse().unwrap())
-}
-
-fn list(value: &Value) -> &[Value] {
-    value.as_array().map_or(&[], Vec::as_slice)
-}
-
 /// An approved device under this user key, with one single-use package.
 fn publication(user_key: u8, device: &str) -> Value {
     json!({
         "userKey": coded([user_key; 32]), "device": { "key": coded([device.len() as u8; 32]), "signature": coded([3; 64]) },
         "keyPackages": [coded(format!("{device:400}"))], "keyPackagesNo": 1, "lastResort": coded("last"),
     })
-}
-
-async fn until(what: &str, holds: impl AsyncFn() -> bool) {
-    let deadline = Instant::now() + DEADLINE;
-    while !holds().await {
-        assert!(Instant::now() < deadline, "not in time: {what}");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
 }
 
 impl App {

@@ -1,14 +1,12 @@
 //! Counts, scheduled messages and links where features meet, and the moderator's commands. These need ids from earlier
 //! responses or many events, which the table of cases cannot give.
 
-use std::time::{Duration, Instant};
-
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 use stentor_transport::grpc;
 
 use super::ways::Way;
-use crate::support::{DEADLINE, processes::Processes};
+use crate::support::{processes::Processes, until_some};
 
 /// A group of its owner ann, and bob.
 struct Group<'a> {
@@ -42,22 +40,11 @@ impl<'a> Group<'a> {
 
     /// Bob's list entry.
     async fn listed(&self) -> Value {
-        until(async || {
+        until_some("the entry", async || {
             let list = self.bob.call("Conversations/List", &json!({})).await.unwrap();
             list["conversations"].as_array()?.iter().find(|entry| entry["conversation"] == self.id).cloned()
         })
         .await
-    }
-}
-
-async fn until<T>(found: impl AsyncFn() -> Option<T>) -> T {
-    let deadline = Instant::now() + DEADLINE;
-    loop {
-        if let Some(found) = found().await {
-            return found;
-        }
-        assert!(Instant::now() < deadline, "the condition was not met");
-        tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
 
@@ -102,7 +89,7 @@ async fn scheduled_messages_keep_their_order(group: Group<'_>) {
     for part in parts {
         group.schedule(part, at_ms).await;
     }
-    let texts = until(async || {
+    let texts = until_some("all parts", async || {
         let page = group.call(group.ann, "Messages/History", json!({ "afterSeq": 2 })).await;
         let texts: Vec<_> = page["events"].as_array()?.iter().map(|event| event["text"].clone()).collect();
         (texts.len() == parts.len()).then_some(texts)

@@ -1,6 +1,6 @@
 //! The directory, live profiles and avatars on one real cluster with two gateways.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use futures_util::future::join_all;
 use serde_json::{Value, json};
@@ -8,7 +8,7 @@ use stentor_client::{Client, Incoming, UserId};
 use stentor_transport::grpc::{self, Channel};
 
 use super::{presence::nodes_know, ways::Way};
-use crate::support::{DEADLINE, processes::Processes};
+use crate::support::{DEADLINE, processes::Processes, until};
 
 /// The header of a PNG of one pixel.
 const PNG: &[u8] = b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR\0\0\0\x01\0\0\0\x01";
@@ -20,14 +20,6 @@ struct App {
 
 fn column(list: &Value, field: &str) -> Vec<String> {
     list.as_array().into_iter().flatten().map(|entry| entry[field].as_str().unwrap().to_owned()).collect()
-}
-
-async fn until(what: &str, holds: impl AsyncFn() -> bool) {
-    let deadline = Instant::now() + DEADLINE;
-    while !holds().await {
-        assert!(Instant::now() < deadline, "not in time: {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
 }
 
 impl App {

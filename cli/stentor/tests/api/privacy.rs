@@ -4,14 +4,15 @@
 mod erasure;
 mod visibility;
 
-use std::time::Instant;
-
 use serde_json::{Value, json};
 use stentor_proto::v1::{Event, SubscribeRequest, SubscribeResponse, event::Content, messages_client::MessagesClient};
 use stentor_transport::grpc;
 use tonic::{Request, Streaming};
 
-use super::backends::{Bearer, Nodes};
+use super::{
+    backends::{Bearer, Nodes},
+    ways::{self, Way},
+};
 use crate::support::{DEADLINE, processes::Processes};
 
 fn nodes(cluster: Processes) -> Nodes {
@@ -34,13 +35,8 @@ async fn ok(by: &Bearer, call: &str, conversation: &str, mut request: Value) -> 
 
 /// Repeats a call until its response passes the check.
 async fn until(by: &Bearer, call: &str, request: Value, check: impl Fn(&Value) -> bool) {
-    let deadline = Instant::now() + DEADLINE;
-    while let answer = by.call(call, request.clone()).await
-        && !answer.as_ref().is_ok_and(&check)
-    {
-        assert!(Instant::now() < deadline, "{call}: {answer:?}");
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-    }
+    let way = Way::Http(by.0.clone(), by.1.clone());
+    ways::until(&way, call, request, |answer| answer.as_ref().is_ok_and(&check)).await.unwrap();
 }
 
 /// A live stream of one conversation.

@@ -8,7 +8,10 @@ use std::{
 use serde_json::{Value, json};
 use stentor_transport::{grpc, token};
 
-use super::{apps, ways::Way};
+use super::{
+    apps,
+    ways::{Way, until},
+};
 use crate::support::{DEADLINE, processes::Processes};
 
 async fn users(way: &Way, conversation: &str) -> Result<Vec<Value>, String> {
@@ -55,7 +58,7 @@ async fn a_list_has_nothing_that_was_erased_has_vanished_or_belongs_to_another_a
     let (key, public_key) = token::generate_key().unwrap();
     admin.call("Admin/PutApp", &apps::put("k1", &public_key)).await.unwrap();
     let other_admin = way(apps::token_of(&key, "k1", true));
-    apps::until(&other_admin, "Conversations/List", Result::is_ok).await;
+    until(&other_admin, "Conversations/List", json!({}), Result::is_ok).await.unwrap();
     assert_eq!(users(&other_admin, "erased").await.unwrap_err(), "UNKNOWN_CONVERSATION");
 
     bob.call("Users/MoveCursors", &json!({ "read": [{ "conversation": "vanished", "seq": 3 }] })).await.unwrap();

@@ -1,10 +1,7 @@
 //! A repeat at another node returns the first result, whatever has happened to that result since. The command line and the
 //! Rust SDK repeat a call whose response was lost.
 
-use std::{
-    net::SocketAddr,
-    time::{Duration, Instant, UNIX_EPOCH},
-};
+use std::{net::SocketAddr, time::UNIX_EPOCH};
 
 use serde_json::{Value, json};
 use stentor_client::{Client, ConversationId, Message, NewLink};
@@ -15,7 +12,7 @@ use tokio::{
 };
 
 use super::ways::Way;
-use crate::support::{DEADLINE, processes::Processes};
+use crate::support::{DEADLINE, processes::Processes, until};
 
 /// Makes a call at the gateway and repeats it at a broker. Both must succeed, with the same response but for `repeat`.
 async fn twice([first, second]: &[Way; 2], call: &str, request: &Value) -> Value {
@@ -53,11 +50,7 @@ async fn schedules(ann: &[Way; 2]) {
     let ids = [twice(ann, "Messages/Schedule", &sent).await, twice(ann, "Messages/Schedule", &cancelled).await];
     let cancel = json!({ "conversation": "tea", "atMs": cancelled["atMs"], "id": ids[1]["id"], "clientId": "cancel" });
     twice(ann, "Messages/Unschedule", &cancel).await;
-    let deadline = Instant::now() + DEADLINE;
-    while head(&ann[0]).await != "6" {
-        assert!(Instant::now() < deadline, "the scheduled message is not sent");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    until("the scheduled message is sent", async || head(&ann[0]).await == "6").await;
     assert_eq!([twice(ann, "Messages/Schedule", &sent).await, twice(ann, "Messages/Schedule", &cancelled).await], ids);
     assert_eq!(ann[0].call("Messages/ListScheduled", &json!({ "conversation": "tea" })).await, Ok(json!({})));
     assert_eq!(head(&ann[0]).await, "6");

@@ -9,7 +9,7 @@ use stentor_proto::v1::{SubscribeRequest, messages_client::MessagesClient};
 use stentor_transport::grpc::{self, Channel};
 
 use super::ways::Way;
-use crate::support::{DEADLINE, processes::Processes};
+use crate::support::{DEADLINE, processes::Processes, until};
 
 const GROUP: &str = "CONVERSATION_KIND_GROUP";
 
@@ -21,14 +21,6 @@ struct App {
 /// The value of one field in each entry of a list.
 fn column<'v>(list: &'v Value, field: &str) -> Vec<&'v str> {
     list.as_array().into_iter().flatten().map(|entry| entry[field].as_str().unwrap_or_default()).collect()
-}
-
-async fn until(what: &str, holds: impl AsyncFn() -> bool) {
-    let deadline = Instant::now() + DEADLINE;
-    while !holds().await {
-        assert!(Instant::now() < deadline, "not in time: {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
 }
 
 impl App {

@@ -2,7 +2,7 @@
 //! messages as JSON, so that responses can be compared.
 
 use std::sync::LazyLock;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use http_body_util::{BodyExt, Full};
 use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor, ReflectMessage, prost::Message as _};
@@ -30,6 +30,7 @@ use super::{
     event::event,
     frames::{self, Frames},
 };
+use crate::support::DEADLINE;
 
 /// An answer, or the reason of a refusal.
 pub(crate) type Answer = Result<Value, String>;
@@ -97,6 +98,19 @@ const UNSAID: [(&str, &str); 13] = [
     ("/Create", "permissions"),
     ("/Edit", "fields"),
 ];
+
+/// Repeats a call until its answer is as wanted: nodes follow the meta shard a moment later.
+pub(crate) async fn until(way: &Way, call: &str, request: Value, wanted: impl Fn(&Answer) -> bool) -> Answer {
+    let deadline = Instant::now() + DEADLINE;
+    loop {
+        let answer = way.call(call, &request).await;
+        if wanted(&answer) {
+            return answer;
+        }
+        assert!(Instant::now() < deadline, "{call} stays at {answer:?}");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
 
 /// Posts JSON; the response as it comes, if the node answers.
 pub(crate) async fn post(channel: &Channel, token: &str, call: &str, request: &Value) -> Option<http::Response<Body>> {

@@ -11,7 +11,7 @@ use std::{
 
 use serde_json::Value;
 
-use crate::support::{Cluster, Ended, eventually};
+use crate::support::{Cluster, Ended, eventually, files};
 
 /// Nobody else writes this. It is in every encrypted text.
 const SECRET: &str = "zq7secret";
@@ -83,11 +83,6 @@ impl Setup {
         let devices = self.dir().join("devices");
         files_with(self.dir(), text).into_iter().filter(|path| !path.starts_with(&devices)).collect()
     }
-}
-
-fn files(dir: &Path) -> Vec<PathBuf> {
-    let paths = fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
-    paths.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
 }
 
 fn files_with(dir: &Path, text: &str) -> Vec<PathBuf> {

@@ -4,14 +4,12 @@ mod groups;
 mod splits;
 mod workers;
 
-use std::time::{Duration, Instant};
-
 use serde_json::{Value, json};
 use stentor_transport::grpc;
 
 use crate::{
     api::ways::Way,
-    support::{DEADLINE, Ended, processes::Processes},
+    support::{Ended, processes::Processes, until},
 };
 
 /// Runs a command whose words have no blanks.
@@ -33,14 +31,5 @@ async fn send(admin: &Way, conversations: &[&str], texts: &[&str]) {
         let sends: Vec<Value> =
             texts.iter().map(|text| json!({ "message": { "conversation": conversation, "text": text } })).collect();
         admin.call("Messages/SendBatch", &json!({ "sends": sends })).await.unwrap();
-    }
-}
-
-/// Waits for a condition.
-async fn until(what: &str, condition: impl AsyncFn() -> bool) {
-    let deadline = Instant::now() + DEADLINE;
-    while !condition().await {
-        assert!(Instant::now() < deadline, "never: {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }

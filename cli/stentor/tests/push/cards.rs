@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::UNIX_EPOCH};
 
 use serde_json::{Value, json};
 
-use super::{World, must, set_of, until};
+use super::{World, must, set_of, until_some};
 
 fn card(name: &str, body: &Value) -> Value {
     json!({ "contentType": format!("application/vnd.stentor.{name}+json"), "text": body.to_string() })
@@ -58,7 +58,7 @@ async fn a_reminder_notifies_those_who_have_accepted(world: &World) {
             .collect()
     };
     let of = async |token: &str| {
-        until(token, async || reminders().into_iter().find(|it| it["token"] == token)).await["notification"].take()
+        until_some(token, async || reminders().into_iter().find(|it| it["token"] == token)).await["notification"].take()
     };
     let (own, keen, shy) = (of("ann's").await, of("keen's").await, of("shy's").await);
     assert_eq!([&own["body"], &keen["body"], &shy["body"]], ["Reminder: Fair", "Reminder: Fair", "Reminder"]);

@@ -6,7 +6,7 @@ use std::time::UNIX_EPOCH;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 
-use super::{World, mention, must, registration, set_of, until};
+use super::{World, mention, must, registration, set_of, until_some};
 use crate::api::ways::Way;
 
 /// Each user's token is the user's name.
@@ -155,7 +155,7 @@ async fn a_request_has_no_preview_until_it_is_declined(world: &World) {
         Some(world.admin.call("Admin/GetBackupState", &json!({})).await.ok()?.to_string())
             .filter(|it| it.contains("CONSENT"))
     };
-    until("the policy", policy).await;
+    until_some("the policy", policy).await;
     let direct: Value = json!({ "kind": "CONVERSATION_KIND_DIRECT", "participants": ["witness"] });
     let id = world.call("ann", "Conversations/Create", direct).await["conversation"].as_str().unwrap().to_owned();
     world.send(&id, json!({ "text": "buy now" })).await;

@@ -10,7 +10,7 @@ use stentor_client::{
 };
 use stentor_transport::{grpc, webhook};
 
-use super::{World, must, registration, until};
+use super::{World, must, registration, until_some};
 use crate::{api::ways::Way, support::processes::Processes};
 
 /// The browser's keys in RFC 8291, section 5.
@@ -108,11 +108,11 @@ pub(super) async fn failures_stay_with_their_device(world: &World) {
         Some(must(&world.admin, "Admin/GetBackupState", json!({})).await.to_string())
             .filter(|it| !it.contains("CONSENT"))
     };
-    until("the policy", policy).await;
+    until_some("the policy", policy).await;
     world.group("slow", &slow.iter().map(String::as_str).collect::<Vec<_>>()).await;
     world.group("faults", &["dead", "busy", "down", "proxy", "witness"]).await;
     world.send("slow", json!({ "text": "x" })).await;
-    until("hanging requests", async || (world.received.lock().unwrap().hanging >= 4).then_some(())).await;
+    until_some("hanging requests", async || (world.received.lock().unwrap().hanging >= 4).then_some(())).await;
     let seq = world.send("faults", json!({ "text": "x" })).await;
     world.notification("witness", "faults", seq).await;
     assert_eq!(world.explain("slow-0", "slow", 0).await["attempts"], Value::Null, "the slow service still hangs");

@@ -3,7 +3,7 @@
 use futures_util::{StreamExt, stream};
 use serde_json::json;
 
-use super::{World, mention, must, registration, set_of, until};
+use super::{World, mention, must, registration, set_of, until_some};
 
 /// The send, and a few saves of the consumer's progress in each shard.
 const MAX_COMMANDS: u64 = 20;
@@ -37,7 +37,7 @@ async fn fill(world: &World, users: &[String]) {
             .filter(|(name, _)| name.starts_with("stentor_broker_task_backlog"));
         tasks.all(|(_, waiting)| waiting == 0.0).then_some(())
     };
-    until("the users' lists", is_listed).await;
+    until_some("the users' lists", is_listed).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -51,7 +51,7 @@ async fn a_large_group_costs_no_log_entry_per_participant() {
     let before = written(&world);
     let first = world.send("large", json!({ "text": "to all" })).await;
     let count = || world.received.lock().unwrap().data.len();
-    until("all notifications", async || (count() >= size).then_some(())).await;
+    until_some("all notifications", async || (count() >= size).then_some(())).await;
     let after = written(&world);
     let (entries, commands) = (after.0 - before.0, after.1 - before.1);
     eprintln!("{size} participants notified with {entries} log entries and {commands} commands");
@@ -65,12 +65,12 @@ async fn a_large_group_costs_no_log_entry_per_participant() {
         let page = world.call("ann", "Conversations/ListParticipants", receipts.clone()).await;
         (page["participants"][0]["read"] == first.to_string().as_str()).then_some(())
     };
-    until("the receipt", has_read).await;
+    until_some("the receipt", has_read).await;
     let second = world.send("large", mention("u2")).await;
     assert_eq!(world.notification("u2", "large", second).await["badge"], 1);
     assert!(world.notification("u1", "large", second).await["badge"].is_null());
     let all = json!({ "text": "all", "entities": [{ "kind": "ENTITY_KIND_MENTION_ALL", "length": 3 }] });
     let third = world.send("large", all).await;
-    until("the mention of everybody", async || (count() >= 2 * size + 2).then_some(())).await;
+    until_some("the mention of everybody", async || (count() >= 2 * size + 2).then_some(())).await;
     assert_eq!((world.notified("large", second), world.notified("large", third).len()), (set_of(&["u1", "u2"]), size));
 }

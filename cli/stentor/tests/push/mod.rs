@@ -9,7 +9,6 @@ mod rtc;
 use std::{
     collections::BTreeSet,
     sync::{Arc, Mutex},
-    time::{Duration, Instant},
 };
 
 use axum::{
@@ -23,7 +22,7 @@ use stentor_transport::grpc;
 
 use crate::{
     api::ways::Way,
-    support::{DEADLINE, processes::Processes},
+    support::{processes::Processes, until_some},
 };
 
 #[derive(Default)]
@@ -121,7 +120,7 @@ impl World {
             it["token"] == token && shown["conversation"] == conversation && shown["seq"].as_u64() >= Some(from_seq)
         };
         let find = async || self.received.lock().unwrap().data.iter().find(is_it).map(|it| it["notification"].clone());
-        until(&format!("{token} in {conversation}"), find).await
+        until_some(&format!("{token} in {conversation}"), find).await
     }
 
     /// The explanation for the user's first device.
@@ -134,7 +133,7 @@ impl World {
     async fn attempted(&self, user: &str, conversation: &str, result: &str) -> Value {
         let latest =
             async || Some(self.explain(user, conversation, 0).await).filter(|it| it["attempts"][0]["result"] == result);
-        until(&format!("{result} for {user}"), latest).await
+        until_some(&format!("{result} for {user}"), latest).await
     }
 }
 
@@ -152,17 +151,6 @@ fn set_of(tokens: &[&str]) -> BTreeSet<String> {
 
 async fn must(way: &Way, method: &str, request: Value) -> Value {
     way.call(method, &request).await.unwrap_or_else(|reason| panic!("{method} {request}: {reason}"))
-}
-
-async fn until<T>(what: &str, find: impl AsyncFn() -> Option<T>) -> T {
-    let deadline = Instant::now() + DEADLINE;
-    loop {
-        if let Some(found) = find().await {
-            return found;
-        }
-        assert!(Instant::now() < deadline, "waited in vain: {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

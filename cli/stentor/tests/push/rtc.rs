@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use super::{World, must, registration, until};
+use super::{World, must, registration, until_some};
 use crate::api::ways::Way;
 
 impl World {
@@ -15,7 +15,7 @@ impl World {
             let all: Vec<_> = own.filter(|it| it["conversation"] == conversation && it["call"].is_u64()).collect();
             (all.len() >= expected.len()).then_some(all)
         };
-        let all = until(&format!("{expected:?} for {token} in {conversation}"), enough).await;
+        let all = until_some(&format!("{expected:?} for {token} in {conversation}"), enough).await;
         let names: Vec<_> = all.iter().map(|it| it["stopReason"].as_str().or(it["kind"].as_str()).unwrap()).collect();
         assert_eq!(names, expected, "{token} in {conversation}");
         all
@@ -108,7 +108,7 @@ async fn a_ring_ends_while_the_call_goes_on(world: &World) {
         };
         (of("eve") && of("down")).then_some(())
     };
-    until("the missed calls", missed).await;
+    until_some("the missed calls", missed).await;
     assert_eq!(world.call("eve", "Calls/Get", json!({ "conversation": "long" })).await["call"]["call"], call["call"]);
 }
 
@@ -131,7 +131,7 @@ async fn calls_ring_stop_and_are_missed() {
         Some(must(&world.admin, "Admin/GetBackupState", json!({})).await.to_string())
             .filter(|it| !it.contains("CONSENT"))
     };
-    until("the policy", policy).await;
+    until_some("the policy", policy).await;
     a_group_rings_for_those_who_want_it(&world).await;
     a_direct_call_is_declined_or_cancelled(&world).await;
     a_ring_ends_while_the_call_goes_on(&world).await;

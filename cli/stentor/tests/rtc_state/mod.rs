@@ -11,20 +11,10 @@ use stentor_transport::grpc::{self, Channel};
 
 use crate::{
     api::ways::{Answer, Way},
-    support::{DEADLINE, processes::Processes},
+    support::{DEADLINE, list, number, processes::Processes},
 };
 
 const USERS: [&str; 6] = ["ann", "bob", "cat", "dan", "eve", "fay"];
-
-/// JSON leaves an empty list out.
-fn list(value: &Value) -> &[Value] {
-    value.as_array().map_or(&[], Vec::as_slice)
-}
-
-/// JSON has a 64-bit number as a string, and leaves 0 out.
-fn number(value: &Value) -> u64 {
-    value.as_str().map_or(0, |text| text.parse().unwrap())
-}
 
 /// The users in the call of a response.
 fn users(response: &Value) -> Vec<&str> {

@@ -6,17 +6,14 @@ mod rebuilds;
 mod splits;
 mod upkeep;
 
-use std::{
-    fs,
-    time::{Duration, Instant},
-};
+use std::{fs, time::Duration};
 
 use serde_json::{Value, json};
 use stentor_transport::grpc;
 
 use crate::{
-    api::ways::{Answer, Way},
-    support::{DEADLINE, Ended, processes::Processes},
+    api::ways::{Answer, Way, until},
+    support::{Ended, processes::Processes},
 };
 
 const HOLDER: &str = "gateway-1";
@@ -92,15 +89,7 @@ impl Setup {
 
     /// Repeats a search until its answer is as wanted.
     async fn until(&self, user: &str, request: Value, wanted: impl Fn(&Answer) -> bool) -> Answer {
-        let (way, deadline) = (self.way(user), Instant::now() + DEADLINE);
-        loop {
-            let answer = way.call("Search/Messages", &request).await;
-            if wanted(&answer) {
-                return answer;
-            }
-            assert!(Instant::now() < deadline, "{request} of {user} stays at {answer:?}");
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+        until(&self.way(user), "Search/Messages", request, wanted).await
     }
 
     /// Waits until a search has this many hits, and returns the page.

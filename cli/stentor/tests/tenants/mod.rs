@@ -10,17 +10,14 @@ mod reports;
 mod settings;
 mod suspension;
 
-use std::{
-    fs,
-    time::{Duration, Instant},
-};
+use std::fs;
 
 use serde_json::{Value, json};
 use stentor_transport::{grpc, token};
 
 use crate::{
-    api::ways::{Answer, Way},
-    support::{DEADLINE, Ended, eventually, processes::Processes},
+    api::ways::{Answer, Way, until},
+    support::{Ended, eventually, processes::Processes},
 };
 
 /// A cluster that is founded with all safeguards. It returns once the operator's key is accepted.
@@ -54,19 +51,6 @@ fn way(cluster: &Processes, token: String) -> Way {
 
 fn refused(reason: &str) -> Answer {
     Err(reason.to_owned())
-}
-
-/// Repeats a call until its answer is as wanted: nodes follow the meta shard a moment later.
-async fn until(way: &Way, call: &str, request: Value, wanted: impl Fn(&Answer) -> bool) -> Answer {
-    let deadline = Instant::now() + DEADLINE;
-    loop {
-        let answer = way.call(call, &request).await;
-        if wanted(&answer) {
-            return answer;
-        }
-        assert!(Instant::now() < deadline, "{call} stays at {answer:?}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
 }
 
 /// The request of `PutApp` for an app. Its key is created in the cluster's folder at the first use.
