@@ -2,13 +2,13 @@
 
 use std::{
     net::{Ipv4Addr, Ipv6Addr, SocketAddr},
-    path::Path,
     sync::Arc,
     time::Duration,
 };
 
 use bytes::{BufMut, Bytes, BytesMut};
 use stentor_proto::frame::BadFrame;
+use tempfile::TempDir;
 use tokio::{net::UdpSocket, sync::Notify, time::timeout};
 
 use super::*;
@@ -17,21 +17,29 @@ use crate::{
     tls::{ClientTls, ServerTls},
 };
 
-const ANY: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
-const KIND: u8 = 5;
+pub(super) const ANY: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
+pub(super) const KIND: u8 = 5;
 
 /// No step of a test takes this long on a healthy machine.
 async fn soon<F: Future>(future: F) -> F::Output {
     timeout(Duration::from_secs(20), future).await.expect("in time")
 }
 
-fn keys(dir: &Path) -> (ServerTls, ClientTls) {
-    let pki = Pki::create(dir).unwrap();
-    let files = pki.issue("gateway-1", dir).unwrap();
-    (ServerTls::quic(&files).unwrap(), ClientTls::public(pki.ca_path()).unwrap())
+/// The configurations follow their files, so the folder must outlive them.
+pub(super) fn keys() -> (TempDir, ServerTls, ClientTls) {
+    let dir = tempfile::tempdir().unwrap();
+    let pki = Pki::create(dir.path()).unwrap();
+    let files = pki.issue("gateway-1", dir.path()).unwrap();
+    (dir, ServerTls::quic(&files).unwrap(), ClientTls::public(pki.ca_path()).unwrap())
 }
 
-fn frame(len: usize, fill: u8) -> Bytes {
+/// A listener with new keys, their folder, and what a client needs to trust it.
+pub(super) fn listening(limits: QuicLimits) -> (TempDir, QuicListener, ClientTls) {
+    let (dir, server_tls, client_tls) = keys();
+    (dir, QuicListener::bind(ANY, &server_tls, limits).unwrap(), client_tls)
+}
+
+pub(super) fn frame(len: usize, fill: u8) -> Bytes {
     let mut frame = BytesMut::new();
     frame.put_u32_le(len as u32 + 1);
     frame.put_u8(KIND);
@@ -39,7 +47,7 @@ fn frame(len: usize, fill: u8) -> Bytes {
     frame.freeze()
 }
 
-async fn pair(listener: &QuicListener, tls: &ClientTls) -> (QuicConnection, QuicConnection) {
+pub(super) async fn pair(listener: &QuicListener, tls: &ClientTls) -> (QuicConnection, QuicConnection) {
     let server = async { listener.accept().await.unwrap().connect().await.unwrap() };
     let (server, client) = soon(async { tokio::join!(server, connect(listener.local_addr(), tls)) }).await;
     (server, client.unwrap())
@@ -47,9 +55,7 @@ async fn pair(listener: &QuicListener, tls: &ClientTls) -> (QuicConnection, Quic
 
 #[tokio::test]
 async fn frames_come_back_as_they_were_sent_and_the_end_is_seen() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
-    let listener = QuicListener::bind(ANY, &server_tls, QuicLimits::default()).unwrap();
+    let (_dir, listener, client_tls) = listening(QuicLimits::default());
     let (server, client) = pair(&listener, &client_tls).await;
     assert_eq!(client.remote_address(), listener.local_addr());
 
@@ -92,9 +98,7 @@ async fn frames_come_back_as_they_were_sent_and_the_end_is_seen() {
 
 #[tokio::test]
 async fn an_oversized_frame_is_refused_before_its_bytes_come() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
-    let listener = QuicListener::bind(ANY, &server_tls, QuicLimits::default()).unwrap();
+    let (_dir, listener, client_tls) = listening(QuicLimits::default());
     let (server, client) = pair(&listener, &client_tls).await;
     let (mut writer, _reader) = client.open().await.unwrap();
     // Only the beginning of it: the rest never has to come.
@@ -110,9 +114,7 @@ async fn an_oversized_frame_is_refused_before_its_bytes_come() {
 
 #[tokio::test]
 async fn a_resume_has_a_limit_of_its_own() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
-    let listener = QuicListener::bind(ANY, &server_tls, QuicLimits::default()).unwrap();
+    let (_dir, listener, client_tls) = listening(QuicLimits::default());
     let (server, client) = pair(&listener, &client_tls).await;
     let (mut writer, _reader) = client.open().await.unwrap();
     let mut resume = BytesMut::from(&frame(200_000, 1)[..]);
@@ -141,9 +143,7 @@ async fn a_resume_has_a_limit_of_its_own() {
 
 #[tokio::test]
 async fn a_stream_that_ends_within_a_frame_says_so() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
-    let listener = QuicListener::bind(ANY, &server_tls, QuicLimits::default()).unwrap();
+    let (_dir, listener, client_tls) = listening(QuicLimits::default());
     let (server, client) = pair(&listener, &client_tls).await;
     let (mut writer, mut reader) = client.open().await.unwrap();
     writer.write(&mut [frame(10, 1).slice(..7)]).await.unwrap();
@@ -161,9 +161,7 @@ async fn assert_cut_short(reader: &mut FrameReader) {
 
 #[tokio::test]
 async fn cancelled_reads_and_writes_lose_nothing() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
-    let listener = QuicListener::bind(ANY, &server_tls, QuicLimits::default()).unwrap();
+    let (_dir, listener, client_tls) = listening(QuicLimits::default());
     let (server, client) = pair(&listener, &client_tls).await;
     let (mut writer, _reader) = client.open().await.unwrap();
     const FRAMES: usize = 300;
@@ -215,9 +213,7 @@ async fn router(front: UdpSocket, to: SocketAddr, renew: Arc<Notify>) {
 
 #[tokio::test]
 async fn a_device_keeps_its_connection_when_its_address_changes() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
-    let listener = QuicListener::bind(ANY, &server_tls, QuicLimits::default()).unwrap();
+    let (_dir, listener, client_tls) = listening(QuicLimits::default());
     let (front, renew) = (UdpSocket::bind(ANY).await.unwrap(), Arc::new(Notify::new()));
     let at = front.local_addr().unwrap();
     tokio::spawn(router(front, listener.local_addr(), renew.clone()));
@@ -282,8 +278,7 @@ async fn roam(listener: &QuicListener, tls: &ClientTls) -> impl Future<Output = 
 #[cfg(target_os = "linux")]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn connections_spread_over_the_drivers_and_survive_a_change_of_address() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
+    let (_dir, server_tls, client_tls) = keys();
     // Every caller gets a Retry first, whose token must be good at its driver.
     let limits = QuicLimits { drivers: 4, max_unproven_handshakes: 0, ..QuicLimits::default() };
     let listener = QuicListener::bind(ANY, &server_tls, limits.clone()).unwrap();
@@ -304,8 +299,7 @@ async fn connections_spread_over_the_drivers_and_survive_a_change_of_address() {
 
 #[tokio::test]
 async fn a_certificate_of_another_ca_is_refused() {
-    let (dir, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let ((server_tls, _), (_, stranger)) = (keys(dir.path()), keys(other.path()));
+    let ((_dir, server_tls, _), (_other, _, stranger)) = (keys(), keys());
     let listener = QuicListener::bind(ANY, &server_tls, QuicLimits::default()).unwrap();
     let server = async { listener.accept().await.unwrap().connect().await };
     let (server, client) = soon(async { tokio::join!(server, connect(listener.local_addr(), &stranger)) }).await;
@@ -315,10 +309,8 @@ async fn a_certificate_of_another_ca_is_refused() {
 
 #[tokio::test]
 async fn one_connection_too_many_is_refused() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
     let limits = QuicLimits { max_connections: 1, ..QuicLimits::default() };
-    let listener = QuicListener::bind(ANY, &server_tls, limits).unwrap();
+    let (_dir, listener, client_tls) = listening(limits);
     let (_server, _client) = pair(&listener, &client_tls).await;
     let accept = async { listener.accept().await };
     let refused = tokio::select! {
@@ -330,17 +322,14 @@ async fn one_connection_too_many_is_refused() {
 
 #[tokio::test]
 async fn callers_prove_their_address_when_many_knock() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
     let limits = QuicLimits { max_unproven_handshakes: 0, ..QuicLimits::default() };
-    let listener = QuicListener::bind(ANY, &server_tls, limits).unwrap();
+    let (_dir, listener, client_tls) = listening(limits);
     let (_server, _client) = pair(&listener, &client_tls).await;
 }
 
 #[tokio::test]
 async fn ipv4_devices_reach_a_dual_stack_socket_under_their_own_address() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
+    let (_dir, server_tls, client_tls) = keys();
     let any = SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), 0);
     let listener = QuicListener::bind(any, &server_tls, QuicLimits::default()).unwrap();
     let addr = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), listener.local_addr().port());
@@ -352,8 +341,7 @@ async fn ipv4_devices_reach_a_dual_stack_socket_under_their_own_address() {
 
 #[tokio::test]
 async fn a_gateway_that_nobody_runs_is_an_error_soon() {
-    let dir = tempfile::tempdir().unwrap();
-    let (_, client_tls) = keys(dir.path());
+    let (_dir, _, client_tls) = keys();
     let nobody = std::net::UdpSocket::bind(ANY).unwrap();
     let error = soon(connect(nobody.local_addr().unwrap(), &client_tls)).await.unwrap_err();
     assert!(matches!(error, QuicError::TimedOut), "{error:?}");
@@ -361,8 +349,7 @@ async fn a_gateway_that_nobody_runs_is_an_error_soon() {
 
 #[test]
 fn a_restarted_gateway_disowns_its_old_connections_at_once() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
+    let (_dir, server_tls, client_tls) = keys();
     let runtime = || tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let (devices, first) = (runtime(), runtime());
     let limits = |drivers| QuicLimits { drivers, ..QuicLimits::default() };

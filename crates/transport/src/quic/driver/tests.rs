@@ -2,12 +2,11 @@
 
 use std::{
     net::{Ipv4Addr, SocketAddr},
-    path::Path,
     sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 use quinn_proto::{EndpointConfig, TransportConfig, VarInt};
 use tokio::time::timeout;
 
@@ -16,33 +15,17 @@ use super::{
     faults::{Faults, Plan},
 };
 use crate::{
-    pki::Pki,
     quic::{
-        FrameReader, QuicConnection, QuicError, QuicLimits, QuicListener, WriteError, client::client_config, connect,
-        server_config,
+        FrameReader, QuicConnection, QuicError, QuicLimits, QuicListener, WriteError,
+        client::client_config,
+        connect, server_config,
+        tests::{ANY, KIND, frame, keys, listening, pair},
     },
     tls::{ClientTls, SERVER_NAME, ServerTls},
 };
 
-const ANY: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
-const KIND: u8 = 5;
-
 async fn soon<F: Future>(future: F) -> F::Output {
     timeout(Duration::from_secs(30), future).await.expect("in time")
-}
-
-fn keys(dir: &Path) -> (ServerTls, ClientTls) {
-    let pki = Pki::create(dir).unwrap();
-    let files = pki.issue("gateway-1", dir).unwrap();
-    (ServerTls::quic(&files).unwrap(), ClientTls::public(pki.ca_path()).unwrap())
-}
-
-fn frame(len: usize, fill: u8) -> Bytes {
-    let mut frame = BytesMut::new();
-    frame.put_u32_le(len as u32 + 1);
-    frame.put_u8(KIND);
-    frame.put_bytes(fill, len);
-    frame.freeze()
 }
 
 fn socket() -> (Socket, SocketAddr) {
@@ -64,12 +47,6 @@ async fn call(from: &Endpoint, to: SocketAddr, tls: &ClientTls) -> Result<QuicCo
     let connection = from.connect(client_config(tls).unwrap(), to, SERVER_NAME)?;
     connection.connected().await?;
     Ok(QuicConnection::new(connection))
-}
-
-async fn pair(listener: &QuicListener, tls: &ClientTls) -> (QuicConnection, QuicConnection) {
-    let server = async { listener.accept().await.unwrap().connect().await.unwrap() };
-    let (server, client) = soon(async { tokio::join!(server, connect(listener.local_addr(), tls)) }).await;
-    (server, client.unwrap())
 }
 
 /// Answers every frame with its bytes, on every connection.
@@ -139,16 +116,13 @@ async fn exchange_on_many(listener: QuicListener, from: Endpoint, tls: ClientTls
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn many_connections_exchange_frames_at_once() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
-    let listener = QuicListener::bind(ANY, &server_tls, QuicLimits::default()).unwrap();
+    let (_dir, listener, client_tls) = listening(QuicLimits::default());
     exchange_on_many(listener, caller(Faults::default()), client_tls, 50, 150).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_bad_network_loses_and_reorders_nothing_for_good() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
+    let (_dir, server_tls, client_tls) = keys();
     let plan = Plan { block_every: 3, lose_every: 17, overtake_every: 7, lose_after: 0 };
     let listener = listener(Faults::new(plan), &server_tls, QuicLimits::default());
     let from = caller(Faults::new(Plan { block_every: 2, lose_every: 23, overtake_every: 5, lose_after: 0 }));
@@ -157,8 +131,7 @@ async fn a_bad_network_loses_and_reorders_nothing_for_good() {
 
 #[tokio::test]
 async fn what_a_full_socket_refuses_goes_out_later_and_in_one_runtime_thread() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
+    let (_dir, server_tls, client_tls) = keys();
     let (faults, shut) = Faults::shutter();
     let listener = listener(faults, &server_tls, QuicLimits::default());
     let (server, client) = pair(&listener, &client_tls).await;
@@ -182,9 +155,7 @@ async fn what_a_full_socket_refuses_goes_out_later_and_in_one_runtime_thread() {
 
 #[tokio::test]
 async fn silence_ends_a_connection_on_both_sides() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
-    let listener = QuicListener::bind(ANY, &server_tls, QuicLimits::default()).unwrap();
+    let (_dir, listener, client_tls) = listening(QuicLimits::default());
     let from = caller(Faults::default());
     let mut transport = TransportConfig::default();
     transport.max_idle_timeout(Some(VarInt::from_u32(300).into())).max_concurrent_bidi_streams(VarInt::from_u32(0));
@@ -203,9 +174,7 @@ async fn silence_ends_a_connection_on_both_sides() {
 
 #[tokio::test]
 async fn a_connection_without_owners_closes_and_one_half_is_an_owner() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
-    let listener = QuicListener::bind(ANY, &server_tls, QuicLimits::default()).unwrap();
+    let (_dir, listener, client_tls) = listening(QuicLimits::default());
     let (server, client) = pair(&listener, &client_tls).await;
     let (mut writer, reader) = client.open().await.unwrap();
     drop((client.clone(), client, reader));
@@ -231,9 +200,7 @@ async fn a_connection_without_owners_closes_and_one_half_is_an_owner() {
 
 #[tokio::test]
 async fn a_listener_that_closes_tells_everybody_why() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
-    let listener = QuicListener::bind(ANY, &server_tls, QuicLimits::default()).unwrap();
+    let (_dir, listener, client_tls) = listening(QuicLimits::default());
     let (server, client) = pair(&listener, &client_tls).await;
     let (mut writer, mut reader) = client.open().await.unwrap();
     writer.write(&mut [frame(3, 7)]).await.unwrap();
@@ -252,10 +219,8 @@ async fn a_listener_that_closes_tells_everybody_why() {
 
 #[tokio::test]
 async fn a_handshake_that_does_not_go_on_is_given_up() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
     let limits = QuicLimits { handshake_timeout: Duration::from_millis(100), ..QuicLimits::default() };
-    let listener = QuicListener::bind(ANY, &server_tls, limits).unwrap();
+    let (_dir, listener, client_tls) = listening(limits);
     let from = caller(Faults::new(Plan { lose_after: 1, ..Plan::default() }));
     let client = from.connect(client_config(&client_tls).unwrap(), listener.local_addr(), SERVER_NAME).unwrap();
     let result = soon(async { listener.accept().await.unwrap().connect().await }).await;
@@ -267,9 +232,7 @@ async fn a_handshake_that_does_not_go_on_is_given_up() {
 
 #[tokio::test]
 async fn a_caller_who_is_not_answered_is_forgotten_and_one_who_is_refused_is_told() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
-    let listener = QuicListener::bind(ANY, &server_tls, QuicLimits::default()).unwrap();
+    let (_dir, listener, client_tls) = listening(QuicLimits::default());
     let from = caller(Faults::default());
     let answer = async {
         drop(listener.accept().await.unwrap());
@@ -285,9 +248,7 @@ async fn a_caller_who_is_not_answered_is_forgotten_and_one_who_is_refused_is_tol
 
 #[tokio::test]
 async fn a_caller_can_be_accepted_after_his_listener_is_gone() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
-    let listener = QuicListener::bind(ANY, &server_tls, QuicLimits::default()).unwrap();
+    let (_dir, listener, client_tls) = listening(QuicLimits::default());
     let to = listener.local_addr();
     let answer = async {
         let incoming = listener.accept().await.unwrap();
@@ -305,10 +266,8 @@ async fn a_caller_can_be_accepted_after_his_listener_is_gone() {
 
 #[tokio::test]
 async fn a_stream_too_many_waits_for_the_end_of_another() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
     let limits = QuicLimits { bidi_streams: 2, ..QuicLimits::default() };
-    let listener = QuicListener::bind(ANY, &server_tls, limits).unwrap();
+    let (_dir, listener, client_tls) = listening(limits);
     let (server, client) = pair(&listener, &client_tls).await;
     let mut streams = Vec::new();
     for number in 0..2 {
@@ -339,9 +298,7 @@ async fn a_stream_too_many_waits_for_the_end_of_another() {
 
 #[tokio::test]
 async fn reading_goes_on_after_the_other_side_finished_and_left() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
-    let listener = QuicListener::bind(ANY, &server_tls, QuicLimits::default()).unwrap();
+    let (_dir, listener, client_tls) = listening(QuicLimits::default());
     let (server, client) = pair(&listener, &client_tls).await;
     let (mut writer, _reader) = client.open().await.unwrap();
     let accept = async {
@@ -368,8 +325,7 @@ async fn quiet(connection: &Connection) {
 
 #[tokio::test]
 async fn what_a_busy_connection_writes_goes_out_although_its_reader_never_waits() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
+    let (_dir, server_tls, client_tls) = keys();
     let (config, server) = server_config(&server_tls, &QuicLimits::default()).unwrap();
     let (socket, addr) = socket();
     let listener = Endpoint::new(config, Some(server), socket);
@@ -396,8 +352,7 @@ async fn what_a_busy_connection_writes_goes_out_although_its_reader_never_waits(
 
 #[tokio::test]
 async fn keys_change_as_often_as_a_device_wants() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
+    let (_dir, server_tls, client_tls) = keys();
     let listener = Arc::new(QuicListener::bind(ANY, &server_tls, QuicLimits::default()).unwrap());
     echo(listener.clone());
     let from = caller(Faults::default());
@@ -422,9 +377,7 @@ async fn keys_change_as_often_as_a_device_wants() {
 
 #[tokio::test]
 async fn one_who_reads_nothing_delays_nobody() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
-    let listener = QuicListener::bind(ANY, &server_tls, QuicLimits::default()).unwrap();
+    let (_dir, listener, client_tls) = listening(QuicLimits::default());
     let (slow_server, slow) = pair(&listener, &client_tls).await;
     let (mut writer, _unread) = slow.open().await.unwrap();
     writer.write(&mut [frame(1, 1)]).await.unwrap();
@@ -462,9 +415,7 @@ async fn drain(reader: &mut FrameReader) -> usize {
 
 #[tokio::test]
 async fn bytes_that_are_no_quic_harm_nobody() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
-    let listener = QuicListener::bind(ANY, &server_tls, QuicLimits::default()).unwrap();
+    let (_dir, listener, client_tls) = listening(QuicLimits::default());
     let (server, client) = pair(&listener, &client_tls).await;
     let stranger = std::net::UdpSocket::bind(ANY).unwrap();
     for seed in 0..2_000u32 {
@@ -480,8 +431,7 @@ async fn bytes_that_are_no_quic_harm_nobody() {
 
 #[tokio::test]
 async fn a_device_delays_the_acknowledgement_of_few_bytes_only() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server_tls, client_tls) = keys(dir.path());
+    let (_dir, server_tls, client_tls) = keys();
     let listener = listener(Faults::default(), &server_tls, QuicLimits::default());
     let (server, client) = pair(&listener, &client_tls).await;
     let (mut ask, mut reader) = client.open().await.unwrap();
