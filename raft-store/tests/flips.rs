@@ -14,7 +14,7 @@ use openraft::{RaftLogReader, storage::RaftLogStorage};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use stentor_proto::ids::{ReplicaId, ShardId};
 use stentor_raft_store::{OpenError, ReplicaReport, StoreError, types::Vote, wire::log_id};
-use support::{Quiet, Replica, SLOTS, config, open, open_quiet};
+use support::{Quiet, Replica, SLOTS, config, copy, open, open_quiet};
 
 use crate::support;
 
@@ -23,18 +23,6 @@ const MANY: u64 = 100;
 const FEW: u64 = 24;
 /// How much of the end of the WAL is looked at byte by byte.
 const LAST_BYTES: usize = 64 << 10;
-
-fn copy(from: &Path, to: &Path) {
-    fs::create_dir_all(to).unwrap();
-    for file in fs::read_dir(from).unwrap() {
-        let file = file.unwrap();
-        if file.file_type().unwrap().is_dir() {
-            copy(&file.path(), &to.join(file.file_name()));
-        } else {
-            fs::copy(file.path(), to.join(file.file_name())).unwrap();
-        }
-    }
-}
 
 fn wal_of(dir: &Path) -> PathBuf {
     let logs = fs::read_dir(dir.join("log")).unwrap().map(|file| file.unwrap().path());

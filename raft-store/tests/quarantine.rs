@@ -14,24 +14,13 @@ use std::{
 use openraft::RaftLogReader;
 use stentor_proto::ids::ShardId;
 use stentor_raft_store::{Failure, OpenError, ReadError, ReplicaReport, StoreError, types::RaftLogEntry};
-use support::{Model, Quiet, Replica, SLOTS, config, open, open_quiet};
+use support::{Model, Quiet, Replica, SLOTS, config, copy, open, open_quiet};
 
 use crate::support;
 
 const ENTRIES: u64 = 600;
 /// Places in each part of a table where a bit is flipped.
 const PLACES: usize = 8;
-
-fn copy(from: &Path, to: &Path) {
-    fs::create_dir_all(to).unwrap();
-    for file in fs::read_dir(from).unwrap() {
-        let file = file.unwrap();
-        match file.file_type().unwrap().is_dir() {
-            true => copy(&file.path(), &to.join(file.file_name())),
-            false => drop(fs::copy(file.path(), to.join(file.file_name())).unwrap()),
-        }
-    }
-}
 
 fn ssts(dir: &Path, instance: &str) -> Vec<PathBuf> {
     let files = fs::read_dir(dir.join(instance)).unwrap().map(|file| file.unwrap().path());

@@ -46,6 +46,19 @@ pub(super) enum Then {
     Compare,
 }
 
+impl Then {
+    /// Something happens after one entry in three.
+    pub(super) fn random(random: &mut StdRng) -> Self {
+        match random.random_range(0..30) {
+            0..3 => Self::Cut,
+            3..6 => Self::Checkpoint,
+            how @ 6..9 => Self::Restart(how - 6),
+            9 => Self::Snapshot,
+            _ => Self::Nothing,
+        }
+    }
+}
+
 #[derive(Debug, Clone)]
 pub(super) enum Step {
     /// Of a conversation with so many events: with others the same is about later or earlier ones.

@@ -65,13 +65,7 @@ fn number(key: &RowKey) -> u64 {
 
 impl Play {
     async fn apply(&mut self, op: Op) -> Result<u64, Reason> {
-        let then = match self.random.random_range(0..30) {
-            0..3 => Then::Cut,
-            3..6 => Then::Checkpoint,
-            how @ 6..9 => Then::Restart(how - 6),
-            9 => Then::Snapshot,
-            _ => Then::Nothing,
-        };
+        let then = Then::random(&mut self.random);
         self.now_ms += 1;
         let command = command::wrap(bytes(APP), bytes(ID), op);
         match self.replicas.apply(&[command], self.now_ms, then).await.remove(0) {

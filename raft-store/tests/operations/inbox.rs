@@ -56,13 +56,7 @@ fn entity() -> Entity {
 
 impl Play {
     async fn apply(&mut self, op: Op) -> Result<u64, Reason> {
-        let then = match self.random.random_range(0..30) {
-            0..3 => Then::Cut,
-            3..6 => Then::Checkpoint,
-            how @ 6..9 => Then::Restart(how - 6),
-            9 => Then::Snapshot,
-            _ => Then::Nothing,
-        };
+        let then = Then::random(&mut self.random);
         self.now_ms += 10;
         let command = command::wrap(bytes(APP), bytes(ID), op);
         match self.replicas.apply(&[command], self.now_ms, then).await.remove(0) {

@@ -5,7 +5,7 @@
 
 mod exit;
 
-use std::{collections::BTreeSet, future::Future, path::Path, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, fs, future::Future, path::Path, sync::Arc, time::Duration};
 
 use bytes::{Bytes, BytesMut};
 use futures_util::stream;
@@ -396,5 +396,18 @@ impl Model {
         assert_eq!(report.chain_hash, self.chain);
         assert_eq!(report.events, self.rows.events.len() as u64);
         assert_eq!(report.rows, self.rows.rows.len() as u64);
+    }
+}
+
+/// Copies a directory with all that is below it.
+pub fn copy(from: &Path, to: &Path) {
+    fs::create_dir_all(to).unwrap();
+    for file in fs::read_dir(from).unwrap() {
+        let file = file.unwrap();
+        if file.file_type().unwrap().is_dir() {
+            copy(&file.path(), &to.join(file.file_name()));
+        } else {
+            fs::copy(file.path(), to.join(file.file_name())).unwrap();
+        }
     }
 }
