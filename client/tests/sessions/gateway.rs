@@ -206,11 +206,6 @@ impl Peer {
         soon("a write", self.writer.write(&mut [frame.into().to_bytes()])).await.unwrap();
     }
 
-    /// As `give`, to a client that may have gone.
-    pub async fn try_give(&mut self, frame: impl Into<ServerFrame>) {
-        let _ = soon("a write", self.writer.write(&mut [frame.into().to_bytes()])).await;
-    }
-
     pub async fn finish(&mut self) {
         self.writer.finish().await;
     }
