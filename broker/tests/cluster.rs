@@ -1,8 +1,6 @@
 //! End-to-end tests of three brokers over the public API: creating a cluster, sending, reading, and losing and
 //! restarting a broker. No acknowledged event is lost or duplicated, and readers see only what they may.
 
-#![allow(clippy::unwrap_used, clippy::panic)]
-
 use crate::support;
 
 use std::time::Duration;

@@ -1,7 +1,5 @@
 //! Tests mismatched data directories, replicas that need a snapshot, and brokers that restart under load.
 
-#![allow(clippy::unwrap_used, clippy::panic)]
-
 use crate::support;
 
 use std::{

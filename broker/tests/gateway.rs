@@ -1,8 +1,6 @@
 //! Tests the gateway protocol: ordered proposals, live events after interest, and leader changes. An interested gateway
 //! is notified of anything it misses.
 
-#![allow(clippy::unwrap_used, clippy::panic)]
-
 use crate::support;
 
 use stentor_engine::{command, session::client::credit_cost};

@@ -1,7 +1,5 @@
 //! Tests that stable shards park, serve sends and reads while parked, and wake for a leader transfer or the loss of a leader.
 
-#![allow(clippy::unwrap_used, clippy::panic)]
-
 use crate::support;
 
 use std::{

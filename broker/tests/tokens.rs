@@ -1,7 +1,5 @@
 //! Tests on every broker that signing keys follow their sources and that revoked tokens are refused.
 
-#![allow(clippy::unwrap_used, clippy::panic)]
-
 use std::{
     convert::Infallible,
     fs,

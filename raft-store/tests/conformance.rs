@@ -1,7 +1,5 @@
 //! openraft's storage test suite, unmodified, on real directories and on the simulated disk.
 
-#![allow(clippy::unwrap_used, unreachable_pub)]
-
 use std::sync::Arc;
 
 use openraft::{

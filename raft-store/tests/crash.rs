@@ -1,8 +1,6 @@
 //! Repeated SIGKILL during heavy writing: nothing acknowledged is lost, the log has no gap, and the state equals a
 //! replay of the log. Unacknowledged writes may be present. A kill keeps the page cache; other tests cut the power.
 
-#![allow(clippy::unwrap_used, clippy::panic, unreachable_pub)]
-
 use std::{
     collections::BTreeMap,
     io::{BufRead, BufReader, Write},

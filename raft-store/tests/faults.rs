@@ -1,8 +1,6 @@
 //! Fails the disk or cuts its power at each operation in turn: the failure is reported, nothing is written afterwards,
 //! and acknowledged data survives. A call that failed may still have taken effect.
 
-#![allow(clippy::unwrap_used, clippy::panic, unreachable_pub)]
-
 use std::{path::PathBuf, sync::Arc};
 
 use openraft::{

@@ -1,8 +1,6 @@
 //! Measures how long it takes to read the last events of a random conversation among many. It asserts only that the
 //! data is right. Run it alone, in a release build (docs/operations/bench.md).
 
-#![allow(clippy::unwrap_used, clippy::panic, unreachable_pub)]
-
 use std::time::{Duration, Instant};
 
 use openraft::EntryPayload;

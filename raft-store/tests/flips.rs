@@ -1,8 +1,6 @@
 //! Flips bits in the WAL and MANIFEST files of a stopped store. Unless the bit is padding, the store must refuse to
 //! open; opening with a shorter log is a failure.
 
-#![allow(clippy::unwrap_used, clippy::panic, unreachable_pub)]
-
 use std::{
     fs,
     ops::Range,

@@ -1,8 +1,6 @@
 //! Damage found at run time is never served, is recorded in the directory, and stops the next start. A read must fail
 //! or return what it returned before the damage.
 
-#![allow(clippy::unwrap_used, clippy::panic, unreachable_pub)]
-
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,

@@ -1,7 +1,5 @@
 //! The stored state equals that of a plain map, across checkpoints, restarts and snapshots.
 
-#![allow(clippy::unwrap_used, clippy::panic, unreachable_pub)]
-
 use std::{path::Path, sync::Arc, time::Duration};
 
 use openraft::{

@@ -1,8 +1,6 @@
 //! Tests of the simulated disk: a power cut loses exactly the unsynced data, a seed repeats byte for byte, and data
 //! lost by a lying fsync is detected.
 
-#![allow(clippy::unwrap_used, clippy::panic, unreachable_pub)]
-
 use std::{sync::Arc, time::Duration};
 
 use openraft::{

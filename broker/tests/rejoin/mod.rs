@@ -1,8 +1,6 @@
 //! Tests that an empty directory replaces a lost one in every shard and votes there, without data loss and without
 //! being mistaken for its predecessor.
 
-#![allow(clippy::unwrap_used, clippy::panic)]
-
 mod replaced;
 use crate::support;
 

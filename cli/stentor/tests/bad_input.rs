@@ -1,8 +1,6 @@
 //! Tests that bad input on the command line gets a stable reason and a clear message, and harms nothing else. Bodies,
 //! kinds and unknown conversations are tested in `face.rs`.
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
-
 use crate::support;
 
 use std::{

@@ -1,8 +1,6 @@
 //! Tests devices with several gateways: behind one UDP address, through gateway discovery, and while gateways stop. The
 //! tests must distinguish a surviving connection from a reconnect.
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
-
 use std::{
     collections::HashMap,
     net::SocketAddr,

@@ -1,8 +1,6 @@
 //! Runs every `stentor bench` scenario briefly on a small cluster, and checks its counts and report. Timings are not
 //! asserted, since they need a quiet machine.
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
-
 use crate::support;
 
 use std::{

@@ -1,8 +1,6 @@
 //! Tests the terminal chat in a pseudo-terminal: two users talk, the cluster stalls and recovers, and the terminal is
 //! restored however the chat exits.
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
-
 use crate::support;
 
 use rustix::process::{Pid, Signal, kill_process};

@@ -1,7 +1,5 @@
 //! Tests the demo of the real binary, and that its verification can fail.
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
-
 use std::{
     io::{BufRead, BufReader},
     process::Stdio,

@@ -1,8 +1,6 @@
 //! Checks the documentation: its commands run or parse, its links and file paths exist, its tables match the code, and
 //! the sections that source files cite exist.
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
-
 use std::{
     collections::BTreeSet,
     fs,

@@ -1,7 +1,5 @@
 //! Tests the command line's contract against a running cluster: output lines, fields, retries, refusals and exit codes.
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
-
 use crate::support;
 
 use serde_json::{Value, json};

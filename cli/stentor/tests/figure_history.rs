@@ -1,8 +1,6 @@
 //! Measures `history` latency on a warm cluster with many conversations, and asserts only that the results are correct.
 //! Run it alone, from a release build (docs/operations/bench.md).
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
-
 use crate::support;
 
 use std::time::{Duration, Instant};

@@ -1,8 +1,6 @@
 //! Measures idle cost: gateway memory per connection and per (device, conversation) against a bare QUIC server, and the
 //! CPU of idle nodes. Run it alone, from a release build (docs/operations/bench.md).
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
-
 use crate::support;
 
 use std::{

@@ -1,7 +1,5 @@
 //! Tests a node as a process: Unix signals, limits and log output.
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
-
 use crate::support;
 
 use std::{

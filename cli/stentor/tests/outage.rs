@@ -1,8 +1,6 @@
 //! Tests that failures are reported quickly and accurately: to a foreground device whose gateway dies, by a broker
 //! without a majority, and by a command that reaches no node.
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
-
 use crate::support;
 
 use std::time::{Duration, Instant};

@@ -1,8 +1,6 @@
 //! Flips one bit in each kind of broker file. The damage must be detected (at start, by a read or by `verify`) and
 //! never served, and the broker must recover by rejoining empty. The test also checks that it really damaged something.
 
-#![allow(clippy::unwrap_used, clippy::panic, missing_docs)]
-
 use crate::support;
 
 use std::{fs, path::PathBuf};

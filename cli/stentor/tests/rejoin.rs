@@ -1,8 +1,6 @@
 //! Tests real processes that lose their directories under traffic: an empty directory takes over without data loss.
 //! Killing another broker then proves that the new replicas vote.
 
-#![allow(clippy::unwrap_used, clippy::panic, missing_docs)]
-
 use crate::support;
 
 use std::{

@@ -1,8 +1,6 @@
 //! End-to-end tests of resuming, with the SDK and raw-frame devices: what a device must send to catch up, how its
 //! cursors behave, and that repeating a resume changes nothing.
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
-
 use crate::support;
 
 use std::{

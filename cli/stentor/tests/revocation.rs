@@ -1,7 +1,5 @@
 //! Tests that a revoked token is disconnected within seconds, on every gateway and transport.
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
-
 use std::{
     future::Future,
     pin::Pin,

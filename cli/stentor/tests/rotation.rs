@@ -1,8 +1,6 @@
 //! Rotates all certificates and the CA while devices exchange messages, without disruption. `STENTOR_ROTATION_DEVICES`
 //! sets the number of devices; `--nocapture` shows how long the rotation took.
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
-
 use std::{
     fs,
     path::{Path, PathBuf},

@@ -1,7 +1,5 @@
 //! Tests one-time sign-in codes and sign-out on real processes.
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on has failed")]
-
 use std::{path::Path, time::Duration};
 
 use futures_util::future::join_all;

@@ -1,9 +1,6 @@
 //! Tests a conversation's limits (open sends, evicted client ids, stays, participants), and damaged or invalid
 //! commands.
 
-// A test may stop at once: `unwrap` and `panic!` are how it says that something is not as it should be.
-#![allow(clippy::unwrap_used, clippy::panic)]
-
 use crate::model::flaky;
 
 use bytes::{Bytes, BytesMut};

@@ -1,8 +1,5 @@
 //! Tests that a run of sends equals the same sends one by one, in outcomes, rows, events and effects.
 
-// A test may stop at once: `unwrap` and `panic!` are how it says that something is not as it should be.
-#![allow(clippy::unwrap_used, clippy::panic)]
-
 use crate::model::flaky;
 
 use bytes::{Bytes, BytesMut};

@@ -1,9 +1,6 @@
 //! Tests a user's shard (session fencing, monotonic cursors, a conversation list that tolerates late updates) and the
 //! meta shard's version checks.
 
-// A test may stop at once: `unwrap` and `panic!` are how it says that something is not as it should be.
-#![allow(clippy::unwrap_used, clippy::panic)]
-
 use crate::model::flaky;
 
 use std::collections::BTreeMap;

@@ -2,8 +2,6 @@
 //! connected. All run in this process on real sockets and directories, with proxies between the gateway and the brokers
 //! that can hold and drop traffic.
 
-#![allow(clippy::unwrap_used, clippy::panic)]
-
 #[path = "../../../../broker/tests/support/mod.rs"]
 mod brokers;
 mod proxy;

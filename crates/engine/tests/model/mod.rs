@@ -1,9 +1,6 @@
 //! Compares the engine with a naive model on random commands with retries, gaps, reused numbers and keys, crashes and
 //! cache misses. All outcomes and every reader's view must match.
 
-// A test may stop at once: `unwrap` and `panic!` are how it says that something is not as it should be.
-#![allow(clippy::unwrap_used, clippy::panic)]
-
 pub(crate) mod flaky;
 mod lossy;
 mod naive;
