@@ -196,6 +196,41 @@ impl GatewayLimits {
 }
 
 impl GatewayConfig {
+    /// The configuration of a file that has only the required keys.
+    pub fn new(
+        name: String,
+        quic_listen: Address,
+        http_listen: Address,
+        brokers: Vec<BrokerAddress>,
+        tls: TlsFiles,
+    ) -> Self {
+        Self {
+            name,
+            quic_listen,
+            http_listen,
+            brokers,
+            tls,
+            address: None,
+            public_tls: None,
+            zone: None,
+            zone_file: None,
+            development: false,
+            token_audience: None,
+            origins: Vec::new(),
+            trusted_proxies: Vec::new(),
+            pages: Default::default(),
+            files: Default::default(),
+            worker: Default::default(),
+            search: Default::default(),
+            limits: Default::default(),
+            gossip: Default::default(),
+            outbound: Default::default(),
+            calls: Default::default(),
+            xmpp: Default::default(),
+            traces: None,
+        }
+    }
+
     /// Reads a TOML text and checks it.
     pub fn from_toml(text: &str) -> Result<Self, ConfigError> {
         Written::new(text, Vec::new()).read()

@@ -94,11 +94,6 @@ impl WorkerNodeConfig {
     /// The settings of the node's `Core`. Nothing listens at their `quic_listen`.
     fn into_core(self) -> GatewayConfig {
         GatewayConfig {
-            name: self.name,
-            quic_listen: self.http_listen.clone(),
-            http_listen: self.http_listen,
-            brokers: self.brokers,
-            tls: self.tls,
             zone: self.zone,
             zone_file: self.zone_file,
             development: self.development,
@@ -106,17 +101,7 @@ impl WorkerNodeConfig {
             search: self.search,
             gossip: self.gossip,
             outbound: self.outbound,
-            calls: Default::default(),
-            xmpp: Default::default(),
-            address: None,
-            public_tls: None,
-            token_audience: None,
-            origins: Vec::new(),
-            trusted_proxies: Vec::new(),
-            pages: Default::default(),
-            files: Default::default(),
-            limits: Default::default(),
-            traces: None,
+            ..GatewayConfig::new(self.name, self.http_listen.clone(), self.http_listen, self.brokers, self.tls)
         }
     }
 }

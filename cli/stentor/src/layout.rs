@@ -454,30 +454,16 @@ fn cache_share(machine: u64, bound: Option<&str>, brokers: usize) -> usize {
 }
 
 fn gateway_config(dir: &Path, pki: &Pki, file: &ClusterFile, node: &Node) -> Result<GatewayConfig, Failure> {
+    let (quic, http) = (address(node.quic)?, address(node.http)?);
+    let required = GatewayConfig::new(node.name.clone(), quic, http, addresses(file)?, issue(dir, pki, node)?);
     Ok(GatewayConfig {
-        name: node.name.clone(),
-        quic_listen: address(node.quic)?,
         address: Some(Address::from(SocketAddr::from(([127, 0, 0, 1], 0)))),
-        http_listen: address(node.http)?,
-        brokers: addresses(file)?,
-        tls: issue(dir, pki, node)?,
         development: true,
-        token_audience: None,
         zone: node.zone.clone(),
-        zone_file: None,
-        gossip: Default::default(),
-        outbound: Default::default(),
-        calls: Default::default(),
         xmpp: xmpp::configure(Default::default(), node),
-        traces: None,
-        origins: Vec::new(),
-        trusted_proxies: Vec::new(),
-        search: Default::default(),
-        worker: Default::default(),
-        pages: Default::default(),
         files: file_store::config_of(dir, file),
-        public_tls: None,
         limits: GatewayLimits { drain_ms: DRAIN_MS, ..GatewayLimits::default() },
+        ..required
     })
 }
 

@@ -84,30 +84,11 @@ impl Cluster {
         }
         let limits = GatewayLimits { drain_ms: 100, ..GatewayLimits::default() };
         let any: Address = "127.0.0.1:0".parse().unwrap();
+        let tls = pki.issue("gateway-1", dir.path()).unwrap();
         let mut config = GatewayConfig {
-            name: "gateway-1".into(),
-            quic_listen: any.clone(),
-            address: None,
-            http_listen: any,
-            brokers: addresses,
-            tls: pki.issue("gateway-1", dir.path()).unwrap(),
-            public_tls: None,
             development: true,
-            token_audience: None,
-            zone: None,
-            zone_file: None,
-            gossip: Default::default(),
-            outbound: Default::default(),
-            calls: Default::default(),
-            xmpp: Default::default(),
-            traces: None,
-            origins: Vec::new(),
-            trusted_proxies: Vec::new(),
-            search: Default::default(),
-            worker: Default::default(),
-            pages: Default::default(),
-            files: Default::default(),
             limits,
+            ..GatewayConfig::new("gateway-1".into(), any.clone(), any, addresses, tls)
         };
         change(&mut config);
         let gateway = stentor_gateway::start(config, &assets(), &[]).await.unwrap();

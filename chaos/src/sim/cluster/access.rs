@@ -8,7 +8,7 @@ use std::{
 
 use stentor_broker::{AppConfig, Bootstrap, BrokerConfig, KeyConfig, PeerConfig};
 use stentor_client::{Client, ClientError, MemoryCursors};
-use stentor_gateway::{BrokerAddress, GatewayConfig, GatewayLimits};
+use stentor_gateway::{BrokerAddress, GatewayConfig};
 use stentor_proto::{
     Bytes,
     ids::{AppId, BrokerId, DeviceId, UserId},
@@ -111,30 +111,11 @@ impl Cluster {
             name: format!("broker-{}", n + 1),
             peer_addr: SocketAddr::new(Self::broker_ip(n), PORTS[0]).into(),
         });
+        let [quic, http] = [PORTS[3], PORTS[2]].map(|port| SocketAddr::new(Self::gateway_ip(n), port));
+        let (name, tls) = (format!("gateway-{}", n + 1), keys().files.clone());
         GatewayConfig {
-            name: format!("gateway-{}", n + 1),
-            quic_listen: SocketAddr::new(Self::gateway_ip(n), PORTS[3]).into(),
-            address: None,
-            http_listen: SocketAddr::new(Self::gateway_ip(n), PORTS[2]).into(),
-            brokers: brokers.collect(),
-            tls: keys().files.clone(),
-            public_tls: None,
             development: true,
-            token_audience: None,
-            zone: None,
-            zone_file: None,
-            gossip: Default::default(),
-            outbound: Default::default(),
-            calls: Default::default(),
-            xmpp: Default::default(),
-            traces: None,
-            origins: Vec::new(),
-            trusted_proxies: Vec::new(),
-            search: Default::default(),
-            worker: Default::default(),
-            pages: Default::default(),
-            files: Default::default(),
-            limits: GatewayLimits::default(),
+            ..GatewayConfig::new(name, quic.into(), http.into(), brokers.collect(), tls)
         }
     }
 

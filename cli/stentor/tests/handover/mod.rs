@@ -40,29 +40,9 @@ impl World {
             peer_addr: proxy.addr.into(),
         });
         let config = GatewayConfig {
-            name: "gateway-1".into(),
-            quic_listen: any.clone(),
-            address: None,
-            http_listen: any,
-            brokers: brokers.collect(),
-            tls: cluster.tls.clone(),
-            public_tls: None,
             development: true,
-            token_audience: None,
-            zone: None,
-            zone_file: None,
-            gossip: Default::default(),
-            outbound: Default::default(),
-            calls: Default::default(),
-            xmpp: Default::default(),
-            traces: None,
-            origins: Vec::new(),
-            trusted_proxies: Vec::new(),
-            search: Default::default(),
-            worker: Default::default(),
-            pages: Default::default(),
-            files: Default::default(),
             limits: GatewayLimits { drain_ms: 0, ..GatewayLimits::default() },
+            ..GatewayConfig::new("gateway-1".into(), any.clone(), any, brokers.collect(), cluster.tls.clone())
         };
         let gateway = stentor_gateway::start(config, &[], &[]).await.unwrap();
         gateway.ready(brokers::DEADLINE).await.unwrap();
