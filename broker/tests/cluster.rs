@@ -147,10 +147,7 @@ async fn all_brokers_restarted_at_once_lose_nothing() {
     for n in 0..3 {
         cluster.halt(n).await;
     }
-    for n in 0..3 {
-        cluster.start_one(n).await;
-    }
-    cluster.ready().await;
+    cluster.start_all().await;
     let items = cluster.caller(1, "ann").all("general", true).await.unwrap();
     let seen = bodies("general", &items);
     assert_eq!(seen.len(), 51);

@@ -91,10 +91,7 @@ async fn a_joiner_without_the_log_gets_a_snapshot() {
         config.store.checkpoint_interval_ms = 200;
         config.store.keep_log_bytes = 1;
     }
-    for n in 0..3 {
-        cluster.start_one(n).await;
-    }
-    cluster.ready().await;
+    cluster.start_all().await;
     cluster.caller(0, "ann").create("general", &[]).await.unwrap();
     cluster.halt(2).await;
     wipe(&cluster.configs[2]);

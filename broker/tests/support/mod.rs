@@ -60,11 +60,16 @@ impl Cluster {
     /// Configures and starts `brokers` brokers with `shards` data shards, and waits until all are ready.
     pub async fn start(brokers: u32, shards: u32) -> Self {
         let mut cluster = Self::configure(brokers, shards);
-        for n in 0..brokers as usize {
-            cluster.start_one(n).await;
-        }
-        cluster.ready().await;
+        cluster.start_all().await;
         cluster
+    }
+
+    /// Starts all configured brokers, and waits until they are ready.
+    pub async fn start_all(&mut self) {
+        for n in 0..self.configs.len() {
+            self.start_one(n).await;
+        }
+        self.ready().await;
     }
 
     pub fn configure(brokers: u32, shards: u32) -> Self {
