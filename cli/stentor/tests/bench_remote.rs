@@ -13,7 +13,7 @@ use stentor_proto::v1::{
 use stentor_raft_store::snapshot::rows_of;
 use stentor_transport::{Address, grpc, status, tls::ClientTls, token};
 
-use crate::support::{self, Ended, eventually, processes::Processes};
+use crate::support::{self, Ended, eventually, processes::Processes, with_token};
 
 const SHARDS: u32 = 2;
 /// The events and rows of a new cluster: the sign-in codes of the three links that `cluster up` prints.
@@ -87,8 +87,8 @@ impl Remote {
     /// rows that `ReadShard` returns count.
     fn stored(&self) -> (u64, usize) {
         self.cluster.verified(u64::from(SHARDS) + 1);
-        let replicas = self.admin(async |mut admin, bearer| {
-            admin.verify_local(request(Default::default(), &bearer)).await.unwrap().into_inner().replicas
+        let replicas = self.admin(async |mut admin, token| {
+            admin.verify_local(with_token(Default::default(), &token)).await.unwrap().into_inner().replicas
         });
         let parts = (1..=SHARDS).flat_map(|shard| [(shard, false), (shard, true)]);
         let rows = parts.map(|part| eventually("a leader responds", || (0..3).find_map(|n| self.rows_at(n, part))));
@@ -97,9 +97,9 @@ impl Remote {
 
     /// The rows of a shard's conversations or users, if this broker leads it.
     fn rows_at(&self, broker: usize, (shard, users): (u32, bool)) -> Option<usize> {
-        self.admin_at(broker, async |mut admin, bearer| {
+        self.admin_at(broker, async |mut admin, token| {
             let read = ReadShardRequest { shard, users, with_ledgers: true, ..Default::default() };
-            let (mut pages, mut count) = (admin.read_shard(request(read, &bearer)).await.ok()?.into_inner(), 0);
+            let (mut pages, mut count) = (admin.read_shard(with_token(read, &token)).await.ok()?.into_inner(), 0);
             while let Some(page) = pages.message().await.ok()? {
                 let keys = rows_of(&page.rows).map(|row| Parts::of(row.unwrap().0).unwrap());
                 count += keys.filter(|key| key.app != b"demo" || key.kind.class() != Some(Class::Ledger)).count();
@@ -109,8 +109,8 @@ impl Remote {
     }
 
     fn apps(&self) -> Vec<App> {
-        self.admin(async |mut admin, bearer| {
-            admin.list_apps(request(ListAppsRequest {}, &bearer)).await.unwrap().into_inner().apps
+        self.admin(async |mut admin, token| {
+            admin.list_apps(with_token(ListAppsRequest {}, &token)).await.unwrap().into_inner().apps
         })
     }
 
@@ -123,7 +123,7 @@ impl Remote {
         runtime.block_on(async {
             let tls = ClientTls::public(self.file["ca"].as_str().unwrap().as_ref()).unwrap();
             let channel = grpc::channel(self.addresses("api")[broker].parse::<Address>().unwrap(), &tls).unwrap();
-            call(AdminClient::new(channel), format!("Bearer {}", self.file["admin_token"].as_str().unwrap())).await
+            call(AdminClient::new(channel), self.cluster.admin_token()).await
         })
     }
 
@@ -136,12 +136,6 @@ impl Remote {
         });
         run
     }
-}
-
-fn request<T>(message: T, bearer: &str) -> tonic::Request<T> {
-    let mut request = tonic::Request::new(message);
-    request.metadata_mut().insert("authorization", bearer.parse().unwrap());
-    request
 }
 
 #[test]
@@ -194,7 +188,7 @@ fn a_run_that_is_stopped_fails_or_is_killed_is_cleaned_up() {
     let refusal = |app: &str| {
         let removal = RemoveAppRequest { app: app.into(), ..Default::default() };
         let status =
-            remote.admin(async |mut admin, bearer| admin.remove_app(request(removal, &bearer)).await.unwrap_err());
+            remote.admin(async |mut admin, token| admin.remove_app(with_token(removal, &token)).await.unwrap_err());
         status::to_refusal(&status).unwrap().reason
     };
     assert_eq!(refusal("demo"), "PERMISSION_DENIED", "the only app stays");
@@ -202,7 +196,7 @@ fn a_run_that_is_stopped_fails_or_is_killed_is_cleaned_up() {
     let mut keys = remote.apps().remove(0).keys;
     keys[0].public_key_pem = token::generate_key().unwrap().1;
     let put = PutAppRequest { app: Some(App { app: "bench-press".into(), keys }) };
-    remote.admin(async |mut admin, bearer| admin.put_app(request(put, &bearer)).await.unwrap());
+    remote.admin(async |mut admin, token| admin.put_app(with_token(put, &token)).await.unwrap());
     assert_eq!(refusal("bench-press"), "WRONG_APP");
     let is_clean = || {
         eventually("the app is gone", || (remote.apps().len() == 2).then_some(()));

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 use stentor_client::{Client, ConversationId, Message};
 use stentor_proto::v1::{self, messages_client::MessagesClient};
-use stentor_transport::grpc::{self, Channel};
+use stentor_transport::grpc::Channel;
 
 use crate::{
     api::{
@@ -18,6 +18,7 @@ use crate::{
         DEADLINE,
         device::{Device, hello},
         processes::{APP, Processes},
+        with_token,
     },
 };
 
@@ -99,8 +100,7 @@ impl App {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_apps_limits_hold() {
     let cluster = Processes::with(&["--brokers", "1", "--gateways", "1", "--shards", "2"]);
-    let [gateway, broker] =
-        [cluster.quic("gateway-1"), cluster.api("broker-1")].map(|at| grpc::channel(at, &cluster.tls).unwrap());
+    let [gateway, broker] = ["gateway-1", "broker-1"].map(|node| cluster.channel(node));
     let app = App { cluster, gateway, broker };
     all_transports_and_devices_share_a_users_rates(&app).await;
     creations_and_additions_have_rates(&app).await;
@@ -125,9 +125,7 @@ async fn all_transports_and_devices_share_a_users_rates(app: &App) {
     frames.call("Messages/React", &react("b")).await.unwrap();
     // The fifth write is the first of a stream. The others wait.
     let send = v1::Send { conversation: "rates".into(), text: "x".into(), ..Default::default() };
-    let mut request = tonic::Request::new(tokio_stream::iter(vec![send; 50]));
-    let bearer = format!("Bearer {}", app.cluster.token("ann", "stream"));
-    request.metadata_mut().insert("authorization", bearer.parse().unwrap());
+    let request = with_token(tokio_stream::iter(vec![send; 50]), &app.cluster.token("ann", "stream"));
     let mut stream = MessagesClient::new(app.gateway.clone()).send_stream(request).await.unwrap().into_inner();
     assert!(matches!(stream.message().await.unwrap().unwrap().answer, Some(v1::send_answer::Answer::Sent(_))));
     for way in [&json, &grpc, &frames] {

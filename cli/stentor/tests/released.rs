@@ -15,7 +15,6 @@ use std::{
 };
 
 use serde_json::Value;
-use stentor_transport::grpc;
 
 use crate::{
     api::ways::Way,
@@ -86,7 +85,7 @@ fn assert_histories(cluster: &Processes, version: &str) {
 }
 
 async fn assert_responses(cluster: &Processes, version: &str) {
-    let channel = grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap();
+    let channel = cluster.channel("gateway-1");
     for then in recorded(version, "responses") {
         let (method, request) = (then["method"].as_str().unwrap(), &then["request"]);
         let shows_head = ["/History", "/Show", "/List", "/ListScheduled"].iter().any(|name| method.ends_with(name));

@@ -20,13 +20,14 @@ use stentor_transport::{
     status,
     token::{self, Claims},
 };
-use tonic::{Request, Status, Streaming};
+use tonic::{Status, Streaming};
 
 use crate::{
     api::ways::Way,
     support::{
         device::{Device, hello, resume},
         processes::Processes,
+        with_token,
     },
 };
 
@@ -51,12 +52,6 @@ async fn end<T>(mut stream: Streaming<T>) -> String {
             Err(status) => return reason(&status),
         }
     }
-}
-
-fn with_token<T>(message: T, token: &str) -> Request<T> {
-    let mut request = Request::new(message);
-    request.metadata_mut().insert("authorization", format!("Bearer {token}").parse().unwrap());
-    request
 }
 
 /// All that a user can have open at a gateway.
@@ -150,7 +145,7 @@ async fn a_revoked_user_is_cut_off_on_every_gateway_in_time() {
     let mut all = Vec::new();
     let token = cluster.token("bob", "phone");
     for gateway in GATEWAYS {
-        let channel = grpc::channel(cluster.quic(gateway), &cluster.tls).unwrap();
+        let channel = cluster.channel(gateway);
         let mut messages = MessagesClient::new(channel);
         let events = messages.subscribe(with_token(SubscribeRequest::default(), &token)).await.unwrap().into_inner();
         let open: Open = (gateway.to_owned(), Box::pin(end(events)));
@@ -165,7 +160,7 @@ async fn a_revoked_user_is_cut_off_on_every_gateway_in_time() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn who_came_with_a_removed_key_is_cut_off_in_time() {
     let cluster = Processes::up(2, 2);
-    let channel = grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap();
+    let channel = cluster.channel("gateway-1");
     let [(old, old_public), (new, new_public)] = [(); 2].map(|()| token::generate_key().unwrap());
     let put = |keys: &[(&str, &String)]| {
         let key = |(kid, pem): &(&str, &String)| json!({ "kid": kid, "algorithm": "EdDSA", "publicKeyPem": pem });

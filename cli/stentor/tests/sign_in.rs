@@ -4,7 +4,6 @@ use std::{path::Path, time::Duration};
 
 use futures_util::future::join_all;
 use serde_json::{Value, json};
-use stentor_transport::grpc;
 
 use crate::{
     api::ways::Way,
@@ -15,7 +14,7 @@ use crate::{
 const GATEWAYS: [&str; 2] = ["gateway-1", "gateway-2"];
 
 fn way(cluster: &Processes, gateway: &str, token: &str) -> Way {
-    Way::Http(grpc::channel(cluster.quic(gateway), &cluster.tls).unwrap(), token.to_owned())
+    Way::Http(cluster.channel(gateway), token.to_owned())
 }
 
 async fn redeem(cluster: &Processes, gateway: &str, code: &str, client_id: &str) -> Result<String, String> {
@@ -37,8 +36,7 @@ fn holds(folder: &Path, text: &str) -> bool {
 
 /// Waits until JSON and gRPC calls at both gateways and at a broker, and sessions, refuse the token.
 async fn is_refused_everywhere(cluster: &Processes, token: &str) {
-    let places = GATEWAYS.map(|gateway| cluster.quic(gateway)).into_iter().chain([cluster.api("broker-1")]);
-    let channels = places.map(|at| grpc::channel(at, &cluster.tls).unwrap());
+    let channels = GATEWAYS.into_iter().chain(["broker-1"]).map(|node| cluster.channel(node));
     for way in channels.flat_map(|it| [Way::Http(it.clone(), token.into()), Way::Grpc(it, token.into())]) {
         let refused = async {
             while way.call("Users/ListDevices", &json!({})).await != Err("TOKEN_REVOKED".to_owned()) {

@@ -8,17 +8,16 @@ use stentor_client::{
     rpc::{CallReason, CallStep},
 };
 use stentor_proto::v1::{SubscribeRequest, SubscribeResponse, messages_client::MessagesClient};
-use stentor_transport::grpc;
 use tokio::time::timeout;
-use tonic::{Request, Streaming};
+use tonic::Streaming;
 
 use crate::{
     api::ways::Way,
-    support::{DEADLINE, processes::Processes},
+    support::{DEADLINE, processes::Processes, with_token},
 };
 
 async fn call(cluster: &Processes, token: String, method: &str, request: Value) -> Result<Value, String> {
-    Way::Http(grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap(), token).call(method, &request).await
+    Way::Http(cluster.channel("gateway-1"), token).call(method, &request).await
 }
 
 async fn group(cluster: &Processes, id: &str, others: &[&str]) -> ConversationId {
@@ -62,10 +61,11 @@ async fn until_end(client: &Client) -> Vec<String> {
 }
 
 async fn stream(cluster: &Processes, user: &str, device: &str, id: &ConversationId) -> Streaming<SubscribeResponse> {
-    let mut request =
-        Request::new(SubscribeRequest { conversation: id.to_string(), with_signals: true, ..Default::default() });
-    request.metadata_mut().insert("authorization", format!("Bearer {}", cluster.token(user, device)).parse().unwrap());
-    let channel = grpc::channel(cluster.quic("gateway-2"), &cluster.tls).unwrap();
+    let request = with_token(
+        SubscribeRequest { conversation: id.to_string(), with_signals: true, ..Default::default() },
+        &cluster.token(user, device),
+    );
+    let channel = cluster.channel("gateway-2");
     let mut stream = MessagesClient::new(channel).subscribe(request).await.unwrap().into_inner();
     while !timeout(DEADLINE, stream.message()).await.unwrap().unwrap().unwrap().up_to_date {}
     stream

@@ -14,7 +14,7 @@ use stentor_proto::{
     frame::ServerFrame,
     v1::{self, ReadShardRequest, admin_client::AdminClient},
 };
-use stentor_transport::grpc::{self, Channel};
+use stentor_transport::grpc::Channel;
 
 use crate::{
     api::ways::{Answer, Way},
@@ -22,6 +22,7 @@ use crate::{
         device::{Device, hello, resume},
         eventually, number,
         processes::Processes,
+        with_token,
     },
 };
 
@@ -67,9 +68,7 @@ struct World {
 impl World {
     /// The cluster must have one shard. It gets public rooms of ann and bob, and users with profiles.
     async fn new(cluster: Processes) -> Self {
-        let gateway = grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap();
-        let broker = grpc::channel(cluster.api("broker-1"), &cluster.tls).unwrap();
-        let world = Self { cluster, gateway, broker };
+        let world = Self { gateway: cluster.channel("gateway-1"), broker: cluster.channel("broker-1"), cluster };
         eventually("shards can be split", || (world.run("admin split 1 --dry-run").code == 0).then_some(()));
         let ann = world.user("ann");
         while ann.call("Conversations/ListPublic", json!({})).await == Err("NOT_BUILT".into()) {}
@@ -254,11 +253,12 @@ async fn a_device_keeps_its_cursors_and_its_list(world: &World, mut bob: Device,
 async fn a_reader_of_whole_shards_must_know_their_slots(world: &World) {
     let status = world.run("admin status").well().rows().remove(0);
     let leader = list(&status["shards"]).into_iter().find(|it| it["shard"] == 1).unwrap()["leader"].clone();
-    let channel = grpc::channel(world.cluster.api(leader.as_str().unwrap()), &world.cluster.tls).unwrap();
+    let channel = world.cluster.channel(leader.as_str().unwrap());
     for (end_slot, expected) in [(0, Some("UNSUPPORTED_VERSION")), (16_384, Some("WRONG_SHARD")), (4_096, None)] {
-        let mut request = tonic::Request::new(ReadShardRequest { shard: 1, end_slot, ..ReadShardRequest::default() });
-        let bearer = format!("Bearer {}", world.cluster.admin_token());
-        request.metadata_mut().insert("authorization", bearer.parse().unwrap());
+        let request = with_token(
+            ReadShardRequest { shard: 1, end_slot, ..ReadShardRequest::default() },
+            &world.cluster.admin_token(),
+        );
         let refused = Box::pin(AdminClient::new(channel.clone()).read_shard(request)).await.err();
         let reason = refused.map(|status| stentor_cli_core::api::refusal(&status).reason);
         assert_eq!(reason.as_deref(), expected);

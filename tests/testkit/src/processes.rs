@@ -12,7 +12,10 @@ use std::{
 use serde_json::Value;
 use stentor_client::{Builder, Client, ClientTls};
 use stentor_proto::ids::{AppId, DeviceId, UserId};
-use stentor_transport::token::{self, Claims};
+use stentor_transport::{
+    grpc::{self, Channel},
+    token::{self, Claims},
+};
 use tempfile::TempDir;
 
 use crate::{DEADLINE, Ended, Folder, command::binary, eventually, run};
@@ -117,6 +120,12 @@ impl Processes {
     /// Where a broker takes calls.
     pub fn api(&self, broker: &str) -> SocketAddr {
         self.entry(broker)["api"].as_str().unwrap().parse().unwrap()
+    }
+
+    /// A channel for calls to a broker or a gateway.
+    pub fn channel(&self, node: &str) -> Channel {
+        let address = if node.starts_with("broker") { self.api(node) } else { self.quic(node) };
+        grpc::channel(address, &self.tls).unwrap()
     }
 
     /// The process of a node.

@@ -4,10 +4,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 use stentor_proto::ids::{AppId, UserId};
-use stentor_transport::{
-    grpc,
-    token::{self, Claims},
-};
+use stentor_transport::token::{self, Claims};
 
 use super::ways::{Way, until};
 use crate::support::processes::Processes;
@@ -26,7 +23,7 @@ pub(super) fn put(kid: &str, public_key: &str) -> Value {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_app_comes_and_changes_its_keys_while_the_cluster_runs() {
     let cluster = Processes::up(1, 2);
-    let channel = grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap();
+    let channel = cluster.channel("gateway-1");
     let caller = |token: String| Way::Http(channel.clone(), token);
     let (first, first_public) = token::generate_key().unwrap();
     let (second, second_public) = token::generate_key().unwrap();

@@ -7,13 +7,14 @@ mod public;
 use serde_json::{Value, json};
 use stentor_client::{ConversationId, Message, SendOptions};
 use stentor_proto::v1::{SubscribeRequest, SubscribeResponse, event::Content, messages_client::MessagesClient};
-use stentor_transport::grpc::{self, Channel};
-use tonic::{Request, Streaming};
+use stentor_transport::grpc::Channel;
+use tonic::Streaming;
 
 use super::ways::{Answer, Way, refused, until};
 use crate::support::{
     DEADLINE,
     processes::{APP, Processes},
+    with_token,
 };
 
 const GROUP: &str = "CONVERSATION_KIND_GROUP";
@@ -51,8 +52,7 @@ impl Bearer {
     }
 
     async fn subscribe(&self, conversation: &str) -> Stream {
-        let mut request = Request::new(SubscribeRequest { conversation: conversation.into(), ..Default::default() });
-        request.metadata_mut().insert("authorization", format!("Bearer {}", self.1).parse().unwrap());
+        let request = with_token(SubscribeRequest { conversation: conversation.into(), ..Default::default() }, &self.1);
         Stream(MessagesClient::new(self.0.clone()).subscribe(request).await.unwrap().into_inner())
     }
 
@@ -90,6 +90,10 @@ pub(super) struct Nodes {
 }
 
 impl Nodes {
+    pub(super) fn new(cluster: Processes) -> Self {
+        Self { gateway: cluster.channel("gateway-1"), broker: cluster.channel("broker-2"), cluster }
+    }
+
     pub(super) fn user(&self, user: &str) -> Bearer {
         Bearer(self.gateway.clone(), self.cluster.token(user, "phone"))
     }
@@ -110,10 +114,7 @@ impl Nodes {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_backend_runs_its_app() {
-    let cluster = Processes::up(1, 4);
-    let gateway = grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap();
-    let broker = grpc::channel(cluster.api("broker-2"), &cluster.tls).unwrap();
-    let nodes = Nodes { cluster, gateway, broker };
+    let nodes = Nodes::new(Processes::up(1, 4));
     nodes.admin().until("Conversations/ListPublic", json!({}), None).await;
     Box::pin(an_admin_acts_as_a_user(&nodes)).await;
     Box::pin(a_large_batch_keeps_its_order(&nodes)).await;

@@ -22,7 +22,7 @@ use crate::support::{
     DEADLINE,
     device::{Device, hello, resume},
     processes::{APP, Processes},
-    until,
+    refused, until,
 };
 
 /// Bytes of a commit, of its Welcome and of its GroupInfo.
@@ -56,10 +56,6 @@ async fn connect(
 async fn within(id: &str, way: &Way, call: &str, mut request: Value) -> Answer {
     request["conversation"] = id.into();
     way.call(call, &request).await
-}
-
-fn refused(reason: &str) -> Answer {
-    Err(reason.to_owned())
 }
 
 fn creation() -> Value {

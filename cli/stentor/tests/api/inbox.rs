@@ -6,7 +6,7 @@ mod streams;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use stentor_transport::grpc::{self, Channel};
+use stentor_transport::grpc::Channel;
 
 use super::ways::{Answer, Way};
 use crate::support::{DEADLINE, processes::Processes};
@@ -83,7 +83,7 @@ fn summary(page: &Value) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_inbox_and_streams_follow_what_users_do() {
     let cluster = Processes::up(1, 4);
-    let nodes = Nodes { gateway: grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap(), cluster };
+    let nodes = Nodes { gateway: cluster.channel("gateway-1"), cluster };
     let (first, deadline) = (nodes.user("first"), Instant::now() + DEADLINE);
     while let Err(reason) = first.call("Users/CountUnread", &json!({})).await {
         assert!(Instant::now() < deadline, "{reason}");

@@ -12,7 +12,7 @@ use stentor_proto::{
     ids::{SLOTS, Slot},
     v1::{EncryptionMode, Welcome},
 };
-use stentor_transport::grpc::{self, Channel};
+use stentor_transport::grpc::Channel;
 
 use super::ways::{Answer, Way};
 use crate::support::{
@@ -41,7 +41,7 @@ fn publication(user_key: u8, device: &str) -> Value {
 
 impl App {
     fn new(cluster: Processes) -> Self {
-        Self { channel: grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap(), cluster }
+        Self { channel: cluster.channel("gateway-1"), cluster }
     }
 
     /// `who` is `admin`, a user with the device `phone`, or `USER/DEVICE`.

@@ -12,11 +12,10 @@ use std::{
 use http_body_util::BodyExt;
 use serde_json::{Value, json};
 use stentor_proto::v1::{Cursor, SubscribeRequest, SubscribeResponse, event::Content, messages_client::MessagesClient};
-use stentor_transport::grpc::{self, Channel};
-use tonic::Request;
+use stentor_transport::grpc::Channel;
 
 use super::ways::{Way, post};
-use crate::support::{DEADLINE, processes::Processes};
+use crate::support::{DEADLINE, processes::Processes, with_token};
 
 /// What is sent after everything else.
 const END: &str = "the end";
@@ -43,7 +42,7 @@ impl Seen {
 }
 
 fn channels(cluster: &Processes) -> Vec<Channel> {
-    GATEWAYS.iter().map(|gateway| grpc::channel(cluster.quic(gateway), &cluster.tls).unwrap()).collect()
+    GATEWAYS.iter().map(|gateway| cluster.channel(gateway)).collect()
 }
 
 /// Follows until everything has come, and begins again behind the last event whenever a stream breaks.
@@ -51,8 +50,7 @@ async fn by_grpc(channels: Vec<Channel>, token: String) -> (Seen, usize) {
     let (mut seen, mut streams) = (Seen::default(), 0);
     while !seen.is_done() {
         let cursors = vec![Cursor { conversation: "log".into(), seq: seen.seq }];
-        let mut request = Request::new(SubscribeRequest { cursors, ..Default::default() });
-        request.metadata_mut().insert("authorization", format!("Bearer {token}").parse().unwrap());
+        let request = with_token(SubscribeRequest { cursors, ..Default::default() }, &token);
         streams += 1;
         let Ok(stream) = MessagesClient::new(channels[streams % channels.len()].clone()).subscribe(request).await
         else {
@@ -139,12 +137,11 @@ async fn a_stream_of_events_is_whole_while_nodes_are_killed() {
 #[tokio::test]
 async fn who_is_added_again_gets_what_he_has_not_got_yet() {
     let cluster = Processes::up(1, 1);
-    let channel = grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap();
+    let channel = cluster.channel("gateway-1");
     let ann = Way::Http(channel.clone(), cluster.token("ann", "phone"));
     let create = json!({ "conversation": "log", "kind": "CONVERSATION_KIND_GROUP", "participants": ["bob"] });
     ann.call("Conversations/Create", &create).await.unwrap();
-    let mut request = Request::new(SubscribeRequest::default());
-    request.metadata_mut().insert("authorization", format!("Bearer {}", cluster.token("bob", "tv")).parse().unwrap());
+    let request = with_token(SubscribeRequest::default(), &cluster.token("bob", "tv"));
     let mut stream = MessagesClient::new(channel).subscribe(request).await.unwrap().into_inner();
     let mut seqs = Vec::new();
     let bob = json!({ "conversation": "log", "user": "bob" });

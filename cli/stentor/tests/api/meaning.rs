@@ -3,7 +3,6 @@
 
 use futures_util::future::join_all;
 use serde_json::{Value, json};
-use stentor_transport::grpc;
 
 use super::ways::Way;
 use crate::support::{processes::Processes, until_some};
@@ -135,7 +134,7 @@ async fn the_command_line_moderates(group: Group<'_>, cluster: &Processes) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn counts_order_and_moderation_hold_where_features_meet() {
     let cluster = Processes::up(1, 2);
-    let channel = grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap();
+    let channel = cluster.channel("gateway-1");
     let way = |user| Way::Http(channel.clone(), cluster.token(user, "phone"));
     let users = ["ann", "bob"].map(way);
     Box::pin(scheduled_messages_keep_their_order(Group::new("order", &users).await)).await;

@@ -5,7 +5,7 @@ use std::time::Instant;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 use stentor_client::{Client, Incoming, UserId};
-use stentor_transport::grpc::{self, Channel};
+use stentor_transport::grpc::Channel;
 
 use super::{presence::nodes_know, ways::Way};
 use crate::support::{DEADLINE, processes::Processes, until};
@@ -73,7 +73,7 @@ impl App {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn people_are_found_watched_and_pictured() {
     let cluster = Processes::up(2, 4);
-    let channel = grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap();
+    let channel = cluster.channel("gateway-1");
     nodes_know(&cluster, &["gateway-1", "gateway-2"]).await;
     let app = App { cluster, channel };
     until("level 5", async || app.try_call("ann", "Users/Search", json!({})).await.is_ok()).await;

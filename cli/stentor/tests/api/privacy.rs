@@ -6,20 +6,13 @@ mod visibility;
 
 use serde_json::{Value, json};
 use stentor_proto::v1::{Event, SubscribeRequest, SubscribeResponse, event::Content, messages_client::MessagesClient};
-use stentor_transport::grpc;
-use tonic::{Request, Streaming};
+use tonic::Streaming;
 
 use super::{
     backends::{Bearer, Nodes},
     ways::{self, Way},
 };
-use crate::support::{DEADLINE, processes::Processes};
-
-fn nodes(cluster: Processes) -> Nodes {
-    let gateway = grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap();
-    let broker = grpc::channel(cluster.api("broker-2"), &cluster.tls).unwrap();
-    Nodes { cluster, gateway, broker }
-}
+use crate::support::{DEADLINE, with_token};
 
 /// Creates a conversation of a kind such as `GROUP`.
 async fn create(by: &Bearer, kind: &str, id: &str, participants: &[&str]) {
@@ -57,8 +50,7 @@ impl Live {
     }
 
     async fn start(by: &Bearer, asked: SubscribeRequest) -> Self {
-        let mut request = Request::new(asked);
-        request.metadata_mut().insert("authorization", format!("Bearer {}", by.1).parse().unwrap());
+        let request = with_token(asked, &by.1);
         Self(MessagesClient::new(by.0.clone()).subscribe(request).await.unwrap().into_inner())
     }
 

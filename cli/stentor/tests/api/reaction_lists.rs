@@ -6,7 +6,7 @@ use std::{
 };
 
 use serde_json::{Value, json};
-use stentor_transport::{grpc, token};
+use stentor_transport::token;
 
 use super::{
     apps,
@@ -29,7 +29,7 @@ async fn a_list_has_nothing_that_was_erased_has_vanished_or_belongs_to_another_a
         fs::write(cluster.config(broker), config.replace(line, "expire_every_ms = 300")).unwrap();
     }
     cluster.run(&["cluster", "up"], b"").well();
-    let channel = grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap();
+    let channel = cluster.channel("gateway-1");
     let way = |token: String| Way::Http(channel.clone(), token);
     let [ann, bob] = ["ann", "bob"].map(|user| way(cluster.token(user, "phone")));
     let admin = way(cluster.admin_token());

@@ -3,7 +3,6 @@
 
 use http_body_util::BodyExt;
 use serde_json::{Value, json};
-use stentor_transport::grpc;
 
 use super::ways::{Way, post};
 use crate::support::processes::Processes;
@@ -49,8 +48,7 @@ fn cases() -> Vec<(&'static str, Value, &'static str)> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_refusal_names_the_field_the_value_and_the_limit() {
     let cluster = Processes::up(1, 4);
-    let (node, token) =
-        (grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap(), cluster.token("ann", "phone"));
+    let (node, token) = (cluster.channel("gateway-1"), cluster.token("ann", "phone"));
     let create = json!({ "conversation": "tea", "kind": "CONVERSATION_KIND_GROUP" });
     Way::Http(node.clone(), token.clone()).call("Conversations/Create", &create).await.unwrap();
     let mut wrong = Vec::new();

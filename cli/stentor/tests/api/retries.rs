@@ -59,7 +59,7 @@ async fn schedules(ann: &[Way; 2]) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_repeat_returns_the_first_result() {
     let cluster = Processes::up(1, 4);
-    let nodes = [cluster.quic("gateway-1"), cluster.api("broker-2")].map(|at| grpc::channel(at, &cluster.tls).unwrap());
+    let nodes = ["gateway-1", "broker-2"].map(|node| cluster.channel(node));
     let ways = |user| nodes.clone().map(|node| Way::Http(node, cluster.token(user, "phone")));
     let (ann, bob) = (ways("ann"), ways("bob"));
     let create = json!({ "conversation": "tea", "kind": "CONVERSATION_KIND_GROUP", "clientId": "create" });

@@ -124,7 +124,7 @@ async fn joined_devices_get_credentials_and_rooms_follow_the_call() {
     livekit.lock().unwrap().is_down = false;
     until(&livekit, |livekit| livekit.rooms.is_empty()).await;
 
-    let admin = Way::Http(grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap(), cluster.admin_token());
+    let admin = Way::Http(cluster.channel("gateway-1"), cluster.admin_token());
     let log = admin.call("Admin/ListAuditRecords", &json!({ "actor": "ann" })).await.unwrap();
     let acts: Vec<_> = log["records"].as_array().unwrap().iter().map(|it| json!([it["action"], it["user"]])).collect();
     assert_eq!(json!(acts), json!([["Calls/End", null], ["Calls/Leave", "carol"], ["Conversations/Restrict", "bob"]]));

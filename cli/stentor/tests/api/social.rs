@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use stentor_client::{ConversationId, Incoming};
 use stentor_proto::v1::{SubscribeRequest, messages_client::MessagesClient};
-use stentor_transport::grpc::{self, Channel};
+use stentor_transport::grpc::Channel;
 
 use super::ways::Way;
-use crate::support::{DEADLINE, processes::Processes, until};
+use crate::support::{DEADLINE, processes::Processes, until, with_token};
 
 const GROUP: &str = "CONVERSATION_KIND_GROUP";
 
@@ -142,9 +142,8 @@ async fn a_block_stops_signals_that_were_allowed(app: &App) {
 }
 
 async fn devices_hear_of_contacts_and_an_erasure_ends_them(app: &App) {
-    let mut request = tonic::Request::new(SubscribeRequest { with_contacts: true, ..Default::default() });
-    let bearer = format!("Bearer {}", app.cluster.token("dan", "phone"));
-    request.metadata_mut().insert("authorization", bearer.parse().unwrap());
+    let request =
+        with_token(SubscribeRequest { with_contacts: true, ..Default::default() }, &app.cluster.token("dan", "phone"));
     let mut stream = MessagesClient::new(app.channel.clone()).subscribe(request).await.unwrap().into_inner();
     let mut version = async || loop {
         let item = tokio::time::timeout(DEADLINE, stream.message()).await.unwrap().unwrap().unwrap();
@@ -284,7 +283,7 @@ async fn the_backend_keeps_its_profile_fields(app: &App) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn users_are_reached_only_as_blocks_and_the_policy_allow() {
     let cluster = Processes::up(1, 4);
-    let app = App { channel: grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap(), cluster };
+    let app = App { channel: cluster.channel("gateway-1"), cluster };
     until("apply level 5", async || app.try_call("ann", "Users/ListContacts", json!({})).await.is_ok()).await;
     a_blocked_user_does_not_reach_the_blocker(&app).await;
     a_block_stops_signals_that_were_allowed(&app).await;

@@ -18,7 +18,7 @@ use stentor_proto::{
 };
 use stentor_transport::{grpc::Channel, status};
 use tonic::{
-    Request, Status,
+    Status,
     body::Body,
     codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder},
     codegen::http,
@@ -30,7 +30,7 @@ use super::{
     event::event,
     frames::{self, Frames},
 };
-use crate::support::DEADLINE;
+use crate::support::{DEADLINE, with_token};
 
 /// An answer, or the reason of a refusal.
 pub(crate) type Answer = Result<Value, String>;
@@ -58,6 +58,11 @@ impl Way {
             Self::Sdk(client) => sdk(client, call, request).await,
             Self::Frames(frames) => frames.call(call, request).await,
         }
+    }
+
+    /// A call that must succeed.
+    pub(crate) async fn ok(&self, call: &str, request: Value) -> Value {
+        self.call(call, &request).await.unwrap_or_else(|reason| panic!("{call} {request}: {reason}"))
     }
 
     /// Whether the way has this call, and words for all of this request.
@@ -221,8 +226,7 @@ async fn grpc(channel: Channel, token: &str, call: &str, request: &Value) -> Ans
     let (service, method) = call.split_once('/').unwrap();
     let service = pool().get_service_by_name(&format!("stentor.v1.{service}")).unwrap();
     let method = service.methods().find(|known| known.name() == method).unwrap();
-    let mut request = Request::new(DynamicMessage::deserialize(method.input(), request.clone()).unwrap());
-    request.metadata_mut().insert("authorization", format!("Bearer {token}").parse().unwrap());
+    let request = with_token(DynamicMessage::deserialize(method.input(), request.clone()).unwrap(), token);
     let mut client = tonic::client::Grpc::new(channel);
     client.ready().await.unwrap();
     match client.unary(request, format!("/stentor.v1.{call}").parse().unwrap(), Dynamic(method.output())).await {

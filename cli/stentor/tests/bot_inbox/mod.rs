@@ -8,7 +8,6 @@ mod updates;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use stentor_transport::grpc;
 
 use crate::{
     api::ways::{Answer, Way},
@@ -110,7 +109,7 @@ impl Scene {
     }
 
     fn way(&self, token: String) -> Way {
-        Way::Http(grpc::channel(self.0.quic("gateway-1"), &self.0.tls).unwrap(), token)
+        Way::Http(self.0.channel("gateway-1"), token)
     }
 
     fn user(&self, user: &str, conversation: &str) -> Member {
@@ -137,7 +136,7 @@ impl Scene {
 
     /// Creates a bot at a broker. The gateway may not know it yet.
     async fn create_bot(&self, user: &str, scopes: &[&str]) -> Bot {
-        let admin = Way::Grpc(grpc::channel(self.0.api("broker-1"), &self.0.tls).unwrap(), self.0.admin_token());
+        let admin = Way::Grpc(self.0.channel("broker-1"), self.0.admin_token());
         let scopes: Vec<_> = ["SEND", "RECEIVE"].iter().chain(scopes).map(|it| format!("BOT_SCOPE_{it}")).collect();
         let created = admin.call("Admin/CreateBot", &json!({ "user": user, "scopes": scopes })).await.unwrap();
         let token = created["token"].as_str().unwrap().to_owned();

@@ -4,12 +4,11 @@ use std::{collections::BTreeSet, fs};
 
 use serde_json::{Value, json};
 use stentor_client::Client;
-use stentor_transport::grpc;
 
 use super::{at_gateway, run, send, until};
 use crate::{
     api::ways::{Answer, Way},
-    support::processes::Processes,
+    support::{processes::Processes, refused},
 };
 
 /// They fall into all four shards.
@@ -23,7 +22,7 @@ pub(super) struct Reader {
 
 impl Reader {
     pub(super) fn new(cluster: &Processes, token: &str, request: Value) -> Self {
-        let broker = Way::Grpc(grpc::channel(cluster.api("broker-1"), &cluster.tls).unwrap(), token.to_owned());
+        let broker = Way::Grpc(cluster.channel("broker-1"), token.to_owned());
         Self { ways: [at_gateway(cluster, token), broker], request }
     }
 
@@ -56,10 +55,6 @@ impl Reader {
 pub(super) fn texts<'a>(entries: &'a [Value], conversation: &str) -> Vec<&'a str> {
     let own = entries.iter().filter(|entry| entry["conversation"] == conversation);
     own.filter_map(|entry| entry["event"]["text"].as_str()).collect()
-}
-
-fn refused(reason: &str) -> Answer {
-    Err(reason.to_owned())
 }
 
 pub(super) async fn create(admin: &Way, group: &str) -> String {

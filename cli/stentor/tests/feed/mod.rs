@@ -5,7 +5,6 @@ mod splits;
 mod workers;
 
 use serde_json::{Value, json};
-use stentor_transport::grpc;
 
 use crate::{
     api::ways::Way,
@@ -19,7 +18,7 @@ fn run(cluster: &Processes, command: &str) -> Ended {
 
 /// Calls the first gateway by HTTP with JSON.
 fn at_gateway(cluster: &Processes, token: &str) -> Way {
-    Way::Http(grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap(), token.to_owned())
+    Way::Http(cluster.channel("gateway-1"), token.to_owned())
 }
 
 /// Sends each text to each conversation, which it creates if needed.

@@ -10,7 +10,6 @@ use std::{
 use axum::{Router, extract::State, http::StatusCode, routing::post};
 use serde_json::{Value, json};
 use stentor_proto::ids::Slot;
-use stentor_transport::grpc;
 use tokio::time::timeout;
 
 use super::{
@@ -107,10 +106,7 @@ impl World {
 
     /// All ids, by small pages.
     async fn dead_letters(&self, webhook: &str) -> Vec<String> {
-        let broker = Way::Http(
-            grpc::channel(self.cluster.api("broker-1"), &self.cluster.tls).unwrap(),
-            self.cluster.admin_token(),
-        );
+        let broker = Way::Http(self.cluster.channel("broker-1"), self.cluster.admin_token());
         let (mut request, mut ids) = (json!({ "webhook": webhook, "limit": 5 }), Vec::new());
         loop {
             let page = broker.call("Admin/ListDeadLetters", &request).await.unwrap();

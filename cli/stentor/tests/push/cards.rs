@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::UNIX_EPOCH};
 
 use serde_json::{Value, json};
 
-use super::{World, must, set_of, until_some};
+use super::{World, set_of, until_some};
 
 fn card(name: &str, body: &Value) -> Value {
     json!({ "contentType": format!("application/vnd.stentor.{name}+json"), "text": body.to_string() })
@@ -104,7 +104,7 @@ async fn the_commands_change_and_show_cards(world: &World) {
 
 async fn an_erasure_and_an_export_keep_the_state_of_others(world: &World) {
     let state = async |app: &crate::api::ways::Way, id: &str| {
-        let mut cards = must(app, "Cards/Get", json!({ "conversation": id, "seqs": [4, 9] })).await["cards"].take();
+        let mut cards = app.ok("Cards/Get", json!({ "conversation": id, "seqs": [4, 9] })).await["cards"].take();
         // An erased user's change is no longer counted in a copy.
         cards.as_array_mut().unwrap().iter_mut().for_each(|card| drop(card["changedSeq"].take()));
         cards

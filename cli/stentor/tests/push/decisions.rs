@@ -6,7 +6,7 @@ use std::time::UNIX_EPOCH;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 
-use super::{World, mention, must, registration, set_of, until_some};
+use super::{World, mention, registration, set_of, until_some};
 use crate::api::ways::Way;
 
 /// Each user's token is the user's name.
@@ -60,8 +60,8 @@ async fn change_after_the_message(world: &World, seq: u64) {
     }
     let token = world.cluster.token("signed-out", "phone");
     must(&Way::Http(world.broker.clone(), token.clone()), "Users/SignOut", json!({ "token": token })).await;
-    must(&world.admin, "Admin/SuspendUser", json!({ "user": "suspended" })).await;
-    must(&world.admin, "Admin/Revoke", json!({ "user": "revoked", "device": "phone" })).await;
+    world.admin.ok("Admin/SuspendUser", json!({ "user": "suspended" })).await;
+    world.admin.ok("Admin/Revoke", json!({ "user": "revoked", "device": "phone" })).await;
     world.cluster.run(&["admin", "erase-user", "erased"], b"").well();
 }
 
@@ -149,7 +149,9 @@ async fn a_reply_counts_as_a_mention(world: &World) {
 }
 
 async fn a_request_has_no_preview_until_it_is_declined(world: &World) {
-    must(&world.admin, "Admin/SetAppConfig", json!({ "config": { "policy": { "directMessages": "REACH_CONSENT" } } }))
+    world
+        .admin
+        .ok("Admin/SetAppConfig", json!({ "config": { "policy": { "directMessages": "REACH_CONSENT" } } }))
         .await;
     let policy = async || {
         Some(world.admin.call("Admin/GetBackupState", &json!({})).await.ok()?.to_string())

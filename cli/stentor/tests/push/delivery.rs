@@ -8,9 +8,9 @@ use stentor_client::{
     ConversationId, Extras, Message, SendOptions,
     rpc::{PushLevel, PushProvider, PushToken},
 };
-use stentor_transport::{grpc, webhook};
+use stentor_transport::webhook;
 
-use super::{World, must, registration, until_some};
+use super::{World, registration, until_some};
 use crate::{api::ways::Way, support::processes::Processes};
 
 /// The browser's keys in RFC 8291, section 5.
@@ -24,7 +24,7 @@ fn subscription(endpoint: &str) -> Value {
 /// Through the gateway and the SDK. The message follows the registration at once.
 pub(super) async fn the_first_token_switches_push_on(world: &World) {
     world.group("first", &["bob"]).await;
-    assert_eq!(must(&world.admin, "Admin/GetPushDelivery", json!({})).await["active"], Value::Null);
+    assert_eq!(world.admin.ok("Admin/GetPushDelivery", json!({})).await["active"], Value::Null);
     let bob = world.cluster.client("bob", "phone").connect().await.unwrap();
     let ann = world.cluster.client("ann", "desk").connect().await.unwrap();
     let (mut token, id) = (PushToken::default(), ConversationId::new("first").unwrap());
@@ -43,13 +43,13 @@ pub(super) async fn the_first_token_switches_push_on(world: &World) {
         header("webhook-signature")
     );
 
-    must(&world.admin, "Admin/SetPushDelivery", json!({ "delayMs": 500 })).await;
+    world.admin.ok("Admin/SetPushDelivery", json!({ "delayMs": 500 })).await;
     // The gateway creates the VAPID key, and has then heard of both changes.
     bob.call::<stentor_client::rpc::push::GetKey>(Default::default()).await.unwrap();
     let began = Instant::now();
     world.notification("bob", "first", world.send("first", json!({ "text": "later" })).await).await;
     assert!(began.elapsed() >= Duration::from_millis(490));
-    must(&world.admin, "Admin/SetPushDelivery", json!({ "delayMs": 0 })).await;
+    world.admin.ok("Admin/SetPushDelivery", json!({ "delayMs": 0 })).await;
 
     bob.set_push_level(&id, PushLevel::None).await.unwrap();
     assert_eq!(
@@ -91,7 +91,7 @@ pub(super) async fn bad_requests_are_refused(world: &World) {
         world.call(user, "Push/Register", shared.clone()).await;
     }
     assert_eq!(world.call("work", "Push/GetSettings", json!({})).await["devices"][0]["device"], "phone");
-    let users = must(&world.admin, "Admin/ListUsers", json!({})).await.to_string();
+    let users = world.admin.ok("Admin/ListUsers", json!({})).await.to_string();
     assert!(users.contains("work") && !users.contains("push-owners"), "{users}");
 }
 
@@ -103,10 +103,9 @@ pub(super) async fn failures_stay_with_their_device(world: &World) {
     for user in ["dead", "busy", "down", "proxy"] {
         world.register(user, user).await;
     }
-    must(&world.admin, "Admin/SetAppConfig", json!({ "config": { "policy": {} } })).await;
+    world.admin.ok("Admin/SetAppConfig", json!({ "config": { "policy": {} } })).await;
     let policy = async || {
-        Some(must(&world.admin, "Admin/GetBackupState", json!({})).await.to_string())
-            .filter(|it| !it.contains("CONSENT"))
+        Some(world.admin.ok("Admin/GetBackupState", json!({})).await.to_string()).filter(|it| !it.contains("CONSENT"))
     };
     until_some("the policy", policy).await;
     world.group("slow", &slow.iter().map(String::as_str).collect::<Vec<_>>()).await;
@@ -160,8 +159,8 @@ pub(super) async fn a_restore_has_preferences_and_no_tokens(world: &World) {
     world.cluster.run(&["admin", "backup", "create", &backups], b"").well();
     let restored = Processes::with(&["--brokers", "1", "--gateways", "1", "--shards", "2"]);
     restored.run(&["admin", "restore", &backups], b"").well();
-    let admin = Way::Http(grpc::channel(restored.api("broker-1"), &restored.tls).unwrap(), restored.admin_token());
-    let settings = must(&admin, "Push/GetSettings", json!({ "user": "kim", "conversation": "cli" })).await;
+    let admin = Way::Http(restored.channel("broker-1"), restored.admin_token());
+    let settings = admin.ok("Push/GetSettings", json!({ "user": "kim", "conversation": "cli" })).await;
     assert_eq!(
         [&settings["preferences"]["level"], &settings["conversation"]["level"]],
         ["PUSH_LEVEL_MENTIONS", "PUSH_LEVEL_ALL"]

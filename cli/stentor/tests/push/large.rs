@@ -3,7 +3,7 @@
 use futures_util::{StreamExt, stream};
 use serde_json::json;
 
-use super::{World, mention, must, registration, set_of, until_some};
+use super::{World, mention, registration, set_of, until_some};
 
 /// The send, and a few saves of the consumer's progress in each shard.
 const MAX_COMMANDS: u64 = 20;
@@ -20,13 +20,15 @@ async fn fill(world: &World, users: &[String]) {
     for some in users.chunks(100) {
         let changes: Vec<_> =
             some.iter().map(|user| json!({ "user": user, "action": "PARTICIPANT_ACTION_ADD" })).collect();
-        must(&world.admin, "Conversations/ChangeParticipants", json!({ "conversation": "large", "changes": changes }))
+        world
+            .admin
+            .ok("Conversations/ChangeParticipants", json!({ "conversation": "large", "changes": changes }))
             .await;
     }
     let register = |user: &String| {
         let mut request = registration(user);
         (request["user"], request["device"]) = (user.as_str().into(), "phone".into());
-        must(&world.admin, "Push/Register", request)
+        world.admin.ok("Push/Register", request)
     };
     stream::iter(users.iter().map(register)).buffer_unordered(32).count().await;
     let is_listed = async || {
@@ -45,7 +47,7 @@ async fn a_large_group_costs_no_log_entry_per_participant() {
     // The sender is a participant too.
     let size = std::env::var("STENTOR_PUSH_GROUP").map_or(150, |size| size.parse::<usize>().unwrap()) - 1;
     let (world, users) = (World::start().await, (0..size).map(|n| format!("u{n}")).collect::<Vec<_>>());
-    must(&world.admin, "Admin/SetPushDelivery", json!({ "roundMs": 100 })).await;
+    world.admin.ok("Admin/SetPushDelivery", json!({ "roundMs": 100 })).await;
     fill(&world, &users).await;
 
     let before = written(&world);

@@ -74,7 +74,7 @@ impl World {
             Router::new().route("/push", post(webhook)).route("/hang/{user}", post(hang)).with_state(received.clone());
         tokio::spawn(async move { axum::serve(listener, routes).await });
         let cluster = Processes::with(&["--brokers", "1", "--gateways", "1", "--shards", "4"]);
-        let broker = grpc::channel(cluster.api("broker-1"), &cluster.tls).unwrap();
+        let broker = cluster.channel("broker-1");
         let admin = Way::Http(broker.clone(), cluster.admin_token());
         let set = ["admin", "push", "delivery", "--delay", "0s", "--webhook", &format!("{url}/push"), "--json"];
         let secret = cluster.run(&set, b"").well().rows()[0]["webhook_secret"].as_str().unwrap().to_owned();
@@ -87,7 +87,7 @@ impl World {
     }
 
     async fn call(&self, user: &str, method: &str, request: Value) -> Value {
-        must(&self.user(user), method, request).await
+        self.user(user).ok(method, request).await
     }
 
     async fn register(&self, user: &str, token: &str) -> Value {
@@ -126,7 +126,7 @@ impl World {
     /// The explanation for the user's first device.
     async fn explain(&self, user: &str, conversation: &str, seq: u64) -> Value {
         let request = json!({ "user": user, "conversation": conversation, "seq": seq });
-        must(&self.admin, "Push/Explain", request).await["devices"][0].take()
+        self.admin.ok("Push/Explain", request).await["devices"][0].take()
     }
 
     /// Waits until the user's latest attempt has this result.
@@ -147,10 +147,6 @@ fn mention(user: &str) -> Value {
 
 fn set_of(tokens: &[&str]) -> BTreeSet<String> {
     tokens.iter().map(ToString::to_string).collect()
-}
-
-async fn must(way: &Way, method: &str, request: Value) -> Value {
-    way.call(method, &request).await.unwrap_or_else(|reason| panic!("{method} {request}: {reason}"))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use super::{World, must, registration, until_some};
+use super::{World, registration, until_some};
 use crate::api::ways::Way;
 
 impl World {
@@ -115,21 +115,20 @@ async fn a_ring_ends_while_the_call_goes_on(world: &World) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn calls_ring_stop_and_are_missed() {
     let world = World::start().await;
-    must(&world.admin, "Admin/SetAppConfig", json!({ "config": { "policy": {} } })).await;
+    world.admin.ok("Admin/SetAppConfig", json!({ "config": { "policy": {} } })).await;
     // Calls do not wait for the delay of messages.
-    must(&world.admin, "Admin/SetPushDelivery", json!({ "delayMs": 600_000 })).await;
+    world.admin.ok("Admin/SetPushDelivery", json!({ "delayMs": 600_000 })).await;
     for user in ["ann", "bob", "cy", "dee", "eve", "down", "busy-one", "muter", "blocker", "sleeper", "picky"] {
         world.register(user, user).await;
     }
     let tablet = Way::Http(world.broker.clone(), world.cluster.token("bob", "tablet"));
-    must(&tablet, "Push/Register", registration("bob-tablet")).await;
+    tablet.ok("Push/Register", registration("bob-tablet")).await;
     for provider in ["PUSH_PROVIDER_CUSTOM", "PUSH_PROVIDER_APNS"] {
         let request = json!({ "token": { "provider": provider, "token": "ab", "voipToken": "not hex" } });
         assert_eq!(tablet.call("Push/Register", &request).await, Err("BAD_PUSH_TOKEN".into()));
     }
     let policy = async || {
-        Some(must(&world.admin, "Admin/GetBackupState", json!({})).await.to_string())
-            .filter(|it| !it.contains("CONSENT"))
+        Some(world.admin.ok("Admin/GetBackupState", json!({})).await.to_string()).filter(|it| !it.contains("CONSENT"))
     };
     until_some("the policy", policy).await;
     a_group_rings_for_those_who_want_it(&world).await;

@@ -7,11 +7,11 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use serde_json::{Value, json};
-use stentor_transport::grpc::{self, Channel};
+use stentor_transport::grpc::Channel;
 
 use crate::{
     api::ways::{Answer, Way},
-    support::{DEADLINE, list, number, processes::Processes},
+    support::{DEADLINE, list, number, processes::Processes, refused},
 };
 
 const USERS: [&str; 6] = ["ann", "bob", "cat", "dan", "eve", "fay"];
@@ -25,10 +25,6 @@ fn users(response: &Value) -> Vec<&str> {
 fn step(event: &Value) -> String {
     let word = |field: &str, prefix: &str| event["call"][field].as_str()?.strip_prefix(prefix);
     [word("step", "CALL_STEP_"), word("reason", "CALL_REASON_")].into_iter().flatten().collect::<Vec<_>>().join(" ")
-}
-
-fn refused(reason: &str) -> Answer {
-    Err(reason.to_owned())
 }
 
 /// A token at one node, in one conversation.
@@ -103,7 +99,7 @@ struct World {
 impl World {
     fn new(brokers: &str, gateways: usize) -> Self {
         let cluster = Processes::with(&["--brokers", brokers, "--gateways", &gateways.to_string(), "--shards", "1"]);
-        let channel = |n| grpc::channel(cluster.quic(&format!("gateway-{n}")), &cluster.tls).unwrap();
+        let channel = |n| cluster.channel(&format!("gateway-{n}"));
         let gateways = (1..=gateways).map(channel).collect();
         Self { cluster, gateways }
     }

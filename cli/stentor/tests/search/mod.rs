@@ -9,7 +9,6 @@ mod upkeep;
 use std::{fs, time::Duration};
 
 use serde_json::{Value, json};
-use stentor_transport::grpc;
 
 use crate::{
     api::ways::{Answer, Way, until},
@@ -27,7 +26,7 @@ struct Setup {
 impl Setup {
     fn way(&self, user: &str) -> Way {
         let token = if user == "admin" { self.cluster.admin_token() } else { self.cluster.token(user, "desk") };
-        Way::Http(grpc::channel(self.cluster.quic("gateway-2"), &self.cluster.tls).unwrap(), token)
+        Way::Http(self.cluster.channel("gateway-2"), token)
     }
 
     /// Runs a command whose words have no blanks.
@@ -55,7 +54,7 @@ impl Setup {
     /// Makes a call about a conversation, which must succeed.
     async fn call(&self, user: &str, call: &str, conversation: &str, mut request: Value) -> Value {
         request["conversation"] = json!(conversation);
-        self.way(user).call(call, &request).await.unwrap_or_else(|reason| panic!("{call} {request}: {reason}"))
+        self.way(user).ok(call, request).await
     }
 
     /// Ann creates a group.

@@ -1,7 +1,6 @@
 //! The index across splits: while its nodes are down, and during a scan of history.
 
 use serde_json::json;
-use stentor_transport::grpc;
 
 use super::{Setup, is_built, upkeep::is_on_disk};
 use crate::{api::ways::Way, support::eventually};
@@ -34,7 +33,7 @@ pub(super) async fn check(setup: &Setup, nodes: &[&str]) {
 
     // The nodes miss a deletion in every room, and then two generations of splits.
     nodes.iter().for_each(|node| drop(setup.run(&format!("cluster stop {node}")).well()));
-    let broker = grpc::channel(setup.cluster.api("broker-1"), &setup.cluster.tls).unwrap();
+    let broker = setup.cluster.channel("broker-1");
     let ann = Way::Http(broker, setup.cluster.token("ann", "desk"));
     for (room, seq) in &doomed {
         ann.call("Messages/Delete", &json!({ "conversation": room, "seq": seq })).await.unwrap();

@@ -3,7 +3,6 @@
 use std::fs;
 
 use serde_json::{Value, json};
-use stentor_transport::grpc;
 
 use super::{
     refused,
@@ -30,7 +29,7 @@ pub(super) async fn lines(admin: &Caller, mut filters: Value) -> Vec<String> {
 }
 
 fn at_broker(scene: &Scene, broker: &str, token: &str) -> Caller {
-    Caller(Way::Grpc(grpc::channel(scene.cluster.api(broker), &scene.cluster.tls).unwrap(), token.to_owned()))
+    Caller(Way::Grpc(scene.cluster.channel(broker), token.to_owned()))
 }
 
 async fn moderate(scene: &Scene) {

@@ -5,7 +5,6 @@ use std::net::{Ipv4Addr, TcpListener};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use http_body_util::BodyExt;
 use serde_json::{Value, json};
-use stentor_transport::grpc;
 
 use super::{refused, reports::Caller, run, until, way};
 use crate::{
@@ -64,7 +63,7 @@ async fn a_creation_can_be_repeated_and_takes_no_persons_id(scene: &Scene) {
     let token = made["token"].as_str().unwrap();
     let me = scene.accepted(token).await.ok("Bots/GetMe", json!({})).await;
     assert_eq!(json!([me["name"], me["bot"]]), json!(["Echo Zq", made["bot"]]));
-    let at_broker = Way::Grpc(grpc::channel(cluster.api("broker-1"), &cluster.tls).unwrap(), token.to_owned());
+    let at_broker = Way::Grpc(cluster.channel("broker-1"), token.to_owned());
     assert_eq!(at_broker.call("Bots/GetMe", &json!({})).await.unwrap()["name"], "Echo Zq");
 
     let mut device = Device::connect(cluster.quic("gateway-1"), &cluster.tls, "").await;
@@ -120,7 +119,7 @@ async fn only_read_all_reveals_other_messages(scene: &Scene) {
         served += 1;
     }
     assert!(served > 10, "{served}");
-    let channel = grpc::channel(scene.cluster.quic("gateway-1"), &scene.cluster.tls).unwrap();
+    let channel = scene.cluster.channel("gateway-1");
     let subscribe = async || post(&channel, &token, "Messages/Subscribe", &json!({})).await.unwrap();
     assert_eq!(subscribe().await.status(), 403);
 

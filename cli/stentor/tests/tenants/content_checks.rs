@@ -9,7 +9,7 @@ use axum::{Router, extract::State, http::HeaderMap, http::StatusCode, routing::p
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 use stentor_proto::{frame::ServerFrame, v1};
-use stentor_transport::{grpc, webhook};
+use stentor_transport::webhook;
 
 use super::{refused, run, until, way};
 use crate::{
@@ -86,7 +86,7 @@ async fn until_send(way: &Way, text: &str, reason: &str) {
 async fn filters_and_the_hook_stop_sends_edits_and_scheduled_messages() {
     let cluster = Processes::with(&["--brokers", "1", "--shards", "2"]);
     let token = cluster.token("ann", "api");
-    let at_broker = Way::Http(grpc::channel(cluster.api("broker-1"), &cluster.tls).unwrap(), token.clone());
+    let at_broker = Way::Http(cluster.channel("broker-1"), token.clone());
     let ann = way(&cluster, token);
     let create = json!({ "conversation": "tea", "kind": "CONVERSATION_KIND_GROUP", "participants": ["bob"] });
     ann.call("Conversations/Create", &create).await.unwrap();

@@ -2,12 +2,12 @@
 
 use serde_json::{Value, json};
 use stentor_proto::v1::{ReadShardRequest, admin_client::AdminClient};
-use stentor_transport::{grpc, status};
+use stentor_transport::status;
 
 use super::{create_app, isolated, put_app, refused, run, safeguards_finding, signed, token_of, until, way};
 use crate::{
     api::ways::{Way, pool},
-    support::processes::Processes,
+    support::{processes::Processes, with_token},
 };
 
 /// Names from outside the app `shop`: the app `demo` with its data, and the cluster's topology.
@@ -74,10 +74,9 @@ async fn every_method_stays_inside(cluster: &Processes, shop: &Way) {
         let text = answer.unwrap_or_default().to_string();
         assert!(!FOREIGN.iter().any(|name| text.contains(name)), "{call}: {text}");
     }
-    let mut request = tonic::Request::new(ReadShardRequest { shard: 1, ..ReadShardRequest::default() });
-    let bearer = format!("Bearer {}", token_of(cluster, "shop", "--admin"));
-    request.metadata_mut().insert("authorization", bearer.parse().unwrap());
-    let channel = grpc::channel(cluster.api("broker-1"), &cluster.tls).unwrap();
+    let request =
+        with_token(ReadShardRequest { shard: 1, ..ReadShardRequest::default() }, &token_of(cluster, "shop", "--admin"));
+    let channel = cluster.channel("broker-1");
     let refusal = AdminClient::new(channel).read_shard(request).await.map(drop).unwrap_err();
     assert_eq!(status::to_refusal(&refusal).unwrap().reason, "OPERATOR_ONLY");
 }

@@ -13,11 +13,11 @@ mod suspension;
 use std::fs;
 
 use serde_json::{Value, json};
-use stentor_transport::{grpc, token};
+use stentor_transport::token;
 
 use crate::{
-    api::ways::{Answer, Way, until},
-    support::{Ended, eventually, processes::Processes},
+    api::ways::{Way, until},
+    support::{Ended, eventually, processes::Processes, refused},
 };
 
 /// A cluster that is founded with all safeguards. It returns once the operator's key is accepted.
@@ -46,11 +46,7 @@ fn token_of(cluster: &Processes, app: &str, who: &str) -> String {
 
 /// Calls through the first gateway.
 fn way(cluster: &Processes, token: String) -> Way {
-    Way::Http(grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap(), token)
-}
-
-fn refused(reason: &str) -> Answer {
-    Err(reason.to_owned())
+    Way::Http(cluster.channel("gateway-1"), token)
 }
 
 /// The request of `PutApp` for an app. Its key is created in the cluster's folder at the first use.
@@ -71,9 +67,7 @@ async fn create_app(cluster: &Processes, app: &str) -> Way {
     assert_eq!(operator.call("Admin/PutApp", &put_app(cluster, app)).await, Ok(json!({})));
     let token = token_of(cluster, app, "--admin");
     for node in cluster.nodes() {
-        let name = node["name"].as_str().unwrap();
-        let at = if name.starts_with("broker") { cluster.api(name) } else { cluster.quic(name) };
-        let there = Way::Grpc(grpc::channel(at, &cluster.tls).unwrap(), token.clone());
+        let there = Way::Grpc(cluster.channel(node["name"].as_str().unwrap()), token.clone());
         until(&there, "Conversations/List", json!({}), Result::is_ok).await.unwrap();
     }
     way(cluster, token)

@@ -9,7 +9,6 @@ use std::{
 use http_body_util::BodyExt;
 use prost_reflect::MethodDescriptor;
 use serde_json::{Value, json};
-use stentor_transport::grpc;
 
 use super::{create_app, isolated, put_app, token_of, until, way};
 use crate::{
@@ -206,7 +205,7 @@ async fn inside(cluster: &Processes, admin: &Way, bob: &Way, group: &str) -> Vec
 
 /// The lines of a stream until it has caught up, as one answer.
 async fn stream(cluster: &Processes, token: &str, method: &str, request: &Value) -> Answer {
-    let channel = grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap();
+    let channel = cluster.channel("gateway-1");
     let response = post(&channel, token, method, request).await.unwrap();
     let (is_refused, mut body, mut text) = (!response.status().is_success(), response.into_body(), String::new());
     let end = if method == "Messages/Subscribe" { "upToDate" } else { "\n" };
@@ -240,7 +239,7 @@ async fn run_column(
     frames: Option<Way>,
 ) -> Vec<String> {
     let ((name, forbidden), methods) = (CALLERS[column], methods());
-    let grpc = Way::Grpc(grpc::channel(cluster.quic("gateway-1"), &cluster.tls).unwrap(), token.to_owned());
+    let grpc = Way::Grpc(cluster.channel("gateway-1"), token.to_owned());
     let mut wrong = Vec::new();
     for line in table() {
         let method = &methods[line.method];

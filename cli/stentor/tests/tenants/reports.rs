@@ -25,10 +25,6 @@ impl Deref for Caller {
 }
 
 impl Caller {
-    pub(super) async fn ok(&self, method: &str, request: Value) -> Value {
-        self.call(method, &request).await.unwrap_or_else(|reason| panic!("{method} {request}: {reason}"))
-    }
-
     /// A call about the group `tea`.
     pub(super) async fn in_tea(&self, method: &str, mut request: Value) -> Value {
         request["conversation"] = "tea".into();

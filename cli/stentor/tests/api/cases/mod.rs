@@ -282,7 +282,7 @@ async fn every_way_gives_the_same_answers() {
     let cluster = Processes::up(1, 4);
     let gateway = cluster.quic("gateway-1");
     let channel = grpc::channel(gateway, &cluster.tls).unwrap();
-    let broker = grpc::channel(cluster.api("broker-2"), &cluster.tls).unwrap();
+    let broker = cluster.channel("broker-2");
     every_service_is_healthy(&channel).await;
     every_service_is_healthy(&broker).await;
     let [ann, bob] = ["ann", "bob"].map(|user| Way::Http(channel.clone(), cluster.token(user, "phone")));

@@ -4,17 +4,19 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use stentor_proto::v1::{SubscribeRequest, SubscribeResponse, event::Content, messages_client::MessagesClient};
-use tonic::{Request, Streaming};
+use tonic::Streaming;
 
 use super::{Nodes, User};
-use crate::{api::ways::read, support::DEADLINE};
+use crate::{
+    api::ways::read,
+    support::{DEADLINE, with_token},
+};
 
 pub(super) struct Stream(Streaming<SubscribeResponse>);
 
 impl User {
     pub(super) async fn subscribe(&self, request: Value) -> Stream {
-        let mut request = Request::new(read::<SubscribeRequest>(&request));
-        request.metadata_mut().insert("authorization", format!("Bearer {}", self.1).parse().unwrap());
+        let request = with_token(read::<SubscribeRequest>(&request), &self.1);
         Stream(MessagesClient::new(self.0.clone()).subscribe(request).await.unwrap().into_inner())
     }
 }

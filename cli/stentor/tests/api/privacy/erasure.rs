@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use stentor_client::{About, ConversationId, From, Incoming, Seq};
 use stentor_proto::v1::{HiddenReason, PresenceState};
 
-use super::{Bearer, Live, Nodes, create, nodes, ok, until};
+use super::{Bearer, Live, Nodes, create, ok, until};
 use crate::{
     api::presence::nodes_know,
     support::{DEADLINE, processes::Processes},
@@ -12,7 +12,7 @@ use crate::{
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_erased_user_leaves_nothing_to_the_next_one() {
-    let nodes = nodes(Processes::up(1, 4));
+    let nodes = Nodes::new(Processes::up(1, 4));
     nodes.admin().until("Conversations/ListPublic", json!({}), None).await;
     nodes_know(&nodes.cluster, &["gateway-1"]).await;
     Box::pin(followers_learn_what_to_drop(&nodes)).await;

@@ -3,14 +3,13 @@
 use serde_json::{Value, json};
 use stentor_client::{About, ConversationId, From, Incoming};
 use stentor_proto::v1::{Event, GetPresenceRequest, Relation, SubscribeRequest, presence_client::PresenceClient};
-use tonic::Request;
 
-use super::{Live, Nodes, create, nodes, ok, until};
-use crate::support::{DEADLINE, processes::Processes};
+use super::{Live, Nodes, create, ok, until};
+use crate::support::{DEADLINE, processes::Processes, with_token};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nothing_reveals_what_the_caller_may_not_read() {
-    let nodes = nodes(Processes::up(1, 4));
+    let nodes = Nodes::new(Processes::up(1, 4));
     nodes.admin().until("Conversations/ListPublic", json!({}), None).await;
     let checks = async {
         Box::pin(changes_to_hidden_messages_are_hidden(&nodes)).await;
@@ -265,8 +264,7 @@ async fn subscribers_are_concealed(nodes: &Nodes) {
 async fn a_presence_watch_learns_of_a_newcomer(nodes: &Nodes) {
     let host = nodes.user("host");
     create(&host, "GROUP", "party", &[]).await;
-    let mut request = Request::new(GetPresenceRequest { conversations: vec!["party".into()], ..Default::default() });
-    request.metadata_mut().insert("authorization", format!("Bearer {}", host.1).parse().unwrap());
+    let request = with_token(GetPresenceRequest { conversations: vec!["party".into()], ..Default::default() }, &host.1);
     let mut watch = PresenceClient::new(host.0.clone()).watch(request).await.unwrap().into_inner();
     assert_eq!(watch.message().await.unwrap().unwrap().users.len(), 1);
     ok(&host, "Conversations/AddParticipant", "party", json!({ "user": "newcomer" })).await;
