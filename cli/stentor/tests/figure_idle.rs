@@ -77,8 +77,7 @@ async fn create(cluster: &Processes) -> Vec<Vec<String>> {
 async fn idle(cluster: &Processes, n: usize, own: &[String]) -> Device {
     let user = user(n);
     let mut device = Device::connect(cluster.quic("gateway-1"), &cluster.tls, &user).await;
-    device.send(hello(cluster.token(&user, "phone"), [n as u8; 16])).await;
-    device.welcome().await.unwrap();
+    device.greet(cluster.token(&user, "phone"), n as u8).await.unwrap();
     // Everything was seen: seq 1 creates, ten participants follow.
     let cursors: Vec<_> = own.iter().map(|talk| (talk.as_str(), 11)).collect();
     device.send(resume(&cursors, true)).await;

@@ -16,7 +16,7 @@ use crate::{
     },
     support::{
         DEADLINE,
-        device::{Device, hello},
+        device::Device,
         processes::{APP, Processes},
         with_token,
     },
@@ -87,8 +87,7 @@ impl App {
 
     async fn device(&self, user: &str, device: &str, nonce: u8) -> (Device, Result<u64, String>) {
         let mut connected = Device::connect(self.cluster.quic("gateway-1"), &self.cluster.tls, user).await;
-        connected.send(hello(self.cluster.token(user, device), [nonce; 16])).await;
-        let welcome = connected.welcome().await;
+        let welcome = connected.greet(self.cluster.token(user, device), nonce).await;
         (connected, welcome)
     }
 

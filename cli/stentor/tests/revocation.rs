@@ -25,7 +25,7 @@ use tonic::{Status, Streaming};
 use crate::{
     api::ways::Way,
     support::{
-        device::{Device, hello, resume},
+        device::{Device, resume},
         processes::Processes,
         with_token,
     },
@@ -62,8 +62,7 @@ pub(crate) async fn open(cluster: &Processes, gateway: &str, user: &str) -> Vec<
         ("QUIC", Device::connect(at, tls, user).await),
         ("WebSocket", Device::connect_by_websocket(at, tls, user).await),
     ] {
-        device.send(hello(cluster.token(user, &format!("{gateway}-{way}")), [7; 16])).await;
-        device.welcome().await.unwrap();
+        device.greet(cluster.token(user, &format!("{gateway}-{way}")), 7).await.unwrap();
         device.send(resume(&[], false)).await;
         device.resumed().await;
         all.push((format!("{gateway}, {way}"), Box::pin(async move { device.fatal().await })));
@@ -85,8 +84,7 @@ pub(crate) async fn open(cluster: &Processes, gateway: &str, user: &str) -> Vec<
 /// A device that has said hello, and what it was answered.
 pub(crate) async fn greeted(cluster: &Processes, gateway: &str, token: String) -> (Device, Result<u64, String>) {
     let mut device = Device::connect(cluster.quic(gateway), &cluster.tls, "nobody").await;
-    device.send(hello(token, [8; 16])).await;
-    let answer = device.welcome().await;
+    let answer = device.greet(token, 8).await;
     (device, answer)
 }
 

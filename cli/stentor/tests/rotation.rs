@@ -18,7 +18,7 @@ use stentor_transport::{grpc, pki::Pki, quic, role::Role, tls::TlsFiles};
 
 use crate::support::{
     DEADLINE,
-    device::{Device, hello, resume},
+    device::{Device, resume},
     processes::Processes,
 };
 
@@ -70,8 +70,7 @@ async fn connect(cluster: &Processes, n: usize) -> Device {
         9 => Device::connect_by_websocket(gateway, &cluster.tls, &user).await,
         _ => Device::connect(gateway, &cluster.tls, &user).await,
     };
-    device.send(hello(cluster.token(&user, "phone"), [n as u8; 16])).await;
-    device.welcome().await.unwrap();
+    device.greet(cluster.token(&user, "phone"), n as u8).await.unwrap();
     device.send(resume(&[], false)).await;
     device.resumed().await;
     device

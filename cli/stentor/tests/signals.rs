@@ -13,7 +13,7 @@ use tonic::Streaming;
 
 use crate::{
     api::ways::Way,
-    support::{DEADLINE, processes::Processes, with_token},
+    support::{DEADLINE, next, processes::Processes, with_token},
 };
 
 async fn call(cluster: &Processes, token: String, method: &str, request: Value) -> Result<Value, String> {
@@ -24,15 +24,6 @@ async fn group(cluster: &Processes, id: &str, others: &[&str]) -> ConversationId
     let request = json!({ "conversation": id, "kind": "CONVERSATION_KIND_GROUP", "participants": others });
     call(cluster, cluster.token("ann", "desk"), "Conversations/Create", request).await.unwrap();
     ConversationId::new(id).unwrap()
-}
-
-/// The first item from which `pick` makes something.
-async fn next<T>(client: &Client, pick: impl Fn(Incoming) -> Option<T>) -> T {
-    loop {
-        if let Some(picked) = pick(timeout(DEADLINE, client.next()).await.unwrap().unwrap()) {
-            return picked;
-        }
-    }
 }
 
 /// A device that follows all its conversations, once the stream of `id` has started.

@@ -19,7 +19,7 @@ use stentor_transport::grpc::Channel;
 use crate::{
     api::ways::{Answer, Way},
     support::{
-        device::{Device, hello, resume},
+        device::{Device, resume},
         eventually, number,
         processes::Processes,
         with_token,
@@ -193,8 +193,7 @@ async fn clients_and_listings_continue_across_splits() {
     let keyed = |room: &String| json!({ "conversation": room, "text": "once", "clientId": "key" });
     let first = join_all(rooms.iter().map(|room| ann.ok("Messages/Send", keyed(room)))).await;
     let mut bob = Device::connect(cluster.quic("gateway-1"), &cluster.tls, "bob").await;
-    bob.send(hello(cluster.token("bob", "desk"), [1; 16])).await;
-    bob.welcome().await.unwrap();
+    bob.greet(cluster.token("bob", "desk"), 1).await.unwrap();
     bob.send(resume(&[], false)).await;
     assert_eq!(bob.resumed().await.states.len(), ROOMS);
     let (admin, of_rooms) = (|| world.at_broker(cluster.admin_token()), ("conversations", "conversation"));
@@ -242,8 +241,7 @@ async fn a_device_keeps_its_cursors_and_its_list(world: &World, mut bob: Device,
         assert!(!matches!(bob.next().await, ServerFrame::SendRefused(_)));
     }
     let mut again = Device::connect(world.cluster.quic("gateway-1"), &world.cluster.tls, "bob").await;
-    again.send(hello(world.cluster.token("bob", "desk"), [2; 16])).await;
-    again.welcome().await.unwrap();
+    again.greet(world.cluster.token("bob", "desk"), 2).await.unwrap();
     again.send(resume(&[], false)).await;
     let came = again.resumed().await.came;
     assert!(heads.iter().all(|(room, seq)| came[room] == (seq + 1, seq + 1)), "{came:?}");

@@ -9,7 +9,7 @@ use stentor_client::{
 };
 
 use super::{SECRET, Setup};
-use crate::support::{Cluster, DEADLINE};
+use crate::support::{Cluster, DEADLINE, next};
 
 fn builder(setup: &Setup, user: &str, device: &str) -> Builder {
     let file: Value = serde_json::from_slice(&fs::read(setup.dir().join("cluster.json")).unwrap()).unwrap();
@@ -21,14 +21,6 @@ fn builder(setup: &Setup, user: &str, device: &str) -> Builder {
 async fn connect(setup: &Setup, user: &str) -> Client {
     let store = setup.dir().join(format!("devices/{user}.db"));
     Box::pin(builder(setup, user, "desk").store(store).encryption().connect()).await.unwrap()
-}
-
-async fn next<T>(client: &Client, pick: impl Fn(Incoming) -> Option<T>) -> T {
-    loop {
-        if let Some(picked) = pick(tokio::time::timeout(DEADLINE, client.next()).await.unwrap().unwrap()) {
-            return picked;
-        }
-    }
 }
 
 async fn follow(client: &Client, id: &ConversationId) {

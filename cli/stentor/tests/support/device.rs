@@ -85,6 +85,12 @@ impl Device {
         }
     }
 
+    /// Says hello with a nonce of this byte, and returns the answer.
+    pub(crate) async fn greet(&mut self, token: String, nonce: u8) -> Result<u64, String> {
+        self.send(hello(token, [nonce; 16])).await;
+        self.welcome().await
+    }
+
     /// What comes until everything has come.
     pub(crate) async fn resumed(&mut self) -> Resumed {
         let (mut states, mut came) = (BTreeMap::new(), BTreeMap::new());

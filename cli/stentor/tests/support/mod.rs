@@ -12,6 +12,7 @@ use std::{
 };
 
 use serde_json::Value;
+use stentor_client::{Client, Incoming};
 pub(crate) use stentor_testkit::*;
 
 /// Awaits what must happen before the deadline.
@@ -66,4 +67,13 @@ pub(crate) fn with_token<T>(message: T, token: &str) -> tonic::Request<T> {
     let mut request = tonic::Request::new(message);
     request.metadata_mut().insert("authorization", format!("Bearer {token}").parse().unwrap());
     request
+}
+
+/// The first item of a client from which `pick` makes something.
+pub(crate) async fn next<T>(client: &Client, pick: impl Fn(Incoming) -> Option<T>) -> T {
+    loop {
+        if let Some(picked) = pick(tokio::time::timeout(DEADLINE, client.next()).await.unwrap().unwrap()) {
+            return picked;
+        }
+    }
 }

@@ -10,12 +10,7 @@ use super::{refused, reports::Caller, run, until, way};
 use crate::{
     api::ways::{Answer, Way, pool, post},
     file_http::wire::Http,
-    support::{
-        DEADLINE,
-        device::{Device, hello},
-        eventually,
-        processes::Processes,
-    },
+    support::{DEADLINE, device::Device, eventually, processes::Processes},
 };
 
 /// The group `tea` of ann, and the app's admin.
@@ -67,8 +62,7 @@ async fn a_creation_can_be_repeated_and_takes_no_persons_id(scene: &Scene) {
     assert_eq!(at_broker.call("Bots/GetMe", &json!({})).await.unwrap()["name"], "Echo Zq");
 
     let mut device = Device::connect(cluster.quic("gateway-1"), &cluster.tls, "").await;
-    device.send(hello(cluster.token("ann", "phone"), [1; 16])).await;
-    device.welcome().await.unwrap();
+    device.greet(cluster.token("ann", "phone"), 1).await.unwrap();
     for (request, reason) in [
         (json!({ "user": "echo", "name": "Other" }), "ALREADY_EXISTS"),
         (json!({ "user": "ann" }), "ALREADY_EXISTS"),
@@ -85,8 +79,7 @@ async fn a_creation_can_be_repeated_and_takes_no_persons_id(scene: &Scene) {
     let acting = way(cluster, format!("{token}/demo/ann"));
     assert_eq!(acting.call("Conversations/List", &json!({})).await, refused("ADMIN_ONLY"));
     let mut device = Device::connect(cluster.quic("gateway-1"), &cluster.tls, "").await;
-    device.send(hello(token.to_owned(), [2; 16])).await;
-    assert_eq!(device.welcome().await, Err("MISSING_SCOPE".to_owned()));
+    assert_eq!(device.greet(token.to_owned(), 2).await, Err("MISSING_SCOPE".to_owned()));
 
     ann.ok("Users/UpdateProfile", json!({ "profile": { "name": "Ann", "fields": { "stentor.bot": "true" } } })).await;
     let profiles = ann.ok("Users/GetProfiles", json!({ "users": ["ann", "echo"] })).await["profiles"].clone();

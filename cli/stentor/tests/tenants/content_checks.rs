@@ -14,10 +14,7 @@ use stentor_transport::webhook;
 use super::{refused, run, until, way};
 use crate::{
     api::ways::Way,
-    support::{
-        device::{Device, hello},
-        processes::Processes,
-    },
+    support::{device::Device, processes::Processes},
 };
 
 #[derive(Default)]
@@ -179,8 +176,7 @@ async fn decisions(ann: &Way, hook: &Shared) {
 /// A device's sends keep their order and their numbers, whatever the hook does and however long it takes.
 async fn session(cluster: &Processes, ann: &Way, hook: &Shared) {
     let mut device = Device::connect(cluster.quic("gateway-1"), &cluster.tls, "bob").await;
-    device.send(hello(cluster.token("bob", "phone"), [1; 16])).await;
-    device.welcome().await.unwrap();
+    device.greet(cluster.token("bob", "phone"), 1).await.unwrap();
     let mut rounds = Vec::new();
     for refuses_all in [false, true] {
         hook.lock().unwrap().refuses_all = refuses_all;

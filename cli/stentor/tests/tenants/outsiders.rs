@@ -18,7 +18,7 @@ use crate::{
     },
     support::{
         DEADLINE,
-        device::{Device, hello, resume},
+        device::{Device, resume},
         processes::{APP, Processes},
     },
 };
@@ -303,8 +303,7 @@ async fn outsiders_learn_and_change_nothing_by_any_method() {
 
 async fn connect(cluster: &Processes, app: &str, token: &str) -> Way {
     let mut device = Device::connect(cluster.quic("gateway-1"), &cluster.tls, "").await;
-    device.send(hello(token.to_owned(), [1; 16])).await;
-    device.welcome().await.unwrap();
+    device.greet(token.to_owned(), 1).await.unwrap();
     device.send(resume(&[], true)).await;
     device.resumed().await;
     Way::Frames(Frames::new(app, device))

@@ -9,11 +9,7 @@ use crate::{
         frames::Frames,
         ways::{Way, pool, refused},
     },
-    support::{
-        DEADLINE,
-        device::{Device, hello},
-        processes::APP,
-    },
+    support::{DEADLINE, device::Device, processes::APP},
 };
 
 const ALLOWED: [&str; 8] = [
@@ -54,8 +50,7 @@ pub(super) async fn guests_only_read(nodes: &Nodes) {
         all_other_methods_are_refused(&Way::Http(guest.0, guest.1)).await;
     }
     let mut device = Device::connect(nodes.cluster.quic("gateway-1"), &nodes.cluster.tls, "ann").await;
-    device.send(hello(guest.1.clone(), [1; 16])).await;
-    assert_eq!(device.welcome().await, Ok(0));
+    assert_eq!(device.greet(guest.1.clone(), 1).await, Ok(0));
     all_other_methods_are_refused(&Way::Frames(Frames::new(APP, device))).await;
     assert_eq!(guest.subscribe("").await.read(None).await, (vec![], false), "the participant's list is not followed");
 

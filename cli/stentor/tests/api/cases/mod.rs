@@ -59,7 +59,7 @@ use super::{
 };
 use crate::support::{
     DEADLINE,
-    device::{Device, hello, resume},
+    device::{Device, resume},
     processes::{APP, Processes},
 };
 
@@ -243,8 +243,7 @@ async fn list(way: &Way, names: &[&str]) -> Vec<Value> {
 }
 
 async fn frames(cluster: &Processes, name: &str, mut device: Device) -> Way {
-    device.send(hello(cluster.token("ann", name), [name.len() as u8; 16])).await;
-    device.welcome().await.unwrap();
+    device.greet(cluster.token("ann", name), name.len() as u8).await.unwrap();
     device.send(resume(&[], true)).await;
     device.resumed().await;
     Way::Frames(Frames::new(APP, device))
