@@ -7,11 +7,11 @@ use std::{
     collections::BTreeMap,
     io::{BufRead, BufReader},
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::{Child, Stdio},
 };
 
 use serde_json::Value;
-use support::{Ended, eventually, processes::Processes, run};
+use support::{Ended, eventually, kill, processes::Processes, run};
 
 /// Runs a scenario for two repeats and reads its report.
 fn bench(cluster: &Processes, scenario: &str) -> Value {
@@ -65,7 +65,7 @@ fn holds_devices(cluster: &Processes) {
     let lines = BufReader::new(child.stdout.take().unwrap()).lines();
     let mut counts = lines.map(|line| serde_json::from_str::<Value>(&line.unwrap()).unwrap());
     assert!(counts.any(|counts| counts["connected"]["gateway-1"] == 7 && counts["delivered"] == 0));
-    assert!(Command::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap().success());
+    kill("-INT", child.id());
     assert_eq!(counts.last().unwrap()["delivered"], 7);
     assert!(child.wait().unwrap().success());
 }
@@ -276,8 +276,7 @@ fn a_run_that_is_stopped_takes_its_cluster_down() {
     // Whenever it comes, in the start as well as under load.
     let pids =
         eventually("all nodes have a process", || pids(&folder.join("cluster.json")).filter(|all| all.len() == 4));
-    let interrupted = Command::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap();
-    assert!(interrupted.success());
+    kill("-INT", child.id());
     let ended = Ended::new(child.wait_with_output().unwrap());
     assert_eq!((ended.code, ended.stdout.as_str()), (1, ""), "{}", ended.stderr);
     assert!(folders(&prefix).is_empty());

@@ -13,7 +13,7 @@ use stentor_proto::v1::{
 use stentor_raft_store::snapshot::rows_of;
 use stentor_transport::{Address, grpc, status, tls::ClientTls, token};
 
-use crate::support::{self, Ended, eventually, processes::Processes, with_token};
+use crate::support::{self, Ended, eventually, kill, processes::Processes, with_token};
 
 const SHARDS: u32 = 2;
 /// The events and rows of a new cluster: the sign-in codes of the three links that `cluster up` prints.
@@ -33,8 +33,7 @@ impl Running {
     }
 
     fn signal(&self, signal: &str) {
-        let pid = self.0.as_ref().unwrap().id().to_string();
-        assert!(Command::new("kill").args([signal, &pid]).status().unwrap().success());
+        kill(signal, self.0.as_ref().unwrap().id());
     }
 
     fn end(mut self) -> Ended {

@@ -7,7 +7,7 @@ use std::{
     io::{BufRead, BufReader},
     net::SocketAddr,
     path::Path,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     time::{Duration, Instant},
 };
 
@@ -15,7 +15,7 @@ use futures_util::{StreamExt, stream};
 use stentor_client::{ClientTls, ConversationId, Create, UserId};
 use stentor_proto::{frame::ServerFrame, v1};
 use support::{
-    DEADLINE,
+    DEADLINE, Process,
     device::{Device, hello, resume},
     processes::{Memory, Processes, cpu},
 };
@@ -162,7 +162,7 @@ async fn idle_gateway(cluster: &Processes, of: &[Vec<String>], each: usize, then
 
 /// The bare server of `crates/transport/examples`, beside the binary.
 struct Bare {
-    child: Child,
+    process: Process,
     address: SocketAddr,
     tls: ClientTls,
     _dir: tempfile::TempDir,
@@ -178,7 +178,7 @@ impl Bare {
         let mut line = String::new();
         BufReader::new(child.stdout.take().unwrap()).read_line(&mut line).unwrap();
         let tls = ClientTls::public(&dir.path().join("ca.pem")).unwrap();
-        Self { child, address: line.trim().parse().unwrap(), tls, _dir: dir }
+        Self { process: Process(child), address: line.trim().parse().unwrap(), tls, _dir: dir }
     }
 
     async fn device(&self, n: usize, token: String) -> Device {
@@ -191,22 +191,15 @@ impl Bare {
     }
 }
 
-impl Drop for Bare {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
 async fn bare(cluster: &Processes) -> f64 {
     let server = Bare::start();
-    let before = settled(server.child.id());
+    let before = settled(server.process.0.id());
     let devices: Vec<Device> = stream::iter(0..DEVICES)
         .map(|n| server.device(n, cluster.token(&user(n), "phone")))
         .buffer_unordered(connecting())
         .collect()
         .await;
-    let after = settled(server.child.id());
+    let after = settled(server.process.0.id());
     per("bare QUIC server, connection", before, after, devices.len())
 }
 

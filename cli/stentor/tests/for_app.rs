@@ -44,21 +44,17 @@ fn signed(cluster: &Processes, app: &str, command: &str) -> Ended {
     cluster.run(&command.split(' ').chain(context).collect::<Vec<_>>(), b"")
 }
 
-fn run(cluster: &Processes, command: &str) -> Ended {
-    cluster.run(&command.split(' ').collect::<Vec<_>>(), b"")
-}
-
 #[test]
 fn the_operator_chooses_the_app_and_nobody_else_can() {
     let cluster = cluster_with_apps();
-    run(&cluster, "conversation create --id tea --participant bob").well();
-    run(&cluster, "send tea forget-me --user bob --device phone").well();
+    cluster.run_line("conversation create --id tea --participant bob").well();
+    cluster.run_line("send tea forget-me --user bob --device phone").well();
     eventually("bob's list has it", || {
-        run(&cluster, "conversation list --user bob").stdout.contains("tea").then_some(())
+        cluster.run_line("conversation list --user bob").stdout.contains("tea").then_some(())
     });
-    let token = run(&cluster, "token --user bob --device phone").well().stdout;
-    let is_accepted = || run(&cluster, &format!("conversation list --token {}", token.trim())).code == 0;
-    let has_message = || run(&cluster, "history tea").well().stdout.contains("forget-me");
+    let token = cluster.run_line("token --user bob --device phone").well().stdout;
+    let is_accepted = || cluster.run_line(&format!("conversation list --token {}", token.trim())).code == 0;
+    let has_message = || cluster.run_line("history tea").well().stdout.contains("forget-me");
 
     for command in ["admin revoke --user bob", "admin erase-user bob"] {
         let own = signed(&cluster, "operator", command).well();
@@ -69,10 +65,10 @@ fn the_operator_chooses_the_app_and_nobody_else_can() {
         assert!(misspelled.code == 3 && misspelled.stderr.contains("no app"), "{}", misspelled.stderr);
     }
     let of_user = signed_token(&cluster, "--user ann --device phone");
-    let refused = run(&cluster, &format!("admin retention --for-app demo --json --token {of_user}"));
+    let refused = cluster.run_line(&format!("admin retention --for-app demo --json --token {of_user}"));
     assert_eq!(refused.error()["reason"], "ADMIN_ONLY");
     let of_admin = signed_token(&cluster, "--admin");
-    let ignored = run(&cluster, &format!("admin erase-user bob --app demo --token {of_admin}")).well();
+    let ignored = cluster.run_line(&format!("admin erase-user bob --app demo --token {of_admin}")).well();
     assert!(ignored.stderr.contains("is ignored") && ignored.stderr.contains("app: operator\n"), "{}", ignored.stderr);
 
     let operator = |command: &str| {
@@ -88,7 +84,7 @@ fn the_operator_chooses_the_app_and_nobody_else_can() {
     assert_eq!(operator("hold tea --release")["held"], false);
     assert_eq!(operator("explain tea")["head"], 3);
     assert_eq!(operator("retention 90d")["retention"], "90 days");
-    assert_eq!(run(&cluster, "admin retention").well().stdout, "events are kept for 90 d\n");
+    assert_eq!(cluster.run_line("admin retention").well().stdout, "events are kept for 90 d\n");
     transfers(&cluster, operator);
     assert_eq!(operator("revoke --user bob")["known"], true);
     eventually("the token is refused", || (!is_accepted()).then_some(()));
@@ -116,11 +112,11 @@ fn dry_runs(cluster: &Processes, operator: impl Fn(&str) -> Value) {
     assert_eq!(operator("revoke --user bob --dry-run")["known"], true);
     assert_eq!(operator("revoke --user bob --device tablet --dry-run")["known"], false);
     assert_eq!(operator("hold tea --release --dry-run")["dry_run"], true);
-    let retention = run(cluster, "admin retention 6m --dry-run").well().stdout;
+    let retention = cluster.run_line("admin retention 6m --dry-run").well().stdout;
     assert!(retention.contains("every event of the app `demo` that is older than 6 minutes"), "{retention}");
-    assert_eq!(run(cluster, "admin retention 1s --dry-run --json").error()["reason"], "BAD_TIME");
+    assert_eq!(cluster.run_line("admin retention 1s --dry-run --json").error()["reason"], "BAD_TIME");
     assert_eq!(operator("retention")["retention_ms"], 0);
-    let removal = run(cluster, "admin remove-broker broker-1 --dry-run --json").well().rows().remove(0);
+    let removal = cluster.run_line("admin remove-broker broker-1 --dry-run --json").well().rows().remove(0);
     assert_eq!((&removal["state"], removal["replicas"].as_u64() > Some(0)), (&json!("serving"), true));
 }
 

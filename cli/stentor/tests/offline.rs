@@ -4,7 +4,7 @@ use std::{
     io::{BufRead, BufReader},
     net::{SocketAddr, UdpSocket},
     path::Path,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     sync::atomic::{AtomicUsize, Ordering},
     time::{Duration, Instant},
 };
@@ -20,7 +20,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::support::{DEADLINE, processes::Processes};
+use crate::support::{DEADLINE, Process, processes::Processes};
 
 fn cluster() -> Processes {
     Processes::with(&["--brokers", "1", "--gateways", "1", "--shards", "1"])
@@ -93,24 +93,15 @@ fn queued(n: usize) -> String {
     format!("{n:03} {}", "x".repeat(400))
 }
 
-/// A process that is killed when dropped.
-struct Device(Child);
-
-impl Drop for Device {
-    fn drop(&mut self) {
-        let _ = (self.0.kill(), self.0.wait());
-    }
-}
-
 /// Starts this test again as the device, and waits until it has done its step.
-fn start_device(cluster: &Processes, step: &str, gateway: SocketAddr, store: &Path) -> Device {
+fn start_device(cluster: &Processes, step: &str, gateway: SocketAddr, store: &Path) -> Process {
     let file: serde_json::Value =
         serde_json::from_slice(&std::fs::read(cluster.dir.join("cluster.json")).unwrap()).unwrap();
     let (authority, token) = (file["ca"].as_str().unwrap(), cluster.token("ann", "phone"));
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(["--exact", "offline::sends_queued_offline_arrive_once_and_in_order_after_kills", "--nocapture"]);
     command.env(DEVICE, format!("{step}\n{gateway}\n{authority}\n{token}\n{}", store.display()));
-    let mut device = Device(command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap());
+    let mut device = Process(command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap());
     let mut lines = BufReader::new(device.0.stdout.as_mut().unwrap()).lines();
     assert!(lines.any(|line| line.unwrap().ends_with("step done")), "the device has failed in step {step}");
     device

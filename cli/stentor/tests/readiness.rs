@@ -1,13 +1,10 @@
 //! Tests `/readyz` of brokers that return: with an empty directory, and with a replica that has moved away meanwhile.
 
-use std::{
-    fs,
-    process::{Command, Stdio},
-};
+use std::{fs, process::Stdio};
 
 use serde_json::{Value, json};
 
-use crate::support::{eventually, processes::Processes, stentor};
+use crate::support::{eventually, kill, processes::Processes, stentor};
 
 fn shard(cluster: &Processes) -> Value {
     cluster.run(&["admin", "shards", "--json"], b"").well().rows().remove(1)
@@ -48,9 +45,7 @@ async fn a_broker_gives_up_a_replica_that_moved_while_it_was_away() {
     let from = before["leader"].as_str().unwrap();
     let is_free = |name: &String| !before["voters"].as_array().unwrap().contains(&json!(name));
     let to = (1..=5).rev().map(|n| format!("broker-{n}")).find(is_free).unwrap();
-    let signal = |name: &str| {
-        assert!(Command::new("kill").args([name, &cluster.pid(&to).to_string()]).status().unwrap().success())
-    };
+    let signal = |name: &str| kill(name, cluster.pid(&to));
     // The placement changes while `from` runs, and the members change after it has stopped.
     cluster.run(&["admin", "transfer-leader", "0", from], b"").well();
     signal("-STOP");

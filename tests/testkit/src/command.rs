@@ -82,3 +82,8 @@ pub fn run(args: &[&str], stdin: &[u8]) -> Ended {
     writer.join().unwrap();
     Ended::new(output)
 }
+
+/// The same against the cluster in a folder.
+pub(crate) fn run_in(dir: &Path, args: &[&str], stdin: &[u8]) -> Ended {
+    run(&[args, &["--dir", dir.to_str().unwrap()]].concat(), stdin)
+}

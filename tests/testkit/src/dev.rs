@@ -9,7 +9,7 @@ use std::{
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::{DEADLINE, Ended, run, stentor};
+use crate::{DEADLINE, Ended, command::run_in, run, stentor};
 
 /// A running `stentor dev`, killed when dropped. Its log is part of the test's output.
 pub struct Cluster {
@@ -44,9 +44,7 @@ impl Cluster {
 
     /// Runs a command against it.
     pub fn run(&self, args: &[&str], stdin: &[u8]) -> Ended {
-        let mut all = args.to_vec();
-        all.extend(["--dir", self.dir.path().to_str().unwrap()]);
-        run(&all, stdin)
+        run_in(self.dir.path(), args, stdin)
     }
 
     /// Creates a group of ann and others; returns its id.

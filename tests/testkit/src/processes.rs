@@ -18,7 +18,11 @@ use stentor_transport::{
 };
 use tempfile::TempDir;
 
-use crate::{DEADLINE, Ended, Folder, command::binary, eventually, run};
+use crate::{
+    DEADLINE, Ended, Folder,
+    command::{binary, run_in},
+    eventually, run,
+};
 
 /// The app of a development cluster.
 pub const APP: &str = "demo";
@@ -85,9 +89,12 @@ impl Processes {
 
     /// Runs a command against it.
     pub fn run(&self, args: &[&str], stdin: &[u8]) -> Ended {
-        let mut all = args.to_vec();
-        all.extend(["--dir", self.dir.to_str().unwrap()]);
-        run(&all, stdin)
+        run_in(&self.dir, args, stdin)
+    }
+
+    /// Runs a command whose words have no blanks.
+    pub fn run_line(&self, command: &str) -> Ended {
+        self.run(&command.split(' ').collect::<Vec<_>>(), b"")
     }
 
     /// Its folder.
@@ -210,12 +217,8 @@ impl Processes {
 
     /// [`Self::run`] for another thread.
     pub fn runner(&self) -> impl Fn(&[&str], &[u8]) -> Ended + Send + 'static {
-        let dir = self.dir.to_str().unwrap().to_owned();
-        move |args, stdin| {
-            let mut all = args.to_vec();
-            all.extend(["--dir", &dir]);
-            run(&all, stdin)
-        }
+        let dir = self.dir.clone();
+        move |args, stdin| run_in(&dir, args, stdin)
     }
 
     /// One verb of `stentor cluster` for a node, that must succeed.

@@ -105,7 +105,7 @@ struct Scene(Processes);
 impl Scene {
     /// Its words have no blanks.
     fn run(&self, command: &str) -> Ended {
-        self.0.run(&command.split(' ').collect::<Vec<_>>(), b"")
+        self.0.run_line(command)
     }
 
     fn way(&self, token: String) -> Way {

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fs};
 use serde_json::{Value, json};
 use stentor_client::Client;
 
-use super::{at_gateway, run, send, until};
+use super::{at_gateway, send, until};
 use crate::{
     api::ways::{Answer, Way},
     support::{processes::Processes, refused},
@@ -63,7 +63,7 @@ pub(super) async fn create(admin: &Way, group: &str) -> String {
 }
 
 pub(super) fn lag(cluster: &Processes, group: &str) -> Value {
-    run(cluster, "admin feed list --json").well().rows().into_iter().find(|row| row["name"] == group).unwrap()
+    cluster.run_line("admin feed list --json").well().rows().into_iter().find(|row| row["name"] == group).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -116,13 +116,13 @@ async fn parts_and_takeovers(cluster: &Processes, admin: &Way, token: &str) {
     send(admin, &["a"], &["more news"]).await;
     assert_eq!(whole.pull().await.unwrap()["entries"][0]["event"]["text"], "more news");
 
-    run(cluster, "admin feed reset audit --to oldest").well();
+    cluster.run_line("admin feed reset audit --to oldest").well();
     whole.request["waitMs"] = 0.into();
     assert_eq!(whole.pull().await, refused("FEED_TAKEN"));
     let mut again = Reader::new(cluster, token, json!({ "group": "audit", "withoutContent": true }));
     let entries = again.drain().await;
     assert_eq!((entries.len(), texts(&entries, "a").len()), (38, 0));
-    run(cluster, "admin feed reset audit --to newest").well();
+    cluster.run_line("admin feed reset audit --to newest").well();
     assert_eq!(lag(cluster, "audit")["lag_entries"], 0);
 }
 
@@ -150,7 +150,7 @@ async fn fairness_and_size(cluster: &Processes, admin: &Way) {
 }
 
 async fn sdk_and_command(cluster: &Processes, admin: &Way) {
-    let token = run(cluster, "admin feed create loop").well().stdout.trim().to_owned();
+    let token = cluster.run_line("admin feed create loop").well().stdout.trim().to_owned();
     send(admin, &["a"], &["1", "2", "3", "4"]).await;
     let builder =
         |token: &str| Client::builder().gateway(cluster.quic("gateway-1")).tls(cluster.tls.clone()).token(token);
@@ -159,8 +159,9 @@ async fn sdk_and_command(cluster: &Processes, admin: &Way) {
     feed.ack().await.unwrap();
     assert_eq!(feed.next().await.unwrap()[0].from_seq, first + 1);
 
-    let tail =
-        |options: &str| run(cluster, &format!("admin feed tail loop --json --token {token} {options}")).well().rows();
+    let tail = |options: &str| {
+        cluster.run_line(&format!("admin feed tail loop --json --token {token} {options}")).well().rows()
+    };
     assert_eq!(texts(&tail("--drain --no-ack"), "a"), ["2", "3", "4"]);
     assert_eq!(texts(&tail("--count 2"), "a"), ["2", "3"]);
     // The SDK takes its part back, and continues where the command has acknowledged.
@@ -200,8 +201,8 @@ async fn bad_input_and_tokens(cluster: &Processes, admin: &Way, token: &str) {
     assert_eq!((with_old, with_new.is_ok()), (refused("UNAUTHENTICATED"), true));
 
     // A group of the same name is another one.
-    assert_eq!(run(cluster, "admin feed delete audit --json").well().rows()[0]["existed"], true);
-    assert_eq!(run(cluster, "admin feed delete audit --json").well().rows()[0]["existed"], false);
+    assert_eq!(cluster.run_line("admin feed delete audit --json").well().rows()[0]["existed"], true);
+    assert_eq!(cluster.run_line("admin feed delete audit --json").well().rows()[0]["existed"], false);
     assert_ne!(create(admin, "audit").await, token);
     assert_eq!(admin.call("Feed/Pull", &request).await, refused("FEED_TAKEN"));
     assert_eq!(lag(cluster, "audit")["lag_entries"], 0);
@@ -213,8 +214,8 @@ async fn expiry(cluster: &Processes, admin: &Way) {
     let store = config["store"].as_table_mut().unwrap();
     store.extend([("feed_retention_ms".to_owned(), 1_000.into()), ("expire_every_ms".to_owned(), 100.into())]);
     fs::write(&path, config.to_string()).unwrap();
-    run(cluster, "cluster stop broker-1").well();
-    run(cluster, "cluster start broker-1").well();
+    cluster.run_line("cluster stop broker-1").well();
+    cluster.run_line("cluster start broker-1").well();
     let pull = json!({ "group": "fair", "maxEntries": 4 });
     until("the entries expire", async || lag(cluster, "fair")["lag_entries"] == 0).await;
     assert_eq!(lag(cluster, "fair")["expired_shards"], 4);

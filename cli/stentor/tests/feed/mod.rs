@@ -8,13 +8,8 @@ use serde_json::{Value, json};
 
 use crate::{
     api::ways::Way,
-    support::{Ended, processes::Processes, until},
+    support::{processes::Processes, until},
 };
-
-/// Runs a command whose words have no blanks.
-fn run(cluster: &Processes, command: &str) -> Ended {
-    cluster.run(&command.split(' ').collect::<Vec<_>>(), b"")
-}
 
 /// Calls the first gateway by HTTP with JSON.
 fn at_gateway(cluster: &Processes, token: &str) -> Way {

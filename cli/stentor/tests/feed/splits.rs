@@ -15,7 +15,7 @@ use tokio::time::timeout;
 use super::{
     at_gateway,
     groups::{ROOMS, Reader, create, lag, texts},
-    run, send, until,
+    send, until,
 };
 use crate::{
     api::ways::Way,
@@ -64,9 +64,9 @@ impl World {
         let worker = config.entry("worker").or_insert(toml::Table::new().into()).as_table_mut().unwrap();
         worker.insert("save_interval_ms".into(), 3_600_000.into());
         fs::write(cluster.config("gateway-1"), config.to_string()).unwrap();
-        run(&cluster, "cluster stop gateway-1").well();
-        run(&cluster, "cluster start gateway-1").well();
-        run(&cluster, &format!("admin push delivery --delay 0s --webhook {url}/push")).well();
+        cluster.run_line("cluster stop gateway-1").well();
+        cluster.run_line("cluster start gateway-1").well();
+        cluster.run_line(&format!("admin push delivery --delay 0s --webhook {url}/push")).well();
         let [ann, bob] = ["ann", "bob"].map(|user| at_gateway(&cluster, &cluster.token(user, "phone")));
         let token = json!({ "token": { "provider": "PUSH_PROVIDER_CUSTOM", "token": "bob" } });
         bob.call("Push/Register", &token).await.unwrap();
@@ -78,7 +78,7 @@ impl World {
     }
 
     fn webhook(&self, path_and_options: &str) -> String {
-        let added = run(&self.cluster, &format!("admin webhook add {}/{path_and_options} --json", self.url));
+        let added = self.cluster.run_line(&format!("admin webhook add {}/{path_and_options} --json", self.url));
         added.well().rows()[0]["id"].as_str().unwrap().to_owned()
     }
 
@@ -123,7 +123,7 @@ impl World {
     /// Returns when the gateway knows that the cluster has `shards` shards.
     async fn split(&self, parents: &[u32], shards: u32) {
         for shard in parents {
-            until("it is split", async || run(&self.cluster, &format!("admin split {shard}")).code == 0).await;
+            until("it is split", async || self.cluster.run_line(&format!("admin split {shard}")).code == 0).await;
         }
         until("it is heard", async || {
             self.admin.call("Feed/ListGroups", &json!({})).await.unwrap()["shards"] == shards
@@ -147,11 +147,11 @@ async fn built_in_consumers_continue_across_splits_without_repeats() {
     until("all rooms fail", async || world.received.lock().unwrap().refused.len() == ROOMS.len()).await;
     // An update makes the worker save its notes.
     let are_dead = async || {
-        run(&world.cluster, &format!("admin webhook update {given_up} --retry-for 1s")).well();
+        world.cluster.run_line(&format!("admin webhook update {given_up} --retry-for 1s")).well();
         world.dead_letters(&given_up).await.len() == ROOMS.len()
     };
     until("all rooms have a dead letter", are_dead).await;
-    run(&world.cluster, &format!("admin webhook update {given_up} --retry-for 1h")).well();
+    world.cluster.run_line(&format!("admin webhook update {given_up} --retry-for 1h")).well();
     let dead = world.dead_letters(&given_up).await;
     let (rebuilds, indexed) = (world.metric("search_rebuilds_total"), world.metric("search_indexed_total"));
 
@@ -166,15 +166,15 @@ async fn built_in_consumers_continue_across_splits_without_repeats() {
     assert_eq!((world.metric("search_rebuilds_total"), world.metric("search_indexed_total")), (rebuilds, indexed + 24));
 
     world.received.lock().unwrap().is_down = false;
-    run(&world.cluster, &format!("admin webhook update {retried} --resume")).well();
-    run(&world.cluster, &format!("admin webhook replay {given_up} {}", dead.join(" "))).well();
+    world.cluster.run_line(&format!("admin webhook update {retried} --resume")).well();
+    world.cluster.run_line(&format!("admin webhook replay {given_up} {}", dead.join(" "))).well();
     for path in ["/retried", "/given-up"] {
         until(path, async || world.accepted(path).len() >= 3 * ROOMS.len()).await;
     }
     assert_eq!(world.dead_letters(&given_up).await, [""; 0]);
     // A restart would repeat what a shard has kept of other shards' notes.
-    run(&world.cluster, "cluster stop gateway-1").well();
-    run(&world.cluster, "cluster start gateway-1").well();
+    world.cluster.run_line("cluster stop gateway-1").well();
+    world.cluster.run_line("cluster start gateway-1").well();
     let world = World { admin: at_gateway(&world.cluster, &world.cluster.admin_token()), ..world };
     world.say("fourth", 4).await;
     for path in ["/retried", "/given-up"] {
@@ -254,7 +254,7 @@ async fn groups_continue_across_splits_from_any_position() {
         ROOMS.iter().for_each(|room| assert_eq!(texts(&entries, room), all, "{room}"));
         absent.ack().await.unwrap();
         assert_eq!(lag(cluster, "absent")["lag_entries"], 0);
-        run(cluster, "admin feed reset absent --to oldest").well();
+        cluster.run_line("admin feed reset absent --to oldest").well();
         absent.request["position"] = "".into();
     }
 }

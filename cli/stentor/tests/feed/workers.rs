@@ -67,7 +67,7 @@ async fn workers_share_the_shards_and_outlive_their_consumers() {
     let admin = at_gateway(&cluster, &cluster.admin_token());
     // It never answers, and no event matches the filter.
     let receiver = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    run(&cluster, &format!("admin webhook add http://{}/ --prefix none", receiver.local_addr().unwrap())).well();
+    cluster.run_line(&format!("admin webhook add http://{}/ --prefix none", receiver.local_addr().unwrap())).well();
     let held = |node: &str| cluster.metrics(node).get(WEBHOOK_SHARDS).copied().unwrap_or(0.0);
     let are_shared =
         async || held("worker-1") + held("worker-2") == SHARDS && held("worker-1") * held("worker-2") > 0.0;
@@ -75,20 +75,20 @@ async fn workers_share_the_shards_and_outlive_their_consumers() {
     assert_eq!(held("gateway-1"), 0.0);
     assert!(cluster.metrics("worker-1").keys().all(|name| !name.starts_with("stentor_gateway_")));
 
-    let status = run(&cluster, "admin status --json").well().rows().remove(0);
+    let status = cluster.run_line("admin status --json").well().rows().remove(0);
     let worker = status["nodes"].as_array().unwrap().iter().find(|node| node["name"] == "worker-2").unwrap();
     assert_eq!((&worker["role"], &worker["state"]), (&json!("worker"), &json!("up")));
     let located = admin.call("Gateways/Locate", &json!({})).await.unwrap();
     assert_eq!(located["gateways"].as_array().unwrap().len(), 1);
 
-    run(&cluster, "cluster stop worker-2").well();
+    cluster.run_line("cluster stop worker-2").well();
     cluster.until("worker-1", WEBHOOK_SHARDS, |shards| shards == SHARDS).await;
     Box::pin(faulty_consumers(&cluster)).await;
 }
 
 /// Runs the cluster's gateway in this process, with a runtime of the test's.
 async fn faulty_consumers(cluster: &Processes) {
-    run(cluster, "cluster stop gateway-1").well();
+    cluster.run_line("cluster stop gateway-1").well();
     let config = GatewayConfig::from_toml(&fs::read_to_string(cluster.config("gateway-1")).unwrap()).unwrap();
     let gateway =
         Box::pin(stentor_gateway::start(config.in_folder(&cluster.dir.join("config")), &[], &[])).await.unwrap();

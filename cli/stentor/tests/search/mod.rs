@@ -31,7 +31,7 @@ impl Setup {
 
     /// Runs a command whose words have no blanks.
     fn run(&self, command: &str) -> Ended {
-        self.cluster.run(&command.split(' ').collect::<Vec<_>>(), b"")
+        self.cluster.run_line(command)
     }
 
     fn metric(&self, name: &str) -> f64 {

@@ -8,6 +8,7 @@ pub(crate) mod terminal;
 use std::{
     fs,
     path::{Path, PathBuf},
+    process::{Child, Command},
     time::{Duration, Instant},
 };
 
@@ -76,4 +77,19 @@ pub(crate) async fn next<T>(client: &Client, pick: impl Fn(Incoming) -> Option<T
             return picked;
         }
     }
+}
+
+/// A child process that is killed when dropped.
+pub(crate) struct Process(pub(crate) Child);
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// Sends a signal such as `-TERM`.
+pub(crate) fn kill(signal: &str, pid: u32) {
+    assert!(Command::new("kill").args([signal, &pid.to_string()]).status().unwrap().success());
 }

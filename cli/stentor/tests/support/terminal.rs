@@ -7,7 +7,7 @@ use std::{
     io::{Read, Write},
     num::NonZero,
     os::{fd::OwnedFd, unix::ffi::OsStrExt},
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
@@ -19,11 +19,11 @@ use rustix::{
     termios::{LocalModes, Winsize, tcgetattr, tcsetwinsize},
 };
 
-use super::{DEADLINE, stentor};
+use super::{DEADLINE, Process, stentor};
 
 /// The binary in a terminal; killed when dropped.
 pub(crate) struct Terminal {
-    child: Child,
+    process: Process,
     keyboard: File,
     /// Held open, so that the settings can be read when the program has ended.
     line: OwnedFd,
@@ -76,7 +76,7 @@ impl Terminal {
                 drawn.lock().unwrap().process(&bytes[..n]);
             }
         });
-        Self { child, keyboard: master.into(), line, screen }
+        Self { process: Process(child), keyboard: master.into(), line, screen }
     }
 
     /// Presses keys, as the bytes that a terminal sends.
@@ -94,7 +94,7 @@ impl Terminal {
     pub(crate) fn wait(&mut self, what: &str, is_so: impl Fn(&str) -> bool) {
         let deadline = Instant::now() + DEADLINE;
         while !is_so(&self.text()) {
-            let ended = self.child.try_wait().unwrap();
+            let ended = self.process.0.try_wait().unwrap();
             assert!(ended.is_none(), "{what}: it has ended, {ended:?}\n{}", self.text());
             assert!(Instant::now() < deadline, "{what} is not on the screen:\n{}", self.text());
             std::thread::sleep(Duration::from_millis(10));
@@ -117,14 +117,14 @@ impl Terminal {
     }
 
     pub(crate) fn signal(&self, signal: Signal) {
-        rustix::process::kill_process(Pid::from_child(&self.child), signal).unwrap();
+        rustix::process::kill_process(Pid::from_child(&self.process.0), signal).unwrap();
     }
 
     /// Waits for its end; returns the exit code.
     pub(crate) fn ended(&mut self) -> i32 {
         let deadline = Instant::now() + DEADLINE;
         loop {
-            if let Some(status) = self.child.try_wait().unwrap() {
+            if let Some(status) = self.process.0.try_wait().unwrap() {
                 return status.code().unwrap_or(-1);
             }
             assert!(Instant::now() < deadline, "it does not end:\n{}", self.text());
@@ -150,13 +150,6 @@ impl Terminal {
             && !screen.alternate_screen()
             && !screen.hide_cursor()
             && !screen.bracketed_paste()
-    }
-}
-
-impl Drop for Terminal {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

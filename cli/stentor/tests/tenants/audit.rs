@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{
     refused,
     reports::{Caller, Scene, admin_token},
-    run, token_of, until,
+    token_of, until,
 };
 use crate::api::ways::{Answer, Way};
 
@@ -125,7 +125,7 @@ pub(super) async fn records_wait_for_a_quorum_and_expire(scene: &Scene) {
     let (survivor, for_demo) =
         (at_broker(scene, "broker-1", &token), at_broker(scene, "broker-1", &format!("{token}/demo")));
     for broker in ["broker-2", "broker-3"] {
-        run(cluster, &format!("cluster kill {broker}")).well();
+        cluster.run_line(&format!("cluster kill {broker}")).well();
         let config = fs::read_to_string(cluster.config(broker)).unwrap();
         let line = config.lines().find(|line| line.starts_with("expire_every_ms")).unwrap();
         fs::write(cluster.config(broker), config.replace(line, "expire_every_ms = 200")).unwrap();
@@ -133,7 +133,7 @@ pub(super) async fn records_wait_for_a_quorum_and_expire(scene: &Scene) {
     survivor.ok("Admin/Scrub", json!({ "force": true, "local": true, "minAgeMs": 86_400_000 })).await;
     let log = || fs::read_to_string(cluster.dir.join("logs/broker-1.log")).unwrap();
     crate::support::eventually("the act is logged", || log().contains("Admin/Scrub").then_some(()));
-    run(cluster, "cluster start broker-2").well();
+    cluster.run_line("cluster start broker-2").well();
     let has_one = |answer: &Answer| {
         answer.as_ref().is_ok_and(|page| page["records"].as_array().is_some_and(|all| all.len() == 1))
     };
@@ -141,7 +141,7 @@ pub(super) async fn records_wait_for_a_quorum_and_expire(scene: &Scene) {
 
     until(&for_demo, "Admin/SetAuditRetention", json!({ "retentionMs": 5_000 }), Result::is_ok).await.unwrap();
     assert_eq!(for_demo.call("Admin/SetAuditRetention", &json!({})).await, refused("BAD_TIME"));
-    run(cluster, "cluster start broker-3").well();
+    cluster.run_line("cluster start broker-3").well();
     for shard in 1..=2 {
         let transfer = json!({ "shard": shard, "broker": "broker-2" });
         until(&survivor, "Admin/TransferLeader", transfer, Result::is_ok).await.unwrap();

@@ -6,7 +6,7 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use http_body_util::BodyExt;
 use serde_json::{Value, json};
 
-use super::{refused, reports::Caller, run, until, way};
+use super::{refused, reports::Caller, until, way};
 use crate::{
     api::ways::{Answer, Way, pool, post},
     file_http::wire::Http,
@@ -26,7 +26,7 @@ fn is(reason: &'static str) -> impl Fn(&Answer) -> bool {
 
 impl Scene {
     fn admin_command(&self, words: &str) -> Vec<Value> {
-        run(&self.cluster, &format!("admin {words} --json")).well().rows()
+        self.cluster.run_line(&format!("admin {words} --json")).well().rows()
     }
 
     /// Waits until the gateway accepts a token.
@@ -204,7 +204,7 @@ async fn a_new_token_ends_calls_addresses_and_the_webhook(scene: &Scene) {
     bot.ok("Bots/SetCommands", json!({ "commands": [{ "name": "old", "description": "old" }] })).await;
     scene.admin_command("bot remove rotated");
     until(&bot, "Bots/GetMe", json!({}), is("UNAUTHENTICATED")).await.unwrap_err();
-    assert_eq!(run(&scene.cluster, "admin bot remove rotated --json").error()["reason"], "UNKNOWN_BOT");
+    assert_eq!(scene.cluster.run_line("admin bot remove rotated --json").error()["reason"], "UNKNOWN_BOT");
     // The next bot of this id inherits nothing of its inbox.
     let next = scene.admin_command("bot create rotated").remove(0);
     let me = scene.accepted(next["token"].as_str().unwrap()).await.ok("Bots/GetMe", json!({})).await;
@@ -250,7 +250,7 @@ async fn a_restore_keeps_tokens_and_revives_no_erased_bot(scene: &Scene) {
     }
 
     let target = Processes::with(&["--brokers", "1", "--shards", "1"]);
-    run(&target, &format!("admin restore {place}")).well();
+    target.run_line(&format!("admin restore {place}")).well();
     let send = json!({ "conversation": "tea", "text": "back" });
     let kept = way(&target, kept);
     until(&kept, "Messages/Send", send.clone(), Result::is_ok).await.unwrap();

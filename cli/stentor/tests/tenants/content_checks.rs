@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use stentor_proto::{frame::ServerFrame, v1};
 use stentor_transport::webhook;
 
-use super::{refused, run, until, way};
+use super::{refused, until, way};
 use crate::{
     api::ways::Way,
     support::{device::Device, processes::Processes},
@@ -93,18 +93,21 @@ async fn filters_and_the_hook_stop_sends_edits_and_scheduled_messages() {
     let url = format!("http://{}/check", listener.local_addr().unwrap());
     let router = Router::new().route("/check", post(decide)).with_state(hook.clone());
     tokio::spawn(async { axum::serve(listener, router).await });
-    let secret = run(&cluster, &format!("admin hook set {url} --timeout-ms 3000")).well().stdout;
-    assert!(!run(&cluster, "admin hook show --json").well().stdout.contains("whsec_"));
+    let secret = cluster.run_line(&format!("admin hook set {url} --timeout-ms 3000")).well().stdout;
+    assert!(!cluster.run_line("admin hook show --json").well().stdout.contains("whsec_"));
     until_send(&ann, "spam", "HOOK_REFUSED").await;
     until_send(&at_broker, "spam", "HOOK_REFUSED").await;
     assert_signed(&hook, &[&secret]);
     decisions(&ann, &hook).await;
     session(&cluster, &ann, &hook).await;
 
-    let rotated = run(&cluster, "admin hook rotate").well().stdout;
-    assert_eq!(run(&cluster, &format!("admin hook set {url} --timeout-ms 3001 --json")).error()["reason"], "MALFORMED");
+    let rotated = cluster.run_line("admin hook rotate").well().stdout;
+    assert_eq!(
+        cluster.run_line(&format!("admin hook set {url} --timeout-ms 3001 --json")).error()["reason"],
+        "MALFORMED"
+    );
     assert_eq!(ann.call("Messages/Send", &message("crash")).await, refused("HOOK_FAILED"));
-    run(&cluster, &format!("admin hook set {url} --timeout-ms 200 --on-failure allow")).well();
+    cluster.run_line(&format!("admin hook set {url} --timeout-ms 200 --on-failure allow")).well();
     until(&ann, "Messages/Send", message("crash"), Result::is_ok).await.unwrap();
     assert_signed(&hook, &[&rotated, &secret]);
     let began = Instant::now();
@@ -112,8 +115,8 @@ async fn filters_and_the_hook_stop_sends_edits_and_scheduled_messages() {
     assert!(began.elapsed() >= Duration::from_millis(200));
     assert!(cluster.metrics("gateway-1")["stentor_gateway_send_hook_failures_total"] >= 3.0);
 
-    run(&cluster, "admin hook remove").well();
-    run(&cluster, "admin filter remove rude").well();
+    cluster.run_line("admin hook remove").well();
+    cluster.run_line("admin filter remove rude").well();
     until(&ann, "Messages/Send", message("darn"), Result::is_ok).await.unwrap();
     assert_eq!(sent_text(&ann, &message("spam")).await, "spam");
 }
@@ -121,7 +124,7 @@ async fn filters_and_the_hook_stop_sends_edits_and_scheduled_messages() {
 async fn filters(cluster: &Processes, ann: &Way, at_broker: &Way) {
     let first = ann.call("Messages/Send", &keyed("darn", "before")).await.unwrap();
     cluster.run(&["admin", "filter", "set", "rude", "--file", "-"], "darn\r\n赌博\n".as_bytes()).well();
-    run(cluster, "admin filter set mild heck* --mask").well();
+    cluster.run_line("admin filter set mild heck* --mask").well();
     for way in [ann, at_broker] {
         until_send(way, "D\u{200b}arn!", "WORD_BLOCKED").await;
         assert_eq!(way.call("Messages/Send", &keyed("darn", "before")).await.unwrap()["seq"], first["seq"], "a retry");

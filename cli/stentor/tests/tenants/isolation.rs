@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use stentor_proto::v1::{ReadShardRequest, admin_client::AdminClient};
 use stentor_transport::status;
 
-use super::{create_app, isolated, put_app, refused, run, safeguards_finding, signed, token_of, until, way};
+use super::{create_app, isolated, put_app, refused, safeguards_finding, signed, token_of, until, way};
 use crate::{
     api::ways::{Way, pool},
     support::{processes::Processes, with_token},
@@ -98,17 +98,17 @@ fn commands_work_or_name_the_operator(cluster: &Processes) {
     signed(cluster, "operator", &format!("admin export {export} --for-app demo")).well();
     let backup = format!("admin backup create {}/never", cluster.dir.display());
     for command in ["admin status", "admin export", &format!("admin import {export}"), &backup, "admin safeguards"] {
-        let ended = run(cluster, &format!("{command} --json"));
+        let ended = cluster.run_line(&format!("{command} --json"));
         assert_eq!((ended.code, &ended.error()["reason"]), (3, &json!("OPERATOR_ONLY")), "{command}");
     }
-    assert!(run(cluster, "doctor").stdout.contains("--app operator"));
+    assert!(cluster.run_line("doctor").stdout.contains("--app operator"));
     for command in ["admin export --user alice", "admin held secret"] {
-        assert!(run(cluster, command).well().stdout.contains("classified"), "{command}");
+        assert!(cluster.run_line(command).well().stdout.contains("classified"), "{command}");
     }
-    run(cluster, "admin erase-user alice --dry-run").well();
-    assert_eq!(run(cluster, "admin config set limits.storage_bytes=1 --json").error()["reason"], "OPERATOR_ONLY");
+    cluster.run_line("admin erase-user alice --dry-run").well();
+    assert_eq!(cluster.run_line("admin config set limits.storage_bytes=1 --json").error()["reason"], "OPERATOR_ONLY");
     signed(cluster, "operator", "admin config set limits.storage_bytes=1000000000 --for-app demo").well();
-    let shown = run(cluster, "admin config show --json").well().stdout;
+    let shown = cluster.run_line("admin config show --json").well().stdout;
     let sent_back = cluster.run(&["admin", "config", "set", "--file", "-", "--json"], shown.as_bytes()).well();
     assert_eq!(sent_back.rows()[0]["limits"]["storage_bytes"], "1000000000");
     signed(cluster, "operator", "admin verify").well();
@@ -124,12 +124,12 @@ fn settings_survive_a_restore(cluster: &Processes) {
     let restored = signed(&target, "operator", &format!("admin restore {place}")).well();
     assert!(restored.stderr.contains("safeguard people-rates"), "{}", restored.stderr);
     for command in ["admin config show --json", "admin suspensions --json", "admin hold secret --status --json"] {
-        assert_eq!(run(&target, command).well().stdout, run(cluster, command).well().stdout, "{command}");
+        assert_eq!(target.run_line(command).well().stdout, cluster.run_line(command).well().stdout, "{command}");
     }
-    assert_eq!(run(&target, "conversation list --user mallory --json").error()["reason"], "USER_SUSPENDED");
+    assert_eq!(target.run_line("conversation list --user mallory --json").error()["reason"], "USER_SUSPENDED");
     let config = signed(&target, "operator", "admin config show --for-app shop --json").well().rows().remove(0);
     assert_eq!(config["policy"]["backend_creates_groups"], true);
-    assert_eq!(run(&target, "admin status --json").error()["reason"], "OPERATOR_ONLY");
+    assert_eq!(target.run_line("admin status --json").error()["reason"], "OPERATOR_ONLY");
     // Nothing is left to add, which would need --merge.
     signed(&target, "operator", &format!("admin restore {place}")).well();
 }
@@ -137,20 +137,20 @@ fn settings_survive_a_restore(cluster: &Processes) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_admin_reaches_nothing_outside_the_app_and_the_operator_everything() {
     let cluster = isolated("3");
-    run(&cluster, "conversation create --id secret --user alice").well();
-    run(&cluster, "send secret classified --user alice --device phone").well();
-    run(&cluster, "admin hold secret").well();
-    run(&cluster, "admin suspend mallory").well();
-    run(&cluster, "admin config set policy.backend_only_fields=classified").well();
+    cluster.run_line("conversation create --id secret --user alice").well();
+    cluster.run_line("send secret classified --user alice --device phone").well();
+    cluster.run_line("admin hold secret").well();
+    cluster.run_line("admin suspend mallory").well();
+    cluster.run_line("admin config set policy.backend_only_fields=classified").well();
     let settings = || {
-        ["config show", "suspensions", "retention"].map(|verb| run(&cluster, &format!("admin {verb}")).well().stdout)
+        ["config show", "suspensions", "retention"].map(|verb| cluster.run_line(&format!("admin {verb}")).well().stdout)
     };
     let (before, shop) = (settings(), create_app(&cluster, "shop").await);
 
     every_method_stays_inside(&cluster, &shop).await;
     refusals_reveal_no_app(&cluster, &shop).await;
     assert_eq!(settings(), before);
-    assert!(run(&cluster, "history secret --user alice").well().stdout.contains("classified"));
+    assert!(cluster.run_line("history secret --user alice").well().stdout.contains("classified"));
 
     let _connected = cluster.client("alice", "tablet").connect().await.unwrap();
     let (demo, alice) = (way(&cluster, cluster.admin_token()), json!({ "user": "alice" }));
@@ -167,8 +167,8 @@ async fn an_admin_reaches_nothing_outside_the_app_and_the_operator_everything() 
     let limits = json!({ "config": { "limits": { "storageBytes": 1 } } });
     assert_eq!(shop.call("Admin/SetAppConfig", &limits).await, refused("OPERATOR_ONLY"));
     // `[bootstrap]` is read only when the cluster is founded.
-    run(&cluster, "cluster down").well();
-    run(&cluster, "cluster up").well();
-    let safeguards = run(&cluster, "admin safeguards --json").well().rows().remove(0);
+    cluster.run_line("cluster down").well();
+    cluster.run_line("cluster up").well();
+    let safeguards = cluster.run_line("admin safeguards --json").well().rows().remove(0);
     assert_eq!(safeguards, json!({ "isolate_apps": false, "people_rates": true }));
 }

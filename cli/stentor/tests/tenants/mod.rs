@@ -29,14 +29,9 @@ fn isolated(brokers: &str) -> Processes {
     cluster
 }
 
-/// Runs a command for the app `demo`. Its words have no blanks.
-fn run(cluster: &Processes, command: &str) -> Ended {
-    cluster.run(&command.split(' ').collect::<Vec<_>>(), b"")
-}
-
 /// Runs a command with the key of another app.
 fn signed(cluster: &Processes, app: &str, command: &str) -> Ended {
-    run(cluster, &format!("{command} --app {app} --signing-key {}/keys/{app}.key", cluster.dir.display()))
+    cluster.run_line(&format!("{command} --app {app} --signing-key {}/keys/{app}.key", cluster.dir.display()))
 }
 
 /// A token of an app; `who` has options of `stentor token`.

@@ -5,7 +5,7 @@ use std::ops::Deref;
 use serde_json::{Value, json};
 use stentor_client::{ConversationId, Seq, rpc::ReportCategory};
 
-use super::{audit, create_app, isolated, refused, run, signed, token_of, until, way};
+use super::{audit, create_app, isolated, refused, signed, token_of, until, way};
 use crate::{
     api::ways::{Answer, Way},
     support::{Cluster, processes::Processes},
@@ -72,7 +72,7 @@ impl Scene {
 
 /// An admin token of the app `demo`.
 pub(super) fn admin_token(cluster: &Processes, name: &str) -> String {
-    run(cluster, &format!("token --admin --user {name}")).well().stdout.trim().to_owned()
+    cluster.run_line(&format!("token --admin --user {name}")).well().stdout.trim().to_owned()
 }
 
 fn column(rows: &Value, field: &str) -> Value {
@@ -143,20 +143,22 @@ async fn two_reviewers_and_retries_do_no_harm(scene: &Scene) {
 async fn commands_remove_ban_and_suspend(scene: &Scene) {
     let (cluster, mallory) = (&scene.cluster, scene.user("mallory"));
     let seq = mallory.send("forbidden").await;
-    run(cluster, &format!("message report tea {} --category spam --comment look --user bob", seq.as_str().unwrap()))
+    cluster
+        .run_line(&format!("message report tea {} --category spam --comment look --user bob", seq.as_str().unwrap()))
         .well();
-    let listed = run(cluster, "admin reports list --category spam --of mallory --json").well().rows().remove(0);
+    let listed = cluster.run_line("admin reports list --category spam --of mallory --json").well().rows().remove(0);
     assert_eq!(json!([listed["message"]["body"], listed["complaints"][0]["reporter"]]), json!(["forbidden", "bob"]));
-    let shown = run(cluster, &format!("admin reports show {}", listed["id"])).well().stdout;
+    let shown = cluster.run_line(&format!("admin reports show {}", listed["id"])).well().stdout;
     assert!(shown.contains("message: forbidden") && shown.contains("bob  spam  look"), "{shown}");
     for _ in 0..2 {
-        run(cluster, &format!("admin reports resolve {} --remove-message --ban --suspend --for 1h", listed["id"]))
+        cluster
+            .run_line(&format!("admin reports resolve {} --remove-message --ban --suspend --for 1h", listed["id"]))
             .well();
     }
     assert!(!scene.bob.in_tea("Messages/History", json!({})).await.to_string().contains("forbidden"));
     assert!(scene.ann.in_tea("Conversations/ListBans", json!({})).await.to_string().contains("mallory"));
     until(&mallory, "Conversations/List", json!({}), |answer| *answer == refused("USER_SUSPENDED")).await.unwrap_err();
-    let records: Value = run(cluster, "admin audit --limit 4 --json").well().rows().into();
+    let records: Value = cluster.run_line("admin audit --limit 4 --json").well().rows().into();
     let actions = ["Admin/ResolveReport", "Messages/Delete", "Admin/SuspendUser", "Conversations/Restrict"];
     assert_eq!(column(&records, "action"), json!(actions));
     assert_eq!(column(&records, "user"), json!(["", "mallory", "mallory", "mallory"]));
@@ -208,14 +210,14 @@ async fn erasure_and_restore_agree(scene: &Scene, place: &str) {
     crate::support::run(&["admin", "backup", "erase", place, "--app", "demo", "--user", "bob"], b"").well();
     let lists =
         ["admin reports list --json", "admin reports list --resolved --json", "admin audit --limit 1000 --json"];
-    assert!(lists.iter().all(|list| run(cluster, list).well().stdout.contains("\"bob\"")));
-    run(cluster, "admin erase-user bob").well();
-    let [open, resolved, mut records] = lists.map(|list| run(cluster, list).well().rows());
+    assert!(lists.iter().all(|list| cluster.run_line(list).well().stdout.contains("\"bob\"")));
+    cluster.run_line("admin erase-user bob").well();
+    let [open, resolved, mut records] = lists.map(|list| cluster.run_line(list).well().rows());
     let all = json!([open, resolved, records]).to_string();
     assert!(!all.contains("bob") && !all.contains("zq-comment") && all.contains("from ann"), "{all}");
     let erasure = records.remove(0);
     assert_eq!(erasure["action"], "Admin/EraseUser");
-    assert_eq!(run(cluster, "admin audit --of bob --json").well().rows(), [erasure]);
+    assert_eq!(cluster.run_line("admin audit --of bob --json").well().rows(), [erasure]);
 
     let restored = Cluster::start();
     let says = |command: &str| restored.run(&command.split(' ').collect::<Vec<_>>(), b"").well().rows();

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{refused, run, safeguards_finding, user_ids, way};
+use super::{refused, safeguards_finding, user_ids, way};
 use crate::{api::ways::Way, support::processes::Processes};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -12,15 +12,15 @@ async fn an_admin_configures_the_app_and_lists_its_users() {
     lists_users(&cluster, &admin).await;
     reads_a_hold(&cluster);
 
-    let finding = safeguards_finding(&run(&cluster, "doctor --json"));
+    let finding = safeguards_finding(&cluster.run_line("doctor --json"));
     assert_eq!(finding["state"], "warning");
     assert!(finding["remedy"].as_str().unwrap().ends_with("--isolate-apps on --people-rates on"), "{finding}");
-    assert_eq!(run(&cluster, "admin safeguards --isolate-apps on --json").error()["reason"], "NO_OPERATOR");
-    let safeguards = run(&cluster, "admin safeguards --people-rates on --json").well().rows().remove(0);
+    assert_eq!(cluster.run_line("admin safeguards --isolate-apps on --json").error()["reason"], "NO_OPERATOR");
+    let safeguards = cluster.run_line("admin safeguards --people-rates on --json").well().rows().remove(0);
     assert_eq!(safeguards, json!({ "isolate_apps": false, "people_rates": true }));
-    assert_eq!(run(&cluster, "cluster up --safeguards").code, 2);
+    assert_eq!(cluster.run_line("cluster up --safeguards").code, 2);
 
-    let set = |changes: &str| run(&cluster, &format!("admin config set {changes} --json"));
+    let set = |changes: &str| cluster.run_line(&format!("admin config set {changes} --json"));
     set("policy.add_users=consent policy.devices_per_kind.mobile=2").well();
     let config = set("policy.guests=true limits.storage_bytes=1000000000").well().rows().remove(0);
     let policy = json!({ "add_users": "REACH_CONSENT", "devices_per_kind": { "mobile": 2 }, "guests": true });
@@ -29,15 +29,15 @@ async fn an_admin_configures_the_app_and_lists_its_users() {
     assert_eq!(set("policy.gests=true").code, 2);
     let unknown_value = json!({ "config": { "policy": { "addUsers": 7 } } });
     assert_eq!(admin.call("Admin/SetAppConfig", &unknown_value).await, refused("MALFORMED"));
-    assert_eq!(run(&cluster, "admin config show --json").well().rows(), [config]);
+    assert_eq!(cluster.run_line("admin config show --json").well().rows(), [config]);
 
     splits_a_shard(&cluster);
 
     // A drill restores as the user `admin` of `demo`, whom this backup suspends.
-    let other_admin = run(&cluster, "token --admin --user root").well().stdout.trim().to_owned();
+    let other_admin = cluster.run_line("token --admin --user root").well().stdout.trim().to_owned();
     let place = cluster.dir.join("backups").display().to_string();
-    run(&cluster, &format!("admin suspend admin --token {other_admin}")).well();
-    run(&cluster, &format!("admin backup create {place} --token {other_admin}")).well();
+    cluster.run_line(&format!("admin suspend admin --token {other_admin}")).well();
+    cluster.run_line(&format!("admin backup create {place} --token {other_admin}")).well();
     crate::support::run(&["admin", "backup", "drill", &place], b"").well();
 }
 
@@ -54,7 +54,7 @@ async fn lists_users(cluster: &Processes, admin: &Way) {
     for (n, user) in expected.iter().enumerate() {
         // The first half is then on disk, and the second in memory.
         if n == 20 {
-            run(cluster, "admin scrub").well();
+            cluster.run_line("admin scrub").well();
         }
         admin
             .call("Users/UpdateProfile", &json!({ "user": user, "profile": { "name": user.to_uppercase() } }))
@@ -62,7 +62,7 @@ async fn lists_users(cluster: &Processes, admin: &Way) {
             .unwrap();
     }
     for user in [expected.remove(30), expected.remove(0)] {
-        run(cluster, &format!("admin erase-user {user}")).well();
+        cluster.run_line(&format!("admin erase-user {user}")).well();
     }
     expected.sort_unstable();
     for (prefix, limit) in [("", 1), ("", 7), ("staff-", 3), ("staff-1", 100), ("nobody", 1)] {
@@ -86,33 +86,33 @@ async fn lists_users(cluster: &Processes, admin: &Way) {
         let wanted: Vec<_> = expected.iter().filter(|id| id.starts_with(prefix)).cloned().collect();
         assert_eq!(listed, wanted, "{prefix:?} by {limit}");
     }
-    assert_eq!(user_ids(run(cluster, "admin users --json")), expected);
+    assert_eq!(user_ids(cluster.run_line("admin users --json")), expected);
     for after in ["x", "0/", "99/", "-1/ann"] {
         assert_eq!(admin.call("Admin/ListUsers", &json!({ "after": after })).await, refused("MALFORMED"), "{after}");
     }
 }
 
 fn reads_a_hold(cluster: &Processes) {
-    let status = || run(cluster, "admin hold tea --status --json");
+    let status = || cluster.run_line("admin hold tea --status --json");
     assert_eq!(status().error()["reason"], "UNKNOWN_CONVERSATION");
-    run(cluster, "conversation create --id tea").well();
+    cluster.run_line("conversation create --id tea").well();
     for (command, held, by) in
         [("admin hold tea", true, json!("admin")), ("admin hold tea --release", false, Value::Null)]
     {
-        run(cluster, command).well();
+        cluster.run_line(command).well();
         let hold = status().well().rows().remove(0);
         assert_eq!((&hold["held"], &hold["by"], hold["since_ms"].is_u64()), (&json!(held), &by, held));
     }
 }
 
 fn splits_a_shard(cluster: &Processes) {
-    let row = |command: &str| run(cluster, &format!("admin {command} --json")).well().rows().pop().unwrap();
+    let row = |command: &str| cluster.run_line(&format!("admin {command} --json")).well().rows().pop().unwrap();
     let settings = row("auto-split off --max-size 2GB");
     assert_eq!((&settings["enabled"], &settings["max_bytes"]), (&json!(false), &json!(2_000_000_000)));
     assert_eq!((&row("split 4 --dry-run")["child"], &row("shards")["shard"]), (&json!(5), &json!(4)));
     assert_eq!(row("split 4")["halves"][1]["first_slot"], 14_336);
     let child = row("shards");
     assert_eq!((&child["shard"], &child["parent"], &child["quorum"]), (&json!(5), &json!(4), &json!(true)));
-    let audit = run(cluster, "admin audit --cluster --json").well().stdout;
+    let audit = cluster.run_line("admin audit --cluster --json").well().stdout;
     assert_eq!(audit.matches("Admin/SplitShard").count(), 1, "{audit}");
 }

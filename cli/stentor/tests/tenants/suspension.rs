@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use serde_json::json;
 
-use super::{refused, run, until, user_ids, way};
+use super::{refused, until, user_ids, way};
 use crate::{
     api::ways::{Answer, Way},
     revocation::{ended, greeted, open},
@@ -16,8 +16,8 @@ async fn a_suspended_user_is_cut_off_on_every_transport_in_time() {
     let cluster = Processes::with(&["--brokers", "1", "--gateways", "2", "--shards", "2"]);
     let [admin, ann, bob] = [cluster.admin_token(), cluster.token("ann", "phone"), cluster.token("bob", "phone")]
         .map(|token| way(&cluster, token));
-    run(&cluster, "conversation create --id tea --user ann --participant bob").well();
-    run(&cluster, "send tea before --user ann --device phone").well();
+    cluster.run_line("conversation create --id tea --user ann --participant bob").well();
+    cluster.run_line("send tea before --user ann --device phone").well();
     let mut all = open(&cluster, "gateway-1", "ann").await;
     all.extend(open(&cluster, "gateway-2", "ann").await);
     let link = ann.call("Conversations/CreateLink", &json!({ "conversation": "tea" })).await.unwrap();
@@ -33,7 +33,11 @@ async fn a_suspended_user_is_cut_off_on_every_transport_in_time() {
     ended("a suspension", all, began, "USER_SUSPENDED").await;
     let new_token = cluster.token("ann", "tablet");
     assert_eq!(greeted(&cluster, "gateway-2", new_token).await.1, Err("USER_SUSPENDED".to_owned()));
-    assert_eq!(run(&cluster, "conversation list --user ann --json").error()["reason"], "USER_SUSPENDED", "at a broker");
+    assert_eq!(
+        cluster.run_line("conversation list --user ann --json").error()["reason"],
+        "USER_SUSPENDED",
+        "at a broker"
+    );
     let is_offline = |answer: &Answer| answer.as_ref().is_ok_and(|seen| !seen.to_string().contains("ONLINE"));
     until(&bob, "Presence/Get", json!({ "conversations": ["tea"] }), is_offline).await.unwrap();
 
@@ -42,7 +46,7 @@ async fn a_suspended_user_is_cut_off_on_every_transport_in_time() {
     until(&bob, "Messages/History", tea(), has_marker).await.unwrap();
     assert_eq!(cem.call("Conversations/Join", &join).await, refused("LINK_ENDED"));
     bob.call("Conversations/Join", &join).await.expect("a participant is not refused");
-    run(&cluster, "admin suspend ann --lift").well();
+    cluster.run_line("admin suspend ann --lift").well();
     let scheduled = until(&ann, "Messages/ListScheduled", tea(), Result::is_ok).await.unwrap();
     assert_eq!(scheduled["messages"][0]["refusal"], "USER_SUSPENDED");
     cem.call("Conversations/Join", &join).await.expect("the link admits again");
@@ -67,17 +71,17 @@ async fn ends_by_time_and_by_erasure(cluster: &Processes, admin: &Way, bob: &Way
     list(Result::is_ok).await.unwrap();
 
     for user in ["eve", "ann", "dan"] {
-        run(cluster, &format!("admin suspend {user} --for 1h")).well();
+        cluster.run_line(&format!("admin suspend {user} --for 1h")).well();
     }
     let page = admin.call("Admin/ListSuspensions", &json!({ "after": "ann", "limit": 1 })).await.unwrap();
     assert_eq!((&page["suspensions"][0]["user"], &page["next"]), (&json!("dan"), &json!("dan")));
-    assert!(run(cluster, "admin users --prefix ann --json").well().rows()[0]["suspension"]["until_ms"].is_u64());
+    assert!(cluster.run_line("admin users --prefix ann --json").well().rows()[0]["suspension"]["until_ms"].is_u64());
 
     let place = cluster.dir.join("backups").display().to_string();
-    run(cluster, &format!("admin backup create {place}")).well();
-    run(cluster, "admin erase-user ann").well();
-    assert_eq!(user_ids(run(cluster, "admin suspensions --json")), ["dan", "eve"]);
-    let would_add = || run(cluster, &format!("admin restore {place} --dry-run")).well().stdout;
+    cluster.run_line(&format!("admin backup create {place}")).well();
+    cluster.run_line("admin erase-user ann").well();
+    assert_eq!(user_ids(cluster.run_line("admin suspensions --json")), ["dan", "eve"]);
+    let would_add = || cluster.run_line(&format!("admin restore {place} --dry-run")).well().stdout;
     assert!(would_add().contains("1 suspensions"), "{}", would_add());
     crate::support::run(&["admin", "backup", "erase", &place, "--user", "ann", "--app", "demo"], b"").well();
     assert!(!would_add().contains("suspensions"), "{}", would_add());
