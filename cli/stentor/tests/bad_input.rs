@@ -14,7 +14,7 @@ use std::{
 use serde_json::Value;
 use stentor_proto::ids::{AppId, DeviceId, UserId};
 use stentor_transport::token::{self, Claims};
-use support::{Cluster, Ended, eventually, processes::Processes, run, stentor};
+use support::{Cluster, Ended, processes::Processes, run, stentor, wait_until};
 
 /// Starts one node from a changed copy of its configuration; it must end by itself, and say why.
 fn start(config: &Path, change: impl Fn(&str) -> String) -> Ended {
@@ -308,9 +308,9 @@ fn a_full_disk_refuses_sends_and_loses_nothing_as_root() {
     // Another program takes nearly all of the rest.
     leave(2 << 20);
     // The brokers were low before, so only this shows that they have noticed.
-    eventually("each broker releases reserve", || disks.iter().all(|own| own.free() > 4 << 20).then_some(()));
-    eventually("each broker reports its full disk", || {
-        brokers.iter().all(|name| cluster.metrics(name)["stentor_store_disk_spare_bytes"] < 0.0).then_some(())
+    wait_until("each broker releases reserve", || disks.iter().all(|own| own.free() > 4 << 20));
+    wait_until("each broker reports its full disk", || {
+        brokers.iter().all(|name| cluster.metrics(name)["stentor_store_disk_spare_bytes"] < 0.0)
     });
     look_after(&cluster, &group, doomed["seq"].as_u64().unwrap());
     for node in cluster.nodes() {

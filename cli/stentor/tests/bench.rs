@@ -11,7 +11,7 @@ use std::{
 };
 
 use serde_json::Value;
-use support::{Ended, eventually, kill, processes::Processes, run};
+use support::{Ended, eventually, kill, processes::Processes, run, wait_until};
 
 /// Runs a scenario for two repeats and reads its report.
 fn bench(cluster: &Processes, scenario: &str) -> Value {
@@ -208,7 +208,7 @@ fn a_worker_that_dies_fails_the_run_and_one_that_is_left_alone_is_free_again() {
         cluster.run(&[&args[..], &["--json", "--workers", address]].concat(), b"")
     };
     let led = endless(&addresses);
-    eventually("both workers' devices are connected", || (sessions() >= 2).then_some(()));
+    wait_until("both workers' devices are connected", || sessions() >= 2);
     let busy = once(&workers[0].address);
     assert_eq!((busy.code, busy.error()["reason"].as_str()), (3, Some("WORKER_BUSY")), "{}", busy.stderr);
     workers[1].kill();
@@ -220,11 +220,11 @@ fn a_worker_that_dies_fails_the_run_and_one_that_is_left_alone_is_free_again() {
             let ended = once(&workers[0].address);
             (ended.code != 3).then(|| ended.well())
         });
-        eventually("all devices are gone", || (sessions() == 0).then_some(()));
+        wait_until("all devices are gone", || sessions() == 0);
     };
     free("the other worker serves the next coordinator");
     let mut led = endless(&workers[0].address);
-    eventually("the worker's devices are connected", || (sessions() >= 1).then_some(()));
+    wait_until("the worker's devices are connected", || sessions() >= 1);
     led.kill().unwrap();
     led.wait().unwrap();
     free("the worker serves on when its coordinator has died");

@@ -13,7 +13,7 @@ use stentor_proto::v1::{
 use stentor_raft_store::snapshot::rows_of;
 use stentor_transport::{Address, grpc, status, tls::ClientTls, token};
 
-use crate::support::{self, Ended, eventually, kill, processes::Processes, with_token};
+use crate::support::{self, Ended, eventually, kill, processes::Processes, wait_until, with_token};
 
 const SHARDS: u32 = 2;
 /// The events and rows of a new cluster: the sign-in codes of the three links that `cluster up` prints.
@@ -130,9 +130,7 @@ impl Remote {
     fn endless(&self, options: &str) -> Running {
         let before = self.cluster.metric("broker-1", "stentor_store_wal_syncs ");
         let run = Running::start(self.command(&format!("send --conversations 4 --rate 100 --seconds 600{options}")));
-        eventually("the run sends", || {
-            (self.cluster.metric("broker-1", "stentor_store_wal_syncs ") > before + 60).then_some(())
-        });
+        wait_until("the run sends", || self.cluster.metric("broker-1", "stentor_store_wal_syncs ") > before + 60);
         run
     }
 }
@@ -152,7 +150,7 @@ fn two_workers_measure_a_remote_cluster_and_leave_nothing() {
          --metrics {metrics} --workers {address},{late} --wait 4m"
     );
     let coordinator = Running::start(remote.command(&line));
-    eventually("the run has its app", || (remote.apps().len() == 2).then_some(()));
+    wait_until("the run has its app", || remote.apps().len() == 2);
     let (second, _) = remote.worker(&late);
     let report = coordinator.end().well().rows().remove(0);
     first.end().well();
@@ -169,7 +167,7 @@ fn two_workers_measure_a_remote_cluster_and_leave_nothing() {
         assert!(figure.as_f64() > Some(0.0), "{run}");
     }
     assert!(run["errors"] == 0 && run["bytes_written_per_message"].is_null(), "{run}");
-    eventually("the app is gone", || (remote.apps().len() == 1).then_some(()));
+    wait_until("the app is gone", || remote.apps().len() == 1);
     assert_eq!(remote.stored(), before);
     assert_eq!(remote.cluster.messages(&group).len(), 1);
 
@@ -198,7 +196,7 @@ fn a_run_that_is_stopped_fails_or_is_killed_is_cleaned_up() {
     remote.admin(async |mut admin, token| admin.put_app(with_token(put, &token)).await.unwrap());
     assert_eq!(refusal("bench-press"), "WRONG_APP");
     let is_clean = || {
-        eventually("the app is gone", || (remote.apps().len() == 2).then_some(()));
+        wait_until("the app is gone", || remote.apps().len() == 2);
         assert_eq!(remote.stored(), UNUSED);
     };
 

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::{Ended, eventually, processes::Processes, run, stentor};
+use crate::support::{Ended, processes::Processes, run, stentor, wait_until};
 
 #[test]
 fn all_mistakes_of_a_file_are_told_and_so_are_those_of_its_certificates() {
@@ -49,7 +49,7 @@ fn a_node_needs_no_file() {
     let created = cluster.run(&["conversation", "create", "--json"], b"").well().rows().remove(0);
     let group = created["conversation"].as_str().unwrap();
     let mut gateway = command.spawn().unwrap();
-    eventually("the gateway is ready", || cluster.is_ready("gateway-1").then_some(()));
+    wait_until("the gateway is ready", || cluster.is_ready("gateway-1"));
     let sent = cluster.run(&["send", group, "by the environment"], b"");
     gateway.kill().unwrap();
     gateway.wait().unwrap();

@@ -10,7 +10,7 @@ use std::{fs, path::Path};
 
 use serde_json::{Value, json};
 
-use crate::support::{Cluster, eventually, files, processes::Processes};
+use crate::support::{Cluster, eventually, files, processes::Processes, wait_until};
 
 const SHARDS: u32 = 2;
 const BROKERS: [&str; 3] = ["broker-1", "broker-2", "broker-3"];
@@ -47,7 +47,7 @@ impl Inspect for Processes {
 
     fn until_on_disk(&self, text: &str, is_there: bool) {
         let is_so = |broker: &&str| (files_with(&self.data_dir(broker), text) > 0) == is_there;
-        eventually(&format!("{text} is on the disks: {is_there}"), || BROKERS.iter().all(is_so).then_some(()));
+        wait_until(&format!("{text} is on the disks: {is_there}"), || BROKERS.iter().all(is_so));
     }
 
     fn can_be_moved(&self) {
@@ -84,21 +84,21 @@ fn a_deleted_text_is_on_no_disk_unless_a_legal_hold_keeps_it() {
     run(&["message", "send", &tea, VANISHES, "--vanish-after", "5s"]);
     run(&["message", "edit", &tea, &gone, EDITED]);
     for text in [VANISHES, GONE, EDITED, HELD, STAYS] {
-        eventually("every broker has it", || on_disk(text).iter().all(|&files| files > 0).then_some(()));
+        wait_until("every broker has it", || on_disk(text).iter().all(|&files| files > 0));
     }
     run(&["message", "delete", &tea, &gone]);
     run(&["message", "delete", &watched, &held]);
     let seen = run(&["history", &tea, "--kind", "message"]);
     assert_eq!((&seen[0]["deleted"], &seen[0]["body"], &seen[1]["body"]), (&json!(true), &json!(""), &json!(STAYS)));
     for text in [GONE, EDITED, VANISHES] {
-        eventually("no broker has it any more", || (on_disk(text) == [0; 3]).then_some(()));
+        wait_until("no broker has it any more", || on_disk(text) == [0; 3]);
     }
     assert!(on_disk(STAYS).iter().all(|&files| files > 0));
     let kept = run(&["admin", "held", &watched]);
     assert!(kept.iter().any(|event| event["body"] == HELD), "{kept:?}");
     assert!(on_disk(HELD).iter().all(|&files| files > 0));
     run(&["admin", "hold", &watched, "--release"]);
-    eventually("what was held is gone", || (on_disk(HELD) == [0; 3]).then_some(()));
+    wait_until("what was held is gone", || on_disk(HELD) == [0; 3]);
     cluster.verified(u64::from(SHARDS) + 1);
 }
 
@@ -106,7 +106,7 @@ fn a_deleted_text_is_on_no_disk_unless_a_legal_hold_keeps_it() {
 fn replaced_drafts_profiles_and_status_texts_leave_the_disks() {
     let cluster = quick();
     let tea = cluster.group(&["bob"]);
-    eventually("it is listed", || (cluster.says("conversation list").len() == 1).then_some(()));
+    wait_until("it is listed", || cluster.says("conversation list").len() == 1);
     // One at a time: any removal purges the log of the user's shard.
     for (command, text) in [
         (format!("conversation draft {tea}"), GONE),

@@ -6,7 +6,7 @@ use std::fs;
 use serde_json::{Value, json};
 use stentor_transport::token;
 
-use crate::support::{Ended, eventually, processes::Processes};
+use crate::support::{Ended, processes::Processes, wait_until};
 
 /// A cluster with the apps `operator` and `shop` beside `demo`, configured as the chart does it.
 fn cluster_with_apps() -> Processes {
@@ -31,7 +31,7 @@ fn configure_apps(cluster: &Processes, apps: &[&str]) {
     fs::write(&path, text.split("\n[[apps]]").next().unwrap().to_owned() + &sections).unwrap();
     cluster.node("start", "broker-1");
     for app in apps {
-        eventually("the key is accepted", || (signed(cluster, app, "admin retention").code == 0).then_some(()));
+        wait_until("the key is accepted", || signed(cluster, app, "admin retention").code == 0);
     }
 }
 
@@ -49,9 +49,7 @@ fn the_operator_chooses_the_app_and_nobody_else_can() {
     let cluster = cluster_with_apps();
     cluster.run_line("conversation create --id tea --participant bob").well();
     cluster.run_line("send tea forget-me --user bob --device phone").well();
-    eventually("bob's list has it", || {
-        cluster.run_line("conversation list --user bob").stdout.contains("tea").then_some(())
-    });
+    wait_until("bob's list has it", || cluster.run_line("conversation list --user bob").stdout.contains("tea"));
     let token = cluster.run_line("token --user bob --device phone").well().stdout;
     let is_accepted = || cluster.run_line(&format!("conversation list --token {}", token.trim())).code == 0;
     let has_message = || cluster.run_line("history tea").well().stdout.contains("forget-me");
@@ -87,7 +85,7 @@ fn the_operator_chooses_the_app_and_nobody_else_can() {
     assert_eq!(cluster.run_line("admin retention").well().stdout, "events are kept for 90 d\n");
     transfers(&cluster, operator);
     assert_eq!(operator("revoke --user bob")["known"], true);
-    eventually("the token is refused", || (!is_accepted()).then_some(()));
+    wait_until("the token is refused", || !is_accepted());
     assert_eq!(operator("erase-user bob")["messages"], 1);
     assert!(!has_message());
 
@@ -98,7 +96,7 @@ fn the_operator_chooses_the_app_and_nobody_else_can() {
 
     // The name alone gives no right: any admin can create an app.
     configure_apps(&cluster, &[]);
-    eventually("the broker answers", || (signed(&cluster, "operator", "admin retention").code == 0).then_some(()));
+    wait_until("the broker answers", || signed(&cluster, "operator", "admin retention").code == 0);
     assert_eq!(signed(&cluster, "operator", "admin retention --for-app demo --json").error()["reason"], "WRONG_APP");
 }
 

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::support::{Cluster, eventually};
+use crate::support::{Cluster, wait_until};
 
 #[test]
 fn a_message_is_answered_edited_and_reacted_to() {
@@ -104,13 +104,13 @@ fn messages_are_sent_later_and_vanish() {
     told(&["message", "schedule", &tea, "later", "--in", "1s"]);
     let waiting = told(&["message", "scheduled", &tea]);
     let never = waiting.iter().find(|message| message["body"] == "never").unwrap()["id"].to_string();
-    eventually("the message is sent", || (texts() == [("later".to_owned(), false)]).then_some(()));
+    wait_until("the message is sent", || texts() == [("later".to_owned(), false)]);
     told(&["message", "unschedule", &tea, &never]);
     assert_eq!(told(&["message", "scheduled", &tea]), Vec::<serde_json::Value>::new());
     told(&["conversation", "update", &tea, "--vanish-after", "5s"]);
     let sent = told(&["send", &tea, "for a moment"]);
     assert!(sent[0]["seq"].is_u64());
-    eventually("it has vanished", || (texts() == [("later".to_owned(), false), (String::new(), true)]).then_some(()));
+    wait_until("it has vanished", || texts() == [("later".to_owned(), false), (String::new(), true)]);
 }
 
 #[test]

@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use support::{Process, eventually, kill, processes::Processes, stentor};
+use support::{Process, eventually, kill, processes::Processes, stentor, wait_until};
 
 /// A broker that waits for others used to say first what it lacks, after 20 s.
 const ENDED_WITHIN: Duration = Duration::from_secs(15);
@@ -34,7 +34,7 @@ fn a_broker_that_waits_for_others_ends_at_once_when_told_and_not_with_its_termin
     assert_eq!(caught & 1, 1, "{caught:x}");
     kill("-HUP", node.0.id());
     let pending = |node: &Process| u64::from_str_radix(&told(node, "status", "ShdPnd:"), 16).unwrap();
-    eventually("the signal was taken", || (pending(&node) & 1 == 0).then_some(()));
+    wait_until("the signal was taken", || pending(&node) & 1 == 0);
     assert!(node.0.try_wait().unwrap().is_none(), "it goes on");
 
     let limits = told(&node, "limits", "Max open files");

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use stentor_client::{Connection, Incoming};
 use stentor_transport::pki::Pki;
-use support::{Cluster, DEADLINE, eventually, processes::Processes, run};
+use support::{Cluster, DEADLINE, eventually, processes::Processes, run, wait_until};
 
 /// The 3 s that docs/sdks/rust.md promises, and half a second to connect to the other gateway.
 const LEFT_WITHIN: Duration = Duration::from_millis(3_500);
@@ -43,10 +43,10 @@ fn a_lost_majority_is_seen_by_whoever_is_left() {
     const LOST: &str = "shards without a quorum: 5 (0-4); no answer from broker-1, broker-2";
     let cluster = Processes::up(1, 4);
     let led = || (1..=3).map(|n| cluster.metric(&format!("broker-{n}"), "stentor_broker_led_shards")).sum::<u64>();
-    eventually("every shard is led", || (led() == 5).then_some(()));
+    wait_until("every shard is led", || led() == 5);
     ["broker-1", "broker-2"].iter().for_each(|broker| cluster.node("kill", broker));
     for (node, metric) in WITHOUT {
-        eventually("it counts the lost shards", || (cluster.metric(node, metric) == 5).then_some(()));
+        wait_until("it counts the lost shards", || cluster.metric(node, metric) == 5);
         let told = || {
             let log = cluster.log(node);
             let lines: Vec<_> = log.lines().filter(|line| line.contains("shards without a quorum: ")).collect();
@@ -54,7 +54,7 @@ fn a_lost_majority_is_seen_by_whoever_is_left() {
         };
         eventually("it names them", told);
     }
-    eventually("nobody leads", || (cluster.metric("broker-3", "stentor_broker_led_shards") == 0).then_some(()));
+    wait_until("nobody leads", || cluster.metric("broker-3", "stentor_broker_led_shards") == 0);
     let status = cluster.run(&["admin", "status"], b"");
     assert!(status.code == 1 && status.stderr.contains(LOST), "{} {}", status.code, status.stderr);
     let list = cluster.run(&["conversation", "list"], b"");
@@ -69,8 +69,8 @@ fn a_lost_majority_is_seen_by_whoever_is_left() {
     cluster.node("start", "broker-1");
     cluster.has_a_quorum_everywhere();
     for (node, metric) in WITHOUT {
-        eventually("it counts none", || (cluster.metric(node, metric) == 0).then_some(()));
-        eventually("it says so", || cluster.log(node).contains("all shards have a quorum again").then_some(()));
+        wait_until("it counts none", || cluster.metric(node, metric) == 0);
+        wait_until("it says so", || cluster.log(node).contains("all shards have a quorum again"));
     }
 }
 

@@ -5,7 +5,7 @@ use crate::support;
 
 use std::{fs, path::PathBuf};
 
-use support::{eventually, processes::Processes};
+use support::{processes::Processes, wait_until};
 
 const SHARDS: u32 = 2;
 /// With the meta shard.
@@ -53,7 +53,7 @@ fn found_by_verify(cluster: &Processes, broker: &str, complained: usize) {
     let problems = report["problems"].as_array().unwrap();
     let named = |p: &serde_json::Value| p["kind"] == "damaged" && p["node"] == broker && p["shard"].is_u64();
     assert!(problems.iter().any(named) || complaints(cluster, broker) > complained, "{report}");
-    eventually("the broker stops", || (cluster.state(broker) == "failed").then_some(()));
+    wait_until("the broker stops", || cluster.state(broker) == "failed");
     assert!(complaints(cluster, broker) > complained);
 }
 

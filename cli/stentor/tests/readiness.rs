@@ -4,7 +4,7 @@ use std::{fs, process::Stdio};
 
 use serde_json::{Value, json};
 
-use crate::support::{eventually, kill, processes::Processes, stentor};
+use crate::support::{eventually, kill, processes::Processes, stentor, wait_until};
 
 fn shard(cluster: &Processes) -> Value {
     cluster.run(&["admin", "shards", "--json"], b"").well().rows().remove(1)
@@ -51,7 +51,7 @@ async fn a_broker_gives_up_a_replica_that_moved_while_it_was_away() {
     signal("-STOP");
     let mut moving = stentor(&["admin", "move", "1", from, &to, "--dir", cluster.dir.to_str().unwrap()]);
     let mut moving = moving.stdout(Stdio::null()).spawn().unwrap();
-    eventually("the move begins", || (shard(&cluster)["learners"] == json!([to])).then_some(()));
+    wait_until("the move begins", || shard(&cluster)["learners"] == json!([to]));
     cluster.run(&["cluster", "stop", from], b"").well();
     signal("-CONT");
     moving.wait().unwrap();

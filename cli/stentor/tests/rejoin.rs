@@ -11,7 +11,7 @@ use std::{
     thread::JoinHandle,
 };
 
-use support::{eventually, processes::Processes};
+use support::{eventually, processes::Processes, wait_until};
 
 const SHARDS: u32 = 4;
 /// With the meta shard.
@@ -77,7 +77,7 @@ fn lost_directories_are_replaced_under_traffic() {
         cluster.has_a_quorum_everywhere();
         let traffic = Traffic::start(&cluster, &group, sent, 10);
         let before = sent;
-        eventually("lines are acknowledged", || (cluster.messages(&group).len() as u64 > before).then_some(()));
+        wait_until("lines are acknowledged", || cluster.messages(&group).len() as u64 > before);
         sent = traffic.stop();
         all_there(&cluster, &group, sent);
         all_there(&cluster, &quiet, 2);
@@ -116,10 +116,10 @@ fn joiners_and_leaders_that_are_killed_half_way_leave_nothing_half_done() {
             std::thread::spawn(move || run(&["cluster", "start", "broker-3"], b""))
         };
         // An identity of the last round is there before the process, and a kill before the start would miss it.
-        eventually("the joiner runs", || (cluster.state("broker-3") == "running").then_some(()));
+        wait_until("the joiner runs", || cluster.state("broker-3") == "running");
         let identity = cluster.data_dir("broker-3").join("identity");
         let known = || std::fs::metadata(&identity).is_ok_and(|m| m.len() > 30);
-        eventually("the joiner knows who it is", || known().then_some(()));
+        wait_until("the joiner knows who it is", || known());
         // No waiting for anything: each round dies a little later, in the meta shard, in a snapshot, between shards.
         std::thread::sleep(std::time::Duration::from_millis(60 * round));
         cluster.node("kill", "broker-3");

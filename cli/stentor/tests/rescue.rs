@@ -18,7 +18,7 @@ use tokio::task::JoinSet;
 use crate::support::{
     eventually,
     processes::{APP, Processes},
-    stentor,
+    stentor, wait_until,
 };
 
 const SHARDS: u32 = 3;
@@ -218,7 +218,7 @@ fn old_directories_are_fenced(cluster: &Processes, brokers: &[&str]) {
 
 fn is_fully_replicated(cluster: &Processes) {
     cluster.run(&["cluster", "up"], b"").well();
-    eventually("all replicas are back", || (finding(cluster, "replicas")["state"] == "ok").then_some(()));
+    wait_until("all replicas are back", || finding(cluster, "replicas")["state"] == "ok");
     cluster.run(&["admin", "rebalance"], b"").well();
 }
 

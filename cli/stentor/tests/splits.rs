@@ -22,7 +22,7 @@ use crate::{
         device::{Device, resume},
         eventually, number,
         processes::Processes,
-        with_token,
+        wait_until, with_token,
     },
 };
 
@@ -69,7 +69,7 @@ impl World {
     /// The cluster must have one shard. It gets public rooms of ann and bob, and users with profiles.
     async fn new(cluster: Processes) -> Self {
         let world = Self { gateway: cluster.channel("gateway-1"), broker: cluster.channel("broker-1"), cluster };
-        eventually("shards can be split", || (world.run("admin split 1 --dry-run").code == 0).then_some(()));
+        wait_until("shards can be split", || world.run("admin split 1 --dry-run").code == 0);
         let ann = world.user("ann");
         while ann.call("Conversations/ListPublic", json!({})).await == Err("NOT_BUILT".into()) {}
         for (room, user) in rooms().into_iter().zip(users()) {
@@ -102,9 +102,7 @@ impl World {
     fn split(&self, shards: impl IntoIterator<Item = u32>) {
         for shard in shards {
             // The previous split may not have ended at every broker.
-            eventually("it can be split", || {
-                (self.run(&format!("admin split {shard} --dry-run")).code == 0).then_some(())
-            });
+            wait_until("it can be split", || self.run(&format!("admin split {shard} --dry-run")).code == 0);
             self.run(&format!("admin split {shard}")).well();
         }
     }

@@ -9,6 +9,7 @@ use stentor_proto::ids::Slot;
 use crate::support::{
     DEADLINE, eventually,
     processes::{APP, Processes},
+    wait_until,
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -42,10 +43,10 @@ async fn a_block_is_enforced_although_the_leader_is_killed_right_after_acknowled
     kill_process(of_talk, Signal::KILL).unwrap();
     ann.block(&bob_id).await.unwrap();
     kill_process(of_user, Signal::KILL).unwrap();
-    eventually("broker-2 is back", || (cluster.run(&["cluster", "start", "broker-2"], b"").code == 0).then_some(()));
+    wait_until("broker-2 is back", || cluster.run(&["cluster", "start", "broker-2"], b"").code == 0);
 
-    eventually("the block is enforced", || {
-        send().rows().iter().any(|row| row["error"]["reason"] == "PERMISSION_DENIED").then_some(())
+    wait_until("the block is enforced", || {
+        send().rows().iter().any(|row| row["error"]["reason"] == "PERMISSION_DENIED")
     });
     // Only now: the end of a session writes to the user's shard, and the block must not depend on that.
     ann.close().await;

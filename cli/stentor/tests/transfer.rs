@@ -14,7 +14,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use chrono::{Local, NaiveDateTime, TimeZone};
 use serde_json::{Value, json};
 
-use crate::support::{Cluster, DEADLINE, Ended, eventually, processes::metric, stentor};
+use crate::support::{Cluster, DEADLINE, Ended, processes::metric, stentor, wait_until};
 
 fn import(cluster: &Cluster, path: &Path) -> Ended {
     cluster.run(&["admin", "import", path.to_str().unwrap(), "--json"], b"")
@@ -271,7 +271,7 @@ fn an_import_that_broke_off_is_repeated_to_its_end() {
         .unwrap();
     // The file has 14 MB.
     let logged = || metric(cluster.dir.path(), "broker-1", "stentor_store_log_written_bytes_total");
-    eventually("a part is in the log", || (logged() > 1 << 20).then_some(()));
+    wait_until("a part is in the log", || logged() > 1 << 20);
     child.kill().unwrap();
     assert!(!child.wait().unwrap().success(), "the import was interrupted");
     let partial = cluster.run(&["history", "long", "--user", "bob", "--json"], b"");

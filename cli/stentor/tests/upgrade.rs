@@ -16,7 +16,7 @@ use std::{
 use serde_json::Value;
 use stentor_engine::apply::LEVEL;
 
-use crate::support::{Ended, eventually, stentor};
+use crate::support::{Ended, eventually, stentor, wait_until};
 
 /// A folder whose nodes are of either build.
 struct Mixed {
@@ -70,12 +70,12 @@ impl Mixed {
     fn split_all_shards(&self) {
         for shard in ["1", "2", "3", "4"] {
             let is_split = || self.run(Build::This, &["admin", "split", shard]).code == 0;
-            eventually("the shard is split", || is_split().then_some(()));
+            wait_until("the shard is split", || is_split());
         }
     }
 
     fn verified(&self) {
-        eventually("verify is clean", || (self.run(Build::This, &["admin", "verify"]).code == 0).then_some(()));
+        wait_until("verify is clean", || self.run(Build::This, &["admin", "verify"]).code == 0);
     }
 }
 
@@ -172,7 +172,7 @@ fn the_third_release_is_upgraded_and_exchanges_encrypted_messages_in_every_mix()
     old("admin config set encryption.mode=allow");
     for user in ["ann", "bob"] {
         let status = ["encryption", "status", "--user", user, "--device", "laptop"];
-        eventually("the policy allows keys", || (cluster.run(Build::Released, &status).code == 0).then_some(()));
+        wait_until("the policy allows keys", || cluster.run(Build::Released, &status).code == 0);
     }
     for line in [
         "conversation create --id vault --participant bob --encrypted --device laptop",
@@ -191,8 +191,8 @@ fn the_third_release_is_upgraded_and_exchanges_encrypted_messages_in_every_mix()
     let check = |cluster: &Mixed| {
         check_reads(cluster);
         assert_eq!(cluster.output(Build::This, "file get work 3 --output - --user bob"), "soup");
-        eventually("search finds the message", || {
-            cluster.run(Build::Released, &["search", "rhubarb"]).stdout.contains("work").then_some(())
+        wait_until("search finds the message", || {
+            cluster.run(Build::Released, &["search", "rhubarb"]).stdout.contains("work")
         });
         // Ann's device stays on the release. Bob's store was written by it, and moves to this build.
         let (ann, bob) = ((Build::Released, "--user ann --device laptop"), (Build::This, "--user bob --device laptop"));
@@ -228,7 +228,7 @@ fn same_reads(cluster: &Mixed, reads: &[&str]) -> impl Fn(&Mixed) + use<> {
 fn split_once_no_gateway_is_old(cluster: &Mixed) {
     let split = |shard, options: &[&str]| cluster.run(Build::This, &[&["admin", "split", shard], options].concat());
     cluster.replace("gateway-1", Build::Released);
-    eventually("the old gateway is seen", || split("1", &["--dry-run"]).stderr.contains("gateway-1").then_some(()));
+    wait_until("the old gateway is seen", || split("1", &["--dry-run"]).stderr.contains("gateway-1"));
     assert!(split("1", &[]).stderr.contains("NOT_BUILT"));
     cluster.replace("gateway-1", Build::This);
     cluster.split_all_shards();
@@ -265,7 +265,7 @@ fn upgrade_and_roll_back(cluster: &Mixed, level: u32, check: impl Fn(&Mixed), sp
     replace("broker-2", Build::This);
     // The other way round it works too.
     replace("gateway-1", Build::This);
-    eventually("the level rises", || (cluster.upgrade("finalize")["active_level"] == LEVEL.0).then_some(()));
+    wait_until("the level rises", || cluster.upgrade("finalize")["active_level"] == LEVEL.0);
     check(cluster);
     split(cluster);
     check(cluster);

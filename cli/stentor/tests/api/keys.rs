@@ -19,7 +19,7 @@ use crate::support::{
     device::{Device, hello},
     eventually, list, number,
     processes::{APP, Processes},
-    until,
+    until, wait_until,
 };
 
 struct App {
@@ -64,7 +64,7 @@ impl App {
 
     async fn allow(&self) {
         let set = || self.cluster.run(&["admin", "config", "set", "encryption.mode=allow"], b"");
-        eventually("the cluster has its apply level", || (set().code == 0).then_some(()));
+        wait_until("the cluster has its apply level", || set().code == 0);
         until("the policy", async || self.welcome().await.encryption() == EncryptionMode::Allow).await;
     }
 
@@ -278,9 +278,7 @@ async fn a_removed_device_is_reported_although_both_leaders_are_killed() {
     kill_process(of_group, Signal::KILL).unwrap();
     app.call(&user, "Users/RemoveDevice", json!({ "device": "phone" })).await;
     kill_process(of_user, Signal::KILL).unwrap();
-    eventually("broker-2 is back", || {
-        (app.cluster.run(&["cluster", "start", "broker-2"], b"").code == 0).then_some(())
-    });
+    wait_until("broker-2 is back", || app.cluster.run(&["cluster", "start", "broker-2"], b"").code == 0);
     let listed = async || app.try_call("ann", "Encryption/ListGroupKeys", json!({ "conversation": id })).await;
     until("the change", async || listed().await.is_ok_and(|listed| number(&listed["changes"]) > before)).await;
 }

@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 use serde_json::{Value, json};
 
 use super::{bodies, chat, chunks, create};
-use crate::support::{Cluster, Ended, eventually, processes::Processes, run};
+use crate::support::{Cluster, Ended, eventually, processes::Processes, run, wait_until};
 
 fn words(command: &str) -> Vec<&str> {
     command.split(' ').chain(["--json"]).collect()
@@ -57,7 +57,7 @@ fn settings_and_due_timers_come_back_and_erased_content_does_not() {
     tries(&before, "admin feed create audit").well();
     first(&before, "message schedule tea later --in 8s --user bob");
     create(&before, place);
-    eventually("the timer is due", || bodies(&before, "tea").iter().any(|(_, body)| body == "later").then_some(()));
+    wait_until("the timer is due", || bodies(&before, "tea").iter().any(|(_, body)| body == "later"));
 
     let erase = format!("admin backup erase {place} --app demo --user mallory");
     assert_eq!(offline(&format!("{erase} --dry-run")).well().rows()[0]["backups"], 1);
@@ -234,7 +234,5 @@ fn healthy_shards_are_backed_up_without_a_meta_leader_and_an_interrupted_restore
     );
     assert!(!tries(&after, "doctor").stdout.contains("a restore is unfinished"));
     first(&after, &format!("admin restore {place} --merge"));
-    eventually("bob has all conversations", || {
-        (tries(&after, "conversation list --user bob").well().rows().len() == 12).then_some(())
-    });
+    wait_until("bob has all conversations", || tries(&after, "conversation list --user bob").well().rows().len() == 12);
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 
 use super::{Bot, Member, Scene, summary, until};
-use crate::support::{DEADLINE, eventually, processes::Processes, run};
+use crate::support::{DEADLINE, processes::Processes, run, wait_until};
 
 const ROOMS: usize = 8;
 const PER_ROUND: usize = 20;
@@ -59,7 +59,7 @@ async fn kills_and_new_shards_lose_and_repeat_no_update() {
         let failing = tokio::task::spawn_blocking(move || {
             for command in commands {
                 let args: Vec<&str> = command.split(' ').chain(["--dir", dir.to_str().unwrap()]).collect();
-                eventually(command, || (run(&args, b"").code == 0).then_some(()));
+                wait_until(command, || run(&args, b"").code == 0);
             }
         });
         let failing = async { failing.await.unwrap() };

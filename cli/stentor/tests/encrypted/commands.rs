@@ -8,8 +8,8 @@ use std::{
 
 use serde_json::{Value, json};
 
-use super::{SECRET, Setup, eventually};
-use crate::support::{Ended, stentor, terminal::Terminal};
+use super::{SECRET, Setup};
+use crate::support::{Ended, stentor, terminal::Terminal, wait_until};
 
 #[test]
 fn people_talk_on_the_command_line_and_the_server_has_no_plain_text() {
@@ -65,9 +65,7 @@ fn messages(setup: &Setup) {
     setup.says(&format!("send tea {SECRET}-last"));
     let shown = setup.prints("history tea --user bob").stdout;
     assert!(shown.contains(&format!("{SECRET}-last")) && !shown.contains("renewed"), "{shown}");
-    eventually("the inbox has it", || {
-        setup.prints("inbox --user bob").stdout.contains(&format!("ann: {SECRET}-last")).then_some(())
-    });
+    wait_until("the inbox has it", || setup.prints("inbox --user bob").stdout.contains(&format!("ann: {SECRET}-last")));
     assert!(setup.prints("inbox --user carol").stdout.contains("ann: ‹encrypted›"));
     assert_eq!(setup.says("search reply --conversation tea")[0]["body"], format!("{SECRET}-reply"));
     assert_eq!(setup.says("encryption members tea")[0]["left_out"], json!(["carol"]));
@@ -109,7 +107,7 @@ fn attachments(setup: &Setup) {
 fn nothing_is_on_the_server(setup: &Setup) {
     setup.says("send open zq7later");
     let in_index = |word: &str| setup.run(&format!("search {word} --user bob --device keyless")).rows().len();
-    eventually("the index is up to date", || (in_index("zq7later") == 1).then_some(()));
+    wait_until("the index is up to date", || in_index("zq7later") == 1);
     assert_eq!(in_index(SECRET), 0);
     let exported = setup.prints("admin export").stdout;
     assert!(exported.contains("zq7plain") && exported.contains("message/mls") && !exported.contains(SECRET));
@@ -126,7 +124,7 @@ fn switch(setup: &Setup) {
     let tail = stentor(&args).args(["--user", "dave", "--dir", dir]).stdout(Stdio::piped()).spawn().unwrap();
     let before = setup.seq(&format!("send late before --file {}/ca.pem", pki(setup)));
     setup.says("conversation encrypt late");
-    eventually("dave has keys", || (setup.run("encryption safety-number dave").code == 0).then_some(()));
+    wait_until("dave has keys", || setup.run("encryption safety-number dave").code == 0);
     let copy = setup.seq(&format!("file forward late {before} late"));
     let read = Ended::new(tail.wait_with_output().unwrap()).well().rows();
     assert_eq!(
@@ -210,7 +208,7 @@ fn chat(setup: &Setup) {
     ann.press("/dismiss\r");
     ann.wait("the lock in the title", |screen| screen.lines().next().is_some_and(|title| title.contains("encrypted")));
     ann.press("from the chat\r");
-    eventually("bob reads it", || (setup.texts("tea --user bob").last().unwrap() == "from the chat").then_some(()));
+    wait_until("bob reads it", || setup.texts("tea --user bob").last().unwrap() == "from the chat");
     setup.says("send tea answer --user bob");
     ann.wait_for("bob: answer");
     assert_eq!(ann.text().matches("from the chat").count(), 1, "{}", ann.text());

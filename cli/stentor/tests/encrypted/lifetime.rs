@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::{Setup, eventually, files};
-use crate::support::Cluster;
+use crate::support::{Cluster, wait_until};
 
 #[test]
 fn decrypted_copies_are_erased_with_their_messages() {
@@ -71,7 +71,7 @@ fn a_conversation_continues_after_a_restore() {
         fs::create_dir_all(copy.parent().unwrap()).unwrap();
         fs::copy(path, copy).unwrap();
     }
-    eventually("the policy has arrived", || (after.run("encryption status --user later").code == 0).then_some(()));
+    wait_until("the policy has arrived", || after.run("encryption status --user later").code == 0);
     after.says("send tea restored");
     after.says("send tea answer --user bob");
     for user in ["ann", "bob"] {

@@ -11,7 +11,7 @@ use std::{
 
 use serde_json::Value;
 
-use crate::support::{Cluster, Ended, eventually, files};
+use crate::support::{Cluster, Ended, eventually, files, wait_until};
 
 /// Nobody else writes this. It is in every encrypted text.
 const SECRET: &str = "zq7secret";
@@ -28,7 +28,7 @@ impl Setup {
     }
 
     fn wait_for_policy(&self) {
-        eventually("the policy has arrived", || (self.run("encryption status --user probe").code == 0).then_some(()));
+        wait_until("the policy has arrived", || self.run("encryption status --user probe").code == 0);
     }
 
     /// Runs a command whose words have no blanks.

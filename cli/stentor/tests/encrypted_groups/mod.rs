@@ -14,7 +14,7 @@ use std::{
 
 use stentor_client::{Builder, Client, ConversationId, Create, Event, EventKind, History, Item, Seq, UserId};
 
-use crate::support::{DEADLINE, Ended, eventually, processes::Processes};
+use crate::support::{DEADLINE, Ended, processes::Processes, wait_until};
 
 /// A cluster whose app allows encryption.
 struct World(Processes);
@@ -23,9 +23,7 @@ impl World {
     fn start(brokers: u32, gateways: u32) -> Self {
         let (brokers, count) = (brokers.to_string(), gateways.to_string());
         let world = Self(Processes::with(&["--brokers", &brokers, "--gateways", &count, "--shards", "2"]));
-        eventually("the policy is set", || {
-            (world.run("admin config set encryption.mode=allow").code == 0).then_some(())
-        });
+        wait_until("the policy is set", || world.run("admin config set encryption.mode=allow").code == 0);
         world
     }
 

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{BROKERS, SHARDS, files, quick};
 use crate::{
     file_http::wire::Http,
-    support::{eventually, processes::Processes},
+    support::{eventually, processes::Processes, wait_until},
 };
 
 /// A file with a name that nobody else writes.
@@ -83,9 +83,7 @@ impl Scene {
 
     fn until_gone(&self, file: &Known) {
         for (what, bytes) in [("key", &file.key[..]), ("name", file.name.as_bytes())] {
-            eventually(&format!("no disk has the {what} of {}", file.name), || {
-                (self.brokers_with(bytes) == 0).then_some(())
-            });
+            wait_until(&format!("no disk has the {what} of {}", file.name), || self.brokers_with(bytes) == 0);
         }
         assert_eq!(self.admin.get(&file.path, &[]).status, 404, "{}", file.name);
     }
@@ -129,7 +127,7 @@ fn a_file_goes_with_its_message_unless_a_legal_hold_keeps_it() {
     let later = scene.upload(&ann, "tea", "later");
     for file in [&stays, &deleted, &held, &expired, &cleared, &dropped, &erased] {
         assert_eq!(scene.status(file), 200, "{}", file.name);
-        eventually("every broker has the key", || (scene.brokers_with(&file.key) == 3).then_some(()));
+        wait_until("every broker has the key", || scene.brokers_with(&file.key) == 3);
     }
     let vanished = scene.send(&ann, scene.upload(&ann, "tea", "vanished"), json!({ "vanishAfterMs": 5_000 }));
     Scene::call(&ann, "short", "Conversations/Update", json!({ "details": { "retentionMs": 5_000 } }));

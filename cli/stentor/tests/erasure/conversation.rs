@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use super::{EDITED, GONE, HELD, Inspect, SHARDS, STAYS, eventually, quick};
-use crate::support::Cluster;
+use super::{EDITED, GONE, HELD, Inspect, SHARDS, STAYS, quick};
+use crate::support::{Cluster, wait_until};
 
 #[test]
 fn a_deleted_or_cleared_conversation_leaves_the_disks_and_its_seqs_never_repeat() {
@@ -30,11 +30,9 @@ fn a_deleted_or_cleared_conversation_leaves_the_disks_and_its_seqs_never_repeat(
     [GONE, EDITED].into_iter().for_each(|text| cluster.until_on_disk(text, false));
     cluster.until_on_disk(HELD, true);
     let create = ["conversation", "create", "--id", "reused", "--participant", "bob"];
-    eventually("the id is free", || (cluster.run(&create, b"").code == 0).then_some(()));
+    wait_until("the id is free", || cluster.run(&create, b"").code == 0);
     assert_eq!(cluster.says(&format!("send reused {STAYS} --user bob"))[0]["seq"], 9);
-    eventually("the inbox has the successor", || {
-        (cluster.says("inbox")[0]["last_message"]["body"] == STAYS).then_some(())
-    });
+    wait_until("the inbox has the successor", || cluster.says("inbox")[0]["last_message"]["body"] == STAYS);
     assert_eq!(cluster.says("inbox --count")[0]["messages"], 2);
     assert_eq!(cluster.says("history reused --messages-only").len(), 1);
     cluster.verified(u64::from(SHARDS) + 1);

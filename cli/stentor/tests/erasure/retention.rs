@@ -2,7 +2,8 @@
 
 use serde_json::json;
 
-use super::{EDITED, GONE, HELD, Inspect, SHARDS, STAYS, eventually, quick};
+use super::{EDITED, GONE, HELD, Inspect, SHARDS, STAYS, quick};
+use crate::support::wait_until;
 
 /// A conversation with messages of 2001.
 fn old(id: &str, text: &str) -> String {
@@ -48,7 +49,7 @@ fn a_copy_from_a_backup_has_the_settings_whose_events_expired_and_can_be_erased_
     cluster.says("conversation create --id tea --participant bob");
     cluster.says("conversation ban tea mallory");
     cluster.says("conversation update tea --title Tea --retention 5s");
-    eventually("all has expired", || (cluster.says("history tea").len() == 1).then_some(()));
+    wait_until("all has expired", || cluster.says("history tea").len() == 1);
     cluster.says("conversation update tea --retention 0s");
     cluster.says("send tea bye --user bob");
     cluster.says("conversation remove tea bob");
@@ -66,7 +67,7 @@ async fn followers_learn_what_has_expired() {
     use stentor_client::{Client, Incoming, Seq};
     let cluster = quick();
     cluster.run(&["admin", "import", "-"], old("tea", GONE).as_bytes()).well();
-    eventually("it is listed", || (cluster.says("conversation list").len() == 1).then_some(()));
+    wait_until("it is listed", || cluster.says("conversation list").len() == 1);
     let until = async |client: &Client, is_it: fn(&Incoming) -> bool| {
         while !is_it(&tokio::time::timeout(crate::support::DEADLINE, client.next()).await.unwrap().unwrap()) {}
     };

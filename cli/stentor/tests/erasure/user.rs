@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{BROKERS, Cluster, GONE, HELD, Inspect, Processes, SHARDS, STAYS, eventually, quick};
+use crate::support::wait_until;
 
 const NAME: &str = "zq7xk-walter";
 
@@ -75,7 +76,7 @@ fn nothing_of_an_erased_user_is_left_and_all_of_the_others() {
     // RocksDB's MANIFEST has the first and the last key of old tables, until it is written anew at a start.
     let has_name = |path: std::path::PathBuf| !path.to_string_lossy().contains("MANIFEST") && super::has(&path, NAME);
     let files = || BROKERS.iter().flat_map(|broker| super::files(&cluster.data_dir(broker)));
-    eventually("no table has his name", || (!files().any(has_name)).then_some(()));
+    wait_until("no table has his name", || !files().any(has_name));
     cluster.run(&["cluster", "down"], b"").well();
     cluster.run(&["cluster", "up"], b"").well();
     cluster.until_on_disk(NAME, false);
@@ -92,7 +93,7 @@ fn nothing_of_an_erased_user_is_left_and_all_of_the_others() {
     cluster.can_be_moved();
     // Somebody else has the id now. Tokens of the second of the erasure are refused.
     let begin = ["conversation", "create", "--kind", "direct", "--participant", "ann", "--user", "bob"];
-    eventually("a new token is taken", || (cluster.run(&begin, b"").code == 0).then_some(()));
+    wait_until("a new token is taken", || cluster.run(&begin, b"").code == 0);
     cluster.says("send direct/ann/bob new --user bob");
     assert_eq!(cluster.says("history direct/ann/bob --kind message --user bob").len(), 1);
 }

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{Setup, id, picture, wire::Http};
-use crate::support::eventually;
+use crate::support::wait_until;
 
 const UNKNOWN: (u16, &str) = (404, "UNKNOWN_FILE");
 
@@ -118,7 +118,7 @@ fn an_address_ends_with_its_token(setup: &Setup, admin: &Http) {
         let url = address(user, &path);
         browser.get(&url, &[]).expect(200);
         by.call(method, &request).expect(200);
-        eventually(method, || (browser.get(&url, &[]).outcome().1 == reason).then_some(()));
+        wait_until(method, || browser.get(&url, &[]).outcome().1 == reason);
     }
 }
 
@@ -132,15 +132,13 @@ fn outsiders_and_guests_get_the_files_of_a_public_conversation(setup: &Setup, ad
         (Http { token, ..setup.ann.clone() }, setup.user("eve", "gateway-1"), browser(setup));
     publish(true);
     let (path, unsent) = (sent(setup), setup.ann.upload(b"unsent", &[]));
-    eventually("guests are accepted", || {
-        (guest.call("Files/List", &json!({ "conversation": "tea" })).status == 200).then_some(())
-    });
+    wait_until("guests are accepted", || guest.call("Files/List", &json!({ "conversation": "tea" })).status == 200);
     let urls = [&guest, &outsider].map(|reader| {
         assert_eq!([described(reader, earlier), described(reader, &unsent)], [Value::Null, Value::Null]);
         assert_eq!(of_tea(reader, "Files/List", json!({}))["files"].as_array().map(Vec::len), Some(1));
         assert_eq!(reader.post(1, &[("conversation", "tea")]).status, 403);
         let url = address(reader, &path);
-        eventually("the address works", || (browser.get(&url, &[]).status == 200).then_some(()));
+        wait_until("the address works", || browser.get(&url, &[]).status == 200);
         url
     });
     assert_eq!(guest.get(earlier, &[]).status, 403, "the guest has the id of a participant");
@@ -182,7 +180,7 @@ fn the_policy_limits_size_and_type(setup: &Setup, admin: &Http) {
     set(&["policy.max_file_bytes=100", "policy.file_types=image/*,text/plain"]).well();
     let post = |by: &Http, size, media_type| by.post(size, &[("conversation", "tea"), ("filetype", media_type)]);
     let ann = &setup.ann;
-    eventually("the policy holds", || (post(ann, 101, "image/png").outcome().1 == "FILE_TOO_LARGE").then_some(()));
+    wait_until("the policy holds", || post(ann, 101, "image/png").outcome().1 == "FILE_TOO_LARGE");
     assert_eq!(post(ann, 1, "application/pdf").outcome(), (415, "FILE_TYPE_DENIED"));
     post(admin, 101, "application/pdf").expect(201);
     ann.upload(&picture(), &[]);
@@ -190,7 +188,7 @@ fn the_policy_limits_size_and_type(setup: &Setup, admin: &Http) {
     assert_eq!(ann.patch(&disguised, 0, b"<html>").outcome(), (415, "FILE_TYPE_DENIED"));
     assert_eq!(ann.head(&disguised).status, 404);
     set(&["policy.max_file_bytes=", "policy.file_types="]).well();
-    eventually("the policy is gone", || (post(ann, 101, "application/pdf").status == 201).then_some(()));
+    wait_until("the policy is gone", || post(ann, 101, "application/pdf").status == 201);
 }
 
 fn files_count_towards_the_quota(setup: &Setup, admin: &Http) {
@@ -200,11 +198,11 @@ fn files_count_towards_the_quota(setup: &Setup, admin: &Http) {
     let post = |size| setup.ann.post(size, &[("conversation", "tea")]);
     admin.call("Admin/SetAppConfig", &json!({ "config": { "limits": { "storageBytes": 10 * MB } } })).expect(200);
     let path = setup.ann.create(6 * MB, &[]);
-    eventually("the upload counts", || (used_mb() == 6).then_some(()));
+    wait_until("the upload counts", || used_mb() == 6);
     assert_eq!(post(5 * MB).outcome().1, "STORAGE_QUOTA");
     assert_eq!(post(7 * MB / 2).outcome().1, "STORAGE_QUOTA", "the last tenth is for messages");
     sent(setup);
     setup.ann.send("DELETE", &path, &[super::wire::TUS], b"").expect(204);
-    eventually("its bytes are free", || (used_mb() == 0).then_some(()));
+    wait_until("its bytes are free", || used_mb() == 0);
     post(5 * MB).expect(201);
 }

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::json;
 
 use super::{MIB, Setup, content, id, picture, wire::Http};
-use crate::support::eventually;
+use crate::support::wait_until;
 
 #[test]
 fn downloads_are_ranged_and_safe_for_browsers() {
@@ -43,11 +43,11 @@ fn ranges_and_validators_work(setup: &Setup, path: &str, bytes: &[u8]) {
 fn stalled_downloads_of_one_user_leave_room_for_others(setup: &Setup, path: &str, bytes: &[u8]) {
     let held = |pool: &str| setup.metric("gateway-1", &format!("file_buffer_bytes{{pool=\"{pool}\"}}"));
     let stalled: Vec<_> = (0..48).map(|_| setup.ann.begin("GET", path, &[])).collect();
-    eventually("the user has taken a whole share", || (held("downloads") >= 2 * MIB).then_some(()));
+    wait_until("the user has taken a whole share", || held("downloads") >= 2 * MIB);
     assert!(setup.user("bob", "gateway-1").get(path, &[]).expect(200).body == bytes);
-    eventually("only that share is held", || (held("downloads") <= 2 * MIB && held("spare") <= 8 * MIB).then_some(()));
+    wait_until("only that share is held", || held("downloads") <= 2 * MIB && held("spare") <= 8 * MIB);
     drop(stalled);
-    eventually("all buffers are free", || (held("downloads") + held("spare") == 0).then_some(()));
+    wait_until("all buffers are free", || held("downloads") + held("spare") == 0);
 }
 
 fn only_media_are_inline(setup: &Setup) {

@@ -14,7 +14,7 @@ use super::{
     Setup,
     wire::{Http, Message, TUS},
 };
-use crate::support::{DEADLINE, eventually, run};
+use crate::support::{DEADLINE, run, wait_until};
 
 #[test]
 fn faults_of_the_store_and_the_scanner_are_retryable() {
@@ -112,7 +112,7 @@ fn a_stopping_gateway_stores_what_it_has(setup: &Setup, ann: &Http) {
     let path = ann.create(10, &[]);
     let patch = ann.begin_patch(&path, 10, b"half");
     let held = || setup.metric("gateway-2", "file_buffer_bytes{pool=\"uploads\"}");
-    eventually("the request is being read", || (held() > 0).then_some(()));
+    wait_until("the request is being read", || held() > 0);
     setup.cluster.run(&["cluster", "stop", "gateway-2"], b"").well();
     assert_eq!(Message::read(&patch).outcome(), (503, "DRAINING"));
     assert_eq!(setup.ann.offset(&path), 4);

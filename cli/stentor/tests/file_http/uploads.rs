@@ -6,7 +6,7 @@ use super::{
     MIB, Setup, content,
     wire::{BYTES, Http, Message, TUS, metadata},
 };
-use crate::support::eventually;
+use crate::support::wait_until;
 
 #[test]
 fn uploads_follow_tus() {
@@ -25,7 +25,7 @@ fn a_broken_upload_continues_at_another_gateway(setup: &Setup) {
     let path = setup.ann.create(bytes.len(), &[("filename", "a.bin")]);
     let cut = 4 * MIB + 1_001;
     drop(setup.ann.begin_patch(&path, bytes.len(), &bytes[..cut]));
-    eventually("what has arrived is stored", || (second.offset(&path) == cut).then_some(()));
+    wait_until("what has arrived is stored", || second.offset(&path) == cut);
     assert_eq!(second.get(&path, &[]).outcome(), (404, "UNKNOWN_FILE"));
     // The refusal arrives although the client first writes a body that nobody needs.
     assert_eq!(second.patch(&path, 0, &bytes).outcome(), (409, "WRONG_OFFSET"));
@@ -43,7 +43,7 @@ fn one_of_two_writers_gets_a_conflict(setup: &Setup) {
     let path = setup.ann.create(4, &[]);
     let mut slow = setup.ann.begin_patch(&path, 4, b"sl");
     let held = "file_buffer_bytes{pool=\"uploads\"}";
-    eventually("the slow request has passed its checks", || (setup.metric("gateway-1", held) > 0).then_some(()));
+    wait_until("the slow request has passed its checks", || setup.metric("gateway-1", held) > 0);
     setup.user("ann", "gateway-2").patch(&path, 0, b"fast").expect(204);
     slow.write_all(b"ow").unwrap();
     assert_eq!(Message::read(&slow).outcome(), (409, "WRONG_OFFSET"));
@@ -125,7 +125,7 @@ fn stalled_uploads_of_one_user_leave_room_for_others(setup: &Setup) {
     let (ann, bob) = (&setup.ann, setup.user("bob", "gateway-1"));
     let wait_for = |bytes| {
         let held = || setup.metric("gateway-1", "file_buffer_bytes{pool=\"uploads\"}");
-        eventually("the buffers are as expected", || (held() == bytes).then_some(()));
+        wait_until("the buffers are as expected", || held() == bytes);
     };
     let stalled: Vec<_> = (0..16).map(|_| ann.begin_patch(&ann.create(MIB, &[]), MIB, b"x")).collect();
     wait_for(4 * MIB);

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use stentor_proto::ids::{SLOTS, Slot};
 
 use super::{World, number, refused, users};
-use crate::support::{Ended, eventually, processes::APP};
+use crate::support::{Ended, eventually, processes::APP, wait_until};
 
 /// Runs a command whose words have no blanks.
 fn run(world: &World, command: &str) -> Ended {
@@ -14,7 +14,7 @@ fn run(world: &World, command: &str) -> Ended {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn calls_and_their_timers_outlast_a_split_a_leader_and_a_gateway() {
     let world = World::new("3", 2);
-    eventually("the shard can be split", || (run(&world, "admin split 1 --dry-run").code == 0).then_some(()));
+    wait_until("the shard can be split", || run(&world, "admin split 1 --dry-run").code == 0);
     let (keyed, mut rooms) = (json!({ "clientId": "once" }), Vec::new());
     // One conversation stays in the parent, and one moves to the child.
     for half in 0..2 {

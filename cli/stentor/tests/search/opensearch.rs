@@ -5,7 +5,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use super::Setup;
-use crate::support::eventually;
+use crate::support::wait_until;
 
 pub(super) fn request(method: &str, url: &str) -> Value {
     let output = Command::new("curl").args(["-sf", "-X", method, url]).output().unwrap();
@@ -21,12 +21,12 @@ pub(super) async fn interrupted_removal(setup: &Setup, index_url: &str) {
     };
     let rebuilds = || setup.metric("rebuilds_total") as u64;
     let is_building = || setup.metric("building_shards") > 0.0;
-    eventually("both nodes have finished building", || (!is_building()).then_some(()));
+    wait_until("both nodes have finished building", || !is_building());
     request("POST", &format!("{index_url}/_refresh"));
     let (misses_before, rebuilds_before) = (misses(), rebuilds());
     request("POST", &format!("{index_url}/_delete_by_query?q=*:*&conflicts=proceed&refresh=true"));
-    eventually("a node has missed the build twice", || (misses() > misses_before + 2).then_some(()));
-    eventually("the nodes go on with their checks", || is_building().then_some(()));
+    wait_until("a node has missed the build twice", || misses() > misses_before + 2);
+    wait_until("the nodes go on with their checks", || is_building());
     assert_eq!(rebuilds(), rebuilds_before, "a node has answered the removal with its own");
     setup.until_found("bob", "ancient", 38).await;
     setup.run("admin search status --wait").well();

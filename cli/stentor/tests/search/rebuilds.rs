@@ -5,10 +5,10 @@ use std::fs;
 use serde_json::json;
 
 use super::{HOLDER, Setup, is_built, is_refused, texts, upkeep::is_on_disk};
-use crate::support::{eventually, processes::Processes};
+use crate::support::{processes::Processes, wait_until};
 
 fn until_gone(setup: &Setup, word: &str) {
-    eventually(&format!("`{word}` leaves the disk"), || (!is_on_disk(setup, word)).then_some(()));
+    wait_until(&format!("`{word}` leaves the disk"), || !is_on_disk(setup, word));
 }
 
 /// A killed holder continues from its position.
@@ -32,7 +32,7 @@ pub(super) async fn switches(setup: &Setup) {
     assert_eq!(setup.found("bob", "ancient").await.len(), 38);
     setup.run("admin search off").well();
     setup.until("ann", json!({ "query": "ancient" }), is_refused("SEARCH_OFF")).await.unwrap_err();
-    eventually("the index is empty", || (setup.status()["documents"] == 0).then_some(()));
+    wait_until("the index is empty", || setup.status()["documents"] == 0);
     assert_eq!(setup.run("admin search rebuild --json").error()["reason"], "SEARCH_OFF");
     setup.run("admin search on").well();
     setup.run("admin search status --wait").well();
@@ -62,7 +62,7 @@ pub(super) async fn import(setup: &Setup) {
 pub(super) async fn interrupted(setup: &Setup) {
     // A rebuild repeats the feed from the saved position, which must lie behind the import.
     let lag = || setup.run("admin feed list --json").well().rows()[0]["lag_entries"].as_u64().unwrap();
-    eventually("the position is saved", || (lag() == 0).then_some(()));
+    wait_until("the position is saved", || lag() == 0);
     setup.restart_with(HOLDER, |config| format!("{config}rebuild_events_per_s = 200\n"));
     setup.until("ann", json!({}), is_built).await.unwrap();
     let mut doomed = Vec::new();
@@ -139,9 +139,9 @@ pub(super) async fn another_cluster(setup: &Setup) {
     let path = setup.cluster.dir.join("keys/shop.key");
     fs::write(&path, private).unwrap();
     let shop = |command: &str| setup.run(&format!("{command} --app shop --signing-key {}", path.display()));
-    eventually("the app is known", || (shop("conversation create --id old --user ann").code == 0).then_some(()));
+    wait_until("the app is known", || shop("conversation create --id old --user ann").code == 0);
     shop("send old merchandise --user ann").well();
-    eventually("it is found", || shop("search merchandise --user ann").stdout.contains("merchandise").then_some(()));
+    wait_until("it is found", || shop("search merchandise --user ann").stdout.contains("merchandise"));
     assert!(setup.found("ann", "merchandise").await.is_empty());
     shop("admin remove-app shop").well();
     until_gone(setup, "merchandise");

@@ -3,20 +3,20 @@
 use serde_json::json;
 
 use super::{Setup, is_built, upkeep::is_on_disk};
-use crate::{api::ways::Way, support::eventually};
+use crate::{api::ways::Way, support::wait_until};
 
 const ROOMS: usize = 16;
 const MESSAGES: usize = 40;
 
 fn split(setup: &Setup, shards: &[u32]) {
     for shard in shards {
-        eventually("the shard is split", || (setup.run(&format!("admin split {shard}")).code == 0).then_some(()));
+        wait_until("the shard is split", || setup.run(&format!("admin split {shard}")).code == 0);
     }
 }
 
 fn until_ready(setup: &Setup, shards: u32) {
     let is_ready = |status: serde_json::Value| status["state"] == "ready" && status["shards"] == shards;
-    eventually("all shards are built", || is_ready(setup.status()).then_some(()));
+    wait_until("all shards are built", || is_ready(setup.status()));
 }
 
 /// The cluster has 2 shards, and these nodes have the index.
@@ -51,12 +51,12 @@ pub(super) async fn check(setup: &Setup, nodes: &[&str]) {
     setup.until_found("bob", "afterwards", ROOMS).await;
     until_ready(setup, 5);
     assert_eq!((setup.metric("rebuilds_total") as u64, setup.metric("indexed_total") as usize), (0, ROOMS));
-    eventually("the deleted word leaves the disk", || (!is_embedded || !is_on_disk(setup, "w0x_")).then_some(()));
+    wait_until("the deleted word leaves the disk", || !is_embedded || !is_on_disk(setup, "w0x_"));
 
     // Both halves continue a scan.
     let (rebuilds, indexed) = (setup.metric("rebuilds_total"), setup.metric("indexed_total"));
     setup.run("admin search rebuild").well();
-    eventually("the scan has begun", || (setup.metric("indexed_total") > indexed + 100.0).then_some(()));
+    wait_until("the scan has begun", || setup.metric("indexed_total") > indexed + 100.0);
     let before_splits = setup.metric("rebuilds_total") - rebuilds;
     split(setup, &[2, 3, 4]);
     assert_eq!(setup.status()["state"], "building");

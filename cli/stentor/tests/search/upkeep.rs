@@ -14,7 +14,7 @@ use tantivy::{
 };
 
 use super::{ERASE_WITHIN, Setup, is_built, is_refused};
-use crate::support::eventually;
+use crate::support::wait_until;
 
 fn dictionaries(setup: &Setup) -> Vec<PathBuf> {
     let files = fs::read_dir(setup.cluster.dir.join("search/tantivy")).into_iter().flatten().flatten();
@@ -47,7 +47,7 @@ pub(super) async fn erasure(setup: &Setup) {
     setup.say("ann", "kept", "word xlast").await;
     setup.until_found("ann", "word", 7).await;
     assert!(words.iter().all(|word| is_on_disk(setup, word)));
-    eventually("the vanishing message was never indexed", || (!is_on_disk(setup, "xvanishing")).then_some(()));
+    wait_until("the vanishing message was never indexed", || !is_on_disk(setup, "xvanishing"));
     setup.run("admin erase-user ivy").well();
     setup.call("ann", "Messages/Delete", "kept", json!({ "seq": seqs[0] })).await;
     setup.call("ann", "Messages/Edit", "kept", json!({ "seq": seqs[1], "text": "word xnew" })).await;

@@ -12,7 +12,7 @@ use stentor_proto::ids::{AppId, UserId};
 use stentor_transport::token::{self, Claims};
 
 use super::{Listing, ROOMS, World, list, number, rooms, users};
-use crate::support::{Cluster, DEADLINE, eventually, processes::Processes};
+use crate::support::{Cluster, DEADLINE, processes::Processes, wait_until};
 
 /// From 1 shard to 16.
 const SPLITS: &[u32] = &[1, 2, 1, 4, 3, 2, 1, 8, 7, 6, 5, 4, 3, 2, 1];
@@ -74,8 +74,8 @@ async fn access_timers_files_and_holds_survive_splits() {
         events.iter().filter(|event| event["body"] == body).count()
     };
     for (n, room) in rooms().iter().enumerate() {
-        eventually("the scheduled message is sent", || (count(room, "later") > 0).then_some(()));
-        eventually("it has expired", || (n % 2 == 0 || count(&format!("old-{n}"), "old") == 0).then_some(()));
+        wait_until("the scheduled message is sent", || count(room, "later") > 0);
+        wait_until("it has expired", || n % 2 == 0 || count(&format!("old-{n}"), "old") == 0);
     }
     for (n, room) in rooms().iter().enumerate() {
         assert_eq!((count(room, "later"), count(&format!("old-{n}"), "old")), (1, 1 - n % 2), "{n}");
@@ -87,7 +87,7 @@ async fn access_timers_files_and_holds_survive_splits() {
     for (room, seq) in rooms().iter().zip(&files).skip(1) {
         assert_eq!(world.run(&format!("file get {room} {seq} --index 1 -o -")).well().stdout, "content");
     }
-    eventually("the replicas are equal", || (world.run("admin verify").code == 0).then_some(()));
+    wait_until("the replicas are equal", || world.run("admin verify").code == 0);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -183,7 +183,7 @@ async fn backups_and_exports_during_and_between_splits_are_complete() {
 
     // Into a cluster of 4 shards, one of which is split meanwhile.
     let other = Cluster::start();
-    eventually("shards can be split", || (other.run(&["admin", "split", "2"], b"").code == 0).then_some(()));
+    wait_until("shards can be split", || other.run(&["admin", "split", "2"], b"").code == 0);
     let restored = std::thread::scope(|scope| {
         scope.spawn(|| other.run(&["admin", "split", "3"], b""));
         other.run(&["admin", "restore", place, "--json"], b"").well().rows().remove(0)

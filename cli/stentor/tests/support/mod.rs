@@ -30,6 +30,11 @@ pub(crate) async fn until(what: &str, holds: impl AsyncFn() -> bool) {
     }
 }
 
+/// Blocks until a condition holds, with the deadline of [`eventually`].
+pub(crate) fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
+    eventually(what, || holds().then_some(()));
+}
+
 /// Waits for a value.
 pub(crate) async fn until_some<T>(what: &str, find: impl AsyncFn() -> Option<T>) -> T {
     let deadline = Instant::now() + DEADLINE;

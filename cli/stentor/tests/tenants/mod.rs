@@ -17,15 +17,13 @@ use stentor_transport::token;
 
 use crate::{
     api::ways::{Way, until},
-    support::{Ended, eventually, processes::Processes, refused},
+    support::{Ended, processes::Processes, refused, wait_until},
 };
 
 /// A cluster that is founded with all safeguards. It returns once the operator's key is accepted.
 fn isolated(brokers: &str) -> Processes {
     let cluster = Processes::with(&["--safeguards", "--brokers", brokers, "--shards", "2"]);
-    eventually("the operator's key is accepted", || {
-        (signed(&cluster, "operator", "admin status").code == 0).then_some(())
-    });
+    wait_until("the operator's key is accepted", || signed(&cluster, "operator", "admin status").code == 0);
     cluster
 }
 

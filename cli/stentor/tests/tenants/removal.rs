@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{create_app, isolated, refused, signed, token_of, user_ids, way};
-use crate::{revocation::greeted, support::eventually};
+use crate::{revocation::greeted, support::wait_until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_removed_app_loses_its_connections_and_leaves_nothing() {
@@ -27,7 +27,7 @@ async fn a_removed_app_loses_its_connections_and_leaves_nothing() {
     signed(&cluster, "operator", "admin hold tea --release --for-app shop").well();
     assert_eq!(remove("shop").well().rows()[0]["conversations"], 1);
     let apps = || signed(&cluster, "operator", "admin apps").well().stdout;
-    eventually("the app is gone", || (!apps().contains("shop")).then_some(()));
+    wait_until("the app is gone", || !apps().contains("shop"));
 
     let admin = create_app(&cluster, "shop").await;
     assert!(user_ids(shop("admin users --json")).is_empty());
