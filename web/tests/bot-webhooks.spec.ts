@@ -162,9 +162,8 @@ test("updates arrive signed and in order, wait for a failing receiver or a suspe
 
 /** How many updates a gateway has delivered since its start. */
 async function deliveredBy(gateway: string): Promise<number> {
-  const node = world.cluster.file.nodes.find(({ name }) => name === gateway) as { http?: string };
-  const metrics = await (await fetch(`http://${node.http}/metrics`)).text();
-  return Number(/^stentor_worker_bot_webhook_requests_total\{result="delivered"\} (\d+)/m.exec(metrics)?.[1] ?? 0);
+  const name = 'stentor_worker_bot_webhook_requests_total{result="delivered"}';
+  return (await world.cluster.metric(gateway, name))[0] ?? 0;
 }
 
 test("no update is lost or overtaken when the delivering gateway is killed", async () => {

@@ -5,7 +5,6 @@ import { expect, type JSHandle } from "@playwright/test";
 import { file_stentor_v1_api as API } from "@stentor/client/api";
 import { runCases } from "./support/cases.js";
 import { test } from "./support/chat.js";
-import { Cluster } from "./support/cluster.js";
 
 /** No device makes these calls on its connection, or `Client` has no wrapper for them. */
 const OF_HTTP =
@@ -36,17 +35,11 @@ async function bySdk(client: JSHandle, call: string, request: JsonObject): Promi
   return typeof answer === "string" ? answer : toJson(method.output, answer);
 }
 
-let cluster: Cluster;
-
-test.beforeAll(async () => {
-  // With three brokers, the gateway routes the calls to several leaders.
-  cluster = await Cluster.up({ brokers: 3 });
-});
-
-test.afterAll(() => cluster.down());
+// With three brokers, the gateway routes the calls to several leaders.
+test.use({ size: { brokers: 3, gateways: 1 } });
 
 for (const transport of ["webtransport", "websocket"]) {
-  test(`the table of cases by ${transport}`, async ({ newBrowser }) => {
+  test(`the table of cases by ${transport}`, async ({ cluster, newBrowser }) => {
     const [page, url] = [await (await newBrowser()).newPage(), cluster.url()];
     await page.goto(`${url}/chat/`);
     const options = JSON.stringify({

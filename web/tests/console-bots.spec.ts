@@ -2,17 +2,11 @@
 
 import { expect } from "@playwright/test";
 import { test } from "./support/chat.js";
-import { Cluster } from "./support/cluster.js";
 import { expectAccessible, PHONE, screenshot, WIDE, watch } from "./support/pages.js";
 
-let cluster: Cluster;
+test.use({ size: { brokers: 1, gateways: 1, shards: 1 } });
 
-test.beforeAll(async () => {
-  cluster = await Cluster.up({ brokers: 1, gateways: 1, shards: 1 });
-});
-test.afterAll(() => cluster.down());
-
-test("the console creates, edits, disables and removes a bot", async ({ page, context }) => {
+test("the console creates, edits, disables and removes a bot", async ({ cluster, page, context }) => {
   const faults = await watch(context);
   const outcome = page.getByRole("status", { name: "Outcome" });
   const [card, dialog] = [page.getByRole("region", { name: "helper" }), page.getByRole("dialog")];

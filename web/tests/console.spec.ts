@@ -72,11 +72,8 @@ async function expectUsable(): Promise<void> {
 }
 
 /** A call beside the console, to see what it has done. */
-async function call(method: string, body: object, token = cluster.file.admin_token): Promise<string> {
-  const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
-  return (
-    await fetch(`${cluster.url()}/stentor.v1.${method}`, { method: "POST", headers, body: JSON.stringify(body) })
-  ).text();
+async function call(method: string, body: object, token?: string): Promise<string> {
+  return (await cluster.post(method, body, token)).text();
 }
 
 interface Shard {
@@ -110,12 +107,6 @@ async function expectMovesAsPreviewed(before: string[][], outcome: string): Prom
   expect(await placement()).toEqual(before);
   await confirm(outcome);
   await expect.poll(placement).toEqual(after);
-}
-
-function signal(name: string, which: NodeJS.Signals): void {
-  const pid = cluster.file.nodes.find((node) => node.name === name)?.pid;
-  if (!pid) throw new Error(`${name} has no process`);
-  process.kill(pid, which);
 }
 
 /** Connects a device; returns what ends it. */
@@ -343,7 +334,7 @@ test("a shard is split as previewed, and automatic splits are switched off", asy
 
 async function expectShownSoon(broker: string, which: NodeJS.Signals): Promise<void> {
   const began = performance.now();
-  signal(broker, which);
+  cluster.signal(broker, which);
   await page.waitForFunction((card) => card?.textContent.includes("unreachable"), await node(broker).elementHandle());
   figure(
     `from ${which} until ${broker} shows as unreachable`,
@@ -361,7 +352,7 @@ test("a frozen broker and each killed one show", async () => {
     await expectShownSoon("broker-1", "SIGSTOP");
     await expectUsable();
   } finally {
-    signal("broker-1", "SIGCONT");
+    cluster.signal("broker-1", "SIGCONT");
   }
   await expect(health()).toHaveText("Healthy");
   const [meta] = await shards();
@@ -375,7 +366,7 @@ test("a frozen broker and each killed one show", async () => {
 test("without its gateway the console says that its data is stale", async () => {
   await press("Drain broker-4");
   await expect(submit()).toBeEnabled();
-  signal("gateway-1", "SIGSTOP");
+  cluster.signal("gateway-1", "SIGSTOP");
   try {
     await expect(submit()).toBeDisabled();
     await press("Cancel");

@@ -18,9 +18,8 @@ const STORED_SENDS = `import("/stentor.js").then(async ({ IndexedDbStore }) => {
 
 /** A frozen gateway is a network that swallows everything. */
 async function whileFrozen(cluster: Cluster, gateway: string, work: () => Promise<void>): Promise<void> {
-  const pid = cluster.file.nodes.find((node) => node.name === gateway)?.pid as number;
-  process.kill(pid, "SIGSTOP");
-  await work().finally(() => process.kill(pid, "SIGCONT"));
+  cluster.signal(gateway, "SIGSTOP");
+  await work().finally(() => cluster.signal(gateway, "SIGCONT"));
 }
 
 async function expectAll(cluster: Cluster, users: string[], tabs: Tab[], ...written: string[][]): Promise<void> {
@@ -157,12 +156,7 @@ test("a page that closes without its answers sends each message once when it is 
 
 test("tabs are one device, also when the one with the connection closes or freezes", async ({ cluster, visit }) => {
   const session = async (): Promise<string[]> => {
-    const headers = { "content-type": "application/json", authorization: `Bearer ${await cluster.token("wes")}` };
-    const answer = await fetch(`${cluster.url()}/stentor.v1.Users/ListDevices`, {
-      method: "POST",
-      headers,
-      body: "{}",
-    });
+    const answer = await cluster.post("Users/ListDevices", {}, await cluster.token("wes"));
     return (await answer.json()).devices.map((device: { sessionNo: string }) => device.sessionNo);
   };
   const first = await visit("wes", { more: "with=xia" });

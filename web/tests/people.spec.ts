@@ -7,17 +7,9 @@ import { expectAccessible, PHONE, screenshot } from "./support/pages.js";
 
 const [SAM, TWIN] = ["7c9e6679-7425-40de-944b-e07fc1f90ae7", "f47ac10b-58cc-4372-a567-0e02b2c3d479"];
 
-async function asAdmin(cluster: Cluster, call: string, request: object): Promise<Record<string, unknown>> {
-  const headers = { "content-type": "application/json", authorization: `Bearer ${cluster.file.admin_token}` };
-  const body = JSON.stringify(request);
-  const response = await fetch(`${cluster.url()}/stentor.v1.${call}`, { method: "POST", headers, body });
-  expect(response.status, call).toBe(200);
-  return response.json();
-}
-
 async function named(cluster: Cluster, names: Record<string, string>): Promise<void> {
   for (const [user, name] of Object.entries(names))
-    await asAdmin(cluster, "Users/UpdateProfile", { user, profile: { name } });
+    await cluster.call("Users/UpdateProfile", { user, profile: { name } });
 }
 
 /** A JPEG that is stored lying down. Upright, as its EXIF data demands, it is red above and blue below. */
@@ -137,7 +129,7 @@ test("names and pictures change live, and equal names get a hint", async ({ clus
 test("contacts, message requests and invitations are answered", async ({ cluster, visit }) => {
   await named(cluster, { uma: "Uma Reyes", vic: "Vic Adler", wes: "Wes Spam" });
   const policy = { addUsers: "REACH_CONSENT", directMessages: "REACH_CONSENT", directory: "DIRECTORY_EXACT_ID" };
-  await asAdmin(cluster, "Admin/SetAppConfig", { config: { policy } });
+  await cluster.call("Admin/SetAppConfig", { config: { policy } });
   try {
     await expect.poll(() => cluster.run("directory", "Reyes", "--user=vic")).toBe("");
     const [uma, vic] = [await visit("uma"), await visit("vic")];
@@ -191,6 +183,6 @@ test("contacts, message requests and invitations are answered", async ({ cluster
     await vic.button("Remove contact").click();
     await expect(uma.page.getByText("You have no contacts yet.")).toBeVisible();
   } finally {
-    await asAdmin(cluster, "Admin/SetAppConfig", { config: { policy: {} } });
+    await cluster.call("Admin/SetAppConfig", { config: { policy: {} } });
   }
 });

@@ -121,7 +121,7 @@ test("two users do the daily work", async () => {
     `--url=${url}`,
   );
   const [probe, token] = [await cluster.token("probe"), { provider: "PUSH_PROVIDER_APNS", token: "0b".repeat(32) }];
-  await expect.poll(() => byHttp(cluster.url(), probe, "Push/Register", { token })).not.toBe("PUSH_NOT_CONFIGURED");
+  await expect.poll(() => byHttp(cluster, probe, "Push/Register", { token })).not.toBe("PUSH_NOT_CONFIGURED");
   await (await scenario("daily", ["clara_phone", "dora_phone", "dora_tablet"])).finished();
 });
 
@@ -148,7 +148,7 @@ test("100 sends that are queued offline survive two kills, and arrive once and i
   await (await scenario("drain", ["olga_phone"])).finished();
 
   const request = { conversation: "trip", messagesOnly: true, linearizable: true, limit: 250 };
-  const page = await byHttp(cluster.url(), await cluster.token("pete"), "Messages/History", request);
+  const page = await byHttp(cluster, await cluster.token("pete"), "Messages/History", request);
   const texts = (page as { events: { text: string }[] }).events.map(({ text }) => text);
   expect(texts).toEqual([...old, ...Array.from({ length: 100 }, (_, index) => `queued ${index + 1}`)]);
 });
@@ -173,6 +173,6 @@ test("Kotlin and a browser exchange encrypted messages and files", async ({ newB
   expect(received).toEqual({ file: "a secret file", bold: [[10, 6]], number: await phone.line() });
   await phone.finished();
 
-  const stored = await byHttp(cluster.url(), token, "Messages/History", { conversation, messagesOnly: true });
+  const stored = await byHttp(cluster, token, "Messages/History", { conversation, messagesOnly: true });
   expect(stored).toMatchObject({ events: [{ contentType: "message/mls" }, { contentType: "message/mls" }] });
 });

@@ -33,7 +33,7 @@ test.beforeAll(async () => {
     admin("set-apns", p8, `--team-id=${team.teamId}`, `--topic=${team.topic}`, `--url=${world.apns.url}`),
     admin("set-fcm", account, `--url=${world.fcm.url}`),
     admin("set-vapid", "--subject=ops@example.org"),
-    world.call("Admin/SetPushDelivery", { delayMs: 500 }),
+    world.cluster.call("Admin/SetPushDelivery", { delayMs: 500 }),
   ]);
 });
 
@@ -46,21 +46,23 @@ test.afterAll(async () => {
 
 /** Gives a user's device a token, and returns it. The gateway learns of credentials within moments. */
 async function register(provider: Provider, user: string, device: string = provider): Promise<string> {
-  const { vapidKey } = await world.call<{ vapidKey: string }>("Push/GetKey", {});
+  const { vapidKey } = await world.cluster.call<{ vapidKey: string }>("Push/GetKey", {});
   const { endpoint, keys } = world.web.subscribe(vapidKey);
   const own = provider === "web" ? { token: endpoint, ...keys } : { token: randomBytes(32).toString("hex") };
   const token = { provider: `PUSH_PROVIDER_${provider.toUpperCase()}`, ...own };
-  await expect(() => world.call("Push/Register", { user, device, token })).toPass({ ...SOON, timeout: 30_000 });
+  await expect(() => world.cluster.call("Push/Register", { user, device, token })).toPass({ ...SOON, timeout: 30_000 });
   return own.token;
 }
 
 async function devicesWithToken(user: string): Promise<string[]> {
-  const { devices = [] } = await world.call<{ devices?: Record<string, string>[] }>("Push/GetSettings", { user });
+  const { devices = [] } = await world.cluster.call<{ devices?: Record<string, string>[] }>("Push/GetSettings", {
+    user,
+  });
   return devices.flatMap(({ device = "", provider }) => (provider ? [device] : []));
 }
 
 async function tested(user: string, device: string): Promise<string> {
-  const { attempts } = await world.call<{ attempts: Record<string, string>[] }>("Push/Test", { user, device });
+  const { attempts } = await world.cluster.call<{ attempts: Record<string, string>[] }>("Push/Test", { user, device });
   return `${attempts[0]?.result} ${attempts[0]?.message ?? ""}`;
 }
 
@@ -288,7 +290,7 @@ test("the settings of the user and of a conversation reach the cluster and the o
   await page.getByLabel("Quiet hours every day").check();
   await page.getByLabel("Until", { exact: true }).fill("06:30");
   const preferences = { preview: false, quietHours: { startMinute: 1_320, endMinute: 390 } };
-  await expect.poll(() => world.call("Push/GetSettings", { user: "oli" }), SOON).toMatchObject({ preferences });
+  await expect.poll(() => world.cluster.call("Push/GetSettings", { user: "oli" }), SOON).toMatchObject({ preferences });
   await expectAccessible(page);
   await page.getByLabel("Quiet hours every day").uncheck();
   await page.keyboard.press("Escape");

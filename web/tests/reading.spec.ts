@@ -205,20 +205,15 @@ test("the client's status has the reason of a failure", async ({ cluster }) => {
   expect(await reasonOf({ url: cluster.url().replace("http", "https") })).toBe("TLS_FAILED");
   expect(await reasonOf({ token: () => Promise.reject(new Error("no backend")) })).toBe("NO_TOKEN");
 
-  const admin = async (call: string, body: object): Promise<void> => {
-    const headers = { "content-type": "application/json", authorization: `Bearer ${cluster.file.admin_token}` };
-    const init = { method: "POST", headers, body: JSON.stringify(body) };
-    expect((await fetch(`${cluster.url()}/stentor.v1.Admin/${call}`, init)).ok).toBe(true);
-  };
   const token = await cluster.token("sid", "first");
-  await admin("SetAppConfig", { config: { policy: { userRates: { connections: 1 } } } });
+  await cluster.call("Admin/SetAppConfig", { config: { policy: { userRates: { connections: 1 } } } });
   // A connection counts only if it was opened under the limit.
   const besideAnother = async (): Promise<string | undefined> => {
     const first = new Client({ url: cluster.url(), token });
     return first.ready.then(() => reasonOf({})).finally(() => first.close());
   };
   await expect.poll(besideAnother).toBe("TOO_MANY_CONNECTIONS");
-  await admin("SetAppConfig", { config: { policy: {} } });
-  await admin("SuspendUser", { user: "sid" });
+  await cluster.call("Admin/SetAppConfig", { config: { policy: {} } });
+  await cluster.call("Admin/SuspendUser", { user: "sid" });
   await expect.poll(() => reasonOf({})).toBe("USER_SUSPENDED");
 });

@@ -7,9 +7,7 @@ import type { Cluster } from "./support/cluster.js";
 import { expectAccessible, PHONE } from "./support/pages.js";
 
 async function statusOf(cluster: Cluster, token: string): Promise<number> {
-  const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
-  const url = `${cluster.url("gateway-2")}/stentor.v1.Users/ListDevices`;
-  return (await fetch(url, { method: "POST", headers, body: "{}" })).status;
+  return (await cluster.post("Users/ListDevices", {}, token, "gateway-2")).status;
 }
 
 test.use({ size: { gateways: 2 } });
@@ -92,12 +90,7 @@ test("the data of an ended session can be removed after a reload", async ({ clus
   const [page, token] = [await (await newBrowser()).newPage(), await cluster.token("endy")];
   await page.goto(`${cluster.url()}/chat/#token=${token}`);
   expect(await new Tab(page).route()).toContain("gateway-1");
-  const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
-  await fetch(`${cluster.url()}/stentor.v1.Users/SignOut`, {
-    method: "POST",
-    headers,
-    body: JSON.stringify({ token }),
-  });
+  await cluster.post("Users/SignOut", { token }, token);
   const remove = page.getByRole("button", { name: "Remove my data from this browser" });
   await expect(remove).toBeVisible();
   await page.reload();

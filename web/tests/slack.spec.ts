@@ -40,18 +40,6 @@ async function setUp(cluster: Cluster, id: string): Promise<Address> {
   return { token, ...(await address(cluster, id, id)) };
 }
 
-async function call(
-  cluster: Cluster,
-  method: string,
-  request: object,
-  token = cluster.file.admin_token,
-): Promise<void> {
-  const headers = { "content-type": "application/json", authorization: `Bearer ${token}` };
-  const options = { method: "POST", headers, body: JSON.stringify(request) };
-  const response = await fetch(`${cluster.url()}/stentor.v1.${method}`, options);
-  expect(response.status, await response.text()).toBe(200);
-}
-
 test.use({ size: { gateways: 2 } });
 
 test("Slack's client posts text, blocks and attachments that the chat shows", async ({ cluster, visit }) => {
@@ -106,7 +94,7 @@ test("an address posts only to its conversation, and only while its bot may", as
 
   await expect(bot("address", "guarded", "other")).rejects.toThrow("NOT_A_PARTICIPANT");
   await expect(bot("address", "ann", "other")).rejects.toThrow("UNKNOWN_BOT");
-  await call(cluster, "Conversations/AddParticipant", { ...target, conversation: "other" });
+  await cluster.call("Conversations/AddParticipant", { ...target, conversation: "other" });
   expect(await at(number, otherConversation, mac)).toBe("403 invalid_token UNAUTHENTICATED");
   expect(await at(otherNumber, conversation, mac)).toBe("403 invalid_token UNAUTHENTICATED");
   expect(await at(number, conversation, "")).toBe("404 no_service UNKNOWN_BOT");
@@ -116,17 +104,15 @@ test("an address posts only to its conversation, and only while its bot may", as
   expect(await post(url, "{")).toBe("400 invalid_payload");
   expect(await post(`${cluster.url()}/prefix${path}`)).not.toContain(mac);
 
-  await call(cluster, "Admin/SetAppConfig", { config: { policy: { mentionEverybody: "ROLE_OWNER" } } });
-  const asBot = { "content-type": "application/json", authorization: `Bearer ${other.token}` };
+  await cluster.call("Admin/SetAppConfig", { config: { policy: { mentionEverybody: "ROLE_OWNER" } } });
   const everybody = { conversation: "other", text: "@all", entities: [{ kind: "ENTITY_KIND_MENTION_ALL", length: 4 }] };
-  const send = { method: "POST", headers: asBot, body: JSON.stringify(everybody) };
-  await until(async () => (await fetch(`${cluster.url()}/stentor.v1.Messages/Send`, send)).status).toBe(403);
+  await until(async () => (await cluster.post("Messages/Send", everybody, other.token)).status).toBe(403);
   expect(await post(url, '{"text":"<!channel> fire"}')).toBe("200 ok");
 
-  await call(cluster, "Conversations/Restrict", { ...target, restriction: "RESTRICTION_MUTE" });
+  await cluster.call("Conversations/Restrict", { ...target, restriction: "RESTRICTION_MUTE" });
   expect(await post(url)).toBe("403 action_prohibited MUTED");
-  await call(cluster, "Conversations/Restrict", { ...target, restriction: "RESTRICTION_MUTE", lift: true });
-  await call(cluster, "Conversations/SetPermissions", {
+  await cluster.call("Conversations/Restrict", { ...target, restriction: "RESTRICTION_MUTE", lift: true });
+  await cluster.call("Conversations/SetPermissions", {
     conversation: "guarded",
     permissions: { slowModeS: 600 },
   });
@@ -134,7 +120,7 @@ test("an address posts only to its conversation, and only while its bot may", as
   const limited = await fetch(url, { method: "POST", body: '{"text":"x"}' });
   expect([limited.status, await limited.text()]).toEqual([429, "rate_limited"]);
   expect(Number(limited.headers.get("retry-after"))).toBeGreaterThan(300);
-  await call(cluster, "Conversations/RemoveParticipant", target);
+  await cluster.call("Conversations/RemoveParticipant", target);
   expect(await post(url)).toBe("404 channel_not_found NOT_A_PARTICIPANT");
   await expect(bot("address", "guarded", "guarded")).rejects.toThrow("NOT_A_PARTICIPANT");
   expect((await stored(cluster, "ann", "guarded")).filter((text) => text !== "slow")).toEqual(["@channel fire"]);
@@ -218,14 +204,14 @@ test("Alertmanager posts an alert and its end through both receivers", async ({ 
 
 test("word filters and encryption apply to posts", async ({ cluster }) => {
   const { url } = await setUp(cluster, "sealed");
-  await call(cluster, "Admin/PutWordFilter", { filter: { name: "scams", words: ["free money"] } });
+  await cluster.call("Admin/PutWordFilter", { filter: { name: "scams", words: ["free money"] } });
   await until(() => post(url, '{"text":"free *money*"}')).toBe("403 action_prohibited WORD_BLOCKED");
   const notification = { text: "free money", blocks: [{ type: "divider" }] };
   expect(await post(url, JSON.stringify(notification))).toBe("403 action_prohibited WORD_BLOCKED");
 
   await cluster.run("admin", "config", "set", "encryption.mode=allow");
   const token = await cluster.token("ann");
-  await expect(() => call(cluster, "Encryption/Enable", { conversation: "sealed" }, token)).toPass();
+  await expect(() => cluster.call("Encryption/Enable", { conversation: "sealed" }, token)).toPass();
   expect(await post(url)).toBe("403 action_prohibited ENCRYPTION_REQUIRED");
   await expect(address(cluster, "sealed", "sealed")).rejects.toThrow("ENCRYPTION_REQUIRED");
 });

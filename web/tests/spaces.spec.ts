@@ -192,14 +192,7 @@ test("the audience of posts is the contacts, under any policy", async ({ cluster
   await vic.send(bait, { text: "buy", fields: { "stentor.post": "post" }, vanishAfterMs: 60_000n });
   await expect.poll(async () => (await sam.list({ archived: true })).conversations.length).toBe(1);
   await befriend(sam, tia);
-  const setPolicy = async (policy: object): Promise<void> => {
-    const response = await fetch(`${cluster.url()}/stentor.v1.Admin/SetAppConfig`, {
-      method: "POST",
-      headers: { authorization: `Bearer ${cluster.file.admin_token}`, "content-type": "application/json" },
-      body: JSON.stringify({ config: { policy } }),
-    });
-    expect(response.status).toBe(200);
-  };
+  const setPolicy = (policy: object) => cluster.call("Admin/SetAppConfig", { config: { policy } });
   try {
     await setPolicy({ backendChoosesIds: true, addUsers: "REACH_CONTACTS", directMessages: "REACH_CONTACTS" });
     await ofSam.publish("one");

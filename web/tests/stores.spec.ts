@@ -69,13 +69,6 @@ async function device(cluster: Cluster, user: string): Promise<{ stores: Stores;
   return { stores, cut };
 }
 
-async function setPolicy(cluster: Cluster, policy: object): Promise<void> {
-  const headers = { "content-type": "application/json", authorization: `Bearer ${cluster.file.admin_token}` };
-  const body = JSON.stringify({ config: { policy } });
-  const url = `${cluster.url()}/stentor.v1.Admin/SetAppConfig`;
-  expect((await fetch(url, { method: "POST", headers, body })).ok).toBe(true);
-}
-
 async function groups(owner: Client, ids: string[], participants: string[]): Promise<void> {
   for (let at = 0; at < ids.length; at += 50) {
     const made = ids.slice(at, at + 50).map(async (conversation) => {
@@ -106,7 +99,7 @@ for (const crowd of [0, 130]) {
       [user],
     );
     const { stores, cut } = await device(cluster, user);
-    await setPolicy(cluster, { directMessages: "REACH_CONSENT" });
+    await cluster.call("Admin/SetAppConfig", { config: { policy: { directMessages: "REACH_CONSENT" } } });
     for (let at = 0, requests = 0; requests < 2; at++) {
       const stranger = await connect(`stranger${at}`);
       const made = await stranger.create({ kind: ConversationKind.DIRECT, participants: [user] });
@@ -131,7 +124,7 @@ for (const crowd of [0, 130]) {
         // Well below the inbox's periodic check, which would hide a fault.
         expect(() => compare(stores, phone)).toPass({ timeout: 15_000, intervals: [300] }));
     }
-    await setPolicy(cluster, {});
+    await cluster.call("Admin/SetAppConfig", { config: { policy: {} } });
     await stores.client.close();
   });
 }

@@ -133,10 +133,9 @@ test("both bots get each update once and in order while their gateway is killed"
   world.gateway = "gateway-2";
   const kim = await world.user("kim");
   await world.group(kim, "busy", "all_0", "all_1");
-  const pid = cluster.file.nodes.find(({ name }) => name === "gateway-1")?.pid as number;
   for (const [at, text] of sent.entries()) {
     if (at === 10) await until(() => bots.every(({ texts }) => texts.length > 0)).toBe(true);
-    if (at === 20) process.kill(pid, "SIGKILL");
+    if (at === 20) cluster.signal("gateway-1", "SIGKILL");
     expect(await kim("Messages/Send", { conversation: "busy", text })).toHaveProperty("seq");
   }
   for (const { texts } of bots) await until(() => texts).toEqual(sent);

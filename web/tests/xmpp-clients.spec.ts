@@ -20,18 +20,13 @@ test.use({ size: { gateways: 3, shards: 2, flags: ["--xmpp"] } });
 const gateway = (round: number): string => `gateway-${2 + (round % 2)}`;
 
 function port(cluster: Cluster, name: string, transport: XmppClient["transport"]): number {
-  const address = cluster.file.nodes.find((node) => node.name === name)?.xmpp?.[transport];
+  const address = cluster.node(name).xmpp?.[transport];
   return Number(/:(\d+)/.exec(address ?? "")?.[1]);
 }
 
 async function devicePassword(cluster: Cluster, user: string): Promise<string> {
-  const response = await fetch(`${cluster.url()}/stentor.v1.Users/CreateDevicePassword`, {
-    method: "POST",
-    headers: { authorization: `Bearer ${await cluster.token(user)}`, "content-type": "application/json" },
-    body: JSON.stringify({ device: "xmpp" }),
-  });
-  expect(response.status).toBe(200);
-  return (await response.json()).password;
+  const token = await cluster.token(user);
+  return (await cluster.call<{ password: string }>("Users/CreateDevicePassword", { device: "xmpp" }, token)).password;
 }
 
 /** One party's numbered messages in one chat. */
@@ -158,7 +153,6 @@ for (const [name, kind] of Object.entries(CLIENTS)) {
     try {
       await expect.poll(() => joins(client.traffic()), { ...OFTEN, message: "the client joins" }).toBeGreaterThan(0);
       for (let round = 0; round < KILLS; round++) {
-        const pid = cluster.file.nodes.find((node) => node.name === gateway(round))?.pid as number;
         const figures = await talkThroughKill(round, {
           kind,
           client,
@@ -166,7 +160,7 @@ for (const [name, kind] of Object.entries(CLIENTS)) {
           stored: (chat) => stored(cluster, user, conversations[chat]),
           sendAll: (chat, texts) => cluster.send(chat === "direct" ? partner : member, conversations[chat], texts),
           outage(meanwhile) {
-            process.kill(pid, "SIGKILL");
+            cluster.signal(gateway(round), "SIGKILL");
             balancer.backend = meanwhile().then(() => port(cluster, gateway(round + 1), kind.transport));
             return balancer.backend;
           },

@@ -27,10 +27,8 @@ export class BotWorld {
   }
 
   caller(token: string): Caller {
-    const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
     return async (method, request = {}) => {
-      const url = `${this.cluster.url(this.gateway)}/stentor.v1.${method}`;
-      const response = await fetch(url, { method: "POST", headers, body: JSON.stringify(request) });
+      const response = await this.cluster.post(method, request, token, this.gateway);
       const body = await response.json();
       return response.ok ? body : { reason: body.details?.[0]?.debug?.reason ?? body.message };
     };

@@ -22,14 +22,8 @@ function has(value: unknown, wanted: JsonValue): boolean {
   return Object.entries(wanted).every(([key, part]) => has((value as JsonObject)[key], part));
 }
 
-export async function byHttp(
-  url: string,
-  token: string | undefined,
-  call: string,
-  request: JsonObject,
-): Promise<JsonValue> {
-  const headers = { "content-type": "application/json", authorization: `Bearer ${token}` };
-  const answer = await fetch(`${url}/stentor.v1.${call}`, { method: "POST", headers, body: JSON.stringify(request) });
+export async function byHttp(cluster: Cluster, token: string, call: string, request: JsonObject): Promise<JsonValue> {
+  const answer = await cluster.post(call, request, token);
   const body = await answer.json();
   return answer.ok ? body : body.details[0].debug.reason;
 }
@@ -47,13 +41,13 @@ export async function runCases(
   );
   const tokens: Record<string, string> = { admin: cluster.file.admin_token };
   for (const user of ["ann", "bob"]) tokens[user] = await cluster.token(user, "phone");
-  const url = cluster.url();
   const wrong: string[] = [];
   const unavailable = new Set<JsonObject>();
   let byDeviceCount = 0;
   for (const { call: whole, request, answer: wanted, isEventual } of cases.filter((it) => !skips(it))) {
     const [call = "", who = ofHttp.test(call) ? "ann" : undefined] = whole.split(":").reverse();
-    const ask = (): Promise<JsonValue> => (who ? byHttp(url, tokens[who], call, request) : byDevice(call, request));
+    const ask = (): Promise<JsonValue> =>
+      who ? byHttp(cluster, tokens[who] ?? "", call, request) : byDevice(call, request);
     const until = Date.now() + 15_000;
     let answer = await ask();
     while (!has(answer, wanted) && Date.now() < until) {

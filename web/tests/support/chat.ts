@@ -156,14 +156,6 @@ export function group(cluster: Cluster, id: string, owner: string, ...others: st
 
 /** The texts that the cluster has. */
 export async function stored(cluster: Cluster, user: string, conversation: string): Promise<string[]> {
-  const lines = await cluster.run(
-    "history",
-    conversation,
-    `--user=${user}`,
-    "--after-seq=0",
-    "--limit=10000",
-    "--kind=message",
-    "--json",
-  );
-  return lines.split("\n").flatMap((line) => (line && JSON.parse(line).body) || []);
+  const options = [`--user=${user}`, "--after-seq=0", "--limit=10000", "--kind=message"];
+  return (await cluster.rows<{ body?: string }>("history", conversation, ...options)).flatMap(({ body }) => body || []);
 }

@@ -200,6 +200,26 @@ export class Cluster {
     return this.run("token", "--user", user, "--device", device);
   }
 
+  /** Posts a call as JSON, by default as the admin. */
+  post(method: string, request: object, token = this.file.admin_token, gateway?: string): Promise<Response> {
+    const headers = { "content-type": "application/json", authorization: `Bearer ${token}` };
+    const init = { method: "POST", headers, body: JSON.stringify(request) };
+    return fetch(`${this.url(gateway)}/stentor.v1.${method}`, init);
+  }
+
+  /** The response to a call that must succeed. */
+  async call<Result>(method: string, request: object, token?: string): Promise<Result> {
+    const response = await this.post(method, request, token);
+    if (response.status !== 200) throw new Error(`${method}: ${response.status} ${await response.text()}`);
+    return (await response.json()) as Result;
+  }
+
+  signal(name: string, which: NodeJS.Signals): void {
+    const { pid } = this.node(name);
+    if (!pid) throw new Error(`${name} has no process`);
+    process.kill(pid, which);
+  }
+
   /** Waits until a change has reached all nodes of a role: until `check` holds for each of their names. */
   async everywhere(check: (name: string) => unknown, role = "gateway"): Promise<void> {
     for (const { name } of this.nodes(role)) await until(`a change reaches ${name}`, () => check(name));

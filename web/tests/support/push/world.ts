@@ -58,16 +58,6 @@ export class World {
     return [this.web, this.apns, this.fcm].flatMap(({ faults }) => faults);
   }
 
-  /** Calls a method as JSON, by default as the admin. A refusal is thrown with its reason. */
-  async call<Result>(method: string, body: object, token = this.cluster.file.admin_token): Promise<Result> {
-    const headers = { "content-type": "application/json", authorization: `Bearer ${token}` };
-    const init = { method: "POST", headers, body: JSON.stringify(body) };
-    const response = await fetch(`${this.cluster.url()}/stentor.v1.${method}`, init);
-    const result = await response.json();
-    if (!response.ok) throw new Error(`${result.details?.[0]?.debug?.reason}: ${result.message}`);
-    return result;
-  }
-
   /** Writes a file into the cluster's folder, and returns its path. */
   file(name: string, content: string | Buffer): string {
     const path = join(this.cluster.dir, name);
