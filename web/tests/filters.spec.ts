@@ -1,10 +1,10 @@
 // Word filters and the hook: set in the console, met in the chat.
 
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { expect } from "@playwright/test";
 import { Webhook } from "standardwebhooks";
 import { group, stored, test } from "./support/chat.js";
+import { listen } from "./support/loopback.js";
 import { expectAccessible, screenshot } from "./support/pages.js";
 
 test("the sender sees a masked word, and the hook's reason for a refusal", async ({ cluster, visit, page }) => {
@@ -28,9 +28,9 @@ test("the sender sees a masked word, and the hook's reason for a refusal", async
     };
     response.end(data.text.includes("4111") ? JSON.stringify({ action: "refuse", message: "no card numbers" }) : "");
   });
-  await new Promise<void>((listening) => server.listen(0, "127.0.0.1", listening).unref());
+  const port = await listen(server.unref());
   await press("Set a hook");
-  await page.getByLabel("URL").fill(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
+  await page.getByLabel("URL").fill(`http://127.0.0.1:${port}/`);
   await page.getByLabel("Timeout in ms").fill("3000");
   await press("Save");
   await expect(outcome).toContainText("whsec_");

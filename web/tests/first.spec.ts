@@ -4,13 +4,13 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { createInterface } from "node:readline";
 import { gzipSync } from "node:zlib";
 import { expect } from "@playwright/test";
 import { figure, Tab, test } from "./support/chat.js";
 import { STENTOR } from "./support/cluster.js";
 import { documented, ROOT } from "./support/docs.js";
+import { listen } from "./support/loopback.js";
 import { expectAccessible, PHONE, screenshot } from "./support/pages.js";
 import { editions } from "./support/released.js";
 
@@ -66,9 +66,9 @@ test("the first page shows its message", async ({ cluster, newBrowser }) => {
       .replaceAll("$GATEWAY", new URL(cluster.url()).host)
       .replace("$TOKEN", await cluster.token(ann, "page"));
     const server = createServer((_, answer) => answer.setHeader("content-type", "text/html").end(filled));
-    await once(server.listen(0, "127.0.0.1").unref(), "listening");
+    const port = await listen(server.unref());
     const page = await (await newBrowser()).newPage();
-    await page.goto(`http://localhost:${(server.address() as AddressInfo).port}/hello.html`);
+    await page.goto(`http://localhost:${port}/hello.html`);
     await expect(page.locator("p")).toHaveText([`${ann}: hello from a page`]);
     await cluster.send("bob", `direct/${ann}/bob`, ["hello back"]);
     await expect(page.locator("p")).toHaveText([`${ann}: hello from a page`, "bob: hello back"]);

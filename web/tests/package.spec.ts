@@ -2,10 +2,8 @@
 // docs/sdks/typescript.md.
 
 import { execFile } from "node:child_process";
-import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { type BrowserContext, expect } from "@playwright/test";
@@ -14,6 +12,7 @@ import { group } from "./support/chat.js";
 import type { Cluster } from "./support/cluster.js";
 import { documented, packSdk, ROOT } from "./support/docs.js";
 import { setPolicy } from "./support/encrypted.js";
+import { listen } from "./support/loopback.js";
 import { type Edition, editions } from "./support/released.js";
 import { test } from "./support/users.js";
 
@@ -114,7 +113,7 @@ async function expectReactChat(
     answer.setHeader("content-type", isScript ? "text/javascript" : "text/html; charset=utf-8");
     answer.end(readFileSync(join(folder, "dist", isScript ? url : "index.html")));
   });
-  await once(server.listen(0, "127.0.0.1").unref(), "listening");
+  const port = await listen(server.unref());
 
   await bea.updateProfile({ profile: { name: "Bea Lund" } });
   await group(cluster, choir, `bea${suffix}`, al);
@@ -124,7 +123,7 @@ async function expectReactChat(
   const page = await context.newPage();
   const warnings: string[] = [];
   page.on("console", (line) => line.type() === "error" && warnings.push(line.text()));
-  const address = `http://localhost:${(server.address() as AddressInfo).port}/`;
+  const address = `http://localhost:${port}/`;
   await page.goto(`${address}#url=${cluster.url()}&token=${await cluster.token(al)}`);
   const [inbox, lines] = [page.locator("nav button"), page.locator("main p")];
   await expect(inbox).toHaveText([`${choir} (1) rehearsal`, "Bea Lund (1) hello"]);

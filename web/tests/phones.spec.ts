@@ -4,7 +4,7 @@ import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
+import { createServer } from "node:net";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
@@ -14,6 +14,7 @@ import { byHttp, runCases } from "./support/cases.js";
 import { Cluster } from "./support/cluster.js";
 import { documented, ROOT } from "./support/docs.js";
 import { openPage, setPolicy, test, textsIn } from "./support/encrypted.js";
+import { listen } from "./support/loopback.js";
 import { editions } from "./support/released.js";
 
 let cluster: Cluster;
@@ -135,9 +136,8 @@ test("100 sends that are queued offline survive two kills, and arrive once and i
   await cluster.send("pete", "trip", old);
   await (await scenario("online", ["olga_phone"])).finished();
 
-  const dead = createServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
-  await once(dead.unref(), "listening");
-  const offline = await scenario("offline", [], { GATEWAY: `wss://127.0.0.1:${(dead.address() as AddressInfo).port}` });
+  const dead = createServer((socket) => socket.destroy()).unref();
+  const offline = await scenario("offline", [], { GATEWAY: `wss://127.0.0.1:${await listen(dead)}` });
   expect(await offline.line()).toBe("queued");
   await offline.kill();
   dead.close();

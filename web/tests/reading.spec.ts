@@ -1,11 +1,10 @@
 // What counts as read in the chat, and what the chat says when it cannot connect.
 
-import { once } from "node:events";
 import { createServer, request } from "node:http";
-import type { AddressInfo } from "node:net";
 import { expect, type Page } from "@playwright/test";
 import { Client, type ClientOptions, inThread, type Status } from "../../clients/web/src/node.js";
 import { group, numbered, Tab } from "./support/chat.js";
+import { listen } from "./support/loopback.js";
 import { expectAccessible, PHONE, screenshot } from "./support/pages.js";
 import { test } from "./support/users.js";
 
@@ -158,9 +157,9 @@ async function proxy(gateway: string): Promise<{ url: string; mode: string; clos
     );
     asked.pipe(passed);
   });
-  await once(server.listen(0, "127.0.0.1").unref(), "listening");
+  const port = await listen(server.unref());
   const close = (): void => server.close().closeAllConnections();
-  const state = { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, mode: "http", close };
+  const state = { url: `http://127.0.0.1:${port}`, mode: "http", close };
   return state;
 }
 

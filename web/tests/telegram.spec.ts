@@ -3,7 +3,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { type AddressInfo, connect, createServer } from "node:net";
+import { connect, createServer } from "node:net";
 import { loadavg } from "node:os";
 import { join } from "node:path";
 import { expect } from "@playwright/test";
@@ -11,6 +11,7 @@ import { BotWorld, until } from "./support/bot-world.js";
 import { FIGURES, numbered, type Tab, test } from "./support/chat.js";
 import type { Cluster } from "./support/cluster.js";
 import { ROOT } from "./support/docs.js";
+import { listen } from "./support/loopback.js";
 import { drawn, loaded, pick } from "./support/media.js";
 import { LIBRARIES, type Running, scopes, telegram } from "./support/telegram/bots.js";
 
@@ -115,10 +116,9 @@ async function balancer(cluster: Cluster): Promise<string> {
     gateway.on("error", () => {}).on("close", () => client.destroy());
     client.on("close", () => gateway.destroy());
     client.pipe(gateway).pipe(client);
-  }).listen(0, "127.0.0.1");
-  await once(server, "listening");
+  });
   running.push({ stop: async () => server.close() });
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return `http://127.0.0.1:${await listen(server)}`;
 }
 
 test("both bots get each update once and in order while their gateway is killed", async ({ cluster }) => {

@@ -2,13 +2,12 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { once } from "node:events";
 import { createServer, type RequestListener, type Server } from "node:http";
-import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { expect } from "@playwright/test";
 import type { Cluster } from "./cluster.js";
 import { ROOT } from "./docs.js";
+import { listen } from "./loopback.js";
 
 /** A response as it is, or `{ reason }` of a refusal. */
 export type Caller = (method: string, request?: object) => ReturnType<Response["json"]>;
@@ -59,10 +58,9 @@ export class BotWorld {
 
   /** Returns the server's origin. */
   async serve(listener: RequestListener): Promise<string> {
-    const server = createServer(listener).listen(0, "127.0.0.1");
+    const server = createServer(listener);
     this.#servers.push(server);
-    await once(server, "listening");
-    return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    return `http://127.0.0.1:${await listen(server)}`;
   }
 
   /** Starts a program of `examples/bots`, and returns the line by which it says that it is ready. */

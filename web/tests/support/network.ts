@@ -3,9 +3,10 @@
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { createServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { listen } from "./loopback.js";
 
 /** Keeps the namespace alive, and makes connections in it for the test's process. */
 const HOLDER = `
@@ -110,8 +111,7 @@ export class Network {
       outer.pipe(inner).pipe(outer);
     });
     this.#forwards.push(server);
-    await once(server.listen(0, "127.0.0.1").unref(), "listening");
-    return `${protocol}//127.0.0.1:${(server.address() as AddressInfo).port}`;
+    return `${protocol}//127.0.0.1:${await listen(server.unref())}`;
   }
 
   #dial(port: number): Promise<Socket | undefined> {

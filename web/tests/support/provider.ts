@@ -1,12 +1,11 @@
 // npm's oidc-provider on loopback, with short-lived JWT access tokens and rotating refresh tokens.
 
 import { generateKeyPairSync, randomUUID } from "node:crypto";
-import { once } from "node:events";
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { createServer, type Server } from "node:https";
 import { createRequire } from "node:module";
-import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
+import { listen } from "./loopback.js";
 
 /** What the tests use of the library, which has no types. */
 interface Library {
@@ -38,17 +37,16 @@ export class Provider {
   /** Refresh tokens that were spent, and requests that the token endpoint has refused. */
   readonly spent: string[] = [];
   refusals = 0;
-  readonly issuer: string;
 
-  private constructor(readonly server: Server) {
-    this.issuer = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  }
+  private constructor(
+    readonly server: Server,
+    readonly issuer: string,
+  ) {}
 
   /** `tools` is the folder with the library, `base` the URL of the gateway. */
   static async start(tools: string, tls: { cert: Buffer; key: Buffer }, base: string): Promise<Provider> {
     const server = createServer(tls);
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    const provider = new Provider(server);
+    const provider = new Provider(server, `https://127.0.0.1:${await listen(server)}`);
     const module = await import(createRequire(`${tools}/`).resolve("oidc-provider"));
     const library: Library = new module.Provider(provider.issuer, provider.#configuration(base));
     library.on(

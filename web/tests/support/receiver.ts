@@ -1,8 +1,8 @@
 // A webhook receiver on loopback. It records each request, and verifies it with npm's `standardwebhooks`.
 
 import { createServer, type Server } from "node:http";
-import type { AddressInfo } from "node:net";
 import { Webhook } from "standardwebhooks";
+import { listen } from "./loopback.js";
 
 export interface Payload {
   type: string;
@@ -34,6 +34,7 @@ export function verifies(secret: string, { body, headers }: Received): boolean {
 }
 
 export class Receiver {
+  url = "";
   readonly requests: Received[] = [];
   /** The status of the response, with its headers. */
   respond: (payload: Payload) => [number, Record<string, string>?] = () => [204];
@@ -47,12 +48,8 @@ export class Receiver {
 
   static async start(): Promise<Receiver> {
     const receiver = new Receiver();
-    await new Promise<void>((listening) => receiver.#server.listen(0, "127.0.0.1", listening).unref());
+    receiver.url = `http://127.0.0.1:${await listen(receiver.#server.unref())}/`;
     return receiver;
-  }
-
-  get url(): string {
-    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}/`;
   }
 
   /** The requests that got a 2xx, without repeats. */

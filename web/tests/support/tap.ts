@@ -1,11 +1,11 @@
 // A proxy in front of a test's gateway that keeps what clients send: after TLS, and with WebSocket frames unmasked.
 
-import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
+import { connect, createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
 import * as tls from "node:tls";
 import type { Cluster } from "./cluster.js";
+import { listen } from "./loopback.js";
 
 export class Tap {
   readonly #streams: Buffer[][] = [];
@@ -26,8 +26,9 @@ export class Tap {
     const secure = tls.createServer({ cert, key, ALPNProtocols: ["h2", "http/1.1"] }, (client) =>
       tap.#pass(client, tls.connect({ host, port, ca, ALPNProtocols: [client.alpnProtocol || "http/1.1"] })),
     );
-    tap.url = `http://${host}:${await tap.#listen(plain)}`;
-    tap.address = `${host}:${await tap.#listen(secure)}`;
+    tap.#servers.push(plain, secure);
+    tap.url = `http://${host}:${await listen(plain)}`;
+    tap.address = `${host}:${await listen(secure)}`;
     return tap;
   }
 
@@ -43,12 +44,6 @@ export class Tap {
   close(): void {
     for (const server of this.#servers) server.close();
     for (const socket of this.#sockets) socket.destroy();
-  }
-
-  async #listen(server: Server): Promise<number> {
-    this.#servers.push(server);
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    return (server.address() as AddressInfo).port;
   }
 
   #pass(client: Socket, gateway: Socket): void {

@@ -1,10 +1,10 @@
 // What the local push services share: an HTTPS server on loopback, a record of requests, and the check of a JWT.
 
 import { type KeyObject, verify } from "node:crypto";
-import { once } from "node:events";
 import { createSecureServer, type Http2SecureServer, type Http2ServerRequest, type Http2Session } from "node:http2";
-import type { AddressInfo, Socket } from "node:net";
+import type { Socket } from "node:net";
 import { buffer } from "node:stream/consumers";
+import { listen } from "../loopback.js";
 
 export interface Tls {
   cert: Buffer;
@@ -34,6 +34,7 @@ export class Refused extends Error {
 }
 
 export abstract class Service {
+  url = "";
   /** The requests that broke a rule of the service. */
   readonly faults: string[] = [];
   readonly #attempts = new Map<string, Attempt[]>();
@@ -59,7 +60,7 @@ export abstract class Service {
   protected abstract handle(request: Http2ServerRequest, body: Buffer): Answer;
 
   async start(): Promise<this> {
-    await once(this.#server.listen(0, "127.0.0.1"), "listening");
+    this.url = `https://127.0.0.1:${await listen(this.#server)}`;
     return this;
   }
 
@@ -71,10 +72,6 @@ export abstract class Service {
   /** Ends the connections by GOAWAY, as the real services do from time to time. */
   goAway(): void {
     for (const session of this.#sessions) session.close();
-  }
-
-  get url(): string {
-    return `https://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
   /** The next requests for a token get these answers. */

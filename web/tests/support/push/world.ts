@@ -1,12 +1,12 @@
 // A cluster with the three local push services, and a proxy that serves its pages under a path prefix.
 
-import { once } from "node:events";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage, request, type Server, type ServerResponse } from "node:http";
-import { type AddressInfo, connect } from "node:net";
+import { connect } from "node:net";
 import { extname, join } from "node:path";
 import { pipeline } from "node:stream";
 import { Cluster } from "../cluster.js";
+import { listen } from "../loopback.js";
 import { ApnsService } from "./apns.js";
 import { FcmService } from "./fcm.js";
 import { WebPushService } from "./web-push.js";
@@ -23,6 +23,8 @@ const TYPES: Record<string, string> = {
 
 export class World {
   readonly cluster: Cluster = new Cluster();
+  /** The gateway as browsers reach it, without a slash at the end. */
+  base = "";
   web!: WebPushService;
   apns!: ApnsService;
   fcm!: FcmService;
@@ -39,18 +41,13 @@ export class World {
     this.apns = await new ApnsService(tls).start();
     this.fcm = await new FcmService(tls).start();
     this.#proxy = proxyTo(new URL(cluster.url()));
-    await once(this.#proxy.listen(0, "127.0.0.1"), "listening");
+    this.base = `http://127.0.0.1:${await listen(this.#proxy)}${PREFIX}`;
   }
 
   async down(): Promise<void> {
     for (const service of [this.web, this.apns, this.fcm]) service?.stop();
     this.#proxy?.close().closeAllConnections();
     await this.cluster.down();
-  }
-
-  /** The gateway as browsers reach it, without a slash at the end. */
-  get base(): string {
-    return `http://127.0.0.1:${(this.#proxy.address() as AddressInfo).port}${PREFIX}`;
   }
 
   /** What the services have refused as against their rules. */

@@ -1,7 +1,7 @@
 // A TCP balancer with one active backend.
 
-import { once } from "node:events";
-import { type AddressInfo, connect, createServer, type Server } from "node:net";
+import { connect, createServer, type Server } from "node:net";
+import { listen } from "../loopback.js";
 
 export class Balancer {
   readonly #server: Server = createServer({ noDelay: true }, async (front) => {
@@ -15,9 +15,8 @@ export class Balancer {
   /** New connections go to the port `backend`, and wait while that is pending. */
   constructor(public backend: number | Promise<number>) {}
 
-  async listen(): Promise<number> {
-    await once(this.#server.listen(0, "127.0.0.1"), "listening");
-    return (this.#server.address() as AddressInfo).port;
+  listen(): Promise<number> {
+    return listen(this.#server);
   }
 
   close(): void {
