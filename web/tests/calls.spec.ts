@@ -1,15 +1,11 @@
 // Calls in the web chat, in Chromium with fake devices. rtc.spec.ts has the media paths and the faults.
 
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { createInterface } from "node:readline";
 import { expect, type Locator, type Page } from "@playwright/test";
 import { Calls } from "../../clients/web/src/gen/stentor/v1/api_pb.js";
 import { figure, group, Tab } from "./support/chat.js";
-import { STENTOR } from "./support/cluster.js";
-import { ROOT } from "./support/docs.js";
+import { withDemo } from "./support/demo.js";
 import { expectAccessible, PHONE, screenshot } from "./support/pages.js";
-import { expectMedia, LIVEKIT, received, test } from "./support/rtc.js";
+import { expectMedia, FIREWALLED, LIVEKIT, received, test } from "./support/rtc.js";
 
 interface Seen {
   /** The times of the last click, the last ring and the first remote picture. */
@@ -126,26 +122,11 @@ async function callInDemo(ann: Tab, bob: Tab): Promise<void> {
 }
 
 test("the demo's two users call each other and share a screen", async ({ network, newBrowser }) => {
-  const [program = "", ...words] = [
-    ...network.enter,
-    ...(process.env.STENTOR_RUN?.split(" ") ?? [STENTOR, "dev", "--demo"]),
-  ];
-  const dev = spawn(program, words, { cwd: ROOT, stdio: ["ignore", "pipe", "inherit"], detached: true });
-  try {
-    const [browser, tabs] = [await newBrowser(), [] as Tab[]];
+  await withDemo(network.enter, async (first, second) => {
+    const browser = await newBrowser();
     await browser.addInitScript(script);
-    for await (const line of createInterface(dev.stdout)) {
-      const [address] = line.match(/http:\S+\/chat\/\S+/) ?? [];
-      if (!address) continue;
-      const page = await browser.newPage();
-      await page.goto(address);
-      if (tabs.push(new Tab(page)) === 2) break;
-    }
-    expect(tabs).toHaveLength(2);
-    await callInDemo(...(tabs as [Tab, Tab]));
-  } finally {
-    if (dev.exitCode === null && process.kill(-(dev.pid as number))) await once(dev, "exit");
-  }
+    await callInDemo(await Tab.open(browser, first), await Tab.open(browser, second));
+  });
 });
 
 test("a call by keyboard leaves typing alone, and rings once for all tabs", async ({ visit }) => {
@@ -153,8 +134,7 @@ test("a call by keyboard leaves typing alone, and rings once for all tabs", asyn
     await visit("ann", { more: "with=bob", script }),
     await visit("bob", { more: "with=ann", script }),
   ];
-  const other = new Tab(await bob.page.context().newPage());
-  await other.page.goto(bob.page.url());
+  const other = await Tab.open(bob.page.context(), bob.page.url());
   await other.box.click();
   await bob.box.pressSequentially("half a");
   await ann.button("Video call").press("Enter");
@@ -309,13 +289,8 @@ test("a group call has a banner, a limit, a speaker and a moderator", { tag: "@s
 });
 
 test("a call without a media path says that TURN is missing", async ({ visit }) => {
-  // As in a network that blocks direct paths, this browser has no candidates of its own.
-  const firewall = `RTCPeerConnection = class extends RTCPeerConnection {
-    constructor(given) { super({ ...given, iceTransportPolicy: "relay" }); }
-    setConfiguration(given) { super.setConfiguration({ ...given, iceTransportPolicy: "relay" }); }
-  }`;
   const [kim, lu] = [
-    await visit("kim", { more: "with=lu", script: firewall }),
+    await visit("kim", { more: "with=lu", script: FIREWALLED }),
     await visit("lu", { more: "with=kim" }),
   ];
   await expect(lu.box).toBeVisible();

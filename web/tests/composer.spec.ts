@@ -91,11 +91,7 @@ test("a long draft outlives its tab, and all tabs show the same one", async ({ c
   await group(cluster, "essay", "quin");
   const first = await visit("quin", { more: "open=essay" });
   const [context, long] = [first.page.context(), "tea ".repeat(1_250)];
-  const open = async (): Promise<Tab> => {
-    const page = await context.newPage();
-    await page.goto(`${cluster.url()}/chat/#open=essay`);
-    return new Tab(page);
-  };
+  const open = (): Promise<Tab> => Tab.open(context, `${cluster.url()}/chat/#open=essay`);
   const listed = (): Promise<string> => cluster.run("conversation", "list", "--user=quin", "--json");
   await first.box.fill("tea tea");
   await expect.poll(listed).toContain("tea tea");
@@ -117,8 +113,7 @@ test("unsent text outlives its tab, the right to write and a removal", async ({ 
   await val.say("first");
   await val.say("too soon");
   await expect(val.message("too soon")).toContainText("Not sent.");
-  const other = new Tab(await val.page.context().newPage());
-  await other.page.goto(`${cluster.url()}/chat/#open=kept`);
+  const other = await Tab.open(val.page.context(), `${cluster.url()}/chat/#open=kept`);
   await expect(other.message("too soon")).toContainText("Not sent.");
   await other.button("Discard").click();
   await expect(val.message("too soon")).toHaveCount(0);

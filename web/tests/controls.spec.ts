@@ -102,8 +102,7 @@ test("a long thread hides neither the main list nor a mention, and links lead in
   await cy.act("long ago", "Copy link");
   await expect.poll(() => cy.page.evaluate(() => navigator.clipboard.readText())).toBe(link(old));
 
-  const phone = new Tab(await (await newBrowser({ viewport: PHONE })).newPage());
-  await phone.page.goto(link(sent[499]?.seq));
+  const phone = await Tab.open(await newBrowser({ viewport: PHONE }), link(sent[499]?.seq));
   await phone.page.getByLabel("Token").fill(await cluster.token("cy", "phone"));
   await phone.button("Sign in").click();
   await expect(replies(phone).locator(".linked .text")).toHaveText("reply 500");

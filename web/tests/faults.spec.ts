@@ -41,8 +41,7 @@ async function freeze({ page }: Tab): Promise<() => Promise<unknown>> {
 }
 
 async function another(tab: Tab): Promise<Tab> {
-  const next = new Tab(await tab.page.context().newPage());
-  await next.page.goto(tab.page.url());
+  const next = await Tab.open(tab.page.context(), tab.page.url());
   await expect(next.box).toBeVisible();
   return next;
 }
@@ -138,8 +137,7 @@ test("a page that closes without its answers sends each message once when it is 
     page.onMessage((bytes) => passes.up && gateway.send(bytes));
     gateway.onMessage((bytes) => passes.down && page.send(bytes));
   });
-  const una = new Tab(await context.newPage());
-  await una.page.goto(`${cluster.url()}/chat/#token=${await cluster.token("una")}&with=vic`);
+  const una = await Tab.open(context, `${cluster.url()}/chat/#token=${await cluster.token("una")}&with=vic`);
   await una.say("answered");
   await expect(una.page.getByRole("img", { name: "Sent", exact: true })).toBeVisible();
   passes.down = false;

@@ -1,33 +1,23 @@
 // A newcomer's first minutes: the addresses that `make run` prints, and the programs of docs/sdks/typescript.md as they
 // stand there.
 
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { createServer } from "node:http";
-import { createInterface } from "node:readline";
 import { gzipSync } from "node:zlib";
 import { expect } from "@playwright/test";
 import { figure, Tab, test } from "./support/chat.js";
-import { STENTOR } from "./support/cluster.js";
-import { documented, ROOT } from "./support/docs.js";
+import { withDemo } from "./support/demo.js";
+import { documented } from "./support/docs.js";
 import { listen } from "./support/loopback.js";
 import { expectAccessible, PHONE, screenshot } from "./support/pages.js";
 import { editions } from "./support/released.js";
 
 test("the demo's addresses lead into its conversations", async ({ newBrowser }) => {
   const since = Date.now();
-  const [program = "", ...words] = process.env.STENTOR_RUN?.split(" ") ?? [STENTOR, "dev", "--demo"];
-  const dev = spawn(program, words, { cwd: ROOT, stdio: ["ignore", "pipe", "inherit"], detached: true });
-  try {
-    const addresses: string[] = [];
-    for await (const line of createInterface(dev.stdout)) {
-      if (addresses.push(...(line.match(/http:\S+\/chat\/\S+/) ?? [])) === 2) break;
-    }
-    expect(addresses).toHaveLength(2);
+  await withDemo([], async (first, second) => {
     // Two windows of one browser.
     const browser = await newBrowser();
     const [ann, bob] = [new Tab(await browser.newPage()), new Tab(await browser.newPage())];
-    await ann.page.goto(addresses[0] as string);
+    await ann.page.goto(first);
     await expect(ann.texts.nth(5)).toBeVisible();
     const [paint, messages] = await ann.page.evaluate(() => [
       performance.getEntriesByName("first-contentful-paint")[0]?.startTime,
@@ -35,7 +25,7 @@ test("the demo's addresses lead into its conversations", async ({ newBrowser }) 
     ]);
     figure("first paint", paint ?? Infinity, 1_000);
     figure("first messages", messages ?? Infinity, Infinity);
-    await bob.page.goto(addresses[1] as string);
+    await bob.page.goto(second);
     await ann.say("Has anybody tried `do-release-upgrade` on the new laptops?");
     await expect(bob.message("new laptops")).toBeInViewport();
     figure("from the start to a message in the second window", Date.now() - since, 60_000);
@@ -52,9 +42,7 @@ test("the demo's addresses lead into its conversations", async ({ newBrowser }) 
     await bob.page.emulateMedia({ colorScheme: "dark" });
     await expect(bob.message("20 minutes")).toBeInViewport();
     await screenshot(bob.page, "chat-phone");
-  } finally {
-    if (dev.exitCode === null && process.kill(-(dev.pid as number))) await once(dev, "exit");
-  }
+  });
 });
 
 test("the first page shows its message", async ({ cluster, newBrowser }) => {

@@ -1,13 +1,9 @@
 // Payments: the example shop in the chat, and callbacks that `standardwebhooks` signs.
 
-import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { once } from "node:events";
-import { join } from "node:path";
 import { expect } from "@playwright/test";
 import { Webhook } from "standardwebhooks";
 import { BotWorld, type Caller, until } from "./support/bot-world.js";
-import { ROOT } from "./support/docs.js";
 import { test } from "./support/users.js";
 
 const scopes = ["BOT_SCOPE_SEND", "BOT_SCOPE_RECEIVE", "BOT_SCOPE_PAYMENTS"];
@@ -168,27 +164,21 @@ test("payments meet scopes, bans, erasure and a new secret", async ({ cluster })
 
 test("the example shop sells, runs out of stock and refunds through the test provider", async ({ cluster, visit }) => {
   await cluster.run("admin", "payments", "remove");
-  const env = { STENTOR_URL: cluster.url(), ADMIN_TOKEN: cluster.file.admin_token, PORT: "0", no_proxy: "*" };
-  const program = spawn("python3", [join(ROOT, "examples/bots/shop/provider.py")], { env: { ...process.env, ...env } });
-  try {
-    expect(String(await Promise.race([once(program.stdout, "data"), once(program.stderr, "data")]))).toMatch(/^ready/);
-    const [fay, { token }] = await Promise.all([world.user("fay"), world.bot("shop", { scopes })]);
-    await Promise.all([world.example("shop", token), world.group(fay, "tea", "shop")]);
-    const tab = await visit("fay", { more: "open=tea" });
-    await fay("Messages/Send", { conversation: "tea", text: "/buy" });
-    const [page] = await Promise.all([tab.page.context().waitForEvent("page"), tab.button("Pay €12.50").click()]);
-    await page.getByRole("button", { name: "Pay" }).click();
-    for (const text of ["Thank you. Your tea is on its way.", "Paid"]) {
-      await expect(tab.page.getByText(text, { exact: true }).first()).toBeVisible();
-    }
-    await fay("Messages/Send", { conversation: "tea", text: "/buy" });
-    await tab.button("Pay €12.50").click();
-    await expect(tab.page.getByText("Sold out").first()).toBeVisible();
-    await page.getByRole("button", { name: "Refund" }).click();
-    for (const text of ["Your order is cancelled.", "Refunded"]) {
-      await expect(tab.page.getByText(text, { exact: true }).first()).toBeVisible();
-    }
-  } finally {
-    program.kill();
+  await world.exampleProvider();
+  const [fay, { token }] = await Promise.all([world.user("fay"), world.bot("shop", { scopes })]);
+  await Promise.all([world.example("shop", token), world.group(fay, "tea", "shop")]);
+  const tab = await visit("fay", { more: "open=tea" });
+  await fay("Messages/Send", { conversation: "tea", text: "/buy" });
+  const [page] = await Promise.all([tab.page.context().waitForEvent("page"), tab.button("Pay €12.50").click()]);
+  await page.getByRole("button", { name: "Pay" }).click();
+  for (const text of ["Thank you. Your tea is on its way.", "Paid"]) {
+    await expect(tab.page.getByText(text, { exact: true }).first()).toBeVisible();
+  }
+  await fay("Messages/Send", { conversation: "tea", text: "/buy" });
+  await tab.button("Pay €12.50").click();
+  await expect(tab.page.getByText("Sold out").first()).toBeVisible();
+  await page.getByRole("button", { name: "Refund" }).click();
+  for (const text of ["Your order is cancelled.", "Refunded"]) {
+    await expect(tab.page.getByText(text, { exact: true }).first()).toBeVisible();
   }
 });

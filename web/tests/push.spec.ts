@@ -198,9 +198,7 @@ test("the console replaces and removes credentials, and sends a test", async () 
 });
 
 async function openChat(user: string): Promise<Tab> {
-  const page = await browser.context.newPage();
-  await page.goto(`${world.base}/chat/#token=${await world.cluster.token(user)}`);
-  return new Tab(page);
+  return Tab.open(browser.context, `${world.base}/chat/#token=${await world.cluster.token(user)}`);
 }
 
 const bodies = async (): Promise<string[]> => (await browser.shown()).map(({ title, body }) => `${title}, ${body}`);

@@ -166,8 +166,7 @@ async function proxy(gateway: string): Promise<{ url: string; mode: string; clos
 test("the chat says why its first connection fails", async ({ cluster, newBrowser }) => {
   const [between, context] = [await proxy(cluster.url()), await newBrowser()];
   await context.addInitScript("delete window.WebTransport");
-  const tab = new Tab(await context.newPage());
-  await tab.page.goto(`${between.url}/chat/#token=${await cluster.token("rita")}`);
+  const tab = await Tab.open(context, `${between.url}/chat/#token=${await cluster.token("rita")}`);
   const expectCause = (words: string): Promise<void> =>
     expect(async () => {
       await tab.button("Try now").click();

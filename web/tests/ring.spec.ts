@@ -68,9 +68,7 @@ test("each provider gets a ring, a stop and a missed call in its own form, and a
   await cluster.run("admin", "webhook", "add", receiver.url, "--type=call.*", "--prefix=all", "--text=off");
   const hex = (): string => randomBytes(32).toString("hex");
   const [plain, iphone, voip, stale, staleVoip, android] = [hex(), hex(), hex(), hex(), hex(), hex()];
-  const { endpoint, keys } = web.subscribe(
-    (await world.cluster.call<{ vapidKey: string }>("Push/GetKey", {})).vapidKey,
-  );
+  const { endpoint, keys } = web.subscribe((await cluster.call<{ vapidKey: string }>("Push/GetKey", {})).vapidKey);
   const tokens = [
     { provider: "PUSH_PROVIDER_WEB", token: endpoint, ...keys },
     { provider: "PUSH_PROVIDER_APNS", token: plain },
@@ -79,7 +77,7 @@ test("each provider gets a ring, a stop and a missed call in its own form, and a
     { provider: "PUSH_PROVIDER_FCM", token: android },
   ];
   for (const [at, token] of tokens.entries())
-    await expect(() => world.cluster.call("Push/Register", { user: "ann", device: `d${at}`, token })).toPass(SOON);
+    await expect(() => cluster.call("Push/Register", { user: "ann", device: `d${at}`, token })).toPass(SOON);
   apns.plan(staleVoip, apnsError(410, "Unregistered"));
   await group(cluster, "all", "sam", "ann");
   const ann = await cluster.token("ann");
@@ -104,17 +102,17 @@ test("each provider gets a ring, a stop and a missed call in its own form, and a
   for (const ttl of [Number(byWeb.headers.ttl), Number.parseInt(byFcm.android.ttl, 10), expiry])
     expect(ttl > 20 && ttl <= 45, `a lifetime of ${ttl} s`).toBe(true);
 
-  await world.cluster.call("Calls/Join", first, ann);
+  await cluster.call("Calls/Join", first, ann);
   const stop = { kind: "call_stopped", stopReason: "answered" };
   expect(await got(web, endpoint, 1)).toMatchObject({ json: stop, headers: { topic: byWeb.headers.topic } });
   const silent = await got(apns, iphone, 0);
   expect(silent.json).toEqual({ aps: { "content-available": 1 }, stentor: expect.objectContaining(stop) });
   expect(silent.headers["apns-push-type"]).toBe("background");
-  for (const token of [ann, sam]) await world.cluster.call("Calls/Leave", first, token);
+  for (const token of [ann, sam]) await cluster.call("Calls/Leave", first, token);
 
   const second = await start("all");
   await got(apns, voip, 1);
-  await world.cluster.call("Calls/Leave", second, sam);
+  await cluster.call("Calls/Leave", second, sam);
   const missed = { aps: { alert: { body: "Missed voice call" } }, stentor: { kind: "call_missed" } };
   expect((await got(apns, iphone, 1)).json).toMatchObject(missed);
   // iOS ends an app that gets anything but a ring by PushKit.
@@ -131,26 +129,23 @@ test("the service worker rings, stops, shows a missed call, and answers or decli
   const { cluster } = world;
   const browser = await new PushBrowser(world).start();
   await browser.context.grantPermissions(["notifications", "microphone", "camera"]);
-  const open = async (): Promise<Tab> => {
-    const page = await browser.context.newPage();
-    await page.goto(`${world.base}/chat/#token=${await cluster.token("nia")}`);
-    return new Tab(page);
-  };
+  const open = async (): Promise<Tab> =>
+    Tab.open(browser.context, `${world.base}/chat/#token=${await cluster.token("nia")}`);
   const bodies = async (): Promise<string[]> => (await browser.shown()).map(({ body }) => body);
-  const state = (): Promise<State> => world.cluster.call("Calls/Get", { conversation: "desk" }, sam);
+  const state = (): Promise<State> => cluster.call("Calls/Get", { conversation: "desk" }, sam);
   const ring = async (): Promise<[Named, string]> => [await start("desk"), await browser.receive()];
   await group(cluster, "desk", "sam", "nia");
   let nia = await open();
   await nia.page.getByRole("button", { name: "Settings" }).click();
   await nia.page.getByLabel("Also when the chat is closed").check();
   await expect
-    .poll(async () => JSON.stringify(await world.cluster.call("Push/GetSettings", { user: "nia" })), SOON)
+    .poll(async () => JSON.stringify(await cluster.call("Push/GetSettings", { user: "nia" })), SOON)
     .toContain("WEB");
   await nia.page.close();
 
   const [cancelled, pushed] = await ring();
   expect(await browser.shown()).toEqual([{ title: "desk", body: "sam: Incoming voice call", silent: false }]);
-  await world.cluster.call("Calls/Leave", cancelled, sam);
+  await cluster.call("Calls/Leave", cancelled, sam);
   await browser.receive();
   expect(await bodies()).toEqual(["sam: Missed voice call"]);
   await browser.deliver(JSON.stringify({ ...JSON.parse(pushed), ringUntilMs: Date.now() - 1 }));
@@ -159,7 +154,7 @@ test("the service worker rings, stops, shows a missed call, and answers or decli
   await expectRingToExpire(browser, pushed);
 
   const [elsewhere, late] = await ring();
-  await world.cluster.call("Calls/Decline", elsewhere, await cluster.token("nia", "phone"));
+  await cluster.call("Calls/Decline", elsewhere, await cluster.token("nia", "phone"));
   await browser.receive();
   await browser.deliver(late);
   expect(await bodies()).not.toContain("sam: Incoming voice call");
@@ -180,7 +175,7 @@ test("the service worker rings, stops, shows a missed call, and answers or decli
   const unseen = await start("desk");
   await expect.poll(bodies, SOON).toEqual(["sam: Incoming voice call"]);
   await browser.receive();
-  await world.cluster.call("Calls/Leave", unseen, sam);
+  await cluster.call("Calls/Leave", unseen, sam);
   await expect.poll(bodies, SOON).toEqual(["sam: Missed voice call"]);
   await browser.receive();
   await nia.page.close();

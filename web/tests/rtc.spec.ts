@@ -5,7 +5,7 @@ import type { CallManagerOptions } from "@stentor/client/calls";
 import { Caller } from "./support/caller.js";
 import { group } from "./support/chat.js";
 import type { Cluster } from "./support/cluster.js";
-import { test as base, expectMedia, LIVEKIT, received, startServers } from "./support/rtc.js";
+import { test as base, expectMedia, FIREWALLED, LIVEKIT, received, startServers } from "./support/rtc.js";
 
 interface How extends CallManagerOptions {
   device?: string;
@@ -27,12 +27,6 @@ const test = base.extend<{ caller(user: string, how?: How): Promise<Caller> }>({
 const SLOW = "it is part of `make calls-test`";
 const ONE = { video: 1, audio: 1 };
 const OVER = { phase: "ended", remote: [], live: [] };
-
-/** A browser behind a firewall that lets nothing through but TURN. */
-const FIREWALLED = `RTCPeerConnection = class extends RTCPeerConnection {
-  constructor(given) { super({ ...given, iceTransportPolicy: "relay" }); }
-  setConfiguration(given) { super.setConfiguration({ ...given, iceTransportPolicy: "relay" }); }
-}`;
 
 async function each<Result>(callers: Caller[], act: (caller: Caller) => Promise<Result>): Promise<Result[]> {
   return Promise.all(callers.map(act));

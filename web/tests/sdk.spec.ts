@@ -60,8 +60,8 @@ test("wrong input has a reason, and holds up nothing", async ({ cluster }) => {
 });
 
 test("the chat works over HTTPS, where WebTransport wins the race", async ({ cluster, newBrowser }) => {
-  const tab = new Tab(await (await newBrowser({ ignoreHTTPSErrors: true })).newPage());
-  await tab.page.goto(
+  const tab = await Tab.open(
+    await newBrowser({ ignoreHTTPSErrors: true }),
     `${cluster.url().replace("http", "https")}/chat/#token=${await cluster.token("safe")}&with=sound`,
   );
   await tab.say("sealed");

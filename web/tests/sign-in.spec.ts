@@ -48,8 +48,7 @@ test("signing out revokes every token of the browser's history, and leaves nothi
   const [browser, elsewhere] = [await newBrowser(), await cluster.token("yara", "phone")];
   const tabs: Tab[] = [];
   for (const token of tokens) {
-    const tab = new Tab(await browser.newPage());
-    await tab.page.goto(`${cluster.url()}/chat/#token=${token}&open=zorros`);
+    const tab = await Tab.open(browser, `${cluster.url()}/chat/#token=${token}&open=zorros`);
     await tab.page.locator(".rooms button").filter({ hasText: "zebras" }).click();
     await tab.box.fill("a draft about zebras");
     tabs.push(tab);

@@ -33,12 +33,6 @@ async function logIn(page: Page, login: string): Promise<void> {
   await page.getByRole("button", { name: "Continue" }).click();
 }
 
-async function open(browser: BrowserContext, url: string): Promise<Tab> {
-  const page = await browser.newPage();
-  await page.goto(url);
-  return new Tab(page);
-}
-
 async function arrive(
   site: Site,
   browser: BrowserContext,
@@ -46,7 +40,7 @@ async function arrive(
   fragment = "",
   name = site.provider.names[login] ?? login,
 ): Promise<Tab> {
-  const tab = await open(browser, `${site.base}chat/${fragment}`);
+  const tab = await Tab.open(browser, `${site.base}chat/${fragment}`);
   await logIn(tab.page, login);
   await expect(tab.page).toHaveTitle(new RegExp(`${name} · Stentor`));
   return tab;
@@ -80,7 +74,7 @@ async function leave(site: Site, { page }: Tab, login: string): Promise<void> {
 
 /** Waits until Ann's tokens have been renewed and the first has expired, while she has something typed. */
 async function liveThroughRenewal(site: Site, ann: Tab, bob: Tab): Promise<void> {
-  const [second, { token }] = [await open(ann.page.context(), `${site.base}chat/`), await grantOf(ann.page)];
+  const [second, { token }] = [await Tab.open(ann.page.context(), `${site.base}chat/`), await grantOf(ann.page)];
   await ann.box.fill("I have something to show you.");
   const shown = await ann.connection.evaluateHandle((bar) => {
     const texts: string[] = [];
@@ -150,7 +144,7 @@ test("two people sign in, find each other, exchange a photo and a voice message,
 }) => {
   // Bob's token must outlast the test, because the photo's address expires with it.
   site.provider.tokenSeconds.ann = 15;
-  const ann = await open(await newBrowser(), site.base.slice(0, -1));
+  const ann = await Tab.open(await newBrowser(), site.base.slice(0, -1));
   await expect(ann.page.getByRole("button", SIGN_IN)).toBeVisible();
   await expectAccessible(ann.page);
   await logIn(ann.page, "ann");
@@ -192,7 +186,7 @@ test("a link survives a refusal and the sign-in, and a chosen name survives the 
   await site.reason("Messages/Send", token, { conversation: "newer", text: "another" });
   await site.reason("Users/UpdateProfile", token, { profile: { name: "Kitty" } });
 
-  const second = await open(await newBrowser(), `${site.base}chat#open=plans`);
+  const second = await Tab.open(await newBrowser(), `${site.base}chat#open=plans`);
   await second.page.getByRole("button", SIGN_IN).click();
   await second.page.getByRole("button", { name: "Deny" }).click();
   await expect(second.page.getByRole("alert")).toContainText("this account may not use the chat (access_denied)");
@@ -260,13 +254,13 @@ test("reserved fields stay, and an invitation works on a machine whose clock is 
 });
 
 test("the console lets in only an admin, at the view of the link, and signs out", async ({ site, newBrowser }) => {
-  const { page } = await open(await newBrowser(), `${site.base}console#/shards`);
+  const { page } = await Tab.open(await newBrowser(), `${site.base}console#/shards`);
   await logIn(page, "eve");
   await expect(page.getByRole("alert")).toContainText("admin claim");
   await logIn(page, "boss");
   await expect(page.getByText("Grace Boss")).toBeVisible();
   expect(page.url()).toBe(`${site.base}console/#/shards`);
-  const [other, { token }] = [await open(page.context(), `${site.base}console/`), await grantOf(page)];
+  const [other, { token }] = [await Tab.open(page.context(), `${site.base}console/`), await grantOf(page)];
   await expect(other.page.getByText("Grace Boss")).toBeVisible();
   await page.getByRole("button", { name: "Sign out" }).click();
   await page.getByRole("button", { name: "Yes, sign me out" }).click();

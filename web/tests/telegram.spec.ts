@@ -1,6 +1,5 @@
 // Bots on python-telegram-bot and grammY serve a user in the chat, and lose no update with a gateway.
 
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
@@ -32,23 +31,6 @@ test.afterEach(async () => {
   world.stop();
 });
 
-/** Starts the example of a payment provider. */
-async function provide({ cluster }: BotWorld): Promise<void> {
-  const env = {
-    ...process.env,
-    STENTOR_URL: cluster.url(),
-    ADMIN_TOKEN: cluster.file.admin_token,
-    PORT: "0",
-    no_proxy: "*",
-  };
-  const program = spawn("python3", [join(ROOT, "examples/bots/shop/provider.py")], {
-    env,
-    stdio: ["ignore", "pipe", "inherit"],
-  });
-  running.push({ stop: async () => program.kill() });
-  await once(program.stdout, "data");
-}
-
 async function pay(tab: Tab): Promise<void> {
   const invoice = tab.page.getByRole("group", { name: /^Invoice/ });
   const [popup] = await Promise.all([
@@ -65,7 +47,7 @@ for (const [library, start] of Object.entries(LIBRARIES)) {
     const [user, bot] = [`ann_${library.length}`, `tea_${library.length}`];
     const app = await world.serve((_, response) => response.writeHead(200, { "content-type": "text/html" }).end(APP));
     const { token } = await world.bot(bot, { origins: [app], scopes: scopes("SEND", "RECEIVE", "FILES", "PAYMENTS") });
-    await provide(world);
+    await world.exampleProvider();
     running.push(await start({ gateway: cluster.url(), token, app }));
     const tab = await visit(user, { more: `with=${bot}` });
     const says = (words: string) => expect(tab.message(words)).toBeVisible();

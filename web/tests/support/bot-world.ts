@@ -64,9 +64,18 @@ export class BotWorld {
   }
 
   /** Starts a program of `examples/bots`, and returns the line by which it says that it is ready. */
-  async example(name: string, token: string): Promise<string> {
-    const env = { ...process.env, STENTOR_URL: this.cluster.url(), BOT_TOKEN: token, PORT: "0", no_proxy: "*" };
-    const program = spawn("python3", [join(ROOT, "examples/bots", name, "bot.py")], { env });
+  example(name: string, token: string): Promise<string> {
+    return this.#start(`${name}/bot.py`, { BOT_TOKEN: token });
+  }
+
+  /** Starts the example of a payment provider. */
+  exampleProvider(): Promise<string> {
+    return this.#start("shop/provider.py", { ADMIN_TOKEN: this.cluster.file.admin_token });
+  }
+
+  async #start(path: string, more: Record<string, string>): Promise<string> {
+    const env = { ...process.env, STENTOR_URL: this.cluster.url(), PORT: "0", no_proxy: "*", ...more };
+    const program = spawn("python3", [join(ROOT, "examples/bots", path)], { env });
     this.#programs.push(program);
     let [line, errors] = ["", ""];
     program.stdout.on("data", (chunk) => (line += chunk));

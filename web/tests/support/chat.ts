@@ -24,6 +24,12 @@ export function figure(name: string, value: number, limit: number): void {
 export class Tab {
   constructor(readonly page: Page) {}
 
+  static async open(browser: BrowserContext, url: string): Promise<Tab> {
+    const page = await browser.newPage();
+    await page.goto(url);
+    return new Tab(page);
+  }
+
   get box(): Locator {
     return this.page.getByRole("textbox", { name: "Message", exact: true });
   }
@@ -132,9 +138,7 @@ export const test = base.extend<Fixtures, { running: { file?: string; cluster?: 
     await use(async (user, { more = "", gateway, script, ...options } = {}) => {
       const context = await newBrowser(options);
       if (script) await context.addInitScript(script);
-      const page = await context.newPage();
-      await page.goto(`${cluster.url(gateway)}/chat/#token=${await cluster.token(user)}&${more}`);
-      return new Tab(page);
+      return Tab.open(context, `${cluster.url(gateway)}/chat/#token=${await cluster.token(user)}&${more}`);
     });
   },
 });

@@ -15,6 +15,12 @@ import { WIDE, watch } from "./pages.js";
 /** LiveKit's server, which `make calls-test` names. */
 export const LIVEKIT: string | undefined = process.env.STENTOR_LIVEKIT;
 
+/** A browser behind a firewall that lets nothing through but TURN. */
+export const FIREWALLED = `RTCPeerConnection = class extends RTCPeerConnection {
+  constructor(given) { super({ ...given, iceTransportPolicy: "relay" }); }
+  setConfiguration(given) { super.setConfiguration({ ...given, iceTransportPolicy: "relay" }); }
+}`;
+
 /** The media servers in a cluster's `[calls]`. "livekit" includes coturn. */
 export type Servers = "none" | "turn" | "livekit";
 

@@ -5,12 +5,12 @@ import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { dirname, extname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import type { Browser } from "@playwright/test";
 import { ROOT } from "../docs.js";
+import { listen } from "../loopback.js";
 
 export type Chat = "direct" | "group";
 
@@ -97,14 +97,13 @@ async function converse(account: Account, { browser }: Surroundings): Promise<Ru
     const path = new URL(url, "http://site").pathname;
     const body = path === "/" ? html : await readFile(join(dist, path)).catch(() => undefined);
     response.writeHead(body ? 200 : 404, { "content-type": TYPES[extname(path)] ?? "text/html" }).end(body);
-  }).listen(0, "127.0.0.1");
-  await once(site, "listening");
+  });
   const [page, traffic] = [await browser.newPage(), [] as Traffic[]];
   page.on("websocket", (socket) => {
     socket.on("framesent", ({ payload }) => traffic.push({ sent: true, xml: String(payload) }));
     socket.on("framereceived", ({ payload }) => traffic.push({ sent: false, xml: String(payload) }));
   });
-  await page.goto(`http://127.0.0.1:${(site.address() as AddressInfo).port}/`);
+  await page.goto(`http://127.0.0.1:${await listen(site)}/`);
   const box = { direct: page.locator("converse-chat"), group: page.locator("converse-muc") };
   return {
     async say(chat, text) {
