@@ -1,19 +1,16 @@
 """What other participants learn of an occupant's exits and nicknames."""
 
 import contextlib
-import http.client
 import json
 
 from test_rooms import GONE, OWN, enter, join, of
-from wire import TIMEOUT_S, condition
+from wire import condition
 
 
 @contextlib.contextmanager
 def signals(user, group):
     """The signals that a native device receives from now on."""
-    cluster = user.cluster
-    connection = http.client.HTTPSConnection(cluster.gateway["quic"], context=cluster.tls, timeout=TIMEOUT_S)
-    with contextlib.closing(connection):
+    with contextlib.closing(user.cluster.connect()) as connection:
         headers = {"Authorization": f"Bearer {user.token('native')}", "Content-Type": "application/json"}
         request = {"conversation": group, "withSignals": True}
         connection.request("POST", "/stentor.v1.Messages/Subscribe", json.dumps(request), headers)

@@ -7,7 +7,6 @@ import os
 import signal
 import socket
 import time
-import urllib.request
 
 import pytest
 from websockets.exceptions import InvalidStatus
@@ -62,10 +61,7 @@ def bodies(client, last):
 
 
 def metric(cluster, name):
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    with opener.open(f"http://{cluster.gateway['http']}/metrics") as response:
-        lines = response.read().decode().splitlines()
-    return next(int(line.split()[1]) for line in lines if line.startswith(f"stentor_gateway_{name} "))
+    return int(cluster.metrics("gateway-1", f"stentor_gateway_{name}")[0])
 
 
 def resumable(user, **options):
