@@ -119,7 +119,7 @@ fn joiners_and_leaders_that_are_killed_half_way_leave_nothing_half_done() {
         wait_until("the joiner runs", || cluster.state("broker-3") == "running");
         let identity = cluster.data_dir("broker-3").join("identity");
         let known = || std::fs::metadata(&identity).is_ok_and(|m| m.len() > 30);
-        wait_until("the joiner knows who it is", || known());
+        wait_until("the joiner knows who it is", known);
         // No waiting for anything: each round dies a little later, in the meta shard, in a snapshot, between shards.
         std::thread::sleep(std::time::Duration::from_millis(60 * round));
         cluster.node("kill", "broker-3");

@@ -52,10 +52,8 @@ async fn until_end(client: &Client) -> Vec<String> {
 }
 
 async fn stream(cluster: &Processes, user: &str, device: &str, id: &ConversationId) -> Streaming<SubscribeResponse> {
-    let request = with_token(
-        SubscribeRequest { conversation: id.to_string(), with_signals: true, ..Default::default() },
-        &cluster.token(user, device),
-    );
+    let asked = SubscribeRequest { conversation: id.to_string(), with_signals: true, ..Default::default() };
+    let request = with_token(asked, &cluster.token(user, device));
     let channel = cluster.channel("gateway-2");
     let mut stream = MessagesClient::new(channel).subscribe(request).await.unwrap().into_inner();
     while !timeout(DEADLINE, stream.message()).await.unwrap().unwrap().unwrap().up_to_date {}

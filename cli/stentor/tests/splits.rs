@@ -251,10 +251,8 @@ async fn a_reader_of_whole_shards_must_know_their_slots(world: &World) {
     let leader = list(&status["shards"]).into_iter().find(|it| it["shard"] == 1).unwrap()["leader"].clone();
     let channel = world.cluster.channel(leader.as_str().unwrap());
     for (end_slot, expected) in [(0, Some("UNSUPPORTED_VERSION")), (16_384, Some("WRONG_SHARD")), (4_096, None)] {
-        let request = with_token(
-            ReadShardRequest { shard: 1, end_slot, ..ReadShardRequest::default() },
-            &world.cluster.admin_token(),
-        );
+        let asked = ReadShardRequest { shard: 1, end_slot, ..ReadShardRequest::default() };
+        let request = with_token(asked, &world.cluster.admin_token());
         let refused = Box::pin(AdminClient::new(channel.clone()).read_shard(request)).await.err();
         let reason = refused.map(|status| stentor_cli_core::api::refusal(&status).reason);
         assert_eq!(reason.as_deref(), expected);

@@ -70,7 +70,7 @@ impl Mixed {
     fn split_all_shards(&self) {
         for shard in ["1", "2", "3", "4"] {
             let is_split = || self.run(Build::This, &["admin", "split", shard]).code == 0;
-            wait_until("the shard is split", || is_split());
+            wait_until("the shard is split", is_split);
         }
     }
 

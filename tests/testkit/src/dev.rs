@@ -9,7 +9,7 @@ use std::{
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::{DEADLINE, Ended, command::run_in, run, stentor};
+use crate::{DEADLINE, Ended, command::run_in, stentor};
 
 /// A running `stentor dev`, killed when dropped. Its log is part of the test's output.
 pub struct Cluster {

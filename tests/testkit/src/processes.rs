@@ -21,7 +21,7 @@ use tempfile::TempDir;
 use crate::{
     DEADLINE, Ended, Folder,
     command::{binary, run_in},
-    eventually, run,
+    eventually,
 };
 
 /// The app of a development cluster.

@@ -20,7 +20,7 @@ use stentor_proto::{
 };
 use stentor_worker::{Consumer, Runtime, RuntimeConfig, ShardFeed};
 
-use super::{at_gateway, run, send, until};
+use super::{at_gateway, send, until};
 use crate::support::{
     DEADLINE,
     processes::{APP, Processes},

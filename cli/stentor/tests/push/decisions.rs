@@ -59,7 +59,7 @@ async fn change_after_the_message(world: &World, seq: u64) {
         world.call(user, method, request).await;
     }
     let token = world.cluster.token("signed-out", "phone");
-    must(&Way::Http(world.broker.clone(), token.clone()), "Users/SignOut", json!({ "token": token })).await;
+    Way::Http(world.broker.clone(), token.clone()).ok("Users/SignOut", json!({ "token": token })).await;
     world.admin.ok("Admin/SuspendUser", json!({ "user": "suspended" })).await;
     world.admin.ok("Admin/Revoke", json!({ "user": "revoked", "device": "phone" })).await;
     world.cluster.run(&["admin", "erase-user", "erased"], b"").well();
@@ -149,10 +149,8 @@ async fn a_reply_counts_as_a_mention(world: &World) {
 }
 
 async fn a_request_has_no_preview_until_it_is_declined(world: &World) {
-    world
-        .admin
-        .ok("Admin/SetAppConfig", json!({ "config": { "policy": { "directMessages": "REACH_CONSENT" } } }))
-        .await;
+    let consent = json!({ "config": { "policy": { "directMessages": "REACH_CONSENT" } } });
+    world.admin.ok("Admin/SetAppConfig", consent).await;
     let policy = async || {
         Some(world.admin.call("Admin/GetBackupState", &json!({})).await.ok()?.to_string())
             .filter(|it| it.contains("CONSENT"))

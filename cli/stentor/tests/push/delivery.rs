@@ -127,7 +127,7 @@ pub(super) async fn failures_stay_with_their_device(world: &World) {
 }
 
 pub(super) async fn commands_set_explain_and_test(world: &World) {
-    let run = |line: &str| world.cluster.run(&line.split(' ').collect::<Vec<_>>(), b"");
+    let run = |line: &str| world.cluster.run_line(line);
     world.group("cli", &["kim"]).await;
     run("push register custom kim-token --user kim --device tablet --time-zone Europe/Berlin").well();
     run("push set --user kim --for-device tablet --quiet-hours off").well();

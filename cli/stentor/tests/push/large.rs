@@ -20,10 +20,8 @@ async fn fill(world: &World, users: &[String]) {
     for some in users.chunks(100) {
         let changes: Vec<_> =
             some.iter().map(|user| json!({ "user": user, "action": "PARTICIPANT_ACTION_ADD" })).collect();
-        world
-            .admin
-            .ok("Conversations/ChangeParticipants", json!({ "conversation": "large", "changes": changes }))
-            .await;
+        let request = json!({ "conversation": "large", "changes": changes });
+        world.admin.ok("Conversations/ChangeParticipants", request).await;
     }
     let register = |user: &String| {
         let mut request = registration(user);

@@ -26,7 +26,7 @@ pub(super) async fn interrupted_removal(setup: &Setup, index_url: &str) {
     let (misses_before, rebuilds_before) = (misses(), rebuilds());
     request("POST", &format!("{index_url}/_delete_by_query?q=*:*&conflicts=proceed&refresh=true"));
     wait_until("a node has missed the build twice", || misses() > misses_before + 2);
-    wait_until("the nodes go on with their checks", || is_building());
+    wait_until("the nodes go on with their checks", is_building);
     assert_eq!(rebuilds(), rebuilds_before, "a node has answered the removal with its own");
     setup.until_found("bob", "ancient", 38).await;
     setup.run("admin search status --wait").well();

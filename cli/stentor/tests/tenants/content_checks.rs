@@ -102,10 +102,8 @@ async fn filters_and_the_hook_stop_sends_edits_and_scheduled_messages() {
     session(&cluster, &ann, &hook).await;
 
     let rotated = cluster.run_line("admin hook rotate").well().stdout;
-    assert_eq!(
-        cluster.run_line(&format!("admin hook set {url} --timeout-ms 3001 --json")).error()["reason"],
-        "MALFORMED"
-    );
+    let ended = cluster.run_line(&format!("admin hook set {url} --timeout-ms 3001 --json"));
+    assert_eq!(ended.error()["reason"], "MALFORMED");
     assert_eq!(ann.call("Messages/Send", &message("crash")).await, refused("HOOK_FAILED"));
     cluster.run_line(&format!("admin hook set {url} --timeout-ms 200 --on-failure allow")).well();
     until(&ann, "Messages/Send", message("crash"), Result::is_ok).await.unwrap();

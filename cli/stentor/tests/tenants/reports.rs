@@ -143,17 +143,15 @@ async fn two_reviewers_and_retries_do_no_harm(scene: &Scene) {
 async fn commands_remove_ban_and_suspend(scene: &Scene) {
     let (cluster, mallory) = (&scene.cluster, scene.user("mallory"));
     let seq = mallory.send("forbidden").await;
-    cluster
-        .run_line(&format!("message report tea {} --category spam --comment look --user bob", seq.as_str().unwrap()))
-        .well();
+    let command = format!("message report tea {} --category spam --comment look --user bob", seq.as_str().unwrap());
+    cluster.run_line(&command).well();
     let listed = cluster.run_line("admin reports list --category spam --of mallory --json").well().rows().remove(0);
     assert_eq!(json!([listed["message"]["body"], listed["complaints"][0]["reporter"]]), json!(["forbidden", "bob"]));
     let shown = cluster.run_line(&format!("admin reports show {}", listed["id"])).well().stdout;
     assert!(shown.contains("message: forbidden") && shown.contains("bob  spam  look"), "{shown}");
     for _ in 0..2 {
-        cluster
-            .run_line(&format!("admin reports resolve {} --remove-message --ban --suspend --for 1h", listed["id"]))
-            .well();
+        let command = format!("admin reports resolve {} --remove-message --ban --suspend --for 1h", listed["id"]);
+        cluster.run_line(&command).well();
     }
     assert!(!scene.bob.in_tea("Messages/History", json!({})).await.to_string().contains("forbidden"));
     assert!(scene.ann.in_tea("Conversations/ListBans", json!({})).await.to_string().contains("mallory"));

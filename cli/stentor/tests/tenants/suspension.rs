@@ -33,11 +33,8 @@ async fn a_suspended_user_is_cut_off_on_every_transport_in_time() {
     ended("a suspension", all, began, "USER_SUSPENDED").await;
     let new_token = cluster.token("ann", "tablet");
     assert_eq!(greeted(&cluster, "gateway-2", new_token).await.1, Err("USER_SUSPENDED".to_owned()));
-    assert_eq!(
-        cluster.run_line("conversation list --user ann --json").error()["reason"],
-        "USER_SUSPENDED",
-        "at a broker"
-    );
+    let ended = cluster.run_line("conversation list --user ann --json");
+    assert_eq!(ended.error()["reason"], "USER_SUSPENDED", "at a broker");
     let is_offline = |answer: &Answer| answer.as_ref().is_ok_and(|seen| !seen.to_string().contains("ONLINE"));
     until(&bob, "Presence/Get", json!({ "conversations": ["tea"] }), is_offline).await.unwrap();
 
