@@ -14,7 +14,7 @@ use std::{
 use serde_json::Value;
 use stentor_proto::ids::{AppId, DeviceId, UserId};
 use stentor_transport::token::{self, Claims};
-use support::{Cluster, Ended, processes::Processes, run, stentor, wait_until};
+use support::{Cluster, Ended, cluster_file, processes::Processes, run, stentor, wait_until};
 
 /// Starts one node from a changed copy of its configuration; it must end by itself, and say why.
 fn start(config: &Path, change: impl Fn(&str) -> String) -> Ended {
@@ -98,8 +98,7 @@ fn a_node_that_cannot_start_says_why_and_changes_nothing() {
 #[test]
 fn a_bad_token_is_refused_with_its_reason_by_gateway_and_broker() {
     let cluster = Cluster::start();
-    let file = fs::read_to_string(cluster.dir.path().join("cluster.json")).unwrap();
-    let file: Value = serde_json::from_str(&file).unwrap();
+    let file = cluster_file(cluster.dir.path());
     let own = fs::read_to_string(file["signing_key"]["private_key"].as_str().unwrap()).unwrap();
     let (foreign, _) = token::generate_key().unwrap();
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();

@@ -13,7 +13,7 @@ use stentor_proto::v1::{
 use stentor_raft_store::snapshot::rows_of;
 use stentor_transport::{Address, grpc, status, tls::ClientTls, token};
 
-use crate::support::{self, Ended, eventually, kill, processes::Processes, wait_until, with_token};
+use crate::support::{self, Ended, cluster_file, eventually, kill, processes::Processes, wait_until, with_token};
 
 const SHARDS: u32 = 2;
 /// The events and rows of a new cluster: the sign-in codes of the three links that `cluster up` prints.
@@ -53,7 +53,7 @@ impl Drop for Running {
 impl Remote {
     fn start() -> Self {
         let cluster = Processes::up(1, SHARDS);
-        let file = serde_json::from_slice(&std::fs::read(cluster.dir().join("cluster.json")).unwrap()).unwrap();
+        let file = cluster_file(cluster.dir());
         Self { cluster, file }
     }
 

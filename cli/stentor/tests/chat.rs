@@ -4,7 +4,7 @@
 use crate::support;
 
 use rustix::process::{Pid, Signal, kill_process};
-use support::{Cluster, run, stentor, terminal::Terminal};
+use support::{Cluster, cluster_file, run, stentor, terminal::Terminal};
 
 const ENTER: &str = "\r";
 const CTRL_C: &str = "\x03";
@@ -108,8 +108,7 @@ fn sizes(ann: &mut Terminal) {
 
 fn superseded(cluster: &Cluster) {
     let dir = cluster.dir.path();
-    let text = std::fs::read_to_string(dir.join("cluster.json")).unwrap();
-    let file: serde_json::Value = serde_json::from_str(&text).unwrap();
+    let file = cluster_file(dir);
     let (token, ca) = (file["users"][0]["token"].as_str().unwrap(), file["ca"].as_str().unwrap());
     let nodes = file["nodes"].as_array().unwrap();
     let server = nodes.iter().find_map(|node| node["quic"].as_str()).unwrap();

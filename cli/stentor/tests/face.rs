@@ -3,7 +3,7 @@
 use crate::support;
 
 use serde_json::{Value, json};
-use support::{Cluster, run};
+use support::{Cluster, cluster_file, run};
 
 #[test]
 fn messages_go_in_and_come_out_as_they_were() {
@@ -56,8 +56,7 @@ fn people_are_shown_local_times_and_texts_that_steer_nothing(cluster: &Cluster) 
 }
 
 fn a_server_is_found_by_its_name(cluster: &Cluster, group: &str) {
-    let text = std::fs::read_to_string(cluster.dir.path().join("cluster.json")).unwrap();
-    let file: Value = serde_json::from_str(&text).unwrap();
+    let file = cluster_file(cluster.dir.path());
     let named = |kind: &str| {
         let nodes = file["nodes"].as_array().unwrap();
         let address = nodes.iter().find_map(|node| node[kind].as_str()).unwrap();
@@ -231,8 +230,7 @@ fn a_stopped_cluster_comes_back_with_its_conversations_and_ports() {
     let group = cluster.group(&["bob"]);
     cluster.run(&["send", &group, "--stdin"], b"one\ntwo\n").well();
     let ports = |dir: &std::path::Path| {
-        let text = std::fs::read_to_string(dir.join("cluster.json")).unwrap();
-        let file: Value = serde_json::from_str(&text).unwrap();
+        let file = cluster_file(dir);
         let nodes = file["nodes"].as_array().unwrap().clone();
         nodes.iter().map(|n| (n["name"].clone(), n["api"].clone(), n["quic"].clone())).collect::<Vec<_>>()
     };

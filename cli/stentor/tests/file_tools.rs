@@ -12,7 +12,7 @@ use std::{
 use serde_json::{Value, json};
 use stentor_client::{Client, ConversationId, Message, files::Upload};
 
-use crate::support::{Cluster, Ended, stentor, terminal::Terminal};
+use crate::support::{Cluster, Ended, cluster_file, stentor, terminal::Terminal};
 
 /// Bytes without a period that divides the size of a frame.
 fn bytes(length: usize, seed: u8) -> Vec<u8> {
@@ -155,7 +155,7 @@ fn damage_leaves_no_partial_file(cluster: &Cluster, desk: &Desk, report: &str) {
 }
 
 fn a_name_chooses_no_path(cluster: &Cluster, desk: &Desk, tea: &str) {
-    let file: Value = serde_json::from_slice(&fs::read(cluster.dir.path().join("cluster.json")).unwrap()).unwrap();
+    let file = cluster_file(cluster.dir.path());
     let gateway = file["nodes"].as_array().unwrap().iter().find_map(|node| node["quic"].as_str()).unwrap();
     let builder = Client::builder().gateway(gateway).ca_file(file["ca"].as_str().unwrap());
     let builder = builder.token(file["users"][0]["token"].as_str().unwrap());

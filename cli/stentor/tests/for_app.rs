@@ -6,7 +6,7 @@ use std::fs;
 use serde_json::{Value, json};
 use stentor_transport::token;
 
-use crate::support::{Ended, processes::Processes, wait_until};
+use crate::support::{Ended, cluster_file, processes::Processes, wait_until};
 
 /// A cluster with the apps `operator` and `shop` beside `demo`, configured as the chart does it.
 fn cluster_with_apps() -> Processes {
@@ -37,7 +37,7 @@ fn configure_apps(cluster: &Processes, apps: &[&str]) {
 
 /// Runs a command through the gateway with an app's key. Its words have no blanks.
 fn signed(cluster: &Processes, app: &str, command: &str) -> Ended {
-    let file: Value = serde_json::from_slice(&fs::read(cluster.dir().join("cluster.json")).unwrap()).unwrap();
+    let file = cluster_file(cluster.dir());
     let gateway = file["nodes"].as_array().unwrap().iter().find_map(|node| node["quic"].as_str()).unwrap();
     let key = cluster.dir().join(format!("{app}.key"));
     let context = ["--app", app, "--signing-key", key.to_str().unwrap(), "--server", gateway];

@@ -20,7 +20,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::support::{DEADLINE, Process, processes::Processes};
+use crate::support::{DEADLINE, Process, cluster_file, processes::Processes};
 
 fn cluster() -> Processes {
     Processes::with(&["--brokers", "1", "--gateways", "1", "--shards", "1"])
@@ -95,8 +95,7 @@ fn queued(n: usize) -> String {
 
 /// Starts this test again as the device, and waits until it has done its step.
 fn start_device(cluster: &Processes, step: &str, gateway: SocketAddr, store: &Path) -> Process {
-    let file: serde_json::Value =
-        serde_json::from_slice(&std::fs::read(cluster.dir.join("cluster.json")).unwrap()).unwrap();
+    let file = cluster_file(&cluster.dir);
     let (authority, token) = (file["ca"].as_str().unwrap(), cluster.token("ann", "phone"));
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(["--exact", "offline::sends_queued_offline_arrive_once_and_in_order_after_kills", "--nocapture"]);

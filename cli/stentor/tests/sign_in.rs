@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::{
     api::ways::Way,
     revocation::greeted,
-    support::{DEADLINE, processes::Processes},
+    support::{DEADLINE, cluster_file, processes::Processes},
 };
 
 const GATEWAYS: [&str; 2] = ["gateway-1", "gateway-2"];
@@ -107,7 +107,7 @@ async fn a_code_works_once_and_a_sign_out_holds_everywhere_and_after_a_restore()
     assert_eq!(device.fatal().await, "TOKEN_REVOKED");
     is_refused_everywhere(&cluster, &token).await;
 
-    let file: Value = serde_json::from_slice(&std::fs::read(cluster.dir.join("cluster.json")).unwrap()).unwrap();
+    let file = cluster_file(&cluster.dir);
     let kept = file["users"][0]["chat"].as_str().unwrap().split(['=', '&']).nth(1).unwrap();
     way(&cluster, "gateway-1", kept).call("Users/SignOut", &request).await.expect("the link in cluster.json works");
     programs_outlast_the_links(&cluster, &file).await;

@@ -6,10 +6,10 @@ use std::{
     process::Stdio,
 };
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{SECRET, Setup};
-use crate::support::{Ended, stentor, terminal::Terminal, wait_until};
+use crate::support::{Ended, cluster_file, stentor, terminal::Terminal, wait_until};
 
 #[test]
 fn people_talk_on_the_command_line_and_the_server_has_no_plain_text() {
@@ -143,7 +143,7 @@ fn switch(setup: &Setup) {
 }
 
 fn pki(setup: &Setup) -> String {
-    let file: Value = serde_json::from_slice(&fs::read(setup.dir().join("cluster.json")).unwrap()).unwrap();
+    let file = cluster_file(setup.dir());
     Path::new(file["ca"].as_str().unwrap()).parent().unwrap().display().to_string()
 }
 

@@ -1,18 +1,17 @@
 //! The Rust SDK in encrypted conversations: a policy that is newer than the connection, signals, and files.
 
-use std::{fs, io::Cursor};
+use std::io::Cursor;
 
-use serde_json::Value;
 use stentor_client::{
     About, Builder, Client, ClientError, ConversationId, Create, From, Incoming, Message, Seq, UserId,
     files::{TransferError, Upload},
 };
 
 use super::{SECRET, Setup};
-use crate::support::{Cluster, DEADLINE, next};
+use crate::support::{Cluster, DEADLINE, cluster_file, next};
 
 fn builder(setup: &Setup, user: &str, device: &str) -> Builder {
-    let file: Value = serde_json::from_slice(&fs::read(setup.dir().join("cluster.json")).unwrap()).unwrap();
+    let file = cluster_file(setup.dir());
     let gateway = file["nodes"].as_array().unwrap().iter().find_map(|node| node["quic"].as_str()).unwrap();
     let token = setup.prints(&format!("token --user {user} --device {device}")).stdout;
     Client::builder().gateway(gateway).ca_file(file["ca"].as_str().unwrap()).token(token.trim())

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use stentor_client::{Client, ClientId, Incoming, Message};
 
 use super::{World, chat, text, texts, until};
-use crate::support::DEADLINE;
+use crate::support::{DEADLINE, cluster_file};
 
 const SETTINGS: &str = "ENCRYPTED_DEVICE";
 /// The text of a run's last message, and the command that waits until the stream has brought it.
@@ -80,7 +80,7 @@ impl Drop for Process {
 
 /// `first` is the gateway that the device tries first, 1 or 2.
 pub(super) fn settings(world: &World, user: &str, device: &str, first: usize) -> Value {
-    let file: Value = serde_json::from_slice(&std::fs::read(world.0.dir.join("cluster.json")).unwrap()).unwrap();
+    let file = cluster_file(&world.0.dir);
     let gateways = [first, 3 - first].map(|n| world.0.quic(&format!("gateway-{n}")).to_string());
     json!({ "gateways": gateways, "ca": file["ca"], "token": world.0.token(user, device), "store": world.store(user, device) })
 }

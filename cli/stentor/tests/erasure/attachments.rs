@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{BROKERS, SHARDS, files, quick};
 use crate::{
     file_http::wire::Http,
-    support::{eventually, processes::Processes, wait_until},
+    support::{cluster_file, eventually, processes::Processes, wait_until},
 };
 
 /// A file with a name that nobody else writes.
@@ -97,7 +97,7 @@ impl Known {
 
 fn scene() -> Scene {
     let cluster = quick();
-    let file: Value = serde_json::from_slice(&fs::read(cluster.dir().join("cluster.json")).unwrap()).unwrap();
+    let file = cluster_file(cluster.dir());
     let gateway = file["nodes"].as_array().unwrap().iter().find(|node| node["name"] == "gateway-1").unwrap();
     let (at, token) =
         (gateway["quic"].as_str().unwrap().parse().unwrap(), file["admin_token"].as_str().unwrap().into());

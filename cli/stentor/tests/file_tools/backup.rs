@@ -9,7 +9,7 @@ use std::{
 use serde_json::{Value, json};
 
 use super::{Desk, bytes, download, files_in, files_of, picture, piece_of, run, send, text};
-use crate::support::{self, Cluster, Ended};
+use crate::support::{self, Cluster, Ended, cluster_file};
 
 /// A command for backups that needs no cluster.
 fn on_place(verb: &str, place: &str, more: &[&str]) -> Ended {
@@ -75,7 +75,7 @@ fn backups_without_bytes_say_so(cluster: &Cluster, desk: &Desk) {
     let (place, empty) = (desk.path("bare"), desk.write("empty/nothing", ""));
     let wrong = run(cluster, &["admin", "backup", "create", &place, "--files", empty.trim_end_matches("/nothing")]);
     assert!(wrong.code == 1 && wrong.stderr.contains("the file store has none of them"), "{}", wrong.stderr);
-    let file: Value = serde_json::from_slice(&fs::read(cluster.dir.path().join("cluster.json")).unwrap()).unwrap();
+    let file = cluster_file(cluster.dir.path());
     let remote =
         run(cluster, &["admin", "backup", "create", &place, "--server", file["nodes"][0]["api"].as_str().unwrap()]);
     for ended in [remote.well(), on_place("verify", &place, &[]).well()] {

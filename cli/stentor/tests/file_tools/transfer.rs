@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 use serde_json::{Value, json};
 
 use super::{Desk, bytes, download, files_in, files_of, picture, piece_of, run, send, text};
-use crate::support::Cluster;
+use crate::support::{Cluster, cluster_file};
 
 fn import(cluster: &Cluster, path: &str, more: &[&str]) -> Value {
     run(cluster, &[&["admin", "import", path], more].concat()).well().rows().pop().unwrap()
@@ -31,7 +31,7 @@ fn files_follow_their_messages_through_export_and_import() {
     assert!(contents(&desk.path("kept")) == [b"held".to_vec(), photo.clone(), large.clone()]);
 
     let (export, folder) = (desk.path("chats.jsonl"), desk.path("chats.jsonl.files"));
-    let file: Value = serde_json::from_slice(&fs::read(cluster.dir.path().join("cluster.json")).unwrap()).unwrap();
+    let file = cluster_file(cluster.dir.path());
     let at_broker = ["admin", "export", &export, "--server", file["nodes"][0]["api"].as_str().unwrap()];
     assert_eq!(run(&cluster, &at_broker).well().rows()[0]["files"], 2);
     assert!(contents(&folder) == [photo.clone(), large.clone()]);

@@ -1,7 +1,5 @@
 //! The harness of `tests/testkit`, and what only these tests add to it.
 
-#![allow(dead_code, reason = "every test program uses its own part")]
-
 pub(crate) mod device;
 pub(crate) mod terminal;
 
@@ -97,4 +95,9 @@ impl Drop for Process {
 /// Sends a signal such as `-TERM`.
 pub(crate) fn kill(signal: &str, pid: u32) {
     assert!(Command::new("kill").args([signal, &pid.to_string()]).status().unwrap().success());
+}
+
+/// The `cluster.json` in a cluster's folder.
+pub(crate) fn cluster_file(dir: &Path) -> Value {
+    serde_json::from_slice(&fs::read(dir.join("cluster.json")).unwrap()).unwrap()
 }
