@@ -50,6 +50,8 @@ cfg_if::cfg_if! {
         pub mod route;
         pub mod rows;
         pub mod rules;
+        #[cfg(test)]
+        mod samples;
         pub mod scrub;
         pub mod seq_floor;
         pub mod slots;

@@ -1,7 +1,7 @@
 //! Tests a conversation's limits (open sends, evicted client ids, stays, participants), and damaged or invalid
 //! commands.
 
-use crate::model::flaky;
+use crate::{app, model::flaky};
 
 use bytes::{Bytes, BytesMut};
 use stentor_engine::{
@@ -15,7 +15,7 @@ use stentor_engine::{
 };
 use stentor_proto::{
     Message,
-    ids::{AppId, ApplyLevel, ClientId, ConversationId, DeviceId, SendNo, Seq, StampMs, UserId},
+    ids::{ApplyLevel, ClientId, ConversationId, DeviceId, SendNo, Seq, StampMs, UserId},
     internal::{
         Actor, ClientKeyRow, ClientOrderRow, ClientScopeRow, Command, Create, Relate, RunItem, Send, SendRun,
         command::Op,
@@ -57,10 +57,6 @@ impl Shard {
             _ => ClientScopeRow::default(),
         }
     }
-}
-
-fn app() -> AppId {
-    AppId::new("app").unwrap()
 }
 
 fn id(text: &str) -> ConversationId {

@@ -8,3 +8,9 @@ mod gossip;
 mod model;
 mod runs;
 mod users;
+
+use stentor_proto::ids::AppId;
+
+fn app() -> AppId {
+    AppId::new("app").unwrap()
+}

@@ -1,6 +1,6 @@
 //! Tests that a run of sends equals the same sends one by one, in outcomes, rows, events and effects.
 
-use crate::model::flaky;
+use crate::{app, model::flaky};
 
 use bytes::{Bytes, BytesMut};
 use proptest::prelude::*;
@@ -12,16 +12,12 @@ use stentor_engine::{
     rows::{MemoryRows, Row, Rows},
 };
 use stentor_proto::{
-    ids::{AppId, ApplyLevel, ClientId, ConversationId, DeviceId, SendNo, StampMs, UserId},
+    ids::{ApplyLevel, ClientId, ConversationId, DeviceId, SendNo, StampMs, UserId},
     internal::{Actor, Command, Create, Relate, RunItem, Send, SendRun},
     reason::Reason,
     record,
     v1::{ConversationKind, Relation},
 };
-
-fn app() -> AppId {
-    AppId::new("app").unwrap()
-}
 
 fn id() -> ConversationId {
     ConversationId::new("general").unwrap()

@@ -1,7 +1,7 @@
 //! Tests a user's shard (session fencing, monotonic cursors, a conversation list that tolerates late updates) and the
 //! meta shard's version checks.
 
-use crate::model::flaky;
+use crate::{app, model::flaky};
 
 use std::collections::BTreeMap;
 
@@ -20,8 +20,7 @@ use stentor_engine::{
 };
 use stentor_proto::{
     ids::{
-        AppId, ApplyLevel, BrokerId, ConversationId, DeviceId, Incarnation, ReplicaId, SendNo, Seq, SessionNo, StampMs,
-        UserId,
+        ApplyLevel, BrokerId, ConversationId, DeviceId, Incarnation, ReplicaId, SendNo, Seq, SessionNo, StampMs, UserId,
     },
     internal::{BrokerState, Command, JoinBroker, PutBroker, ShardPlacement, UserConversationRow, command::Op},
     reason::Reason,
@@ -69,10 +68,6 @@ impl Shard {
             _ => Default::default(),
         }
     }
-}
-
-fn app() -> AppId {
-    AppId::new("app").unwrap()
 }
 
 fn user_id() -> UserId {

@@ -80,17 +80,10 @@ mod tests {
         apply::LEVEL,
         conversation::{receive::receive, relate::relate},
         rows::MemoryRows,
+        samples::{app, user},
     };
 
     struct Talk(MemoryRows, ConversationId);
-
-    fn app() -> AppId {
-        AppId::new("app").unwrap()
-    }
-
-    fn user(name: &str) -> UserId {
-        UserId::new(name).unwrap()
-    }
 
     impl Talk {
         /// Of ann and bob, who has written event 3.

@@ -8,17 +8,14 @@ use stentor_proto::{
 };
 
 use super::*;
-use crate::{apply::LEVEL, conversation::relate::relate, rows::MemoryRows};
+use crate::{
+    apply::LEVEL,
+    conversation::relate::relate,
+    rows::MemoryRows,
+    samples::{app, tea_id},
+};
 
 struct Tea(MemoryRows);
-
-fn app() -> AppId {
-    AppId::new("app").unwrap()
-}
-
-fn id() -> ConversationId {
-    ConversationId::new("tea").unwrap()
-}
 
 fn actor(user: &str) -> Option<Actor> {
     Some(command::actor(&UserId::new(user).unwrap(), None, false))
@@ -34,7 +31,7 @@ impl Tea {
         let mut tea = Self(MemoryRows::default());
         let kind = ConversationKind::Group as i32;
         let create = Create { actor: actor("ann"), kind, participants: vec!["bob".into()], ..Create::default() };
-        tea.at(0, &command::create(&app(), &id(), create));
+        tea.at(0, &command::create(&app(), &tea_id(), create));
         tea
     }
 
@@ -45,7 +42,7 @@ impl Tea {
     fn send(&mut self, now_ms: u64, vanish_after_ms: u64) -> u64 {
         let items = vec![RunItem { vanish_after_ms, ..item("x") }];
         let run = SendRun { actor: actor("ann"), items, ..SendRun::default() };
-        let Outcome::Accepted { seq, .. } = self.at(now_ms, &command::send_run(&app(), &id(), run, LEVEL)) else {
+        let Outcome::Accepted { seq, .. } = self.at(now_ms, &command::send_run(&app(), &tea_id(), run, LEVEL)) else {
             panic!("refused")
         };
         seq.0
@@ -82,7 +79,7 @@ fn messages_vanish_in_their_time_with_all_that_was_said_of_them() {
     let details = Some(Details { vanish_after_ms: Some(60_000), ..Details::default() });
     let change = stentor_proto::internal::ChangeDetails { actor: actor("ann"), details, ..Default::default() };
     let before = tea.send(1_000, 0);
-    tea.at(1_000, &command::change_details(&app(), &id(), change));
+    tea.at(1_000, &command::change_details(&app(), &tea_id(), change));
     let sent: Vec<u64> = [1_200, 1_700, 2_500].map(|now_ms| tea.send(now_ms, 0)).into();
     let own = tea.send(2_500, 10_000);
     assert_eq!(tea.due(), [(13_000, 0), (62_000, 0), (63_000, 0)], "one row for two messages");
@@ -96,18 +93,18 @@ fn messages_vanish_in_their_time_with_all_that_was_said_of_them() {
         body: "y".into(),
         ..Relate::default()
     };
-    tea.at(3_000, &relate(&app(), &id(), edit));
+    tea.at(3_000, &relate(&app(), &tea_id(), edit));
     let untouched = tea.0.clone();
-    tea.at(12_999, &due(&app(), &id(), 13_000, 0));
-    tea.at(13_000, &due(&app(), &id(), 13_000, 7));
+    tea.at(12_999, &due(&app(), &tea_id(), 13_000, 0));
+    tea.at(13_000, &due(&app(), &tea_id(), 13_000, 7));
     assert!(tea.0 == untouched, "it is too early, or not there");
-    tea.at(13_000, &due(&app(), &id(), 13_000, 0));
+    tea.at(13_000, &due(&app(), &tea_id(), 13_000, 0));
     assert_eq!(tea.erased(), [(own, own)]);
-    tea.at(99_000, &due(&app(), &id(), 62_000, 0));
+    tea.at(99_000, &due(&app(), &tea_id(), 62_000, 0));
     assert_eq!((tea.erased(), tea.due()), (vec![(sent[0], sent[1]), (own, own + 1)], vec![(63_000, 0)]));
     assert!(before < sent[0], "what was sent before stays");
     let react = Relate { relation: Relation::Pinned as i32, seq: own, actor: actor("bob"), ..Relate::default() };
-    assert_eq!(tea.at(99_000, &relate(&app(), &id(), react)), Outcome::refused(Reason::UnknownEvent));
+    assert_eq!(tea.at(99_000, &relate(&app(), &tea_id(), react)), Outcome::refused(Reason::UnknownEvent));
 }
 
 #[test]
@@ -117,7 +114,7 @@ fn a_reply_that_vanishes_counts_no_more_and_one_that_was_deleted_only_once() {
     let mut replies = [(); 3].map(|()| {
         let items = vec![RunItem { vanish_after_ms: 10_000, reply_to: question, ..item("x") }];
         let run = SendRun { actor: actor("bob"), items, ..SendRun::default() };
-        let Outcome::Accepted { seq, .. } = tea.at(1_000, &command::send_run(&app(), &id(), run, LEVEL)) else {
+        let Outcome::Accepted { seq, .. } = tea.at(1_000, &command::send_run(&app(), &tea_id(), run, LEVEL)) else {
             panic!("refused")
         };
         seq.0
@@ -130,9 +127,9 @@ fn a_reply_that_vanishes_counts_no_more_and_one_that_was_deleted_only_once() {
     let relation = Relation::Deleted as i32;
     let (author, answers) = ("bob".into(), question);
     let delete = Relate { actor: actor("bob"), author, seq: replies[0], relation, answers, ..Relate::default() };
-    tea.at(2_000, &relate(&app(), &id(), delete));
+    tea.at(2_000, &relate(&app(), &tea_id(), delete));
     assert_eq!(count(&mut tea), 2);
-    tea.at(11_000, &due(&app(), &id(), 11_000, 0));
+    tea.at(11_000, &due(&app(), &tea_id(), 11_000, 0));
     assert_eq!((count(&mut tea), tea.due()), (0, vec![]));
 }
 
@@ -148,7 +145,7 @@ fn a_scheduled_message_is_sent_once_and_only_if_its_author_still_may() {
     let mut tea = Tea::new();
     let later = |user: &str, no: u64, at_ms: u64| {
         let schedule = Schedule { actor: actor(user), item: Some(item("later")), at_ms, no, ..Schedule::default() };
-        command::schedule(&app(), &id(), schedule)
+        command::schedule(&app(), &tea_id(), schedule)
     };
     for (command, reason) in [
         (later("eve", 1, 9_000), Reason::NotAParticipant),
@@ -162,13 +159,13 @@ fn a_scheduled_message_is_sent_once_and_only_if_its_author_still_may() {
     }
     let cancel = |user: &str, no| {
         let schedule = Schedule { actor: actor(user), at_ms: 9_500, no, cancel: true, ..Schedule::default() };
-        command::schedule(&app(), &id(), schedule)
+        command::schedule(&app(), &tea_id(), schedule)
     };
     assert_eq!(tea.at(1_500, &cancel("bob", 3)), Outcome::refused(Reason::UnknownEvent));
     assert_eq!(tea.at(1_500, &cancel("ann", 3)), Outcome::Done);
     let bob = UserId::new("bob").unwrap();
-    tea.at(2_000, &command::remove(&app(), &id(), actor("ann").unwrap(), &bob));
-    (0..2).for_each(|_| (1..=3).for_each(|no| drop(tea.at(9_000, &due(&app(), &id(), 9_000, no)))));
+    tea.at(2_000, &command::remove(&app(), &tea_id(), actor("ann").unwrap(), &bob));
+    (0..2).for_each(|_| (1..=3).for_each(|no| drop(tea.at(9_000, &due(&app(), &tea_id(), 9_000, no)))));
     assert_eq!(tea.bodies(), ["", "later"]);
     assert_eq!(tea.due(), [(MOST, 2)], "bob can still see why his was not sent");
 }
@@ -178,18 +175,18 @@ fn what_is_refused_waits_for_its_author_and_slow_mode_only_delays() {
     let mut tea = Tea::new();
     let set = |permissions| {
         let set = SetPermissions { actor: actor("ann"), permissions: Some(permissions), ..SetPermissions::default() };
-        command::set_permissions(&app(), &id(), set)
+        command::set_permissions(&app(), &tea_id(), set)
     };
     for no in 1..=2 {
         let schedule =
             Schedule { actor: actor("bob"), item: Some(item("later")), at_ms: 9_000, no, ..Schedule::default() };
-        tea.at(1_000, &command::schedule(&app(), &id(), schedule));
+        tea.at(1_000, &command::schedule(&app(), &tea_id(), schedule));
     }
     tea.at(1_000, &set(Permissions { slow_mode_s: Some(10), ..Permissions::default() }));
-    (1..=2).for_each(|no| drop(tea.at(9_000, &due(&app(), &id(), 9_000, no))));
+    (1..=2).for_each(|no| drop(tea.at(9_000, &due(&app(), &tea_id(), 9_000, no))));
     assert_eq!((tea.due(), tea.bodies().len()), (vec![(19_000, 2)], 2));
     tea.at(10_000, &set(Permissions { send: Some(Role::Admin as i32), ..Permissions::default() }));
-    tea.at(19_000, &due(&app(), &id(), 19_000, 2));
+    tea.at(19_000, &due(&app(), &tea_id(), 19_000, 2));
     assert_eq!((tea.due(), tea.bodies().len()), (vec![(MOST, 2)], 3), "bob can see why it was not sent");
 }
 
@@ -198,9 +195,9 @@ fn what_was_taken_back_and_is_proposed_again_has_the_same_answer() {
     let mut tea = Tea::new();
     let schedule =
         Schedule { actor: actor("ann"), item: Some(item("later")), at_ms: 9_000, no: 1, ..Schedule::default() };
-    tea.at(1_000, &command::schedule(&app(), &id(), schedule));
+    tea.at(1_000, &command::schedule(&app(), &tea_id(), schedule));
     let client_key = Some(ClientKey { client_id: "1".into(), first_try_ms: 0 });
     let cancel = Schedule { actor: actor("ann"), at_ms: 9_000, no: 1, cancel: true, client_key, ..Schedule::default() };
-    let cancel = command::schedule(&app(), &id(), cancel);
+    let cancel = command::schedule(&app(), &tea_id(), cancel);
     assert_eq!([1_000, 2_000].map(|now_ms| tea.at(now_ms, &cancel)), [Outcome::Done, Outcome::Done]);
 }

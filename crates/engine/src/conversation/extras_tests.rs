@@ -1,18 +1,22 @@
 //! Tests of custom fields, silent messages, predecessors and the setup of a conversation, on in-memory rows.
 
 use stentor_proto::{
-    ids::{AppId, ApplyLevel, ConversationId, Seq},
+    ids::{ApplyLevel, ConversationId, Seq},
     internal::{Admission, ClientKey, Command, Create, CreateSetup, Join, Predecessor, SendRun},
     record,
     v1::{Details, EventHeader, Permissions},
 };
 
 use super::*;
-use crate::{apply::LEVEL, command, effect::Outcome, key::Entity, rows::MemoryRows, rules::LEVEL_4};
-
-fn ids() -> (AppId, ConversationId) {
-    (AppId::new("app").unwrap(), ConversationId::new("tea").unwrap())
-}
+use crate::{
+    apply::LEVEL,
+    command,
+    effect::Outcome,
+    key::Entity,
+    rows::MemoryRows,
+    rules::LEVEL_4,
+    samples::{app, tea_id},
+};
 
 fn actor(user: &'static str) -> Option<Actor> {
     Some(Actor { user: user.into(), device: "phone".into(), admin: false })
@@ -28,7 +32,7 @@ fn apply(rows: &mut MemoryRows, command: &Command, level: ApplyLevel) -> Result<
 
 fn create(setup: Option<CreateSetup>) -> Command {
     let (kind, setup) = (ConversationKind::Group as i32, setup.map(Box::new));
-    command::create(&ids().0, &ids().1, Create { actor: actor("ann"), kind, setup, ..Create::default() })
+    command::create(&app(), &tea_id(), Create { actor: actor("ann"), kind, setup, ..Create::default() })
 }
 
 /// Ann's group, whose first message is event 2.
@@ -41,7 +45,7 @@ fn group() -> MemoryRows {
 fn send(send_no: u64, item: RunItem, level: ApplyLevel) -> Command {
     let item = command::checked_item(RunItem { body: "hi".into(), ..item }, 100);
     let run = SendRun { actor: actor("ann"), send_no, items: vec![item], ..SendRun::default() };
-    command::send_run(&ids().0, &ids().1, run, level)
+    command::send_run(&app(), &tea_id(), run, level)
 }
 
 fn keyed(client_id: &'static str) -> RunItem {
@@ -113,7 +117,7 @@ fn an_erased_record_has_no_fields() {
 
 #[test]
 fn a_stranger_cannot_take_over_an_empty_public_group() {
-    let (mut rows, (app, id)) = (MemoryRows::default(), ids());
+    let (mut rows, app, id) = (MemoryRows::default(), app(), tea_id());
     let permissions = Some(Permissions { public: Some(true), ..Permissions::default() });
     apply(&mut rows, &create(Some(CreateSetup { permissions, ..CreateSetup::default() })), LEVEL).unwrap();
     let leave = command::remove(&app, &id, actor("ann").unwrap(), &UserId::new("ann").unwrap());
@@ -124,7 +128,7 @@ fn a_stranger_cannot_take_over_an_empty_public_group() {
 
 #[test]
 fn a_message_request_has_no_silent_messages_and_no_details() {
-    let (app, id) = (ids().0, ConversationId::new("direct/ann/bob").unwrap());
+    let (app, id) = (app(), ConversationId::new("direct/ann/bob").unwrap());
     let request = |setup: Option<CreateSetup>| {
         let create = Create {
             actor: actor("ann"),

@@ -107,12 +107,17 @@ impl Operation for Receive {
 #[cfg(test)]
 mod tests {
     use stentor_proto::{
-        internal::{ConversationRow, Create, Send},
+        internal::{ConversationRow, Send},
         v1::{ConversationKind, Role},
     };
 
     use super::*;
-    use crate::{apply::LEVEL, effect::Applied, rows::MemoryRows};
+    use crate::{
+        apply::LEVEL,
+        effect::Applied,
+        rows::MemoryRows,
+        samples::{app, group_with_bob, tea_id, user},
+    };
 
     struct Tea(MemoryRows);
 
@@ -120,12 +125,7 @@ mod tests {
         /// A group of ann and bob, with events 1 to 6.
         fn new() -> Self {
             let mut tea = Self(MemoryRows::default());
-            let create = Create {
-                actor: Some(actor("ann")),
-                kind: ConversationKind::Group as i32,
-                participants: vec!["bob".into()],
-                ..Create::default()
-            };
+            let create = group_with_bob(actor("ann"));
             tea.apply(LEVEL, &command::create(&app(), &tea_id(), create));
             (0..4).for_each(|_| tea.send());
             tea
@@ -158,18 +158,6 @@ mod tests {
             let key = Entity::conversation("app", "tea").participant(user);
             position(state::read::<ParticipantRow>(&mut self.0, &key).unwrap().unwrap())
         }
-    }
-
-    fn app() -> AppId {
-        AppId::new("app").unwrap()
-    }
-
-    fn tea_id() -> ConversationId {
-        ConversationId::new("tea").unwrap()
-    }
-
-    fn user(name: &str) -> UserId {
-        UserId::new(name).unwrap()
     }
 
     fn actor(name: &str) -> stentor_proto::internal::Actor {

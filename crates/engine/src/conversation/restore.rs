@@ -178,16 +178,16 @@ fn write<R: Rows>(
 mod tests {
     use stentor_proto::{
         ids::{DeviceId, UserId},
-        internal::{Create, RestoredRow, Send},
-        v1::ConversationKind,
+        internal::{RestoredRow, Send},
     };
 
     use super::*;
-    use crate::{access::View, apply::LEVEL, rows::MemoryRows};
-
-    fn app() -> AppId {
-        AppId::new("app").unwrap()
-    }
+    use crate::{
+        access::View,
+        apply::LEVEL,
+        rows::MemoryRows,
+        samples::{app, group_with_bob},
+    };
 
     fn id(id: &str) -> ConversationId {
         ConversationId::new(id).unwrap()
@@ -206,12 +206,7 @@ mod tests {
     /// A conversation of ann and bob with three messages, as a backup has it.
     fn backed_up() -> (MemoryRows, Vec<Bytes>, Vec<RestoredRow>) {
         let mut rows = MemoryRows::default();
-        let create = Create {
-            actor: Some(command::actor(&UserId::new("ann").unwrap(), None, false)),
-            kind: ConversationKind::Group as i32,
-            participants: vec!["bob".into()],
-            ..Create::default()
-        };
+        let create = group_with_bob(command::actor(&UserId::new("ann").unwrap(), None, false));
         apply(&mut rows, &command::create(&app(), &id("tea"), create));
         (0..3).for_each(|n| drop(apply(&mut rows, &message("tea", &n.to_string()))));
         let events = rows.events.values().map(|event| event.clone().into()).collect();

@@ -4,7 +4,6 @@ mod splits;
 
 use bytes::Bytes;
 use stentor_proto::{
-    ids::AppId,
     internal::{
         Actor, ChangeFeed, Clear, ClientKey, Command, ConversationRow, Create, DeleteConversation, Due, Expire,
         FeedNote, FeedProgress, Purge, Restore, RestoredRow, RunItem, SendRun, TrimFeed, command::Op,
@@ -19,6 +18,7 @@ use crate::{
     command,
     effect::Outcome,
     rows::{MemoryRows, Row},
+    samples::app,
 };
 
 #[derive(Default, Clone)]
@@ -26,10 +26,6 @@ struct Shard {
     rows: MemoryRows,
     now_ms: u64,
     sent: u64,
-}
-
-fn app() -> AppId {
-    AppId::new("app").unwrap()
 }
 
 fn keys() -> Keys {

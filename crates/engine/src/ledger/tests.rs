@@ -17,6 +17,7 @@ use crate::{
     kinds::Backup,
     rows::{MemoryRows, NotLoaded, Row},
     rules::LEVEL_4,
+    samples::app,
 };
 
 /// Rows that must be loaded anew for each command.
@@ -53,10 +54,6 @@ impl Rows for World {
     fn remove_events(&mut self, _: &Entity, _: u64) {
         panic!("a ledger has no events");
     }
-}
-
-fn app() -> AppId {
-    AppId::new("app").unwrap()
 }
 
 impl World {

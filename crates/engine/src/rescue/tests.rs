@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use stentor_proto::{
-    ids::{AppId, ConversationId, DeviceId, Seq, SessionNo, ShardId, UserId},
+    ids::{ConversationId, DeviceId, Seq, SessionNo, ShardId, UserId},
     internal::{
         BrokerState, Command, Create, FenceBrokers, Holder, Membership, MembershipConfig, PutBroker, RaftLogId,
         ReplicaSurvey, Send, ShardPlacement, Stay,
@@ -20,6 +20,7 @@ use crate::{
     key::Entity,
     meta,
     rows::{MOST, MemoryRows, Row},
+    samples::app,
     seq_floor, user,
 };
 
@@ -196,10 +197,6 @@ fn apply_at(level: ApplyLevel, rows: &mut MemoryRows, command: &Command) -> Outc
 
 fn apply(rows: &mut MemoryRows, command: &Command) -> Outcome {
     apply_at(LEVEL, rows, command)
-}
-
-fn app() -> AppId {
-    AppId::new("app").unwrap()
 }
 
 fn ann() -> UserId {

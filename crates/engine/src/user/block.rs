@@ -153,15 +153,8 @@ mod tests {
     use crate::{
         apply::LEVEL,
         rows::{MemoryRows, Row},
+        samples::{app, user as id},
     };
-
-    fn app() -> AppId {
-        AppId::new("app").unwrap()
-    }
-
-    fn id(user: &str) -> UserId {
-        UserId::new(user).unwrap()
-    }
 
     #[derive(Default)]
     struct Ann(MemoryRows);

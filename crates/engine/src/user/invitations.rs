@@ -136,14 +136,11 @@ mod tests {
     use crate::{
         apply::LEVEL,
         rows::{MemoryRows, Row},
+        samples::{ann_id, app},
     };
 
     #[derive(Default)]
     struct Ann(MemoryRows);
-
-    fn ids() -> (AppId, UserId) {
-        (AppId::new("app").unwrap(), UserId::new("ann").unwrap())
-    }
 
     impl Ann {
         fn apply(&mut self, command: &Command) {
@@ -151,7 +148,7 @@ mod tests {
         }
 
         fn note(&mut self, conversation: &str, inviter: &str, version: u64) {
-            let ((app, ann), conversation) = (ids(), ConversationId::new(conversation).unwrap());
+            let (app, ann, conversation) = (app(), ann_id(), ConversationId::new(conversation).unwrap());
             self.apply(&note_invitation(&app, &ann, &conversation, UserId::new(inviter).ok().as_ref(), version));
         }
 
@@ -181,7 +178,7 @@ mod tests {
         ann.note("tea", "bob", 7);
         ann.note("tea", "", 6);
         assert_eq!(ann.listed(), ["tea"]);
-        let (app, user) = ids();
+        let (app, user) = (app(), ann_id());
         ann.apply(&command::block(&app, &user, &UserId::new("bob").unwrap(), false));
         ann.note("coffee", "bob", 8);
         ann.note("milk", "cid", 8);

@@ -251,14 +251,14 @@ mod tests {
     };
 
     use super::*;
-    use crate::{apply::LEVEL, rows::MemoryRows};
+    use crate::{
+        apply::LEVEL,
+        rows::MemoryRows,
+        samples::{ann_id, app},
+    };
 
     #[derive(Default)]
     struct Ann(MemoryRows);
-
-    fn ids() -> (AppId, UserId) {
-        (AppId::new("app").unwrap(), UserId::new("ann").unwrap())
-    }
 
     impl Ann {
         fn apply(&mut self, made: &Command) -> Result<(), Reason> {
@@ -266,7 +266,7 @@ mod tests {
         }
 
         fn change(&mut self, what: Change) -> Result<(), Reason> {
-            self.apply(&change(&ids().0, &ids().1, what))
+            self.apply(&change(&app(), &ann_id(), what))
         }
 
         fn register(&mut self, device: &str, id: u64) -> Result<(), Reason> {
@@ -304,7 +304,7 @@ mod tests {
 
     #[test]
     fn a_removed_device_leaves_nothing_and_a_displaced_one_no_token() {
-        let (mut ann, (app, user)) = (Ann::default(), ids());
+        let (mut ann, app, user) = (Ann::default(), app(), ann_id());
         let device = |name: &str| DeviceId::new(name).unwrap();
         ann.register("old", 1).unwrap();
         ann.prefer("old", PushPreferences { preview: Some(false), ..Default::default() }).unwrap();

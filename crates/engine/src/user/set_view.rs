@@ -202,6 +202,7 @@ mod tests {
         apply::LEVEL,
         effect::Effect,
         rows::{MemoryRows, Row},
+        samples::{app, tea_id, user as id},
     };
 
     /// Ann, who is in the conversation `tea` since its event 1.
@@ -221,7 +222,7 @@ mod tests {
         }
 
         fn listed(&mut self, seq: u64, removed: bool) {
-            self.apply(&command::user_conversation(&app(), &id("ann"), &tea(), Seq(seq), removed));
+            self.apply(&command::user_conversation(&app(), &id("ann"), &tea_id(), Seq(seq), removed));
         }
 
         fn set(&mut self, view: SetView) -> (Outcome, bool) {
@@ -233,7 +234,7 @@ mod tests {
         }
 
         fn read(&mut self, session: u64, seq: u64) -> (Outcome, bool) {
-            let (phone, read) = (DeviceId::new("phone").unwrap(), [(tea(), Seq(seq))]);
+            let (phone, read) = (DeviceId::new("phone").unwrap(), [(tea_id(), Seq(seq))]);
             self.apply(&command::move_cursors(&app(), &id("ann"), &phone, SessionNo(session), &[], &read))
         }
 
@@ -254,18 +255,6 @@ mod tests {
             assert_eq!(row.view.as_ref().is_some_and(|view| view.draft), !draft.is_empty());
             Some(shown(row.view.as_ref()?, draft, 1_000))
         }
-    }
-
-    fn app() -> AppId {
-        AppId::new("app").unwrap()
-    }
-
-    fn id(user: &str) -> UserId {
-        UserId::new(user).unwrap()
-    }
-
-    fn tea() -> ConversationId {
-        ConversationId::new("tea").unwrap()
     }
 
     fn entity() -> Entity {

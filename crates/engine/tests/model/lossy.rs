@@ -4,7 +4,7 @@
 use proptest::prelude::*;
 use stentor_engine::{command, effect::Outcome, key::Entity};
 use stentor_proto::{
-    ids::{AppId, ConversationId, UserId, key_crc},
+    ids::{ConversationId, UserId, key_crc},
     internal::{Actor, Command, Create, Send},
     reason::Reason,
     record,
@@ -12,6 +12,7 @@ use stentor_proto::{
 };
 
 use super::{Replica, bundle};
+use crate::app;
 
 const WINDOW: u64 = 4;
 
@@ -61,10 +62,6 @@ fn assert_same(first: &Outcome, again: &Outcome) {
         (Outcome::Refused { reason, .. }, Outcome::Refused { reason: again, .. }) => assert_eq!(reason, again),
         other => panic!("two answers to one send: {other:?}"),
     }
-}
-
-fn app() -> AppId {
-    AppId::new("app").unwrap()
 }
 
 fn conversation() -> ConversationId {

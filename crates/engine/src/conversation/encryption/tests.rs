@@ -8,7 +8,7 @@ use bytes::Bytes;
 use stentor_proto::{
     ids::{Seq, key_crc},
     internal::{
-        Actor, Annotate, ChangeParticipant, ClientKey, CommitGroup, Create, EnableEncryption, GroupRow, SendRun,
+        Actor, Annotate, ChangeParticipant, CommitGroup, Create, EnableEncryption, GroupRow, SendRun,
         change_participant::Change, command::Op,
     },
     record,
@@ -22,6 +22,7 @@ use crate::{
     effect::Outcome,
     key::{Entity, Kind},
     rows::{MemoryRows, Row},
+    samples::key,
 };
 
 const ALLOW: i32 = EncryptionMode::Allow as i32;
@@ -31,10 +32,6 @@ const CIPHERTEXT: &[u8] = b"\x00\x01\xff";
 /// The user `admin` has an admin token.
 fn actor(user: &str) -> Option<Actor> {
     Some(Actor { user: user.to_owned().into(), device: "phone".into(), admin: user == "admin" })
-}
-
-fn key(client_id: &'static str) -> Option<ClientKey> {
-    Some(ClientKey { client_id: client_id.into(), first_try_ms: 0 })
 }
 
 fn member(no: u16) -> Bytes {

@@ -4,8 +4,8 @@
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, Seq},
     internal::{
-        Actor, ClientKey, CompleteFile, Create, CreateFile, Due, ExpireUpload, Relate, RemoveUpload, Restrict, RunItem,
-        Schedule, SendRun, command::Op,
+        Actor, CompleteFile, Create, CreateFile, Due, ExpireUpload, Relate, RemoveUpload, Restrict, RunItem, Schedule,
+        SendRun, command::Op,
     },
     record,
     v1::{ConversationKind, EntityKind, EventHeader, Relation, Restriction, TextEntity},
@@ -19,6 +19,7 @@ use crate::{
     key::Kind,
     rows::{MemoryRows, Row},
     rules::LEVEL_4,
+    samples::key,
 };
 
 struct Group {
@@ -33,10 +34,6 @@ fn actor(user: &'static str) -> Option<Actor> {
 
 fn id(no: u32) -> String {
     format!("{no:016x}{no:016x}")
-}
-
-fn key(client_id: &'static str) -> Option<ClientKey> {
-    Some(ClientKey { client_id: client_id.into(), first_try_ms: 0 })
 }
 
 fn photo(no: u32) -> File {

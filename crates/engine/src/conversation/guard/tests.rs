@@ -1,7 +1,7 @@
 //! Tests of permissions, bans, mutes and join links on in-memory rows.
 
 use stentor_proto::{
-    ids::{AppId, ApplyLevel, ConversationId, DeviceId, StampMs, UserId},
+    ids::{ApplyLevel, ConversationId, DeviceId, StampMs, UserId},
     internal::{
         BanRow, ChangeLink, ClientKey, Command, Create, Join, Restrict, RunItem, SendRun, SetPermissions, command::Op,
     },
@@ -17,6 +17,7 @@ use crate::{
     key::Kind,
     rights::{NEVER, SINCE},
     rows::{MemoryRows, Row, Rows},
+    samples::{app, key},
 };
 
 const NAMES: [&str; 4] = ["ann", "bob", "carol", "eve"];
@@ -137,10 +138,6 @@ impl Club {
         told.reverse();
         told
     }
-}
-
-fn app() -> AppId {
-    AppId::new("app").unwrap()
 }
 
 fn actor(user: &str) -> Actor {
@@ -445,10 +442,6 @@ fn events_say_enough_to_bring_settings_and_bans_back() {
         })
         .collect();
     assert_eq!((again.len(), bans), (3, vec![(&b"bob"[..], NEVER), (b"eve", 1_010)]));
-}
-
-fn key(client_id: &'static str) -> Option<ClientKey> {
-    Some(ClientKey { client_id: client_id.into(), first_try_ms: 0 })
 }
 
 #[test]

@@ -12,15 +12,8 @@ use crate::{
     apply::LEVEL,
     conversation::{receive::receive, relate::relate},
     rows::MemoryRows,
+    samples::{app, user},
 };
-
-fn app() -> AppId {
-    AppId::new("app").unwrap()
-}
-
-fn user(name: &str) -> UserId {
-    UserId::new(name).unwrap()
-}
 
 fn actor(name: &str) -> Actor {
     command::actor(&user(name), None, false)

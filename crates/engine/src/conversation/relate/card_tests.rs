@@ -1,7 +1,7 @@
 //! Tests of tasks, responses and reminders on in-memory rows.
 
 use stentor_proto::{
-    ids::{AppId, ApplyLevel, ConversationId, Seq, key_crc},
+    ids::{ApplyLevel, Seq, key_crc},
     internal::{Actor, ClientKey, Command, ConversationRow, Create, Send},
     record,
     v1::ConversationKind,
@@ -14,6 +14,7 @@ use crate::{
     conversation::{forget, relate, reminder::remind},
     effect::Outcome,
     rows::{MemoryRows, Row},
+    samples::{app, tea_id},
     task::{Task, TaskKind},
 };
 
@@ -27,10 +28,6 @@ struct Tea {
     /// What a proposer would read of the card.
     rules: CardRules,
     edited_seq: u64,
-}
-
-fn ids() -> (AppId, ConversationId) {
-    (AppId::new("app").unwrap(), ConversationId::new("tea").unwrap())
 }
 
 fn entity() -> Entity {
@@ -57,7 +54,7 @@ fn ticks(task: &str, done: bool) -> CardChange {
 impl Tea {
     fn new(rules: CardRules) -> Self {
         let mut tea = Self { rows: MemoryRows::default(), level: LEVEL, now_ms: 5, rules, edited_seq: 0 };
-        let ((app, id), kind) = (ids(), ConversationKind::Group as i32);
+        let (app, id, kind) = (app(), tea_id(), ConversationKind::Group as i32);
         let create = Create { actor: actor("ann"), kind, participants: vec!["bob".into()], ..Create::default() };
         tea.apply(&command::create(&app, &id, create));
         let send = Send { actor: actor("ann"), body: "{}".into(), ..Send::default() };
@@ -74,8 +71,7 @@ impl Tea {
     }
 
     fn relate(&mut self, op: Relate) -> String {
-        let (app, id) = ids();
-        self.apply(&relate::relate(&app, &id, op))
+        self.apply(&relate::relate(&app(), &tea_id(), op))
     }
 
     fn about(&self, user: &'static str, relation: Relation) -> Relate {
@@ -126,7 +122,7 @@ impl Tea {
 
     /// Proposes the timer of `at_ms` at `now_ms`, and returns whether that appends an event.
     fn fire(&mut self, at_ms: u64, now_ms: u64) -> bool {
-        let ((app, id), before) = (ids(), self.rows.events.len());
+        let (app, id, before) = (app(), tea_id(), self.rows.events.len());
         self.now_ms = now_ms;
         assert_eq!(self.apply(&remind(&app, &id, at_ms, 3)), "done");
         self.rows.events.len() > before

@@ -2,12 +2,17 @@
 
 use stentor_proto::{
     ids::{DeviceId, UserId},
-    internal::{ClientKey, Create, DetailsRow, ErasedRow, PollRules, RunItem, Send, SendRun},
-    v1::{ConversationKind, Role},
+    internal::{ClientKey, DetailsRow, ErasedRow, PollRules, RunItem, Send, SendRun},
+    v1::Role,
 };
 
 use super::*;
-use crate::{apply::LEVEL, effect::Applied, rows::MemoryRows};
+use crate::{
+    apply::LEVEL,
+    effect::Applied,
+    rows::MemoryRows,
+    samples::{app, group_with_bob, tea_id},
+};
 
 struct Tea(MemoryRows);
 
@@ -15,15 +20,10 @@ impl Tea {
     /// A group of ann and bob with one message, which is event 3.
     fn new() -> Self {
         let mut tea = Self(MemoryRows::default());
-        let create = Create {
-            actor: Some(actor("ann")),
-            kind: ConversationKind::Group as i32,
-            participants: vec!["bob".into()],
-            ..Create::default()
-        };
-        tea.apply(LEVEL, &command::create(&app(), &id(), create));
+        let create = group_with_bob(actor("ann"));
+        tea.apply(LEVEL, &command::create(&app(), &tea_id(), create));
         let send = Send { actor: Some(actor("ann")), body: "hi".into(), ..Send::default() };
-        tea.apply(LEVEL, &command::send(&app(), &id(), send));
+        tea.apply(LEVEL, &command::send(&app(), &tea_id(), send));
         tea
     }
 
@@ -36,7 +36,7 @@ impl Tea {
     }
 
     fn relate(&mut self, op: Relate) -> Outcome {
-        self.apply(LEVEL, &relate(&app(), &id(), op)).outcomes.remove(0)
+        self.apply(LEVEL, &relate(&app(), &tea_id(), op)).outcomes.remove(0)
     }
 
     fn counts(&mut self, seq: u64, reader: &str) -> Vec<(String, u32, bool)> {
@@ -44,14 +44,6 @@ impl Tea {
         let row = state::read::<RelatedRow>(&mut self.0, &key).unwrap().cloned().unwrap_or_default();
         crate::related::reactions(&row, reader).into_iter().map(|r| (r.reaction, r.count, r.own)).collect()
     }
-}
-
-fn app() -> AppId {
-    AppId::new("app").unwrap()
-}
-
-fn id() -> ConversationId {
-    ConversationId::new("tea").unwrap()
 }
 
 fn actor(user: &str) -> stentor_proto::internal::Actor {
@@ -94,7 +86,7 @@ fn one_that_is_proposed_again_says_the_same_whatever_came_between() {
     let mut tea = Tea::new();
     let op = |remove, key: &str| {
         let client_key = Some(ClientKey { client_id: key.to_owned().into(), first_try_ms: 0 });
-        relate(&app(), &id(), Relate { client_key, ..reacts("ann", 3, "👍", remove) })
+        relate(&app(), &tea_id(), Relate { client_key, ..reacts("ann", 3, "👍", remove) })
     };
     let mut told = |command: &Command| tea.apply(LEVEL, command).outcomes.remove(0);
     let (add, again, remove) = (op(false, "1"), op(false, "2"), op(true, "3"));
@@ -177,7 +169,7 @@ impl Tea {
     fn send(&mut self, user: &str, reply_to: u64) -> u64 {
         let item = RunItem { body: "x".into(), body_crc: crc_of(b"x"), reply_to, ..RunItem::default() };
         let run = SendRun { actor: Some(actor(user)), items: vec![item], ..SendRun::default() };
-        took(&self.apply(LEVEL, &command::send_run(&app(), &id(), run, LEVEL)).outcomes[0]).unwrap()
+        took(&self.apply(LEVEL, &command::send_run(&app(), &tea_id(), run, LEVEL)).outcomes[0]).unwrap()
     }
 
     fn row<T: crate::kinds::RowValue + Clone + Default>(&mut self, key: &RowKey) -> T {
@@ -324,7 +316,7 @@ fn admins_edit_only_their_own() {
 fn who_only_reads_may_react_and_vote() {
     let mut tea = Tea::new();
     let (ann, bob) = (actor("ann"), UserId::new("bob").unwrap());
-    tea.apply(LEVEL, &command::change_role(&app(), &id(), ann, &bob, Role::Reader));
+    tea.apply(LEVEL, &command::change_role(&app(), &tea_id(), ann, &bob, Role::Reader));
     assert!(took(&tea.react("bob", 3, "👍", false)).is_some());
     assert_eq!(tea.of("bob", 3, Relation::Pinned), Outcome::refused(Reason::PermissionDenied));
 }
@@ -332,6 +324,6 @@ fn who_only_reads_may_react_and_vote() {
 #[test]
 fn no_level_before_knows_them() {
     let mut tea = Tea::new();
-    let told = tea.apply(ApplyLevel(3), &relate(&app(), &id(), reacts("ann", 3, "👍", false)));
+    let told = tea.apply(ApplyLevel(3), &relate(&app(), &tea_id(), reacts("ann", 3, "👍", false)));
     assert_eq!((told.outcomes, told.effects), (vec![Outcome::refused(Reason::Malformed)], vec![]));
 }

@@ -6,7 +6,7 @@ mod life;
 use bytes::Bytes;
 use stentor_proto::{
     Message,
-    ids::{Seq, UserId, key_crc},
+    ids::{Seq, key_crc},
     internal::{ConversationRow, Create, DeclineCall, EndCall, JoinCall, LeaveCall, RenewCall, StartCall},
     record,
     v1::{CallChange, ConversationKind, Relation},
@@ -18,18 +18,11 @@ use crate::{
     effect::Outcome,
     key::{Entity, RowKey},
     rows::{MemoryRows, Row},
+    samples::{app, user},
     task::{Task, TaskKind},
 };
 
 const RING_MS: u32 = 45_000;
-
-fn app() -> AppId {
-    AppId::new("app").unwrap()
-}
-
-fn user(name: &str) -> UserId {
-    UserId::new(name).unwrap()
-}
 
 /// `user` or `user/device`. The user `admin` has an admin token.
 fn actor(who: &str) -> Actor {

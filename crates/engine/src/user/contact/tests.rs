@@ -7,20 +7,13 @@ use crate::{
     apply::LEVEL,
     key::Parts,
     rows::{MemoryRows, Row},
+    samples::{app, user},
     session::client::Draws,
 };
 
 use ContactState::{Contact, Incoming, Outgoing, Unspecified};
 
 const STEPS: [Step; 5] = [Step::Request, Step::Accept, Step::Decline, Step::Remove, Step::Impose];
-
-fn app() -> AppId {
-    AppId::new("app").unwrap()
-}
-
-fn user(name: &str) -> UserId {
-    UserId::new(name).unwrap()
-}
 
 /// A delivery and the command that acknowledges it.
 type Delivery = [Command; 2];

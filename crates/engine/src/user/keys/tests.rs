@@ -14,6 +14,7 @@ use crate::{
     apply::{Context, LEVEL, apply_command},
     effect::Applied,
     rows::{MemoryRows, NotLoaded, Row},
+    samples::{ann_id, app},
 };
 
 /// Rows of which only those that were asked for before are in memory.
@@ -41,10 +42,6 @@ impl Rows for Cold<'_> {
 struct Ann {
     rows: MemoryRows,
     now_ms: u64,
-}
-
-fn ids() -> (AppId, UserId) {
-    (AppId::new("app").unwrap(), UserId::new("ann").unwrap())
 }
 
 fn entity() -> Entity {
@@ -97,11 +94,11 @@ impl Ann {
     }
 
     fn change(&mut self, what: Change) -> Result<(), Reason> {
-        self.apply(&change(&ids().0, &ids().1, what))
+        self.apply(&change(&app(), &ann_id(), what))
     }
 
     fn open(&mut self, device: &str, sign_in: Option<SignIn>) {
-        self.apply(&command::sign_in(&ids().0, &ids().1, &DeviceId::new(device).unwrap(), &[1; 16], sign_in)).unwrap();
+        self.apply(&command::sign_in(&app(), &ann_id(), &DeviceId::new(device).unwrap(), &[1; 16], sign_in)).unwrap();
     }
 
     /// The access token is as old as the command.
@@ -221,7 +218,7 @@ fn a_package_is_given_once_and_a_repeat_gets_the_same() {
 #[test]
 fn a_removed_displaced_or_revoked_device_loses_its_keys() {
     let mut ann = Ann::with(&["removed", "displaced", "old", "new", "other"]);
-    ann.apply(&command::remove_device(&ids().0, &ids().1, &DeviceId::new("removed").unwrap(), &[])).unwrap();
+    ann.apply(&command::remove_device(&app(), &ann_id(), &DeviceId::new("removed").unwrap(), &[])).unwrap();
     assert!(ann.take_task());
     for (device, token) in [("displaced", 1), ("new", 2)] {
         ann.open(device, Some(SignIn { kind: "mobile".into(), limit: 1, token, issued_ms: 0 }));
@@ -301,7 +298,7 @@ fn a_full_disk_or_quota_stops_the_archive_and_refills_but_no_removal() {
     let refill = with_packages(signed(1), 1, 1);
     let replacement = PublishKeysRequest { expect_user_key: filled(2, 32), ..refill.clone() };
     let changes = [put(1), publish(refill), put(0), publish(replacement), Change::Revoke(KeyRevocation::default())];
-    let adds = changes.map(|it| crate::space::adds_data(&change(&ids().0, &ids().1, it)));
+    let adds = changes.map(|it| crate::space::adds_data(&change(&app(), &ann_id(), it)));
     assert_eq!(adds, [true, true, false, false, false]);
 }
 
@@ -326,7 +323,7 @@ fn a_malformed_publication_is_refused_with_its_field() {
         ("lastResort", PublishKeysRequest { last_resort: filled(1, 1_025), ..signed(1) }),
     ] {
         let publication = KeyPublication { device: "d".into(), request: Some(Box::new(request)), ..Default::default() };
-        let refusal = command::validate(&change(&ids().0, &ids().1, Change::Publish(publication))).unwrap_err();
+        let refusal = command::validate(&change(&app(), &ann_id(), Change::Publish(publication))).unwrap_err();
         assert!(refusal.reason == "MALFORMED" && refusal.message.contains(field), "{refusal:?}");
     }
 }

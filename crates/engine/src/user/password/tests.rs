@@ -6,16 +6,13 @@ use super::*;
 use crate::{
     apply::LEVEL,
     rows::{MemoryRows, Row},
+    samples::{ann_id, app},
 };
 
 #[derive(Default)]
 struct Ann {
     rows: MemoryRows,
     now_ms: u64,
-}
-
-fn ids() -> (AppId, UserId) {
-    (AppId::new("app").unwrap(), UserId::new("ann").unwrap())
 }
 
 fn hash(byte: u8) -> Bytes {
@@ -44,18 +41,18 @@ impl Ann {
     fn put(&mut self, device: &str, secret: u8, creator: PasswordCreator) -> Result<(), Reason> {
         let password =
             DevicePassword { device: device.into(), hash: hash(secret), created_ms: 0, creator: Some(creator) };
-        self.apply(&put(&ids().0, &ids().1, password))
+        self.apply(&put(&app(), &ann_id(), password))
     }
 
     fn revoke(&mut self, tokens: KeyRevocation) {
-        self.apply(&revoke(&ids().0, &ids().1, tokens)).unwrap();
+        self.apply(&revoke(&app(), &ann_id(), tokens)).unwrap();
     }
 
     fn open(&mut self, device: &str, secret: Option<u8>, sign_in: Option<SignIn>) -> Result<(), Reason> {
         self.now_ms += 1;
         let (nonce, password_hash) = (format!("{:16}", self.now_ms).into(), secret.map(hash).unwrap_or_default());
         let open = OpenSession { device: command::bytes(device), nonce, sign_in, password_hash };
-        self.apply(&command::of(&ids().0, "ann", Op::OpenSession(open)))
+        self.apply(&command::of(&app(), "ann", Op::OpenSession(open)))
     }
 
     fn devices_with_password(&self) -> Vec<&str> {
@@ -88,7 +85,7 @@ fn a_new_password_replaces_the_old_one_and_ends_its_session() {
 fn a_removed_device_does_not_come_back_by_a_sign_in_in_flight() {
     let mut ann = Ann::default();
     ann.put("gajim", 1, token(1)).unwrap();
-    ann.apply(&command::remove_device(&ids().0, &ids().1, &DeviceId::new("gajim").unwrap(), &[])).unwrap();
+    ann.apply(&command::remove_device(&app(), &ann_id(), &DeviceId::new("gajim").unwrap(), &[])).unwrap();
     assert_eq!((ann.open("gajim", Some(1), None), ann.session_no("gajim")), (Err(Reason::TokenRevoked), 0));
 }
 

@@ -73,6 +73,12 @@ fn device() -> Device {
     DeviceSession::new(Config::default(), 5)
 }
 
+fn opened() -> Device {
+    let mut device = device();
+    open(&mut device, 0);
+    device
+}
+
 fn text(body: &'static str) -> v1::Send {
     v1::Send { body: body.into(), ..Default::default() }
 }
@@ -122,8 +128,7 @@ fn answers(device: &mut Device) -> Vec<(&'static str, SendAnswer)> {
 
 /// A device whose count is known to be `last` and that has sent these.
 fn sending(last: u64, bodies: &[&'static str]) -> (Device, Vec<ClientFrame>) {
-    let mut device = device();
-    open(&mut device, 0);
+    let mut device = opened();
     bodies.iter().for_each(|body| device.send(0, &id("c"), text(body), body).unwrap());
     let asked = question(&written(&mut device, 0)).expect("the count is asked for before anything is sent");
     give(&mut device, 0, state(asked, last)).unwrap();
@@ -274,8 +279,7 @@ fn an_answer_to_a_question_that_is_no_longer_asked_says_nothing() {
     let state_of =
         |last_send_no| v1::ConversationState { conversation: "c".into(), last_send_no, ..Default::default() };
     let nobody = || Some(response::Result::Refusal(Reason::NotAParticipant.refusal()));
-    let mut device = device();
-    open(&mut device, 0);
+    let mut device = opened();
     device.send(0, &id("c"), text("x"), "x").unwrap();
     let asked = question(&written(&mut device, 0)).unwrap();
     // The user is added meanwhile, and the stream's state tells the count first.
@@ -294,8 +298,7 @@ fn an_answer_to_a_question_that_is_no_longer_asked_says_nothing() {
 
 #[test]
 fn a_refused_question_answers_nothing_that_came_after_it_was_asked() {
-    let mut device = device();
-    open(&mut device, 0);
+    let mut device = opened();
     device.send(0, &id("c"), text("x"), "x").unwrap();
     let asked = question(&written(&mut device, 0)).unwrap();
     // The user is added meanwhile, knows it, and sends.
@@ -312,8 +315,7 @@ fn a_refused_question_answers_nothing_that_came_after_it_was_asked() {
 #[test]
 fn a_body_over_the_limit_is_refused_here_and_holds_up_nothing() {
     static LARGE: [u8; 101] = [b'x'; 101];
-    let mut device = device();
-    open(&mut device, 0);
+    let mut device = opened();
     device.send(0, &id("c"), v1::Send { body: (&LARGE[..]).into(), ..Default::default() }, "large").unwrap();
     device.send(0, &id("c"), text("small"), "small").unwrap();
     let asked = question(&written(&mut device, 0)).unwrap();
@@ -324,8 +326,7 @@ fn a_body_over_the_limit_is_refused_here_and_holds_up_nothing() {
 
 #[test]
 fn the_connections_window_holds_over_all_conversations() {
-    let mut device = device();
-    open(&mut device, 0);
+    let mut device = opened();
     let names = ["c1", "c2", "c3", "c4", "c5", "c6"];
     names.iter().for_each(|name| device.send(0, &id(name), text("x"), name).unwrap());
     let mut out = 0;
@@ -346,8 +347,7 @@ fn the_connections_window_holds_over_all_conversations() {
 
 #[test]
 fn no_more_calls_are_out_than_a_gateway_reads_on_with() {
-    let mut device = device();
-    open(&mut device, 0);
+    let mut device = opened();
     let call = || Call::List(v1::ListRequest::default());
     for _ in 0..limits::DEVICE_REQUESTS {
         device.request(call(), "r").unwrap();
@@ -450,8 +450,7 @@ fn going_away_waits_for_answers_and_stops_sending() {
 
 #[test]
 fn silence_is_pinged_and_then_ends_the_connection() {
-    let mut device = device();
-    open(&mut device, 0);
+    let mut device = opened();
     let at = device.deadline().unwrap();
     device.tick(at).unwrap();
     assert!(matches!(&written(&mut device, at)[..], [ClientFrame::Ping(_)]));
@@ -476,8 +475,7 @@ fn a_gateway_that_answers_pings_but_no_sends_is_left() {
 
 #[test]
 fn fatal_is_final_unless_it_may_pass() {
-    let mut device = device();
-    open(&mut device, 0);
+    let mut device = opened();
     let fatal = |reason: Reason| v1::Fatal { refusal: Some(reason.refusal()) };
     assert!(matches!(give(&mut device, 0, fatal(Reason::Draining)), Err(Violation::Ended(_))));
     give(&mut device, 0, fatal(Reason::SessionSuperseded)).unwrap();
@@ -531,8 +529,7 @@ fn frames_in_the_wrong_state_and_unknown_versions_are_violations() {
 
 #[test]
 fn a_conversation_without_answers_leaves_the_window_to_the_others() {
-    let mut device = device();
-    open(&mut device, 0);
+    let mut device = opened();
     let count = |device: &mut Device, now| {
         let question = question(&written(device, now)).unwrap();
         give(device, now, state(question, 0)).unwrap();
@@ -653,8 +650,7 @@ fn a_run_stops_at_a_gap_in_the_numbers() {
 #[test]
 fn a_run_keeps_within_the_limits_of_its_connection() {
     let run_of = |welcome: v1::Welcome| {
-        let mut device = device();
-        open(&mut device, 0);
+        let mut device = opened();
         device.send(0, &id("c"), text("probe"), "probe").unwrap();
         let asked = question(&written(&mut device, 0)).unwrap();
         give(&mut device, 0, state(asked, 0)).unwrap();
