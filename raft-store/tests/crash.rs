@@ -265,9 +265,7 @@ fn a_kill_at_any_step_of_an_install_leaves_the_old_state_or_the_new() {
             let applied = replica.applied_index().await;
             assert!(applied >= installed && applied <= begun, "kill {kill}: {applied:?} of {installed:?}..{begun:?}");
             if let Some(applied) = applied {
-                let mut model = Model::new(ShardId(1));
-                model.apply_to(applied);
-                model.compare(&replica).await;
+                Model::at(ShardId(1), applied).compare(&replica).await;
             }
             installed = applied;
             store.close().await;

@@ -13,7 +13,7 @@ use stentor_proto::{
     v1::{ConversationKind, Relation},
 };
 use stentor_raft_store::{ReplicaReport, Store};
-use support::{Place, Replica, SLOTS, app};
+use support::{Place, Replica, app};
 
 use crate::{on_both, support};
 
@@ -80,8 +80,7 @@ async fn bodies(replica: &Replica) -> Vec<(u64, usize)> {
 }
 
 async fn replay(place: &Place, checkpoint_every: usize) -> (ReplicaReport, Vec<(u64, usize)>) {
-    let store = place.open();
-    let mut replica = Replica::open(&store, 1, SLOTS).await;
+    let (_store, mut replica) = place.open_replica().await;
     replica.write(0..1).await;
     for (n, command) in commands().iter().enumerate() {
         replica.command(n as u64 + 1, command).await;
@@ -130,8 +129,7 @@ pub async fn leave_the_files(store: &Store, replica: &mut Replica) {
 async fn no_file_has_a_deleted_text_unless_a_legal_hold_keeps_it() {
     let place = Place::real();
     let Place::Real(dir) = &place else { unreachable!() };
-    let store = place.open();
-    let mut replica = Replica::open(&store, 1, SLOTS).await;
+    let (store, mut replica) = place.open_replica().await;
     replica.write(0..1).await;
     let (text, other) = ("7361 a text that nobody else has 9174", "8123 what stays 5512");
     let send = |body: &str| {
@@ -161,8 +159,7 @@ async fn a_restart_does_not_forget_what_files_still_have() {
     let Place::Real(dir) = &place else { unreachable!() };
     let text = "5512 a text that is deleted just before the end 7361";
     {
-        let store = place.open();
-        let mut replica = Replica::open(&store, 1, SLOTS).await;
+        let (store, mut replica) = place.open_replica().await;
         replica.write(0..1).await;
         let body = text.to_owned().into();
         let send = command::send(&app(), &tea(), Send { actor: actor(false), body, ..Send::default() });
@@ -173,8 +170,7 @@ async fn a_restart_does_not_forget_what_files_still_have() {
         store.close().await;
     }
     assert!(files_with(dir.path(), text) > 0);
-    let store = place.open();
-    let mut replica = Replica::open(&store, 1, SLOTS).await;
+    let (store, mut replica) = place.open_replica().await;
     assert!(store.position(ShardId(1)).unwrap().is_stale);
     replica.write(4..5).await;
     leave_the_files(&store, &mut replica).await;

@@ -203,9 +203,7 @@ async fn judge_open(store: &Store, shard: Shard, acknowledged: &Acknowledged, at
     let upto = acknowledged.synced.max(applied);
     if let Some(upto) = upto {
         replica.reapply(upto).await;
-        let mut model = Model::new(ShardId(1));
-        model.apply_to(upto);
-        model.compare(&replica).await;
+        Model::at(ShardId(1), upto).compare(&replica).await;
     }
     // The disk works again, and so does the store.
     let last = replica.shard.log.get_log_state().await.unwrap().last_log_id.map(|id| id.index);

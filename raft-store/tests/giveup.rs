@@ -49,21 +49,16 @@ async fn only_the_vote_and_the_debt_stay(place: fn() -> Place) {
     assert_eq!((state.last_log_id, state.last_purged_log_id), (None, None));
     // It gets everything anew, and its neighbour has lost nothing.
     replica.write(0..90).await;
-    let mut model = Model::new(ShardId(1));
-    model.apply_to(89);
-    model.compare(&replica).await;
+    Model::at(ShardId(1), 89).compare(&replica).await;
     let mut other = Replica::open(&store, 2, slots_of(2)).await;
     other.reapply(49).await;
-    let mut model = Model::new(ShardId(2));
-    model.apply_to(49);
-    model.compare(&other).await;
+    Model::at(ShardId(2), 49).compare(&other).await;
     store.close().await;
 }
 
 async fn an_older_debt_is_not_forgotten(place: fn() -> Place) {
     let place = place();
-    let store = place.open();
-    let mut replica = Replica::open(&store, 1, SLOTS).await;
+    let (store, mut replica) = place.open_replica().await;
     replica.write(0..40).await;
     given_up(&store, replica).await;
     let mut replica = Replica::open(&store, 1, SLOTS).await;
@@ -76,16 +71,13 @@ async fn an_older_debt_is_not_forgotten(place: fn() -> Place) {
 
 async fn what_was_given_up_half_is_not_found_again(place: fn() -> Place) {
     let place = place();
-    let store = place.open();
-    let mut replica = Replica::open(&store, 1, SLOTS).await;
+    let (store, mut replica) = place.open_replica().await;
     replica.write(0..40).await;
     replica.checkpoint().await;
     given_up(&store, replica).await;
     // Opened again at once, in the same process: no row of before may show.
     let mut replica = Replica::open(&store, 1, SLOTS).await;
     replica.write(0..30).await;
-    let mut model = Model::new(ShardId(1));
-    model.apply_to(29);
-    model.compare(&replica).await;
+    Model::at(ShardId(1), 29).compare(&replica).await;
     store.close().await;
 }

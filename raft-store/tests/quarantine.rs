@@ -47,8 +47,7 @@ async fn written(dir: &Path) -> Good {
     let replica = Replica::open(&store, 1, SLOTS).await;
     let report = replica.shard.reader.verify().await.unwrap();
     store.close().await;
-    let mut model = Model::new(ShardId(1));
-    model.apply_to(ENTRIES - 1);
+    let model = Model::at(ShardId(1), ENTRIES - 1);
     Good { report, model }
 }
 

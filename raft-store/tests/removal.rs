@@ -13,7 +13,7 @@ use stentor_proto::{
 
 use crate::{
     on_both,
-    support::{Place, Replica, SLOTS},
+    support::{Place, Replica},
 };
 
 on_both!(a_removed_conversation_can_be_created_again_in_any_layer, only_the_app_is_removed_and_a_hold_prevents_it);
@@ -68,8 +68,7 @@ async fn events(replica: &Replica, app: &str, id: &str) -> usize {
 
 async fn a_removed_conversation_can_be_created_again_in_any_layer(place: fn() -> Place) {
     let place = place();
-    let store = place.open();
-    let mut replica = Replica::open(&store, 1, SLOTS).await;
+    let (store, mut replica) = place.open_replica().await;
     replica.write(0..1).await;
     propose(&mut replica, create("gone", "on-disk", 9)).await;
     replica.checkpoint().await;
@@ -89,8 +88,7 @@ async fn a_removed_conversation_can_be_created_again_in_any_layer(place: fn() ->
     store.close().await;
     drop((cut, replica, store));
 
-    let store = place.open();
-    let replica = Replica::open(&store, 1, SLOTS).await;
+    let (_store, replica) = place.open_replica().await;
     assert_eq!(replica.shard.reader.verify().await.unwrap().state_hash, hash);
     for id in all {
         assert_eq!(events(&replica, "gone", id).await, 2, "{id}");
@@ -99,8 +97,7 @@ async fn a_removed_conversation_can_be_created_again_in_any_layer(place: fn() ->
 
 async fn only_the_app_is_removed_and_a_hold_prevents_it(place: fn() -> Place) {
     let place = place();
-    let store = place.open();
-    let mut replica = Replica::open(&store, 1, SLOTS).await;
+    let (_store, mut replica) = place.open_replica().await;
     replica.write(0..1).await;
     for app in ["a", "gond", "gonf", "gone-too"] {
         propose(&mut replica, create(app, "c", 3)).await;

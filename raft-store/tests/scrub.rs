@@ -19,7 +19,7 @@ use stentor_raft_store::{DiskError, Store, StoreError};
 
 use crate::{
     erased::{about, actor, create, files_with, tea},
-    support::{Place, Replica, SLOTS, app},
+    support::{Place, Replica, app},
 };
 
 const HOUR_MS: u64 = 3_600_000;
@@ -94,16 +94,14 @@ async fn a_large_store_batches_deletions_across_a_restart_and_keeps_its_budget()
     let Place::Real(dir) = &place else { unreachable!() };
     let bytes = SMALL_STORE_BYTES * 5 / 4;
     {
-        let store = place.open();
-        let mut replica = Replica::open(&store, 1, SLOTS).await;
+        let (store, mut replica) = place.open_replica().await;
         let next = fill(&store, &mut replica, bytes).await;
         for n in 0..20 {
             delete(&mut replica, next + n, 2 + 50 * n).await;
         }
         store.close().await;
     }
-    let store = place.open();
-    let mut replica = Replica::open(&store, 1, SLOTS).await;
+    let (store, mut replica) = place.open_replica().await;
     run(&store, &mut replica, POLICY, NOW_MS + 11 * HOUR_MS).await;
     let stats = store.scrub_stats();
     assert_eq!((stats.backlog_age_ms.map(|ms| ms.div_ceil(HOUR_MS)), stats.written_bytes), (Some(11), 0));
@@ -121,14 +119,12 @@ async fn a_large_store_batches_deletions_across_a_restart_and_keeps_its_budget()
 async fn replaced_texts_start_no_batch_in_a_large_store_with_the_shortest_deadline() {
     let place = Place::real();
     let mut index = {
-        let store = place.open();
-        let mut replica = Replica::open(&store, 1, SLOTS).await;
+        let (store, mut replica) = place.open_replica().await;
         let next = fill(&store, &mut replica, SMALL_STORE_BYTES * 5 / 4).await;
         store.close().await;
         next
     };
-    let store = place.open();
-    let mut replica = Replica::open(&store, 1, SLOTS).await;
+    let (store, mut replica) = place.open_replica().await;
     for (policy, has_backlog) in [(POLICY.unbatched(), false), (POLICY, true)] {
         store.scrub(policy, NOW_MS).await.unwrap();
         for text in ["at work", "at home"] {
@@ -145,8 +141,7 @@ async fn replaced_texts_start_no_batch_in_a_large_store_with_the_shortest_deadli
 async fn a_small_store_finishes_within_two_minutes() {
     let place = Place::real();
     let Place::Real(dir) = &place else { unreachable!() };
-    let store = place.open();
-    let mut replica = Replica::open(&store, 1, SLOTS).await;
+    let (store, mut replica) = place.open_replica().await;
     let next = fill(&store, &mut replica, 0).await;
     delete(&mut replica, next, 2).await;
     run(&store, &mut replica, POLICY, NOW_MS + 20_000).await;
@@ -160,8 +155,7 @@ async fn a_small_store_finishes_within_two_minutes() {
 async fn a_failed_compaction_is_retried_and_does_not_stop_the_store() {
     let place = Place::twin();
     let Place::Twin(disk) = &place else { unreachable!() };
-    let store = place.open();
-    let mut replica = Replica::open(&store, 1, SLOTS).await;
+    let (store, mut replica) = place.open_replica().await;
     let next = fill(&store, &mut replica, 0).await;
     delete(&mut replica, next, 2).await;
     replica.shard.log.purge(store.position(ShardId(1)).unwrap().durable.unwrap()).await.unwrap();
@@ -181,8 +175,7 @@ async fn a_failed_compaction_is_retried_and_does_not_stop_the_store() {
 async fn a_pass_measures_the_disk_before_it_writes() {
     let place = Place::twin();
     let Place::Twin(disk) = &place else { unreachable!() };
-    let store = place.open();
-    let mut replica = Replica::open(&store, 1, SLOTS).await;
+    let (store, mut replica) = place.open_replica().await;
     let next = fill(&store, &mut replica, 0).await;
     delete(&mut replica, next, 2).await;
     replica.shard.log.purge(store.position(ShardId(1)).unwrap().durable.unwrap()).await.unwrap();

@@ -40,8 +40,7 @@ async fn state_is_the_models_with_checkpoints_and_restarts_between(place: fn() -
     let mut model = Model::new(ShardId(1));
     let mut next = 0;
     for round in 0..4u64 {
-        let store = place.open();
-        let mut replica = Replica::open(&store, 1, SLOTS).await;
+        let (store, mut replica) = place.open_replica().await;
         if next > 0 {
             replica.reapply(next - 1).await;
         }
@@ -142,8 +141,7 @@ async fn a_damaged_or_reordered_chunk_is_refused(place: fn() -> Place) {
 
 async fn pages_of_events_are_dense_in_both_directions(place: fn() -> Place) {
     let place = place();
-    let store = place.open();
-    let mut replica = Replica::open(&store, 1, SLOTS).await;
+    let (_store, mut replica) = place.open_replica().await;
     for step in 0..5 {
         replica.write(step * 100..step * 100 + 100).await;
         if step < 4 {
@@ -153,8 +151,7 @@ async fn pages_of_events_are_dense_in_both_directions(place: fn() -> Place) {
     // On disk, frozen, and dirty.
     let mut cut = replica.shard.machine.try_create_snapshot_builder(false).await.unwrap();
     replica.write(500..600).await;
-    let mut model = Model::new(ShardId(1));
-    model.apply_to(599);
+    let model = Model::at(ShardId(1), 599);
     model.compare(&replica).await;
     cut.build_snapshot().await.unwrap();
     model.compare(&replica).await;
@@ -188,13 +185,11 @@ async fn pages_of_events_are_dense_in_both_directions(place: fn() -> Place) {
 
 async fn scans_merge_memory_and_disk(place: fn() -> Place) {
     let place = place();
-    let store = place.open();
-    let mut replica = Replica::open(&store, 1, SLOTS).await;
+    let (_store, mut replica) = place.open_replica().await;
     replica.write(0..30).await;
     replica.checkpoint().await;
     replica.write(30..60).await;
-    let mut model = Model::new(ShardId(1));
-    model.apply_to(59);
+    let model = Model::at(ShardId(1), 59);
     for n in 0..support::CONVERSATIONS {
         let entity = Entity::conversation("app", conversation(ShardId(1), n).as_str());
         let prefix = entity.as_bytes();
@@ -223,8 +218,7 @@ async fn scans_merge_memory_and_disk(place: fn() -> Place) {
 async fn what_was_removed_after_a_cut_takes_no_place_on_a_page(place: fn() -> Place) {
     const MANY: usize = 1_000;
     let place = place();
-    let store = place.open();
-    let mut replica = Replica::open(&store, 1, SLOTS).await;
+    let (_store, mut replica) = place.open_replica().await;
     replica.write(0..1).await;
     let (app, id) = (support::app(), conversation(ShardId(1), 0));
     let actor = command::actor(&UserId::new("ann").unwrap(), None, false);
@@ -290,8 +284,7 @@ async fn the_schedule_asks_for_every_shard_and_positions_follow(place: fn() -> P
 
 async fn a_dropped_cut_is_dirty_again(place: fn() -> Place) {
     let place = place();
-    let store = place.open();
-    let mut replica = Replica::open(&store, 1, SLOTS).await;
+    let (store, mut replica) = place.open_replica().await;
     replica.write(0..50).await;
     let cut = replica.shard.machine.try_create_snapshot_builder(false).await.unwrap();
     replica.write(50..100).await;
@@ -307,9 +300,7 @@ async fn a_dropped_cut_is_dirty_again(place: fn() -> Place) {
     let (after, all) = undurable();
     assert_eq!((after, all.undurable_log_bytes, all.dirty_bytes), (0, 0, 0));
     replica.write(100..120).await;
-    let mut model = Model::new(ShardId(1));
-    model.apply_to(119);
-    model.compare(&replica).await;
+    Model::at(ShardId(1), 119).compare(&replica).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

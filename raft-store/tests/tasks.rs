@@ -94,8 +94,7 @@ async fn timers_come_by_due_time_from_memory_and_disk(place: fn() -> Place) {
 async fn an_erased_name_leaves_the_files_of_the_index() {
     let place = Place::real();
     let Place::Real(dir) = &place else { unreachable!() };
-    let store = place.open();
-    let mut replica = Replica::open(&store, 1, SLOTS).await;
+    let (store, mut replica) = place.open_replica().await;
     replica.write(0..1).await;
     let (user, other) = (UserId::new("q7x2k9w4j1z").unwrap(), UserId::new("bob").unwrap());
     // RocksDB's MANIFEST keeps the smallest key of each table, so every checkpoint gets a smaller one than the user's.

@@ -61,9 +61,7 @@ fn a_power_cut_loses_exactly_what_was_not_synced() {
         assert_eq!(replica.applied_index().await, Some(9));
         assert_eq!(last_index(&mut replica).await, Some(39));
         replica.reapply(39).await;
-        let mut model = Model::new(ShardId(1));
-        model.apply_to(39);
-        model.compare(&replica).await;
+        Model::at(ShardId(1), 39).compare(&replica).await;
     });
 }
 

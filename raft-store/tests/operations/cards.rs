@@ -13,13 +13,13 @@ use stentor_proto::{
 
 use super::{
     draw::{Then, USERS},
+    general::{ID, actor},
     naive::bytes,
     replicas::Replicas,
     seen::APP,
 };
 use crate::support::{Place, simulate};
 
-const ID: &str = "general";
 const STEPS: usize = 200;
 const ACCEPTED: i32 = 1;
 
@@ -34,10 +34,6 @@ struct Model {
     timer: Option<u64>,
     responses: BTreeMap<&'static str, i32>,
     reached: BTreeSet<&'static str>,
-}
-
-fn actor(user: &str) -> Option<Actor> {
-    Some(Actor { user: bytes(user), device: bytes("desk"), admin: false })
 }
 
 /// Each step returns a command, and the seq of the event with which it is answered.
@@ -105,13 +101,7 @@ async fn play(seed: u64) -> BTreeSet<&'static str> {
             5 | 6 => model.edit(model.now - 500 + random.random_range(0..2_500)),
             _ => model.fire(),
         };
-        let then = match random.random_range(0..30) {
-            0 => Then::Cut,
-            1 => Then::Checkpoint,
-            how @ 2..5 => Then::Restart(how - 2),
-            5 => Then::Snapshot,
-            _ => Then::Nothing,
-        };
+        let then = Then::one_of(&mut random, 30);
         let outcome = replicas.apply(&wrap(op), model.now, then).await.remove(0);
         assert_eq!((outcome.refusal(), seq_of(outcome)), (None, seq), "seed {seed}, step {step}");
         let timers = replicas.reader().due_tasks(TaskKind::Reminder, None, 1 << 50, 10).await.unwrap();

@@ -47,6 +47,17 @@ pub(super) enum Then {
 }
 
 impl Then {
+    /// Six of the `choices` disturb the replicas.
+    pub(super) fn one_of(random: &mut StdRng, choices: u8) -> Self {
+        match random.random_range(0..choices) {
+            0 => Self::Cut,
+            1 => Self::Checkpoint,
+            how @ 2..5 => Self::Restart(how - 2),
+            5 => Self::Snapshot,
+            _ => Self::Nothing,
+        }
+    }
+
     /// Something happens after one entry in three.
     pub(super) fn random(random: &mut StdRng) -> Self {
         match random.random_range(0..30) {

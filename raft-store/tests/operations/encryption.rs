@@ -17,13 +17,13 @@ use stentor_proto::{
 
 use super::{
     draw::{Then, USERS},
+    general::{ID, actor},
     naive::bytes,
     replicas::Replicas,
     seen::APP,
 };
 use crate::support::{Place, simulate};
 
-const ID: &str = "general";
 const STEPS: usize = 250;
 
 #[derive(Default)]
@@ -38,10 +38,6 @@ struct Model {
     committed: Option<u64>,
     /// By epoch: the Welcome, and the users whose device waits for it.
     welcomes: BTreeMap<u64, (Bytes, BTreeSet<&'static str>)>,
-}
-
-fn actor(user: &str) -> Option<Actor> {
-    Some(Actor { user: bytes(user), device: bytes("desk"), admin: false })
 }
 
 fn member(user: &str) -> Bytes {
@@ -160,13 +156,7 @@ async fn play(seed: u64, place: fn() -> Place) -> BTreeSet<&'static str> {
     };
     let (mut next, mut reached) = ((Op::Create(create), "ok"), BTreeSet::new());
     for step in 0..STEPS {
-        let then = match random.random_range(0..40) {
-            0 => Then::Cut,
-            1 => Then::Checkpoint,
-            how @ 2..5 => Then::Restart(how - 2),
-            5 => Then::Snapshot,
-            _ => Then::Nothing,
-        };
+        let then = Then::one_of(&mut random, 40);
         let command = command::wrap(bytes(APP), bytes(ID), next.0);
         let outcome = replicas.apply(&[command], model.now, then).await.remove(0);
         let reason = outcome.refusal().map_or_else(|| "ok".into(), |refusal| refusal.reason);

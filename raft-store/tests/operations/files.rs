@@ -9,7 +9,7 @@ use stentor_engine::{
     command,
     conversation::files::{UNSENT_MS, read::Downloader},
     effect::Outcome,
-    key::{Entity, Kind, RowKey},
+    key::{Kind, RowKey},
     rows::Row,
     task::TaskKind,
 };
@@ -20,10 +20,15 @@ use stentor_proto::{
     v1::{ConversationKind, File, Relation},
 };
 
-use super::{draw::Then, naive::bytes, replicas::Replicas, seen::APP};
+use super::{
+    draw::Then,
+    general::{ID, actor, entity, head_of},
+    naive::bytes,
+    replicas::Replicas,
+    seen::APP,
+};
 use crate::support::{Place, simulate};
 
-const ID: &str = "general";
 const USERS: [&str; 3] = ["annabelle", "bobby", "cemil"];
 const VANISH_MS: u64 = 5_000;
 
@@ -51,14 +56,6 @@ struct Play {
     reached: BTreeSet<&'static str>,
 }
 
-fn actor(user: &str) -> Option<Actor> {
-    Some(Actor { user: bytes(user), device: bytes("desk"), admin: user == "admin" })
-}
-
-fn entity() -> Entity {
-    Entity::conversation(APP, ID)
-}
-
 fn number(key: &RowKey) -> u64 {
     u64::from_be_bytes(*key.as_bytes().last_chunk().unwrap())
 }
@@ -81,11 +78,6 @@ impl Play {
 
     async fn names(&self) -> Vec<RowName> {
         self.rows().await.keys().map(RowKey::name).collect()
-    }
-
-    async fn head(&self) -> ConversationRow {
-        let head = self.replicas.reader().row(&entity().head()).await.unwrap();
-        if let Some(Row::Conversation(head)) = head { *head } else { panic!("no head") }
     }
 
     fn pick(&mut self, wanted: impl Fn(&Modelled) -> bool) -> Option<(String, Modelled)> {
@@ -130,7 +122,7 @@ impl Play {
             true => (!file.is_complete).then_some(Reason::FileIncomplete),
             false => Some(Reason::UnknownFile),
         });
-        let (vanishes, seq) = (self.random.random_bool(0.25), self.head().await.next_seq);
+        let (vanishes, seq) = (self.random.random_bool(0.25), head_of(&self.replicas).await.next_seq);
         let (files, vanish_after_ms) = (picked.keys().cloned().collect(), if vanishes { VANISH_MS } else { 0 });
         let items = vec![RunItem { files, vanish_after_ms, ..RunItem::default() }];
         let outcome = self.apply(Op::SendRun(SendRun { actor: actor(by), items, ..SendRun::default() })).await;
@@ -168,7 +160,7 @@ impl Play {
     async fn run_tasks(&mut self, now_ms: u64) {
         for task in self.replicas.reader().due_tasks(TaskKind::File, None, now_ms, 1_000).await.unwrap() {
             // It names every message, also those that must stay.
-            let (no, seqs) = (number(&task.key), (1..self.head().await.next_seq).collect());
+            let (no, seqs) = (number(&task.key), (1..head_of(&self.replicas).await.next_seq).collect());
             let op = match task.due_ms {
                 0 => Op::ReleaseFiles(ReleaseFiles { no, seqs, last: true }),
                 at_ms => Op::ExpireUpload(ExpireUpload { at_ms, no }),
@@ -190,7 +182,7 @@ impl Play {
     }
 
     async fn expire(&mut self, by_clearing: bool) {
-        let head = self.head().await;
+        let head = head_of(&self.replicas).await;
         let first_seq = if by_clearing { head.next_seq } else { self.random.random_range(1..head.next_seq) };
         let op = match by_clearing {
             true => Op::Clear(Clear { actor: actor("admin"), for_everybody: true, client_key: None }),
@@ -220,7 +212,7 @@ impl Play {
 
     /// The rows are those of the model's files, and everybody may download exactly what the model says.
     async fn check(&self) {
-        let (rows, head, entity) = (self.rows().await, self.head().await, entity());
+        let (rows, head, entity) = (self.rows().await, head_of(&self.replicas).await, entity());
         let of = |kind| rows.iter().filter(move |(key, _)| key.kind() == Some(kind));
         assert!(of(Kind::File).map(|(key, _)| key.name().sub).eq(self.files.keys().map(|id| bytes(id))), "the files");
         let seqs: BTreeSet<u64> = self.files.values().map(|file| file.seq).filter(|&seq| seq > 0).collect();

@@ -8,7 +8,7 @@ use stentor_engine::{
     access::View,
     command,
     effect::Outcome,
-    key::{Entity, Kind, RowKey},
+    key::{Kind, RowKey},
     rows::Row,
 };
 use stentor_proto::{
@@ -19,10 +19,15 @@ use stentor_proto::{
     v1::{ConversationKind, EventKind, Relation},
 };
 
-use super::{draw::Then, naive::bytes, replicas::Replicas, seen::APP};
+use super::{
+    draw::Then,
+    general::{ID, actor, entity, head_of},
+    naive::bytes,
+    replicas::Replicas,
+    seen::APP,
+};
 use crate::support::{Place, simulate};
 
-const ID: &str = "general";
 /// The first is the owner.
 const USERS: [&str; 3] = ["ann", "bob", "cem"];
 
@@ -46,14 +51,6 @@ struct Play {
     reached: BTreeSet<&'static str>,
 }
 
-fn actor(user: &str) -> Option<Actor> {
-    Some(Actor { user: bytes(user), device: bytes("desk"), admin: user == "admin" })
-}
-
-fn entity() -> Entity {
-    Entity::conversation(APP, ID)
-}
-
 impl Play {
     async fn apply(&mut self, op: Op) -> Result<u64, Reason> {
         let then = Then::random(&mut self.random);
@@ -72,11 +69,6 @@ impl Play {
 
     async fn row(&self, key: RowKey) -> Option<Row> {
         self.replicas.reader().row(&key).await.unwrap()
-    }
-
-    async fn head(&self) -> ConversationRow {
-        let Some(Row::Conversation(head)) = self.row(entity().head()).await else { panic!("no head") };
-        *head
     }
 
     async fn keys(&self) -> Vec<RowKey> {
@@ -146,7 +138,8 @@ impl Play {
     }
 
     async fn clear(&mut self, user: &'static str, for_everybody: bool) {
-        let (last, refusal) = (self.head().await.next_seq - 1, for_everybody.then(|| self.refusal(user)).flatten());
+        let (last, refusal) =
+            (head_of(&self.replicas).await.next_seq - 1, for_everybody.then(|| self.refusal(user)).flatten());
         let outcome = self.apply(Op::Clear(Clear { actor: actor(user), for_everybody, client_key: self.key() })).await;
         assert_eq!(outcome, refusal.map_or(Ok(last), Err));
         if !for_everybody {
@@ -160,7 +153,7 @@ impl Play {
     }
 
     async fn delete(&mut self, user: &'static str) {
-        let (seq, refusal) = (self.head().await.next_seq, self.refusal(user));
+        let (seq, refusal) = (head_of(&self.replicas).await.next_seq, self.refusal(user));
         let delete = Op::DeleteConversation(DeleteConversation { actor: actor(user), client_key: self.key() });
         assert_eq!(self.apply(delete.clone()).await, refusal.map_or(Ok(seq), Err));
         if refusal.is_some() {
@@ -182,7 +175,7 @@ impl Play {
 
     /// A participant sees the model's messages, and the rows give the model's count or admit that they give less.
     async fn check(&mut self, user: &'static str) {
-        let head = self.head().await;
+        let head = head_of(&self.replicas).await;
         let Some(Row::Participant(row)) = self.row(entity().participant(user)).await else {
             panic!("{user} has no row")
         };

@@ -8,7 +8,7 @@ use stentor_engine::{
     command,
     conversation::forget,
     effect::Outcome,
-    key::{Entity, Kind, RowKey},
+    key::{Kind, RowKey},
     related,
     rows::Row,
 };
@@ -21,13 +21,13 @@ use stentor_proto::{
 
 use super::{
     draw::Then,
+    general::{ID, actor, entity, head_of},
     naive::{bytes, text},
     replicas::Replicas,
     seen::APP,
 };
 use crate::support::{Place, simulate};
 
-const ID: &str = "general";
 /// No checksum spells one of them by chance.
 const USERS: [&str; 3] = ["annabelle", "bobby-tables", "cemal-pasha"];
 const LINK: [u8; 32] = [7; 32];
@@ -58,25 +58,10 @@ struct Play {
     reached: BTreeSet<&'static str>,
 }
 
-fn actor(user: &str) -> Option<Actor> {
-    Some(Actor { user: bytes(user), device: bytes("desk"), admin: user == "admin" })
-}
-
-fn entity() -> Entity {
-    Entity::conversation(APP, ID)
-}
-
 impl Play {
     async fn apply(&mut self, op: Op) -> Outcome {
         let then = Then::random(&mut self.random);
         self.replicas.apply(&[command::wrap(bytes(APP), bytes(ID), op)], self.now_ms, then).await.remove(0)
-    }
-
-    async fn head(&self) -> ConversationRow {
-        let Some(Row::Conversation(head)) = self.replicas.reader().row(&entity().head()).await.unwrap() else {
-            panic!("no head")
-        };
-        *head
     }
 
     async fn rows(&self) -> Vec<(RowKey, Row)> {
@@ -84,7 +69,7 @@ impl Play {
     }
 
     async fn events(&self) -> Vec<record::Event> {
-        let (first, crc) = (Seq(self.head().await.first_seq), key_crc(APP.as_bytes(), ID.as_bytes()));
+        let (first, crc) = (Seq(head_of(&self.replicas).await.first_seq), key_crc(APP.as_bytes(), ID.as_bytes()));
         let records = self.replicas.reader().events(&entity(), first, Seq(u64::MAX), usize::MAX).await.unwrap();
         records.iter().map(|record| record::decode(record, crc).unwrap()).collect()
     }
@@ -127,7 +112,7 @@ impl Play {
     }
 
     async fn read(&mut self, user: &'static str) {
-        let read = (self.head().await.next_seq - self.random.random_range(1..3)).max(self.read[user]);
+        let read = (head_of(&self.replicas).await.next_seq - self.random.random_range(1..3)).max(self.read[user]);
         self.apply(Op::Receive(Receive { positions: vec![Position { user: bytes(user), delivered: 0, read }] })).await;
         self.read.insert(user, read);
         for (_, message) in self.messages.range_mut(..=read).filter(|(_, it)| it.is_unopened && it.by != user) {
@@ -136,7 +121,7 @@ impl Play {
         }
         let seq = self.some_message();
         self.apply(Op::ReadThread(ReadThread { actor: actor(user), seq, upto_seq: 0 })).await;
-        let last = self.head().await.next_seq - 1;
+        let last = head_of(&self.replicas).await.next_seq - 1;
         self.threads.insert((user, seq), last);
     }
 
@@ -144,7 +129,7 @@ impl Play {
     async fn tick(&mut self) {
         self.now_ms += 1_000;
         if let Some(message) = self.scheduled.remove(&self.now_ms) {
-            self.messages.insert(self.head().await.next_seq, message);
+            self.messages.insert(head_of(&self.replicas).await.next_seq, message);
             self.reached.insert("scheduled");
         }
         let timers = self.replicas.reader().due_tasks(stentor_engine::task::TaskKind::Timer, None, self.now_ms, 1_000);
@@ -155,7 +140,7 @@ impl Play {
     }
 
     async fn expire(&mut self) {
-        let next = self.head().await.next_seq;
+        let next = head_of(&self.replicas).await.next_seq;
         let first_seq = self.random.random_range(next / 2..next + 4).min(next);
         // It must keep those that have not expired.
         let rows = self.rows().await.iter().map(|(key, _)| key.name()).collect();
@@ -197,7 +182,7 @@ impl Play {
         let events = self.events().await.into_iter().filter(|event| event.header.kind() == EventKind::Message);
         let shown: Vec<_> = events.map(|it| (it.header.seq, text(&it.header.sender), it.body.len())).collect();
         let wanted: Vec<_> = self.messages.iter().map(|(&seq, it)| (seq, it.by.to_owned(), it.text.len())).collect();
-        assert_eq!((shown, self.head().await.participants as usize), (wanted, self.read.len()));
+        assert_eq!((shown, head_of(&self.replicas).await.participants as usize), (wanted, self.read.len()));
         let mut rows: BTreeMap<_, _> = self.rows().await.into_iter().collect();
         for &seq in self.messages.keys() {
             let row = if let Some(Row::Related(row)) = rows.remove(&entity().related(Seq(seq))) {

@@ -10,6 +10,7 @@ mod encryption;
 mod erasure;
 mod feed;
 mod files;
+mod general;
 mod guard;
 mod inbox;
 mod keys;

@@ -104,13 +104,7 @@ struct Play {
 
 impl Play {
     async fn submit(&mut self, id: &str, op: Op) -> Outcome {
-        let then = match self.random.random_range(0..80) {
-            0 => Then::Cut,
-            1 => Then::Checkpoint,
-            how @ 2..5 => Then::Restart(how - 2),
-            5 => Then::Snapshot,
-            _ => Then::Nothing,
-        };
+        let then = Then::one_of(&mut self.random, 80);
         let command = command::wrap(bytes(APP), bytes(id), op);
         self.replicas.apply(&[command], self.model.naive.now, then).await.remove(0)
     }

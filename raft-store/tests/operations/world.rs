@@ -23,6 +23,7 @@ use stentor_proto::{
     v1::{ConversationKind, Details, EntityKind, Permissions, Profile, Relation, Restriction, Role, TextEntity},
 };
 
+pub(super) use super::sandbox::actor;
 use super::{draw::Then, naive::bytes, replicas::Replicas, seen::APP};
 use crate::support::Place;
 
@@ -47,10 +48,6 @@ pub(super) struct World {
     /// Who was erased when each conversation had so many events.
     pub(super) erasures: Vec<(&'static str, BTreeMap<&'static str, u64>)>,
     pub(super) reached: BTreeSet<&'static str>,
-}
-
-pub(super) fn actor(user: &str) -> Option<Actor> {
-    Some(Actor { user: bytes(user), device: bytes("desk"), admin: user == "backend" })
 }
 
 pub(super) fn decoded(id: &str, record: &Bytes) -> Event {

@@ -102,6 +102,13 @@ impl Place {
             Self::Twin(disk) => open_twin(disk).unwrap(),
         }
     }
+
+    /// The store, and in it shard 1 with all slots.
+    pub async fn open_replica(&self) -> (Arc<Store>, Replica) {
+        let store = self.open();
+        let replica = Replica::open(&store, 1, SLOTS).await;
+        (store, replica)
+    }
 }
 
 pub fn open_twin(disk: &MemoryDisk) -> Result<Arc<Store>, OpenError> {
@@ -341,6 +348,12 @@ pub struct Model {
 impl Model {
     pub fn new(shard: ShardId) -> Self {
         Self { shard, rows: MemoryRows::default(), chain: 0, stamp: StampMs(0), next: 0 }
+    }
+
+    pub fn at(shard: ShardId, index: u64) -> Self {
+        let mut model = Self::new(shard);
+        model.apply_to(index);
+        model
     }
 
     pub fn apply_to(&mut self, upto: u64) {
