@@ -175,8 +175,7 @@ async fn a_refusal_is_reported_to_a_sender_who_asks() {
 
 #[tokio::test]
 async fn no_addressed_signal_goes_to_a_broker_that_would_drop_its_address() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann", "bob"], 1);
+    let cluster = Cluster::with_conversation("c", &["ann", "bob"], 1).await;
     let mut ann = following(&cluster, "ann", "phone", &["c"]).await;
     burst(&mut ann, [Signal { id: 5, ..to("bob", "", "secret") }, to("", "", "typing")]).await;
     assert_eq!(refused(&mut ann).await, ("c".to_owned(), 5, "NOT_BUILT".to_owned()));

@@ -3,14 +3,9 @@
 use std::time::{Duration, Instant};
 
 use stentor_engine::limits;
-use stentor_proto::{internal::command::Op, v1};
+use stentor_proto::internal::command::Op;
 
-use super::support::{Cluster, until};
-
-fn moved(cursors: &[(&str, u64)]) -> v1::MoveCursors {
-    let cursor = |&(conversation, seq): &(&str, u64)| v1::Cursor { conversation: conversation.into(), seq };
-    v1::MoveCursors { delivered: cursors.iter().map(cursor).collect(), read: vec![] }
-}
+use super::support::{Cluster, moved, until};
 
 #[tokio::test]
 async fn moves_of_a_while_become_one_command() {
@@ -60,8 +55,7 @@ async fn a_cursor_cannot_pass_the_head() {
 
 #[tokio::test]
 async fn the_cursors_of_a_superseded_session_are_refused_and_end_it() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 5);
+    let cluster = Cluster::with_conversation("c", &["ann"], 5).await;
     let mut ann = cluster.device_with("ann", "phone", [1; 16]).await;
     ann.subscribe("c", 0).await;
     ann.events("c", 0, 5).await;
@@ -74,9 +68,7 @@ async fn the_cursors_of_a_superseded_session_are_refused_and_end_it() {
 
 #[tokio::test]
 async fn a_session_that_ends_takes_its_cursors_with_it() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 5);
-    let mut ann = cluster.device("ann", "phone").await;
+    let (cluster, mut ann) = Cluster::with_ann_in("c", 5).await;
     ann.subscribe("c", 0).await;
     ann.events("c", 0, 5).await;
     ann.send(moved(&[("c", 4)])).await;
@@ -87,8 +79,7 @@ async fn a_session_that_ends_takes_its_cursors_with_it() {
 
 #[tokio::test]
 async fn sessions_propose_their_moves_together() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann", "bob"], 5);
+    let cluster = Cluster::with_conversation("c", &["ann", "bob"], 5).await;
     let (mut ann, mut bob) = (cluster.device("ann", "phone").await, cluster.device("bob", "phone").await);
     for device in [&mut ann, &mut bob] {
         device.subscribe("c", 0).await;

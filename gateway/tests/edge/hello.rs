@@ -6,7 +6,7 @@ use stentor_proto::{
     v1,
 };
 
-use super::support::{Cluster, PATIENCE, token, until};
+use super::support::{Cluster, PATIENCE, moved, token, until};
 
 #[tokio::test]
 async fn a_device_is_welcomed_and_pinged() {
@@ -67,8 +67,7 @@ async fn bad_tokens_are_refused_with_their_reason() {
 
 #[tokio::test]
 async fn a_new_user_needs_an_id_that_people_can_tell_from_others() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ju\u{308}rgen"], 0);
+    let cluster = Cluster::with_conversation("c", &["ju\u{308}rgen"], 0).await;
     let mut known = cluster.connect().await;
     known.hello(cluster.token("ju\u{308}rgen", "phone"), [7; 16]).await;
     known.welcome().await;
@@ -195,7 +194,7 @@ async fn draining_sends_devices_away_and_takes_no_new_ones() {
     let mut device = cluster.device("ann", "phone").await;
     device.subscribe("c", 0).await;
     device.events("c", 0, 2).await;
-    device.send(moved("c", 2)).await;
+    device.send(moved(&[("c", 2)])).await;
     let (addr, tls) = (cluster.quic, cluster.tls.clone());
     let world = cluster.world.clone();
     let stopping = tokio::spawn(cluster.gateway.shutdown());
@@ -210,11 +209,6 @@ async fn draining_sends_devices_away_and_takes_no_new_ones() {
     drop(device);
     stopping.await.unwrap();
     until("the cursor", async || world.delivered("ann", "phone", "c") == Some(2)).await;
-}
-
-fn moved(conversation: &str, seq: u64) -> v1::MoveCursors {
-    let cursor = v1::Cursor { conversation: conversation.into(), seq };
-    v1::MoveCursors { delivered: vec![cursor], read: vec![] }
 }
 
 #[tokio::test]

@@ -123,8 +123,7 @@ async fn one_registration_finds_the_leader_before_the_others_are_sent() {
 
 #[tokio::test]
 async fn a_live_stream_ends_with_the_removal_and_begins_again_with_the_addition() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann", "bob"], 2);
+    let cluster = Cluster::with_conversation("c", &["ann", "bob"], 2).await;
     let mut ann = cluster.device("ann", "phone").await;
     ann.send(resume()).await;
     up_to_date(&mut ann).await;
@@ -147,9 +146,7 @@ async fn a_live_stream_ends_with_the_removal_and_begins_again_with_the_addition(
 /// He was catching up when he was removed: the page that was under way is answered after it.
 #[tokio::test]
 async fn a_stream_that_catches_up_still_ends_with_the_removal() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 500);
-    let mut ann = cluster.device("ann", "phone").await;
+    let (cluster, mut ann) = Cluster::with_ann_in("c", 500).await;
     cluster.world.script(|script| script.hold_reads = true);
     assert_eq!(ann.subscribe("c", 100).await.head, 500);
     until("the page is asked for", async || cluster.world.held_reads() == 1).await;
@@ -166,9 +163,7 @@ async fn a_stream_that_catches_up_still_ends_with_the_removal() {
 /// Added again before the stream has come to the removal: the addition's news came first, and no later one follows.
 #[tokio::test]
 async fn an_addition_that_is_heard_of_before_the_removal_is_not_forgotten() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 2);
-    let mut ann = cluster.device("ann", "phone").await;
+    let (cluster, mut ann) = Cluster::with_ann_in("c", 2).await;
     ann.send(resume()).await;
     up_to_date(&mut ann).await;
     follows(&cluster, "ann").await;
@@ -191,8 +186,7 @@ async fn an_addition_that_is_heard_of_before_the_removal_is_not_forgotten() {
 
 #[tokio::test]
 async fn the_session_of_a_removed_device_ends() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 3);
+    let cluster = Cluster::with_conversation("c", &["ann"], 3).await;
     let (mut follower, mut other) = (cluster.device("ann", "phone").await, cluster.device("ann", "laptop").await);
     follower.send(resume()).await;
     up_to_date(&mut follower).await;

@@ -7,12 +7,7 @@ use stentor_proto::{
     v1::{self, request::Call, response::Result as Answer},
 };
 
-use super::support::{Cluster, until};
-
-fn send(conversation: &str, send_no: u64) -> v1::Send {
-    let body = Bytes::from(format!("{send_no}"));
-    v1::Send { conversation: conversation.into(), send_no, body, ..Default::default() }
-}
+use super::support::{Cluster, send, until};
 
 #[tokio::test]
 async fn a_send_over_the_rate_is_refused_for_now_with_all_behind_it() {
@@ -99,8 +94,7 @@ async fn what_a_device_has_spent_goes_with_it_to_its_next_session() {
 
 #[tokio::test]
 async fn sends_of_a_stranger_cost_more() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["bob"], 0);
+    let cluster = Cluster::with_conversation("c", &["bob"], 0).await;
     let mut ann = cluster.device("ann", "phone").await;
     let (mut strange, mut limited) = (0, 0);
     let mut n = 0;

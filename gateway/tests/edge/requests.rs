@@ -23,6 +23,12 @@ fn reason(answer: Answer) -> String {
     refusal.reason
 }
 
+fn create(kind: ConversationKind, participants: &[&str], conversation: &str) -> Call {
+    let participants = participants.iter().map(|&user| user.into()).collect();
+    let conversation = conversation.into();
+    Call::Create(v1::CreateRequest { kind: kind.into(), conversation, participants, ..Default::default() })
+}
+
 #[tokio::test]
 async fn a_conversation_is_created_shown_read_and_listed() {
     let cluster = Cluster::start().await;
@@ -30,19 +36,11 @@ async fn a_conversation_is_created_shown_read_and_listed() {
         cluster.world.create(&format!("c{n}"), &["ann"], n + 1);
     }
     let mut ann = cluster.device("ann", "phone").await;
-    let create = v1::CreateRequest {
-        kind: ConversationKind::Group.into(),
-        participants: vec!["bob".into()],
-        ..Default::default()
-    };
-    let Answer::Create(created) = call(&mut ann, 1, Call::Create(create)).await else { panic!() };
+    let request = create(ConversationKind::Group, &["bob"], "");
+    let Answer::Create(created) = call(&mut ann, 1, request).await else { panic!() };
     assert_eq!((created.seq, created.conversation.len()), (1, "c-".len() + 32));
-    let direct = v1::CreateRequest {
-        kind: ConversationKind::Direct.into(),
-        participants: vec!["bob".into()],
-        ..Default::default()
-    };
-    let Answer::Create(direct) = call(&mut ann, 2, Call::Create(direct)).await else { panic!() };
+    let request = create(ConversationKind::Direct, &["bob"], "");
+    let Answer::Create(direct) = call(&mut ann, 2, request).await else { panic!() };
     assert_eq!(direct.conversation, "direct/ann/bob");
     let keyed = |op: &Op| matches!(op, Op::Create(create) if create.client_key.is_some());
     assert_eq!(cluster.world.commands(keyed).len(), 2, "an attempt whose answer is lost is no second call");
@@ -101,8 +99,7 @@ async fn a_list_is_whole_or_refused() {
 
 #[tokio::test]
 async fn a_page_with_an_event_longer_than_a_frame_can_be_read() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 1);
+    let cluster = Cluster::with_conversation("c", &["ann"], 1).await;
     cluster.world.append("c", &vec![b'x'; 200_000]);
     let (mut released, mut ann) = (cluster.device("ann", "phone").await, cluster.device_of_long_frames("ann").await);
     let history = || v1::HistoryRequest { conversation: "c".into(), after_seq: Some(1), ..Default::default() };
@@ -114,9 +111,7 @@ async fn a_page_with_an_event_longer_than_a_frame_can_be_read() {
 
 #[tokio::test]
 async fn participants_come_and_go_and_the_send_state_is_told() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 0);
-    let mut ann = cluster.device("ann", "phone").await;
+    let (_cluster, mut ann) = Cluster::with_ann_in("c", 0).await;
     let bob = v1::ParticipantRequest { conversation: "c".into(), user: "bob".into(), ..Default::default() };
     let Answer::Participant(added) = call(&mut ann, 1, Call::Add(bob.clone())).await else { panic!() };
     let Answer::Participant(removed) = call(&mut ann, 2, Call::Remove(bob)).await else { panic!() };
@@ -130,19 +125,10 @@ async fn participants_come_and_go_and_the_send_state_is_told() {
 
 #[tokio::test]
 async fn calls_that_cannot_be_are_refused_with_their_reason() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["bob"], 1);
+    let cluster = Cluster::with_conversation("c", &["bob"], 1).await;
     let mut ann = cluster.device("ann", "phone").await;
     let history = |conversation: &str| v1::HistoryRequest { conversation: conversation.into(), ..Default::default() };
     let both = v1::HistoryRequest { after_seq: Some(1), before_seq: Some(2), ..history("c") };
-    let create = |kind: ConversationKind, participants: &[&str], conversation: &str| {
-        Call::Create(v1::CreateRequest {
-            kind: kind.into(),
-            conversation: conversation.into(),
-            participants: participants.iter().map(|&user| user.into()).collect(),
-            ..Default::default()
-        })
-    };
     let cases = [
         (Call::History(history("nowhere")), "UNKNOWN_CONVERSATION"),
         (Call::History(history("c")), "NOT_A_PARTICIPANT"),
@@ -166,9 +152,7 @@ async fn calls_that_cannot_be_are_refused_with_their_reason() {
 
 #[tokio::test]
 async fn a_call_outlives_its_leader() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 3);
-    let mut ann = cluster.device("ann", "phone").await;
+    let (cluster, mut ann) = Cluster::with_ann_in("c", 3).await;
     cluster.world.script(|script| script.hold_reads = true);
     let history = v1::HistoryRequest { conversation: "c".into(), ..Default::default() };
     ann.send(v1::Request { id: 1, call: Some(Call::History(history)) }).await;

@@ -38,9 +38,7 @@ fn in_order(cluster: &Cluster, count: u64) {
 
 #[tokio::test]
 async fn a_send_is_answered_with_its_seq() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 0);
-    let mut device = cluster.device("ann", "phone").await;
+    let (cluster, mut device) = Cluster::with_ann_in("c", 0).await;
     for body in [&b"hi"[..], &(0..=255).collect::<Vec<u8>>(), b"caf\xe9"] {
         let n = cluster.world.head("c") + 1;
         device.send(send("c", n, body)).await;
@@ -54,9 +52,7 @@ async fn a_send_is_answered_with_its_seq() {
 
 #[tokio::test]
 async fn what_is_refused_for_good_takes_its_number_and_disturbs_nothing() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 0);
-    let mut device = cluster.device("ann", "phone").await;
+    let (_cluster, mut device) = Cluster::with_ann_in("c", 0).await;
     device.send(send("c", 1, b"first")).await;
     device.send(send("c", 2, b"")).await;
     device.send(send("c", 3, &vec![b'x'; 61 * 1024])).await;
@@ -78,9 +74,7 @@ async fn what_is_refused_for_good_takes_its_number_and_disturbs_nothing() {
 
 #[tokio::test]
 async fn what_can_never_be_numbered_is_answered_at_once() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 0);
-    let mut device = cluster.device("ann", "phone").await;
+    let (cluster, mut device) = Cluster::with_ann_in("c", 0).await;
     device.send(send("c", 0, b"x")).await;
     assert_eq!(refusal(&mut device).await, (0, "MALFORMED".into()));
     device.send(v1::Send { done_no: 1, ..send("c", 1, b"x") }).await;
@@ -102,9 +96,7 @@ async fn what_can_never_be_numbered_is_answered_at_once() {
 
 #[tokio::test]
 async fn another_leader_is_found_and_everything_is_sent_again_in_order() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 0);
-    let mut device = cluster.device("ann", "phone").await;
+    let (cluster, mut device) = Cluster::with_ann_in("c", 0).await;
     send_all(&mut device, 1, 100).await;
     cluster.world.lead(2);
     send_all(&mut device, 101, 200).await;
@@ -120,9 +112,7 @@ async fn another_leader_is_found_and_everything_is_sent_again_in_order() {
 
 #[tokio::test]
 async fn a_broken_stream_neither_loses_nor_doubles_a_send() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 0);
-    let mut device = cluster.device("ann", "phone").await;
+    let (cluster, mut device) = Cluster::with_ann_in("c", 0).await;
     // Applied, but the answers are lost with the stream.
     cluster.world.script(|script| script.swallow_answers = true);
     send_all(&mut device, 1, 50).await;
@@ -142,9 +132,7 @@ fn run(conversation: &str, send_no: u64, bodies: &[&str]) -> v1::SendRun {
 
 #[tokio::test]
 async fn a_run_is_one_command_and_one_answer() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 0);
-    let mut device = cluster.device("ann", "phone").await;
+    let (cluster, mut device) = Cluster::with_ann_in("c", 0).await;
     device.send(run("c", 1, &["1", "2", "", "3"])).await;
     let ServerFrame::Sent(sent) = device.next().await else { panic!("not sent") };
     assert_eq!((sent.send_no, sent.seq, sent.more), (1, 1, 1));
@@ -169,9 +157,7 @@ async fn a_run_is_one_command_and_one_answer() {
 
 #[tokio::test]
 async fn a_run_without_an_answer_is_unknown_and_goes_again() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 0);
-    let mut device = cluster.device("ann", "phone").await;
+    let (cluster, mut device) = Cluster::with_ann_in("c", 0).await;
     cluster.world.script(|script| script.swallow_answers = true);
     device.send(run("c", 1, &["1", "2", "3"])).await;
     until("it is applied", async || cluster.world.head("c") == 3).await;
@@ -193,8 +179,7 @@ async fn a_run_without_an_answer_is_unknown_and_goes_again() {
 
 #[tokio::test]
 async fn a_run_that_no_client_makes_ends_the_session() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 0);
+    let cluster = Cluster::with_conversation("c", &["ann"], 0).await;
     let long = "x".repeat(9 * 1024);
     let senseless = [
         (run("c", 1, &[]), "MALFORMED"),
@@ -217,9 +202,7 @@ async fn a_run_that_no_client_makes_ends_the_session() {
 /// The second attempt was refused, but the first one was applied: "refused" would be a lie.
 #[tokio::test]
 async fn a_refusal_after_an_attempt_without_an_answer_leaves_the_outcome_unknown() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 0);
-    let mut device = cluster.device("ann", "phone").await;
+    let (cluster, mut device) = Cluster::with_ann_in("c", 0).await;
     cluster.world.script(|script| script.swallow_answers = true);
     send_all(&mut device, 1, 1).await;
     until("it is applied", async || cluster.world.head("c") == 1).await;
@@ -238,9 +221,7 @@ async fn a_refusal_after_an_attempt_without_an_answer_leaves_the_outcome_unknown
 /// Nothing can have become of a send that no broker was ready to hear.
 #[tokio::test]
 async fn a_send_waits_until_a_broker_accepts_the_line() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 0);
-    let mut device = cluster.device("ann", "phone").await;
+    let (cluster, mut device) = Cluster::with_ann_in("c", 0).await;
     cluster.world.script(|script| script.refuse_lines = true);
     (1..=2).for_each(|broker| cluster.world.cut(broker));
     until("both lines are refused", async || cluster.world.refused_lines() == 2).await;
@@ -254,9 +235,7 @@ async fn a_send_waits_until_a_broker_accepts_the_line() {
 
 #[tokio::test]
 async fn a_leader_that_says_nothing_is_left() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 0);
-    let mut device = cluster.device("ann", "phone").await;
+    let (cluster, mut device) = Cluster::with_ann_in("c", 0).await;
     cluster.world.script(|script| script.stuck = true);
     send_all(&mut device, 1, 10).await;
     until("the gateway looks elsewhere", async || cluster.metric("stentor_gateway_reroutes_total").await >= 1.0).await;
@@ -267,9 +246,7 @@ async fn a_leader_that_says_nothing_is_left() {
 
 #[tokio::test]
 async fn more_sends_than_may_be_in_flight_wait_in_the_stream() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 0);
-    let mut device = cluster.device("ann", "phone").await;
+    let (cluster, mut device) = Cluster::with_ann_in("c", 0).await;
     cluster.world.script(|script| script.stuck = true);
     send_all(&mut device, 1, 600).await;
     until("256 are taken", async || cluster.metric("stentor_gateway_sends_total").await >= 256.0).await;

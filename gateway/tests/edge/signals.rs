@@ -39,8 +39,7 @@ async fn dropped(cluster: &Cluster, count: u32) {
 
 #[tokio::test]
 async fn a_signal_reaches_those_who_follow_the_conversation() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann", "bob", "eve"], 1);
+    let cluster = Cluster::with_conversation("c", &["ann", "bob", "eve"], 1).await;
     cluster.world.reader("c", "eve");
     let mut ann = cluster.device("ann", "phone").await;
     let mut bob = cluster.device("bob", "laptop").await;
@@ -84,8 +83,7 @@ async fn a_signal_reaches_those_who_follow_the_conversation() {
 async fn what_many_follow_comes_whole() {
     const DEVICES: usize = 40;
     const EVENTS: u64 = 12;
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 0);
+    let cluster = Cluster::with_conversation("c", &["ann"], 0).await;
     let mut devices = Vec::new();
     for n in 0..DEVICES {
         let mut device = cluster.device("ann", &format!("device-{n}")).await;
@@ -101,8 +99,7 @@ async fn what_many_follow_comes_whole() {
 
 #[tokio::test]
 async fn who_was_removed_from_among_many_gets_no_signal_afterwards() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann", "eve"], 0);
+    let cluster = Cluster::with_conversation("c", &["ann", "eve"], 0).await;
     let mut devices = Vec::new();
     for n in 0..40 {
         let mut device = cluster.device("ann", &format!("device-{n}")).await;

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, ops::Range};
 
 use stentor_proto::{Bytes, frame::ServerFrame, ids::Slot, v1};
 
-use super::support::{Cluster, until};
+use super::support::{Cluster, send, until};
 
 /// The slots of shard 2 after its splits.
 const LOWER: Range<u16> = 5_000..10_000;
@@ -14,10 +14,6 @@ const TOP: Range<u16> = 13_000..16_384;
 /// An id in these slots.
 fn id(prefix: &str, slots: Range<u16>) -> String {
     (0..).map(|n| format!("{prefix}{n}")).find(|id| slots.contains(&Slot::of("app", id).0)).unwrap()
-}
-
-fn send(conversation: &str, send_no: u64) -> v1::Send {
-    v1::Send { conversation: conversation.into(), send_no, body: send_no.to_string().into(), ..Default::default() }
 }
 
 #[tokio::test]

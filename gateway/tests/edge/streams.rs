@@ -18,8 +18,7 @@ async fn live(cluster: &Cluster, conversation: &str) {
 
 #[tokio::test]
 async fn a_stream_catches_up_and_goes_on_live() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann", "bob"], 10);
+    let cluster = Cluster::with_conversation("c", &["ann", "bob"], 10).await;
     let mut ann = cluster.device("ann", "phone").await;
     let state = ann.subscribe("c", 4).await;
     assert_eq!((state.head, state.refusal), (10, None));
@@ -44,8 +43,7 @@ async fn a_stream_catches_up_and_goes_on_live() {
 /// What was accepted under another limit ends nobody's connection.
 #[tokio::test]
 async fn an_event_longer_than_a_frame_comes_whole_or_as_a_hidden_stretch() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 1);
+    let cluster = Cluster::with_conversation("c", &["ann"], 1).await;
     let long = vec![b'x'; 200_000];
     cluster.world.append("c", &long);
     cluster.world.append("c", b"three");
@@ -103,8 +101,7 @@ async fn an_interest_that_is_refused_for_now_is_asked_for_again_alone() {
 /// A device that begins and ends a stream again and again makes the gateway hold one question, not one for each time.
 #[tokio::test]
 async fn streams_that_come_and_go_leave_no_questions_behind() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann", "bob"], 3);
+    let cluster = Cluster::with_conversation("c", &["ann", "bob"], 3).await;
     let (mut ann, mut bob) = (cluster.device("ann", "phone").await, cluster.device("bob", "laptop").await);
     bob.subscribe("c", 0).await;
     cluster.world.script(|script| script.hold_heads = true);
@@ -157,8 +154,7 @@ async fn a_resume_brings_every_conversation_up_to_date() {
 
 #[tokio::test]
 async fn a_resume_is_not_up_to_date_before_it_has_its_list() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 2);
+    let cluster = Cluster::with_conversation("c", &["ann"], 2).await;
     cluster.world.script(|script| script.refuse_lookups_of = Some(("ann", Reason::Damaged)));
     let mut ann = cluster.device("ann", "phone").await;
     ann.send(resume(&[], false)).await;
@@ -186,9 +182,7 @@ async fn a_resume_of_what_is_listed_needs_no_list() {
 /// live copy is lost with the old leader, and no later event follows.
 #[tokio::test]
 async fn an_event_between_catch_up_and_registration_at_a_change_of_leader_comes_by_itself() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 5);
-    let mut ann = cluster.device("ann", "phone").await;
+    let (cluster, mut ann) = Cluster::with_ann_in("c", 5).await;
     cluster.world.script(|script| script.hold_reads = true);
     ann.subscribe("c", 0).await;
     until("the page is asked for", async || cluster.world.held_reads() == 1).await;
@@ -203,9 +197,7 @@ async fn an_event_between_catch_up_and_registration_at_a_change_of_leader_comes_
 
 #[tokio::test]
 async fn an_event_applied_while_a_page_is_read_needs_no_later_event() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 5);
-    let mut ann = cluster.device("ann", "phone").await;
+    let (cluster, mut ann) = Cluster::with_ann_in("c", 5).await;
     cluster.world.script(|script| script.hold_reads = true);
     ann.subscribe("c", 0).await;
     until("the page is asked for", async || cluster.world.held_reads() == 1).await;
@@ -219,9 +211,7 @@ async fn an_event_applied_while_a_page_is_read_needs_no_later_event() {
 
 #[tokio::test]
 async fn a_leader_without_beats_is_left_and_nothing_is_missed() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 1);
-    let mut ann = cluster.device("ann", "phone").await;
+    let (cluster, mut ann) = Cluster::with_ann_in("c", 1).await;
     ann.subscribe("c", 1).await;
     live(&cluster, "c").await;
     // The old leader is cut off without knowing; the new one applies an event.
@@ -235,9 +225,7 @@ async fn a_leader_without_beats_is_left_and_nothing_is_missed() {
 #[tokio::test]
 async fn the_heartbeat_timeout_starts_with_the_first_watcher() {
     let timeout = Duration::from_millis(limits::MISSED_BEATS_MS);
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann"], 1);
-    let mut ann = cluster.device("ann", "phone").await;
+    let (cluster, mut ann) = Cluster::with_ann_in("c", 1).await;
     ann.subscribe("c", 1).await;
     live(&cluster, "c").await;
     ann.send(v1::Unsubscribe { conversation: "c".into() }).await;
@@ -255,8 +243,7 @@ async fn the_heartbeat_timeout_starts_with_the_first_watcher() {
 #[tokio::test]
 async fn a_slow_device_is_bounded_catches_up_and_holds_nobody_up() {
     const EVENTS: u64 = 1_500;
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann", "bob"], 0);
+    let cluster = Cluster::with_conversation("c", &["ann", "bob"], 0).await;
     let mut slow = cluster.device("ann", "phone").await;
     let mut fast = cluster.device("bob", "laptop").await;
     slow.gives_credit = false;
@@ -285,8 +272,7 @@ async fn a_slow_device_is_bounded_catches_up_and_holds_nobody_up() {
 
 #[tokio::test]
 async fn the_own_removal_is_the_last_event_and_ends_the_stream() {
-    let cluster = Cluster::start().await;
-    cluster.world.create("c", &["ann", "bob"], 2);
+    let cluster = Cluster::with_conversation("c", &["ann", "bob"], 2).await;
     let mut ann = cluster.device("ann", "phone").await;
     let mut bob = cluster.device("bob", "phone").await;
     ann.subscribe("c", 2).await;

@@ -52,6 +52,20 @@ impl Cluster {
         Self::with(2, |_| {}).await
     }
 
+    /// One that has a conversation with so many events.
+    pub(crate) async fn with_conversation(conversation: &str, participants: &[&str], events: usize) -> Self {
+        let cluster = Self::start().await;
+        cluster.world.create(conversation, participants, events);
+        cluster
+    }
+
+    /// The same with ann as the only participant, and her phone, which was welcomed.
+    pub(crate) async fn with_ann_in(conversation: &str, events: usize) -> (Self, Device) {
+        let cluster = Self::with_conversation(conversation, &["ann"], events).await;
+        let phone = cluster.device("ann", "phone").await;
+        (cluster, phone)
+    }
+
     /// One whose brokers follow the rules of this level.
     pub(crate) async fn at_level(level: ApplyLevel) -> Self {
         Self::build(2, level, |_| {}).await
@@ -155,6 +169,16 @@ pub(crate) fn token(private_pem: &str, app: &str, user: &str, device: Option<&st
         expires_s: (now + seconds) as u64,
     };
     mint(private_pem, "kid-1", &claims).unwrap()
+}
+
+/// A send whose body is its number.
+pub(crate) fn send(conversation: &str, send_no: u64) -> v1::Send {
+    v1::Send { conversation: conversation.into(), send_no, body: send_no.to_string().into(), ..Default::default() }
+}
+
+pub(crate) fn moved(cursors: &[(&str, u64)]) -> v1::MoveCursors {
+    let cursor = |&(conversation, seq): &(&str, u64)| v1::Cursor { conversation: conversation.into(), seq };
+    v1::MoveCursors { delivered: cursors.iter().map(cursor).collect(), read: vec![] }
 }
 
 async fn http_get(addr: SocketAddr, path: &str) -> String {
