@@ -129,8 +129,7 @@ async fn a_lost_leader_is_replaced_and_catches_up_when_it_returns() {
     // A retry of what the lost leader acknowledged gets its first answer from the new one.
     let again = cluster.caller(other, "ann").send("general", "a-3", "a-3").await.unwrap();
     assert_eq!((again.seq, again.repeat), (5, true));
-    cluster.start_one(leader).await;
-    cluster.ready().await;
+    cluster.start_ready(leader).await;
     let items = cluster.caller(leader, "ann").all("general", true).await.unwrap();
     assert_eq!(bodies("general", &items).len(), 41);
     replicas_agree(&cluster, shard).await;

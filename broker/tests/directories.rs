@@ -55,8 +55,7 @@ async fn a_replica_behind_the_log_gets_a_snapshot() {
         }
     })
     .await;
-    cluster.start_one(2).await;
-    cluster.ready().await;
+    cluster.start_ready(2).await;
     agree(&cluster).await;
     assert!(cluster.metric(2, "stentor_broker_received_snapshots_total").await > 0, "no snapshot was needed");
     let items = cluster.caller(2, "ann").all("general", true).await.unwrap();
@@ -91,8 +90,7 @@ async fn sends_survive_brokers_that_come_and_go() {
         let victim = round % 3;
         cluster.halt(victim).await;
         let before = cluster.caller((victim + 1) % 3, "ann").send("general", &format!("r-{round}"), "round").await;
-        cluster.start_one(victim).await;
-        cluster.ready().await;
+        cluster.start_ready(victim).await;
         // Whatever came of it then, the same key has one seq now.
         let after = cluster.caller(victim, "ann").send("general", &format!("r-{round}"), "round").await.unwrap();
         if let Ok(before) = before {

@@ -98,8 +98,7 @@ fn text(entry: &FeedEntry) -> Option<&str> {
 async fn entries_have_their_events_and_never_deleted_content() {
     let mut cluster = Cluster::configure(1, 1);
     cluster.configs[0].bootstrap.as_mut().unwrap().apps.push(AppConfig { app: "other".into(), keys: Vec::new() });
-    cluster.start_one(0).await;
-    cluster.ready().await;
+    cluster.start_ready(0).await;
     let (ann, admin, feed) = (cluster.caller(0, "ann"), cluster.token("ops", None, true), Feed::at(&cluster, 0, 1));
     assert_eq!(feed.after(0).await, Err("UNKNOWN_CONSUMER".into()));
     open(&cluster).await;
@@ -235,8 +234,7 @@ async fn shards_park_while_consumers_wait_and_a_new_leader_goes_on() {
     let again = survivor.read(claim).await.unwrap();
     assert!(again.saved == 2 && ![old.holder, new.holder].contains(&again.holder));
     drop(survivor);
-    cluster.start_one(leader).await;
-    cluster.ready().await;
+    cluster.start_ready(leader).await;
     support::agree(&cluster).await;
     cluster.stop().await;
 }
@@ -245,8 +243,7 @@ async fn shards_park_while_consumers_wait_and_a_new_leader_goes_on() {
 async fn entries_expire_in_an_idle_shard_and_a_consumer_behind_them_is_refused() {
     let mut cluster = Cluster::configure(1, 1);
     cluster.configs[0].store.feed_retention_ms = 1_000;
-    cluster.start_one(0).await;
-    cluster.ready().await;
+    cluster.start_ready(0).await;
     open(&cluster).await;
     cluster.caller(0, "ann").create("a", &[]).await.unwrap();
     // The feed is found on disk.

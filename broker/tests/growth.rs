@@ -216,14 +216,12 @@ async fn a_broker_without_a_number_gets_one_from_the_cluster() {
     // It has its number, and perhaps nobody has heard where it is.
     cluster.halt(3).await;
     (cluster.configs[3].peer_listen, cluster.configs[3].api_listen) = (any_port(), any_port());
-    cluster.start_one(3).await;
-    cluster.ready().await;
+    cluster.start_ready(3).await;
     shared_by(&cluster, &[0, 1, 2, 3, 4]).await;
     // What was given is on its disk: the cluster is not asked again.
     cluster.halt(3).await;
     cluster.configs[3].seeds = vec!["127.0.0.1:1".parse().unwrap()];
-    cluster.start_one(3).await;
-    cluster.ready().await;
+    cluster.start_ready(3).await;
     let twin = BrokerConfig {
         data_dir: cluster.path().join("twin"),
         peer_listen: any_port(),
@@ -244,8 +242,7 @@ async fn a_broker_that_has_joined_follows_an_earlier_one_to_its_new_address() {
         let n = cluster.add("");
         let config = &mut cluster.configs[n];
         (config.broker, config.peers, config.seeds) = (BrokerId(0), Vec::new(), seeds.clone());
-        cluster.start_one(n).await;
-        cluster.ready().await;
+        cluster.start_ready(n).await;
     }
     cluster.halt(3).await;
     (cluster.configs[3].peer_listen, cluster.configs[3].api_listen) = (any_port(), any_port());

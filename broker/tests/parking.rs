@@ -104,8 +104,7 @@ async fn a_broker_that_restarts_in_an_idle_cluster_becomes_ready() {
     let mut cluster = Cluster::start(3, SHARDS).await;
     for n in [0, 1, 2, 0, 1, 2] {
         cluster.halt(n).await;
-        cluster.start_one(n).await;
-        cluster.ready().await;
+        cluster.start_ready(n).await;
     }
     cluster.stop().await;
 }

@@ -98,8 +98,7 @@ async fn a_snapshot_resumes_after_a_restart_of_its_receiver() {
     let mut cluster = Cluster::configure(1, 1);
     cluster.configs[0].store.keep_log_bytes = 1;
     cluster.configs[0].snapshot_bytes_per_s = 256 << 10;
-    cluster.start_one(0).await;
-    cluster.ready().await;
+    cluster.start_ready(0).await;
     let ann = cluster.caller(0, "ann");
     eventually("the conversation is created", || async { ann.create("tea", &[]).await.ok() }).await;
     let text = "x".repeat(50_000);

@@ -133,8 +133,7 @@ async fn added_brokers_cause_splits_and_a_moving_shard_is_not_split() {
 async fn load_and_size_cause_splits_unless_one_conversation_has_them() {
     let mut cluster = Cluster::configure(1, 1);
     cluster.configs[0].store.checkpoint_interval_ms = 200;
-    cluster.start_one(0).await;
-    cluster.ready().await;
+    cluster.start_ready(0).await;
     let ann = cluster.caller(0, "ann");
     let in_eighth = |eighth| (0..).map(|n| format!("c{n}")).find(|id| Slot::of(APP, id).0 / 2_048 == eighth).unwrap();
     let conversations = [0, 4, 7].map(in_eighth);

@@ -101,8 +101,7 @@ async fn signing_keys_follow_their_sources() {
     let missing = KeySource::Path(cluster.path().join("missing"));
     cluster.configs[0].apps =
         vec![source("shop", KeySource::Path(keys.clone())), source("mail", KeySource::Url(url)), source(APP, missing)];
-    cluster.start_one(0).await;
-    cluster.ready().await;
+    cluster.start_ready(0).await;
     until(&cluster, ["demo: k1", "mail: j1", "shop: k1"]).await;
 
     fs::write(keys.join("k2.pem"), &public).unwrap();
@@ -182,8 +181,7 @@ async fn revoked_tokens_are_refused_by_every_broker() {
 
     // It is not forgotten.
     cluster.halt(0).await;
-    cluster.start_one(0).await;
-    cluster.ready().await;
+    cluster.start_ready(0).await;
     until_judged(&ann[0], revoked()).await;
     cluster.stop().await;
 }
@@ -238,8 +236,7 @@ async fn token_rules_lock_nobody_out_and_take_no_other_apps_issuer() {
     let source = |app: &str| AppKeys { app: app.into(), keys: KeySource::Path(file.clone()), ..AppKeys::default() };
     cluster.configs[0].apps =
         vec![AppKeys { issuer: "fixed".into(), ..source("bank") }, source("mail"), source("shop")];
-    cluster.start_one(0).await;
-    cluster.ready().await;
+    cluster.start_ready(0).await;
     eventually("the apps are known", || async { (apps(&cluster).await.len() == 4).then_some(()) }).await;
 
     let now_s = || stentor_transport::Host::real().wall_ms() / 1_000;

@@ -56,20 +56,17 @@ async fn the_level_rises_with_the_last_broker_and_not_while_it_is_held() {
     ann.send(&tea, "1", "before").await.unwrap();
     for n in 0..2 {
         cluster.halt(n).await;
-        cluster.start_one(n).await;
-        cluster.ready().await;
+        cluster.start_ready(n).await;
     }
     waits_for(&cluster, "broker 3 runs an older release").await;
     upgrade(&cluster, 1, UpgradeAction::Hold).await.unwrap();
     cluster.halt(2).await;
     waits_for(&cluster, "broker 3 does not answer").await;
-    cluster.start_one(2).await;
-    cluster.ready().await;
+    cluster.start_ready(2).await;
     waits_for(&cluster, "until it is finalized").await;
     // What was held stays held over a restart.
     cluster.halt(1).await;
-    cluster.start_one(1).await;
-    cluster.ready().await;
+    cluster.start_ready(1).await;
     waits_for(&cluster, "until it is finalized").await;
     ann.send(&tea, "2", "held").await.unwrap();
     upgrade(&cluster, 2, UpgradeAction::Finalize).await.unwrap();

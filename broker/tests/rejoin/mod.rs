@@ -67,8 +67,7 @@ async fn a_wiped_broker_comes_back_empty_and_votes() {
         sent = send(&cluster, other, sent, 10, "while one is lost").await;
         // The configuration of a broker that joins need not say how the cluster was made.
         cluster.configs[wiped].bootstrap = cluster.configs[wiped].bootstrap.take().filter(|_| wiped != 0);
-        cluster.start_one(wiped).await;
-        cluster.ready().await;
+        cluster.start_ready(wiped).await;
         settled(&cluster, other).await;
         agree(&cluster).await;
         // The others without one of the old voters: only with the new one's vote is there a quorum.
@@ -76,8 +75,7 @@ async fn a_wiped_broker_comes_back_empty_and_votes() {
         cluster.halt(dies).await;
         sent = send(&cluster, wiped, sent, 10, "with the new voter").await;
         all_there(&cluster, wiped, sent).await;
-        cluster.start_one(dies).await;
-        cluster.ready().await;
+        cluster.start_ready(dies).await;
     }
     settled(&cluster, 0).await;
     agree(&cluster).await;
@@ -100,8 +98,7 @@ async fn a_joiner_without_the_log_gets_a_snapshot() {
     while cluster.metric(0, PURGED).await.min(cluster.metric(1, PURGED).await) <= 100 {
         sent = send(&cluster, 0, sent, 10, &body).await;
     }
-    cluster.start_one(2).await;
-    cluster.ready().await;
+    cluster.start_ready(2).await;
     settled(&cluster, 0).await;
     assert!(cluster.metric(2, "stentor_broker_received_snapshots_total").await > 0, "no snapshot was needed");
     agree(&cluster).await;
@@ -148,8 +145,7 @@ async fn with_two_of_three_lost_nothing_goes_on_until_one_is_back() {
     cluster.halt(1).await;
     wipe(&cluster.configs[1]);
     std::fs::rename(&aside, &cluster.configs[1].data_dir).unwrap();
-    cluster.start_one(1).await;
-    cluster.ready().await;
+    cluster.start_ready(1).await;
     settled(&cluster, 0).await;
     all_there(&cluster, 2, sent).await;
     cluster.stop().await;
@@ -167,8 +163,7 @@ async fn a_directory_that_was_replaced_takes_no_part() {
     cluster.halt(2).await;
     let (place, aside) = (cluster.configs[2].data_dir.clone(), cluster.path().join("aside"));
     std::fs::rename(&place, &aside).unwrap();
-    cluster.start_one(2).await;
-    cluster.ready().await;
+    cluster.start_ready(2).await;
     settled(&cluster, 0).await;
     cluster.halt(2).await;
     swap(&place, &aside);
@@ -178,8 +173,7 @@ async fn a_directory_that_was_replaced_takes_no_part() {
     cluster.halt(2).await;
     sent = send(&cluster, 0, sent, 5, "without it").await;
     swap(&place, &aside);
-    cluster.start_one(2).await;
-    cluster.ready().await;
+    cluster.start_ready(2).await;
     settled(&cluster, 0).await;
     agree(&cluster).await;
     all_there(&cluster, 2, sent).await;
@@ -221,8 +215,7 @@ async fn nobody_takes_the_place_of_a_broker_that_lives() {
     let why = fails(&foreign).await;
     assert!(why.starts_with("WRONG_CLUSTER"), "{why}");
     foreign.halt().await;
-    cluster.start_one(2).await;
-    cluster.ready().await;
+    cluster.start_ready(2).await;
     settled(&cluster, 0).await;
     all_there(&cluster, 2, sent).await;
     cluster.stop().await;

@@ -212,8 +212,7 @@ async fn a_directory_votes_until_its_successor_does() {
     .await;
     cluster.halt(2).await;
     wipe(&cluster.configs[2]);
-    cluster.start_one(2).await;
-    cluster.ready().await;
+    cluster.start_ready(2).await;
     settled(&cluster, 0).await;
     agree(&cluster).await;
     all_there(&cluster, 2, sent).await;
@@ -233,8 +232,7 @@ async fn a_replaced_process_that_nobody_reaches_and_that_does_not_restart_is_tol
     replace_the_third(&mut cluster, "aside").await;
     // It is alive before it is replaced, and everybody knows it.
     let old = stentor_broker::start(elsewhere(&cluster, "aside")).await.unwrap();
-    cluster.start_one(2).await;
-    cluster.ready().await;
+    cluster.start_ready(2).await;
     settled(&cluster, 0).await;
     let why = fails(&old).await;
     assert!(why.starts_with("REPLACED: this directory is incarnation 1 of broker 3, and "), "{why}");
@@ -295,8 +293,7 @@ async fn whatever_a_replaced_directory_asks_it_is_told() {
     let mut cluster = Cluster::start(3, 1).await;
     cluster.caller(0, "ann").create("general", &[]).await.unwrap();
     replace_the_third(&mut cluster, "aside").await;
-    cluster.start_one(2).await;
-    cluster.ready().await;
+    cluster.start_ready(2).await;
     settled(&cluster, 0).await;
     // A follower knows what is committed when its leader has told it.
     eventually("the first broker knows that the third was replaced", || async {

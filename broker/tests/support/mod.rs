@@ -161,7 +161,13 @@ impl Cluster {
         self.brokers[n] = Some(stentor_broker::start(self.configs[n].clone()).await.unwrap());
     }
 
-    /// The same as a broker that knows apply levels up to this one.
+    /// The same, and waits until all running brokers are ready.
+    pub async fn start_ready(&mut self, n: usize) {
+        self.start_one(n).await;
+        self.ready().await;
+    }
+
+    /// Starts it as a broker that knows apply levels up to this one.
     pub async fn start_older(&mut self, n: usize, level: ApplyLevel) {
         let environment = Environment { level: Some(level), ..Environment::default() };
         self.brokers[n] = Some(stentor_broker::start_in(environment, self.configs[n].clone()).await.unwrap());
