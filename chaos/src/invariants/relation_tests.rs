@@ -2,16 +2,8 @@
 
 use stentor_proto::v1::Relation;
 
-use super::story::{Story, about};
-use crate::oracle::{Answer, Call, Content, Device, Event, History, Item, Outcome, Start, judge};
-
-fn ann() -> Device {
-    Device::new("ann", "phone")
-}
-
-fn bob() -> Device {
-    Device::new("bob", "desk")
-}
+use super::story::{Story, about, ann, bob};
+use crate::oracle::{Answer, Call, Content, Event, History, Item, Outcome, Start, judge};
 
 /// Message 3 is edited twice, 4 is deleted after an edit, and both of them vote.
 fn correct() -> History {

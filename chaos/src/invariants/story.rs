@@ -12,6 +12,14 @@ use crate::oracle::{
     Message, Moment, Name, Operation, Outcome, Page, Start, Stream,
 };
 
+pub(super) fn ann() -> Device {
+    Device::new("ann", "phone")
+}
+
+pub(super) fn bob() -> Device {
+    Device::new("bob", "desk")
+}
+
 /// What happened in the conversation so far, and what clients saw of it.
 pub(super) struct Story {
     pub(super) history: History,

@@ -5,16 +5,8 @@ use proptest::prelude::*;
 use stentor_client::EventKind;
 use stentor_proto::v1::Relation;
 
-use super::story::{Story, about, message};
+use super::story::{Story, about, ann, bob, message};
 use crate::oracle::{Answer, Call, Device, Event, History, Interval, Item, Moment, Operation, Outcome, Start, judge};
-
-fn ann() -> Device {
-    Device::new("ann", "phone")
-}
-
-fn bob() -> Device {
-    Device::new("bob", "desk")
-}
 
 fn bob2() -> Device {
     Device::new("bob", "phone")

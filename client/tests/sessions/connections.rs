@@ -23,8 +23,7 @@ async fn the_same_session_goes_on_over_connections() {
 
 #[tokio::test]
 async fn an_application_may_want_another_connection() {
-    let gateway = Gateway::new();
-    let (client, _peer) = gateway.connected(gateway.client()).await;
+    let (gateway, client, _peer) = Gateway::with_client().await;
     while client.try_next().is_some() {}
     client.reconnect().await.unwrap();
     let mut again = gateway.accept().await;
@@ -73,8 +72,7 @@ async fn a_refused_token_is_final() {
 
 #[tokio::test]
 async fn a_superseded_session_is_over_and_says_what_is_unknown() {
-    let gateway = Gateway::new();
-    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let (_gateway, client, mut peer) = Gateway::with_client().await;
     let c = id("c");
     let unknown = client.send_pipelined(&c, Message::text("transmitted")).await.unwrap();
     let unsent = client.send_pipelined(&c, Message::text("waiting")).await.unwrap();
@@ -143,8 +141,7 @@ async fn a_gateway_of_another_authority_is_told_at_once() {
 /// An idle device asks for signs of life, which QUIC gives without the gateway's help.
 #[tokio::test]
 async fn a_gateway_that_is_there_keeps_its_device_in_the_foreground() {
-    let gateway = Gateway::new();
-    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let (_gateway, client, mut peer) = Gateway::with_client().await;
     client.set_foreground(true);
     let c = id("c");
     // Longer than it takes to give up one that is gone.

@@ -38,6 +38,13 @@ impl Gateway {
         Self::of(&pki, dir)
     }
 
+    /// A new one, a default client, and the gateway's end of its connection.
+    pub async fn with_client() -> (Self, Client, Peer) {
+        let gateway = Self::new();
+        let (client, peer) = gateway.connected(gateway.client()).await;
+        (gateway, client, peer)
+    }
+
     /// Two of one authority.
     pub fn pair() -> (Self, Self) {
         let first = Self::new();

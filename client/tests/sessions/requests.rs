@@ -4,8 +4,7 @@ use super::*;
 
 #[tokio::test]
 async fn reads_are_repeated_over_reconnects() {
-    let gateway = Gateway::new();
-    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let (gateway, client, mut peer) = Gateway::with_client().await;
     let c = id("c");
     let history = async {
         let page = client.history(&c, History::after(Seq(4)).limit(10)).await.unwrap();
@@ -33,8 +32,7 @@ async fn reads_are_repeated_over_reconnects() {
 
 #[tokio::test]
 async fn a_refusal_is_unknown_only_after_an_attempt_that_may_have_taken_effect() {
-    let gateway = Gateway::new();
-    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let (gateway, client, mut peer) = Gateway::with_client().await;
     let (c, bob) = (id("c"), UserId::new("bob").unwrap());
     let already = || response::Result::Refusal(Reason::AlreadyParticipant.refusal());
     let calls = async { [client.add(&c, &bob, Role::Writer).await, client.add(&c, &bob, Role::Writer).await] };
@@ -57,8 +55,7 @@ async fn a_refusal_is_unknown_only_after_an_attempt_that_may_have_taken_effect()
 
 #[tokio::test]
 async fn a_create_is_the_same_create_when_it_goes_again() {
-    let gateway = Gateway::new();
-    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let (gateway, client, mut peer) = Gateway::with_client().await;
     let create = client.create_conversation(Create::group([UserId::new("bob").unwrap()]).id(id("c")));
     let server = async {
         let (_, first) = peer.request().await;
@@ -77,8 +74,7 @@ async fn a_create_is_the_same_create_when_it_goes_again() {
 
 #[tokio::test]
 async fn a_vote_is_the_same_vote_when_it_goes_again() {
-    let gateway = Gateway::new();
-    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let (gateway, client, mut peer) = Gateway::with_client().await;
     let c = id("c");
     let server = async {
         let (_, first) = peer.request().await;
@@ -96,8 +92,7 @@ async fn a_vote_is_the_same_vote_when_it_goes_again() {
 
 #[tokio::test]
 async fn a_change_whose_session_ends_before_the_answer_is_unknown_and_a_read_is_not() {
-    let gateway = Gateway::new();
-    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let (_gateway, client, mut peer) = Gateway::with_client().await;
     let c = id("c");
     let server = async {
         peer.request().await;
@@ -121,8 +116,7 @@ async fn a_request_without_an_answer_is_unknown() {
 
 #[tokio::test]
 async fn a_page_with_a_gap_is_damaged() {
-    let gateway = Gateway::new();
-    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let (_gateway, client, mut peer) = Gateway::with_client().await;
     let c = id("c");
     let (page, ()) = tokio::join!(client.history(&c, History::last(9)), async {
         let (asked, _) = peer.request().await;
@@ -138,8 +132,7 @@ async fn a_page_with_a_gap_is_damaged() {
 
 #[tokio::test]
 async fn a_keyed_call_is_repeated_over_a_reconnect_with_the_same_key() {
-    let gateway = Gateway::new();
-    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let (gateway, client, mut peer) = Gateway::with_client().await;
     let mut request = rpc::CreateRequest::default();
     request.set_kind(rpc::ConversationKind::Group);
     let (created, _peer) = tokio::join!(soon("the call", client.call::<rpc::conversations::Create>(request)), async {
@@ -161,8 +154,7 @@ async fn a_keyed_call_is_repeated_over_a_reconnect_with_the_same_key() {
 
 #[tokio::test]
 async fn a_method_without_a_frame_field_is_called_by_its_path() {
-    let gateway = Gateway::new();
-    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let (_gateway, client, mut peer) = Gateway::with_client().await;
     let devices = v1::ListDevicesResponse { devices: vec![Default::default(); 2] };
     for (bytes, expected) in [(prost::Message::encode_to_vec(&devices), Some(2)), (vec![0xff], None)] {
         let call = client.call::<rpc::users::ListDevices>(rpc::ListDevicesRequest::default());

@@ -4,8 +4,7 @@ use super::*;
 
 #[tokio::test]
 async fn signals_go_and_come() {
-    let gateway = Gateway::new();
-    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let (_gateway, client, mut peer) = Gateway::with_client().await;
     while client.try_next().is_some() {}
     client.signal(&id("c"), "typing", "…").await.unwrap();
     let ClientFrame::Signal(signal) = peer.speech().await else { panic!() };
@@ -20,8 +19,7 @@ async fn signals_go_and_come() {
 
 #[tokio::test]
 async fn an_addressed_signal_goes_only_to_a_gateway_that_enforces_its_address() {
-    let gateway = Gateway::new();
-    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let (gateway, client, mut peer) = Gateway::with_client().await;
     let (c, bob) = (id("c"), UserId::new("bob").unwrap());
     let to_bob = stentor_client::SignalOptions::default().device(bob, stentor_client::DeviceId::new("tv").unwrap());
     let refusal = async || match next(&client).await {
@@ -51,8 +49,7 @@ async fn an_addressed_signal_goes_only_to_a_gateway_that_enforces_its_address() 
 
 #[tokio::test]
 async fn sends_go_back_to_the_first_that_was_refused_for_now() {
-    let gateway = Gateway::new();
-    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let (_gateway, client, mut peer) = Gateway::with_client().await;
     let c = id("c");
     let mut answers = Vec::new();
     for n in 1..=6 {
@@ -90,8 +87,7 @@ async fn sends_go_back_to_the_first_that_was_refused_for_now() {
 
 #[tokio::test]
 async fn an_unanswered_send_goes_again_under_its_number_on_the_next_connection() {
-    let gateway = Gateway::new();
-    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let (gateway, client, mut peer) = Gateway::with_client().await;
     let key = ClientId::new("key").unwrap();
     let answer = client.send_pipelined(&id("c"), Message::text("x").client_id(key)).await.unwrap();
     peer.tell_count(0).await;
@@ -107,8 +103,7 @@ async fn an_unanswered_send_goes_again_under_its_number_on_the_next_connection()
 
 #[tokio::test]
 async fn refusals_are_typed_and_hold_up_nothing() {
-    let gateway = Gateway::new();
-    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let (_gateway, client, mut peer) = Gateway::with_client().await;
     let c = id("c");
     let refused = client.send_pipelined(&c, Message::text("")).await.unwrap();
     let large = client.send_pipelined(&c, Message::bytes("x/y", vec![0; 60_001])).await.unwrap();

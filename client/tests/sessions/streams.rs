@@ -4,8 +4,7 @@ use super::*;
 
 #[tokio::test]
 async fn a_reconnect_resumes_from_the_cursor_and_nothing_comes_twice() {
-    let gateway = Gateway::new();
-    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let (gateway, client, mut peer) = Gateway::with_client().await;
     let c = id("c");
     client.subscribe(&c, From::Seq(Seq(0))).await.unwrap();
     let ClientFrame::Subscribe(subscribe) = peer.speech().await else { panic!() };
@@ -25,8 +24,7 @@ async fn a_reconnect_resumes_from_the_cursor_and_nothing_comes_twice() {
 
 #[tokio::test]
 async fn a_gap_drops_the_connection_and_the_next_one_fills_it() {
-    let gateway = Gateway::new();
-    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let (gateway, client, mut peer) = Gateway::with_client().await;
     let c = id("c");
     client.subscribe(&c, From::Seq(Seq(0))).await.unwrap();
     peer.speech().await;
@@ -40,8 +38,7 @@ async fn a_gap_drops_the_connection_and_the_next_one_fills_it() {
 
 #[tokio::test]
 async fn changed_bytes_drop_the_connection_and_never_reach_the_application() {
-    let gateway = Gateway::new();
-    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let (gateway, client, mut peer) = Gateway::with_client().await;
     let c = id("c");
     client.subscribe(&c, From::Seq(Seq(0))).await.unwrap();
     peer.speech().await;
@@ -140,8 +137,7 @@ async fn what_waits_for_the_application_is_bounded_by_the_credit() {
 
 #[tokio::test]
 async fn streams_end_with_their_reason() {
-    let gateway = Gateway::new();
-    let (client, mut peer) = gateway.connected(gateway.client()).await;
+    let (_gateway, client, mut peer) = Gateway::with_client().await;
     let c = id("c");
     client.subscribe(&c, From::Head).await.unwrap();
     let ClientFrame::Subscribe(subscribe) = peer.speech().await else { panic!() };
