@@ -32,6 +32,9 @@ dev_library() {
   echo "${STENTOR_FFI:-$target/debug/libstentor_ffi.so}"
 }
 
+# LTO makes the library smaller, which counts on a phone.
+export CARGO_PROFILE_DIST_LTO=fat
+
 # build_release CRATE_TYPE [cargo flags]
 build_release() {
   cargo rustc --locked --profile dist -p stentor-ffi --target-dir "$target" --crate-type "$@"
