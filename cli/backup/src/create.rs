@@ -5,7 +5,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
     sync::atomic::{AtomicU64, Ordering::Relaxed},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use futures_util::{
@@ -140,6 +140,7 @@ pub async fn create<S: Leaders>(
     about: About,
     (options, now_ms): (Options, u64),
 ) -> Result<Created, BackupError> {
+    let began = Instant::now();
     let lineage = lineage(place, &about).await?;
     let (base, foreign) = previous(place, lineage).await?;
     let mut base = base.filter(|base| base.encrypted == place.key.is_some()).unwrap_or_default();
@@ -176,8 +177,8 @@ pub async fn create<S: Leaders>(
         (manifest.has_files, manifest.missing_files) =
             (true, copied.missing.iter().map(|(id, _)| id.clone()).collect());
     }
-    let taken = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
-    manifest.done_ms = u64::try_from(taken.as_millis()).unwrap_or_default().max(now_ms);
+    // Not this machine's clock: `now_ms` may be the brokers' time.
+    manifest.done_ms = now_ms.saturating_add(began.elapsed().as_millis() as u64);
     // Content may have been erased from the backups meanwhile.
     let there = place.chunks().await?;
     if let Some(gone) = manifest.pieces.iter().find(|piece| !there.contains_key(&piece.chunk)) {

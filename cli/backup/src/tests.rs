@@ -162,6 +162,7 @@ async fn old_backups_go_and_what_the_others_need_stays() {
         model.change("unfinished").0.kind = 0;
         let made = create(&place, &model, about(OWN), (options, now_ms)).await.unwrap().manifest;
         assert_eq!(made.totals.conversations, 1, "the unfinished one is left out");
+        assert!((now_ms..now_ms + 3_600_000).contains(&made.done_ms), "it ends by the clock that it began with");
         newest = made.id;
     }
     let pruned = prune(&place, OWN, (&newest, &[]), 1).await.unwrap();
