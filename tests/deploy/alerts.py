@@ -288,9 +288,9 @@ def old_backup(cluster: Cluster) -> Iterator[None]:
 
 @contextmanager
 def left_behind(cluster: Cluster) -> Iterator[None]:
-    """A broker is away while the others have much to do."""
+    """A broker is away while the others write many entries. Batches would make fewer, so each message is sent alone."""
     cluster.run("cluster", "kill", "broker-3")
-    cluster.spawn("burst", "bench", "send", "--conversations", "200", "--rate", "3000", "--seconds", "300", "--repeats", "1")
+    cluster.spawn("burst", "bench", "send", "--conversations", "1", "--window", "1", "--seconds", "300", "--repeats", "1")
     yield
     cluster.end("burst")
     cluster.run("cluster", "start", "broker-3")
