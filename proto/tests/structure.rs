@@ -252,6 +252,20 @@ fn each_library_of_one_crate_is_used_by_that_crate_alone() {
     none(problems);
 }
 
+/// `cargo install` ignores the lock file, and lets any later version replace a pre-release that is not pinned.
+#[test]
+fn pre_release_dependencies_are_pinned() {
+    let shipped: BTreeSet<_> = members().iter().flat_map(|m| dependencies(m, SHIPPED)).map(|(name, _)| name).collect();
+    let declared = &manifest(&root().join("Cargo.toml"))["workspace"]["dependencies"];
+    let lock = manifest(&root().join("Cargo.lock"));
+    none(lock["package"].as_array().unwrap().iter().filter_map(|package| {
+        let (name, version) = (package["name"].as_str()?, package["version"].as_str()?);
+        let pin = format!("\"={version}\"");
+        let pinned = shipped.contains(name) && declared.get(name).is_some_and(|d| d.to_string().contains(&pin));
+        (version.split('+').next()?.contains('-') && !pinned).then(|| format!("{name} needs the version {pin}"))
+    }));
+}
+
 #[test]
 fn the_engine_uses_nothing_that_acts() {
     // Only `cargo bench` turns criterion on.

@@ -14,7 +14,7 @@ use support::{Process, eventually, kill, processes::Processes, stentor, wait_unt
 const ENDED_WITHIN: Duration = Duration::from_secs(15);
 
 /// A line of one of the kernel's files on a process.
-fn told(node: &Process, file: &str, name: &str) -> String {
+fn proc_field(node: &Process, file: &str, name: &str) -> String {
     let text = fs::read_to_string(format!("/proc/{}/{file}", node.0.id())).unwrap();
     text.lines().find_map(|line| line.strip_prefix(name)).unwrap().trim().to_owned()
 }
@@ -30,14 +30,14 @@ fn a_broker_that_waits_for_others_ends_at_once_when_told_and_not_with_its_termin
     eventually("it has started", || said("broker-1 has started"));
 
     // Bit 0 is signal 1: it is caught, and nothing comes of it.
-    let caught = u64::from_str_radix(&told(&node, "status", "SigCgt:"), 16).unwrap();
+    let caught = u64::from_str_radix(&proc_field(&node, "status", "SigCgt:"), 16).unwrap();
     assert_eq!(caught & 1, 1, "{caught:x}");
     kill("-HUP", node.0.id());
-    let pending = |node: &Process| u64::from_str_radix(&told(node, "status", "ShdPnd:"), 16).unwrap();
+    let pending = |node: &Process| u64::from_str_radix(&proc_field(node, "status", "ShdPnd:"), 16).unwrap();
     wait_until("the signal was taken", || pending(&node) & 1 == 0);
     assert!(node.0.try_wait().unwrap().is_none(), "it goes on");
 
-    let limits = told(&node, "limits", "Max open files");
+    let limits = proc_field(&node, "limits", "Max open files");
     let limits: Vec<&str> = limits.split_whitespace().collect();
     assert_eq!(limits[0], limits[1], "the soft limit of open files is the hard one");
 
