@@ -258,20 +258,20 @@ impl EventLine {
     }
 
     fn relation(&self) -> Result<(Relation, u64), String> {
+        let ambiguous = || {
+            "an event is about one earlier event at most: `reply_to`, `edits`, or `relation` with `about_seq`".into()
+        };
         match (self.reply_to, self.edits, self.relation.as_str(), self.about_seq) {
             (None, None, "", None) => Ok((Relation::Unspecified, 0)),
             (Some(seq), None, "", None) => Ok((Relation::Reply, seq)),
             (None, Some(seq), "", None) => Ok((Relation::Edit, seq)),
-            (None, None, name, None) if let Some(relation) = of_conversation(name) => Ok((relation, 0)),
+            (None, None, name, None) => of_conversation(name).map(|relation| (relation, 0)).ok_or_else(ambiguous),
             (None, None, name, Some(seq)) if !name.is_empty() => {
                 let relation = by_name("RELATION_", name, Relation::from_str_name);
                 let relation = relation.filter(|&relation| relation != Relation::Unspecified);
                 relation.map(|relation| (relation, seq)).ok_or_else(|| format!("there is no relation {name:?}"))
             }
-            _ => {
-                Err("an event is about one earlier event at most: `reply_to`, `edits`, or `relation` with `about_seq`"
-                    .into())
-            }
+            _ => Err(ambiguous()),
         }
     }
 

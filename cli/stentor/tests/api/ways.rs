@@ -112,7 +112,7 @@ pub(crate) async fn until(way: &Way, call: &str, request: Value, wanted: impl Fn
         if wanted(&answer) {
             return answer;
         }
-        assert!(Instant::now() < deadline, "{call} stays at {answer:?}");
+        assert!(Instant::now() < deadline, "{call} {request} stays at {answer:?}");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
@@ -362,11 +362,11 @@ async fn sdk(client: &Client, call: &str, request: &Value) -> Answer {
             Ok(named(&v1::SendStateResponse { last: state.last.0, done_no: state.done.0 }))
         }
         call if call.starts_with("Presence/") => presence(client, call, request).await,
-        call if let Some(name) = access::CALLS.into_iter().find(|name| call.ends_with(name)) => {
-            access::call(client, name, request).await
-        }
-        call if call.starts_with("Users/") => own(client, call, request).await,
-        other => panic!("no way to {other}"),
+        call => match access::CALLS.into_iter().find(|name| call.ends_with(name)) {
+            Some(name) => access::call(client, name, request).await,
+            None if call.starts_with("Users/") => own(client, call, request).await,
+            None => panic!("no way to {call}"),
+        },
     }
 }
 

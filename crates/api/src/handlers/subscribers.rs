@@ -30,7 +30,10 @@ impl Handlers {
             Some(Op::Restrict(op)) => (&op.actor, &op.user),
             Some(Op::Join(op)) if !op.user.is_empty() => (&op.actor, &op.user),
             Some(Op::Relate(op)) if !op.user.is_empty() => (&op.actor, &op.user),
-            Some(Op::Relate(op)) if let Some(assignee) = card::assignee(op) => (&op.actor, assignee),
+            Some(Op::Relate(op)) => match card::assignee(op) {
+                Some(assignee) => (&op.actor, assignee),
+                None => return Ok(()),
+            },
             Some(Op::Schedule(op)) if !op.user.is_empty() => (&op.actor, &op.user),
             _ => return Ok(()),
         };
