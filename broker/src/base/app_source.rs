@@ -47,7 +47,7 @@ pub struct AppKeys {
     pub max_lifetime_s: u32,
 }
 
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 

@@ -23,7 +23,7 @@ use stentor_transport::{
     tls::TlsFiles,
 };
 
-use super::deadline::Deadline;
+use super::{app_source::is_default, deadline::Deadline};
 
 pub use super::app_source::{AppKeys, KeySource};
 pub use stentor_transport::config::ConfigError;
@@ -35,7 +35,7 @@ pub struct BrokerConfig {
     /// The node's name, as `cluster.json` and certificates have it.
     pub name: String,
     /// This broker's number, from 1. Without one it is that of its name in `peers`, or the cluster gives one.
-    #[serde(default, with = "broker_number", skip_serializing_if = "is_no_number")]
+    #[serde(default, with = "broker_number", skip_serializing_if = "is_default")]
     pub broker: BrokerId,
     /// Where both RocksDB instances live. One process at a time.
     pub data_dir: PathBuf,
@@ -105,14 +105,6 @@ pub struct BrokerConfig {
 
 /// A shard that was woken on purpose must not park before that is over.
 const PARK_AFTER_LEAST_MS: u64 = 500;
-
-fn is_no_number(broker: &BrokerId) -> bool {
-    broker.0 == 0
-}
-
-fn is_zero(bytes: &u64) -> bool {
-    *bytes == 0
-}
 
 fn shards() -> u32 {
     limits::SHARDS
@@ -214,7 +206,7 @@ pub struct StoreTuning {
     /// Rows kept in memory, in bytes, over all shards.
     pub cache_bytes: usize,
     /// Disk space that stays free in addition to what the broker needs for its own work, in bytes.
-    #[serde(skip_serializing_if = "is_zero")]
+    #[serde(skip_serializing_if = "is_default")]
     pub min_free_bytes: u64,
     /// A shard is checkpointed at the latest after so many bytes of log.
     pub checkpoint_log_bytes: u64,

@@ -10,3 +10,8 @@ pub(crate) mod levels;
 pub(crate) mod metrics;
 pub(crate) mod queue;
 pub(crate) mod raft;
+
+/// Stored bytes as text, with replacement characters for what is not UTF-8.
+pub(crate) fn text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}

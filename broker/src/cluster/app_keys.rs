@@ -134,8 +134,7 @@ async fn store_rules(node: &Node, of: &AppKeys, known: Option<&AppInfo>) -> Resu
     }
     let app = AppId::new(&of.app).map_err(|bad| NoKeys::Refused(bad.to_string()))?;
     let put = command::put_app_config(&app, AppConfig { tokens: Some(wanted), ..AppConfig::default() });
-    let outcome = router::propose(node, META_SHARD, command::encode(&put)).await;
-    outcome.and_then(Outcome::into_result).map(drop).map_err(|refusal| NoKeys::Refused(refusal.reason))
+    router::commit(node, META_SHARD, &put).await.map_err(|refusal| NoKeys::Refused(refusal.reason))
 }
 
 /// Reads a source, and as the leader of the meta shard stores its rules and keys if they have changed.

@@ -50,7 +50,7 @@ pub(crate) async fn keep_key(node: Arc<Node>) {
         if lacks && leads() {
             let made = command::put_gossip_key(new_key(&node.host, ""), Bytes::new());
             if may_propose(&node, &made)
-                && let Err(refusal) = propose(&node, &made).await
+                && let Err(refusal) = router::commit(&node, META_SHARD, &made).await
             {
                 tracing::debug!(reason = refusal.reason, "there is no gossip key yet");
             }
@@ -77,15 +77,11 @@ pub(crate) async fn rotate_key(node: &Node, client_id: &str) -> Result<(), Refus
     // This broker has not seen the newest key yet, which may be that of an earlier attempt.
     let is_stale = |refusal: &Refusal| refusal.reason == Reason::WrongVersion.code();
     let stale = || Reason::Unavailable.with("the gossip key has just changed; try again");
-    propose(node, &made).await.map_err(|refusal| if is_stale(&refusal) { stale() } else { refusal })
+    router::commit(node, META_SHARD, &made).await.map_err(|refusal| if is_stale(&refusal) { stale() } else { refusal })
 }
 
 fn may_propose(node: &Node, made: &Command) -> bool {
     command::since(made) <= node.levels.active()
-}
-
-async fn propose(node: &Node, made: &Command) -> Result<(), Refusal> {
-    router::propose(node, META_SHARD, command::encode(made)).await?.into_result().map(drop)
 }
 
 fn new_key(host: &Host, client_id: &str) -> Bytes {

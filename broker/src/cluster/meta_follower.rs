@@ -35,10 +35,13 @@ use super::{
     peers, upgrade as upgrade_task,
 };
 use crate::{
-    base::config::{Bootstrap, BrokerConfig},
+    base::{
+        config::{Bootstrap, BrokerConfig},
+        text,
+    },
     node::{
         Node,
-        meta_view::{Known, MetaView, text},
+        meta_view::{Known, MetaView},
     },
     replica::shard::HostedShard,
 };

@@ -131,8 +131,7 @@ async fn take(node: Arc<Node>, hosted: Arc<HostedShard>, step: Step) -> ShardId 
 
 /// Has the child listed, and waits until this broker's placement has it.
 async fn finish(node: &Node, shard: ShardId, split: stentor_proto::internal::Split) -> bool {
-    let finished = router::propose(node, META_SHARD, command::encode(&split::finish_split(shard, split))).await;
-    if let Err(refusal) = finished.and_then(|outcome| outcome.refusal().map_or(Ok(()), Err)) {
+    if let Err(refusal) = router::commit(node, META_SHARD, &split::finish_split(shard, split)).await {
         tracing::debug!(%shard, reason = refusal.reason, "cannot finish the split yet");
         return false;
     }

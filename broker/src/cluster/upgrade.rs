@@ -3,7 +3,10 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use stentor_engine::upgrade::{self, Step, Support};
+use stentor_engine::{
+    command,
+    upgrade::{self, Step, Support},
+};
 use stentor_proto::{
     ids::{BrokerId, META_SHARD},
     internal::{HoldUpgradeRequest, peer_client::PeerClient},
@@ -45,7 +48,7 @@ pub(crate) async fn step(node: &Node, meta: &HostedShard) {
     let step = decide(node, &told).await;
     let Step::Raise(level) = step else { return tracing::debug!(?step, "the apply level stays") };
     let founders = if node.levels.is_founder() { node.config.peers.len().max(1) as u32 } else { 0 };
-    match meta.proposer.raise(level, founders).await.as_deref() {
+    match meta.proposer.call_at(level, command::encode(&command::raise_level(level, founders))).await.as_deref() {
         Ok([outcome]) if outcome.refusal().is_none() => tracing::info!(%level, "the cluster follows newer rules"),
         other => tracing::info!(%level, ?other, "the apply level has not risen yet"),
     }

@@ -95,11 +95,14 @@ impl Way {
     }
 
     /// Not while this process has promised a leader that it keeps the shard parked.
-    fn may_ask_for_votes(&self) -> Result<(), Error> {
+    async fn ask_for_vote(&self, message: Message, option: &RPCOption) -> Result<VoteResponse<TypeConfig>, Error> {
         if self.links.parking.refuses(self.route.shard) {
             return Err(RPCError::Unreachable(Unreachable::from_string("parked less than one lease ago")));
         }
-        Ok(())
+        match self.ask(message, RPCTypes::Vote, option).await? {
+            Message::VoteResponse(response) => codec::decode_vote_response(&response).map_err(|e| bad(&e)),
+            _ => Err(bad(&BadMessage::Unexpected)),
+        }
     }
 
     async fn ask(&self, message: Message, action: RPCTypes, option: &RPCOption) -> Result<Message, Error> {
@@ -177,11 +180,7 @@ impl RaftNetworkV2<TypeConfig> for Way {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, Error> {
-        self.may_ask_for_votes()?;
-        match self.ask(Message::Vote(codec::encode_vote(&rpc)), RPCTypes::Vote, &option).await? {
-            Message::VoteResponse(response) => codec::decode_vote_response(&response).map_err(|e| bad(&e)),
-            _ => Err(bad(&BadMessage::Unexpected)),
-        }
+        self.ask_for_vote(Message::Vote(codec::encode_vote(&rpc)), &option).await
     }
 
     async fn pre_vote(
@@ -189,11 +188,7 @@ impl RaftNetworkV2<TypeConfig> for Way {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, Error> {
-        self.may_ask_for_votes()?;
-        match self.ask(Message::PreVote(codec::encode_vote(&rpc)), RPCTypes::Vote, &option).await? {
-            Message::VoteResponse(response) => codec::decode_vote_response(&response).map_err(|e| bad(&e)),
-            _ => Err(bad(&BadMessage::Unexpected)),
-        }
+        self.ask_for_vote(Message::PreVote(codec::encode_vote(&rpc)), &option).await
     }
 
     async fn full_snapshot(

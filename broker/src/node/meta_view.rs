@@ -24,7 +24,7 @@ use stentor_proto::{
 use stentor_transport::token::Keys;
 use tokio::sync::watch;
 
-use crate::replica::replicas::Replicas;
+use crate::{base::text, replica::replicas::Replicas};
 
 /// What the cluster knows of a broker besides where it is.
 #[derive(Debug, Clone, Default)]
@@ -226,10 +226,6 @@ impl Known {
             state,
         }
     }
-}
-
-pub(crate) fn text(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).into_owned()
 }
 
 /// Who leads which shard, as far as this broker's replicas know.

@@ -14,7 +14,7 @@ use stentor_proto::{
     Bytes,
     ids::{BrokerId, ShardId},
     internal::{
-        Heads, HeadsDone, Lookup, LookupDone, NotLeader, Propose, Read, ReadDone, broker_frame::Frame as In,
+        Command, Heads, HeadsDone, Lookup, LookupDone, NotLeader, Propose, Read, ReadDone, broker_frame::Frame as In,
         gateway_frame::Frame as Out, lookup_done, proposed, read_done,
     },
     reason::Reason,
@@ -92,6 +92,11 @@ impl<'a> LeaderFinder<'a> {
 /// Proposes a command to the shard's leader and waits for its outcome. A refusal of `apply` is an outcome here.
 pub(crate) async fn propose(node: &Node, shard: ShardId, command: Bytes) -> Result<Outcome, Refusal> {
     first(propose_run(node, shard, command).await?)
+}
+
+/// As [`propose`], for a command whose outcome matters only if it is a refusal.
+pub(crate) async fn commit(node: &Node, shard: ShardId, made: &Command) -> Result<(), Refusal> {
+    propose(node, shard, stentor_engine::command::encode(made)).await?.into_result().map(drop)
 }
 
 fn first(outcomes: Vec<Outcome>) -> Result<Outcome, Refusal> {

@@ -72,13 +72,7 @@ async fn filtered(mut page: Collector<'_>, request: &HistoryRequest) -> Result<H
 /// continues there if many other events follow it.
 pub(super) async fn last_message(cx: Context<'_>, conversation: &str, hint: u64) -> Result<HistoryResponse, NotRead> {
     let request = HistoryRequest { conversation: conversation.into(), messages_only: true, ..Default::default() };
-    let read = Read { app: cx.lookup.app.clone(), user: cx.lookup.user.clone(), ..Read::default() };
-    let mut page = Collector::new(
-        cx.hosted,
-        &read,
-        &request,
-        Circumstances { now: cx.now, list_subscribers: cx.list_subscribers },
-    );
+    let mut page = Collector::of_caller(cx, &request);
     let older = page.scan(Bound::Before(u64::MAX), 1, TAIL_PAGES).await?;
     if page.items.is_empty() && older > 0 {
         page.scan(Bound::Before(if hint > 0 { older.min(hint + 1) } else { older }), 1, SCAN_PAGES).await?;
@@ -89,9 +83,7 @@ pub(super) async fn last_message(cx: Context<'_>, conversation: &str, hint: u64)
 /// A page with one event if the caller sees it, or an empty one.
 pub(super) async fn event(cx: Context<'_>, conversation: &str, seq: u64) -> Result<HistoryResponse, NotRead> {
     let request = HistoryRequest { conversation: conversation.into(), ..Default::default() };
-    let read = Read { app: cx.lookup.app.clone(), user: cx.lookup.user.clone(), ..Read::default() };
-    let at = Circumstances { now: cx.now, list_subscribers: cx.list_subscribers };
-    let mut page = Collector::new(cx.hosted, &read, &request, at);
+    let mut page = Collector::of_caller(cx, &request);
     page.pick(&[seq], 1).await?;
     Ok(page.finish())
 }
@@ -151,6 +143,11 @@ impl<'a> Collector<'a> {
         };
         let (read, messages_only) = (Read { request: Some(plain), ..read.clone() }, request.messages_only);
         Self { hosted, read, messages_only, items: BTreeMap::new(), bytes: 0, max_bytes, at, head: 0, outsider: false }
+    }
+
+    fn of_caller(cx: Context<'a>, request: &HistoryRequest) -> Self {
+        let read = Read { app: cx.lookup.app.clone(), user: cx.lookup.user.clone(), ..Read::default() };
+        Self::new(cx.hosted, &read, request, Circumstances { now: cx.now, list_subscribers: cx.list_subscribers })
     }
 
     async fn dense(&mut self, bound: Bound, limit: usize) -> Result<HistoryResponse, NotRead> {

@@ -13,6 +13,7 @@ use stentor_proto::{
 };
 
 use super::{Context, Query, access::Member, paging, reader::NotRead};
+use crate::base::text;
 
 impl Query for ListReactionsRequest {
     type Response = ListReactionsResponse;
@@ -65,10 +66,6 @@ impl<'a> Entry<'a> {
             _ => None,
         }
     }
-}
-
-fn text(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).into_owned()
 }
 
 fn page(row: &RelatedRow, request: &ListReactionsRequest) -> Result<ListReactionsResponse, Refusal> {

@@ -14,7 +14,6 @@ use openraft::{
 };
 use stentor_engine::{
     batch::{Admit, Batch, Close},
-    command,
     effect::Outcome,
     limits,
     stamp::{StampClock, shown_ms},
@@ -184,11 +183,6 @@ impl Proposer {
         let (sender, receiver) = oneshot::channel();
         self.propose_at(level, command, 1, Reply::Once(sender));
         receiver.await.unwrap_or(Err(NotProposed::Unknown { leader: None }))
-    }
-
-    /// Proposes the command that raises the cluster's apply level, in an entry of that level.
-    pub(crate) async fn raise(&self, level: ApplyLevel, founders: u32) -> ProposalAnswer {
-        self.call_at(level, command::encode(&command::raise_level(level, founders))).await
     }
 }
 

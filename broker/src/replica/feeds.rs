@@ -18,6 +18,7 @@ use stentor_proto::{
 use tokio::time::Instant;
 
 use super::interest::Attached;
+use crate::base::text;
 
 /// Feeds with waiters in one shard, and as many inboxes. A wait beyond that is answered only when it is repeated.
 const MAX_WAITING_APPS: usize = 100_000;
@@ -159,7 +160,6 @@ impl ShardFeeds {
     }
 
     fn hint(&self, (app, inbox): (&[u8], &[u8]), waiters: &BTreeMap<u64, Waiter>, head: Option<u64>) {
-        let text = |id: &[u8]| String::from_utf8_lossy(id).into_owned();
         let moved = || FeedMoved { shard: self.shard.0, app: text(app), head, inbox: text(inbox) };
         waiters.values().for_each(|waiter| waiter.hint(moved()));
     }

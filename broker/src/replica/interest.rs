@@ -23,7 +23,7 @@ use stentor_proto::{
     v1,
 };
 
-use crate::base::{metrics::Metrics, queue::FrameQueue};
+use crate::base::{metrics::Metrics, queue::FrameQueue, text};
 
 /// What there can be interest in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -80,7 +80,6 @@ impl<'a> Topic<'a> {
     }
 
     fn hint(self, head: u64) -> HeadHint {
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         let hint = HeadHint { app: text(self.app), head, ..Default::default() };
         match self.kind {
             Kind::Conversation => HeadHint { conversation: text(self.id), ..hint },
@@ -131,7 +130,6 @@ impl Attached {
     }
 
     fn live(&self, shard: ShardId, run: &Run<'_>, metrics: &Metrics) {
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         let records = run.records.iter().map(Bytes::len).sum::<usize>();
         let bytes = records + run.topic.app.len() + run.topic.id.len() + FRAME_BYTES;
         // A record shares the memory of those around it, which only a stream that keeps up may hold.
@@ -366,7 +364,6 @@ impl ShardInterest {
     /// Tells how far participants have come, as far as there is room: it is a hint.
     fn received(&self, state: &InterestState, topic: Topic<'_>, positions: &[Position]) {
         let Some(streams) = state.topics.get(&topic) else { return };
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         let position = |position: &Position| v1::ReceivedPosition {
             user: text(&position.user),
             delivered: position.delivered,
@@ -385,7 +382,6 @@ impl ShardInterest {
 
     /// Announces expired events. Without room it is lost, and the next start of each stream has it.
     fn expired(&self, state: &InterestState, topic: Topic<'_>, first_seq: u64) {
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         for interested in state.topics.get(&topic).into_iter().flatten() {
             let expired = Some(v1::Expired { conversation: text(topic.id), first_seq });
             let expired = Expired { shard: self.shard.0, app: text(topic.app), expired };
@@ -397,7 +393,6 @@ impl ShardInterest {
     /// Tells a user's gateways that read cursors have moved, as far as there is room: it is a hint.
     fn read_moved(&self, state: &InterestState, topic: Topic<'_>, read: &[CursorMove]) {
         let Some(streams) = state.topics.get(&topic) else { return };
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         let read = read.iter().map(|it| v1::Cursor { conversation: text(&it.conversation), seq: it.seq }).collect();
         let moved = ReadMoved { shard: self.shard.0, app: text(topic.app), user: text(topic.id), read };
         let bytes = moved.encoded_len() + FRAME_BYTES;

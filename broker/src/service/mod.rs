@@ -6,4 +6,3 @@ pub(crate) mod gateway;
 pub(crate) mod peer;
 mod revocations;
 pub(crate) mod scrape;
-mod sign_out;

@@ -3,7 +3,6 @@
 
 use stentor_engine::{
     bot::inbox::{self, KEPT_MS},
-    command,
     key::{Entity, Kind},
     rows::Row,
 };
@@ -44,7 +43,7 @@ async fn expire_one(node: &Node, hosted: &HostedShard, app: &AppId, bot: &UserId
         let Some((last, _)) = rows.into_iter().take_while(|(_, row)| is_old(row)).last() else { break };
         let index = last.as_bytes().last_chunk().map_or(0, |index| u64::from_be_bytes(*index));
         let made = inbox::change(app, (bot, 0), Step::Expire(index.saturating_add(hosted.reader.seq_floor())));
-        router::propose(node, hosted.shard, command::encode(&made)).await?.into_result()?;
+        router::commit(node, hosted.shard, &made).await?;
         after = Some(last);
     }
     Ok(())

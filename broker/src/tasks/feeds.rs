@@ -88,7 +88,7 @@ async fn trim(node: &Node, hosted: &HostedShard, app: &AppId, cutoff_ms: u64) ->
         if trim == TrimFeed::default() || !hosted.ready() {
             break;
         }
-        router::propose(node, hosted.shard, command::encode(&command::trim_feed(app, trim))).await?.into_result()?;
+        router::commit(node, hosted.shard, &command::trim_feed(app, trim)).await?;
     }
     survey(node, hosted, app).await
 }

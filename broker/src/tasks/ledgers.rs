@@ -1,9 +1,6 @@
 //! Expires audit records and resolved reports. It reads the local replica, so a shard with nothing to expire stays parked.
 
-use stentor_engine::{
-    command,
-    ledger::{self, AT_ONCE, CLUSTER_APP, DEFAULT_RETENTION_MS, Ledger, upkeep},
-};
+use stentor_engine::ledger::{self, AT_ONCE, CLUSTER_APP, DEFAULT_RETENTION_MS, Ledger, upkeep};
 use stentor_proto::ids::{AppId, Slot};
 
 use crate::{
@@ -46,8 +43,7 @@ async fn expire_one(
         let expired = rows.iter().filter(|(_, row)| upkeep::is_expired(row, cutoff_ms));
         let ids: Vec<u64> = expired.filter_map(|(_, row)| upkeep::id_of(row)).collect();
         if !ids.is_empty() && hosted.has(app.as_str(), ledger.id()) {
-            let expire = command::encode(&upkeep::expire(app, ledger, ids));
-            router::propose(node, hosted.shard, expire).await?.into_result()?;
+            router::commit(node, hosted.shard, &upkeep::expire(app, ledger, ids)).await?;
         }
         let Some((last, _)) = rows.pop() else { break };
         after = last;

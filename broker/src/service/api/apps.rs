@@ -61,7 +61,7 @@ pub(super) async fn put(node: &Node, claims: &Claims, is_confined: bool, app: Ap
     }
     let put = command::put_app(&name, keys);
     settings_budget::check(node, &put)?;
-    router::propose(node, META_SHARD, command::encode(&put)).await?.into_result().map(drop)
+    router::commit(node, META_SHARD, &put).await
 }
 
 /// Sets an app's retention if one is given, and tells it.
@@ -72,7 +72,7 @@ pub(super) async fn retention(node: &Node, app: &AppId, wanted_ms: Option<u64>) 
     };
     let made = command::put_retention(app, retention_ms);
     command::validate(&made)?;
-    router::propose(node, META_SHARD, command::encode(&made)).await?.refusal().map_or(Ok(retention_ms), Err)
+    router::commit(node, META_SHARD, &made).await.map(|()| retention_ms)
 }
 
 /// Keys with which tokens can be verified: an app without one would have locked itself out.

@@ -216,7 +216,7 @@ pub(super) async fn note(node: &Node, request: NoteBackupRequest) -> Result<(), 
     let begun_ms = request.begun_ms.min(node.wall_ms());
     let lineage = request.lineage.filter(|_| node.levels.active() >= command::LINEAGES).map(state::stored);
     let command = command::note_backup(begun_ms, lineage);
-    router::propose(node, META_SHARD, command::encode(&command)).await?.into_result().map(drop)
+    router::commit(node, META_SHARD, &command).await
 }
 
 const _: () = assert!(limits::SNAPSHOT_CHUNK_BYTES < limits::PEER_MESSAGE_BYTES);

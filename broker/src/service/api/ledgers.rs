@@ -2,7 +2,6 @@
 
 use stentor_api::Cluster;
 use stentor_engine::{
-    command,
     ledger::{self, CLUSTER_APP, Ledger, upkeep},
     rules::LEVEL_5,
 };
@@ -58,7 +57,7 @@ pub(super) async fn query<M: Method>(
 /// Proposes a command of one of an app's ledgers.
 pub(super) async fn propose(node: &Node, (app, ledger): (&AppId, Ledger), command: Command) -> Result<(), Refusal> {
     let shard = shard_of(node, app.as_str(), ledger)?;
-    router::propose(node, shard, command::encode(&command)).await?.into_result().map(drop)
+    router::commit(node, shard, &command).await
 }
 
 /// A page of the app's or the cluster's audit log.

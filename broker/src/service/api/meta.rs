@@ -26,5 +26,5 @@ pub(super) async fn read(node: &Node, key: RowKey) -> Result<Option<Row>, Refusa
 pub(super) async fn write(node: &Node, command: Command) -> Result<(), Refusal> {
     command::validate(&command)?;
     settings_budget::check(node, &command)?;
-    router::propose(node, META_SHARD, command::encode(&command)).await?.into_result().map(drop)
+    router::commit(node, META_SHARD, &command).await
 }

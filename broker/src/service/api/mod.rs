@@ -123,7 +123,7 @@ impl Cluster for Api {
     async fn commit_meta(&self, change: MetaChange) -> Result<MetaChanged, Refusal> {
         let mut changed = MetaChanged::default();
         match change {
-            MetaChange::SignOut(sign_out) => super::sign_out::record(&self.node, sign_out).await?,
+            MetaChange::SignOut(sign_out) => revoke::sign_out(&self.node, sign_out).await?,
             MetaChange::EnablePush(request) => changed.vapid_key = push::enable(self, request).await?,
             MetaChange::Group(change) => {
                 self.handlers().check_level(LEVEL_5)?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use stentor_engine::{command, rules::LEVEL_5};
 use stentor_proto::{
     Bytes,
-    ids::{DeviceId, META_SHARD, UserId},
+    ids::{DeviceId, META_SHARD, SIGNED_OUT, UserId},
     internal::Revoke,
     reason::Reason,
     v1::{Refusal, RevokeRequest, RevokeResponse},
@@ -41,14 +41,27 @@ pub(super) async fn erased(node: &Node, admin: &Claims, user: &UserId) -> Result
     commit(node, revoke).await.map(drop)
 }
 
-async fn commit(node: &Node, revoke: Revoke) -> Result<RevokeResponse, Refusal> {
-    let (issued_ms, until_ms) = (revoke.issued_ms, revoke.until_ms);
+/// Commits a sign-out that this broker or a gateway has accepted. Refuses every other revocation: a gateway has no right to
+/// make those.
+pub(super) async fn sign_out(node: &Node, sign_out: Revoke) -> Result<(), Refusal> {
+    if !sign_out.user.starts_with(SIGNED_OUT.as_bytes()) || sign_out.token.is_empty() {
+        return Err(Reason::Malformed.with("the revocation is not a sign-out"));
+    }
+    record(node, sign_out).await
+}
+
+async fn record(node: &Node, revoke: Revoke) -> Result<(), Refusal> {
     let made = command::revoke(revoke);
     command::validate(&made)?;
     if command::since(&made) > node.levels.active() {
         return Err(Reason::NotBuilt.with("not before all brokers are upgraded"));
     }
-    router::propose(node, META_SHARD, command::encode(&made)).await?.into_result()?;
+    router::commit(node, META_SHARD, &made).await
+}
+
+async fn commit(node: &Node, revoke: Revoke) -> Result<RevokeResponse, Refusal> {
+    let (issued_ms, until_ms) = (revoke.issued_ms, revoke.until_ms);
+    record(node, revoke).await?;
     // Most issuers round `iat` down to seconds. A token issued after the response must fall into a later one.
     let now_ms = node.wall_ms();
     if now_ms / 1_000 == issued_ms / 1_000 {

@@ -1,12 +1,7 @@
 //! An HTTPS client for servers outside the cluster, such as key sets and an orchestrator's API. It follows no redirects and
 //! bounds the size of responses.
 
-use std::{
-    error::Error,
-    io,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{error::Error, io, path::Path, time::Duration};
 
 use reqwest::{Client, Method, StatusCode, redirect::Policy};
 use rustls::{ClientConfig, RootCertStore};
@@ -105,16 +100,17 @@ pub async fn https(url: &str, ca: Option<&Path>, max_bytes: usize) -> Result<Vec
     }
 }
 
+pub(super) fn add_authorities(roots: &mut RootCertStore, ca: Option<&Path>) -> Result<(), TlsError> {
+    let Some(ca) = ca else { return Ok(()) };
+    let add = |authority| roots.add(authority).map_err(|source| TlsError::Unusable { path: ca.to_owned(), source });
+    tls::certificates(ca)?.into_iter().try_for_each(add)
+}
+
 pub(crate) fn trusting(ca: Option<&Path>) -> Result<ClientConfig, TlsError> {
     let mut roots = RootCertStore::empty();
     match ca {
         None => drop(roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs)),
-        Some(ca) => {
-            for authority in tls::certificates(ca)? {
-                let unusable = |source| TlsError::Unusable { path: PathBuf::from(ca), source };
-                roots.add(authority).map_err(unusable)?;
-            }
-        }
+        Some(_) => add_authorities(&mut roots, ca)?,
     }
     if roots.is_empty() {
         return Err(TlsError::NoAuthority);

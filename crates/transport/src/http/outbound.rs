@@ -30,8 +30,8 @@ use thiserror::Error;
 
 pub use self::allow::Allowed;
 use self::allow::Rules;
-use super::fetch::{FetchError, with_roots};
-use crate::tls::{self, TlsError};
+use super::fetch::{FetchError, add_authorities, with_roots};
+use crate::tls::TlsError;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_URL_BYTES: usize = 2048;
@@ -59,7 +59,7 @@ impl OutboundConfig {
 
     /// Reads the file `ca`, so that a node with an unusable one does not start.
     pub fn check(&self) -> Result<(), TlsError> {
-        add_authorities(&mut RootCertStore::empty(), self.ca.as_ref())
+        add_authorities(&mut RootCertStore::empty(), self.ca.as_deref())
     }
 }
 
@@ -273,14 +273,8 @@ impl Outbound {
 fn trusted(ca: Option<&PathBuf>) -> Result<ClientConfig, TlsError> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    add_authorities(&mut roots, ca)?;
+    add_authorities(&mut roots, ca.map(PathBuf::as_path))?;
     with_roots(roots)
-}
-
-fn add_authorities(roots: &mut RootCertStore, ca: Option<&PathBuf>) -> Result<(), TlsError> {
-    let Some(ca) = ca else { return Ok(()) };
-    let add = |authority| roots.add(authority).map_err(|source| TlsError::Unusable { path: ca.clone(), source });
-    tls::certificates(ca)?.into_iter().try_for_each(add)
 }
 
 /// Returns only the allowed addresses of a name, so a connection cannot go to another one.

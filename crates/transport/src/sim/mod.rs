@@ -16,12 +16,9 @@ mod wire;
 mod tests;
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::BTreeMap,
     net::{IpAddr, SocketAddr},
-    sync::{
-        Arc, Weak,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::{Arc, Weak, atomic::Ordering},
     time::Duration,
 };
 
@@ -286,21 +283,20 @@ impl Shared {
     /// Sends a packet from one side of a wire to the other. A host that is dead sends nothing, but for what its
     /// successor's kernel says (`kernel`).
     pub(crate) fn transmit(&self, wire: &Arc<Wire>, from_side: usize, packet: Packet, kernel: bool) {
-        let (from, to) = (wire.ends[from_side].ip(), wire.ends[1 - from_side].ip());
+        let from = wire.ends[from_side].ip();
         if !kernel && !self.lives(from, wire.lives[from_side].load(Ordering::Relaxed)) {
             return;
         }
-        self.route(Event { at: Instant::now(), wire: wire.clone(), to_side: 1 - from_side, packet }, from, to);
+        self.route(Event { at: Instant::now(), wire: wire.clone(), to_side: 1 - from_side, packet });
     }
 
     /// What was lost on its way is sent again.
-    fn again(&self, mut event: Event) {
-        let (from, to) = (event.wire.ends[1 - event.to_side].ip(), event.wire.ends[event.to_side].ip());
-        event.at = Instant::now();
-        self.route(event, from, to);
+    fn again(&self, event: Event) {
+        self.route(Event { at: Instant::now(), ..event });
     }
 
-    fn route(&self, mut event: Event, from: IpAddr, to: IpAddr) {
+    fn route(&self, mut event: Event) {
+        let (from, to) = (event.wire.ends[1 - event.to_side].ip(), event.wire.ends[event.to_side].ip());
         let mut state = self.state.lock();
         if let Some(held) = state.cuts.get_mut(&(from, to)) {
             held.push(event);
@@ -409,9 +405,3 @@ impl Shared {
         }
     }
 }
-
-/// Numbers of the streams on all wires come from here; see [`wire::Wire`].
-pub(crate) type Counter = AtomicU64;
-
-/// Bytes that wait.
-pub(crate) type Ready = VecDeque<bytes::Bytes>;

@@ -4,7 +4,7 @@
 use std::{
     collections::{BTreeMap, VecDeque},
     net::SocketAddr,
-    sync::{Arc, Weak},
+    sync::{Arc, Weak, atomic::AtomicU64},
     task::{Context, Poll, Waker},
     time::Duration,
 };
@@ -13,7 +13,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::{Counter, Ready, Shared, packet::Packet};
+use super::{Shared, packet::Packet};
 
 /// What a listener listens for: the two have ports of their own, as TCP and UDP have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,9 +39,9 @@ pub(crate) struct Wire {
     pub(crate) kind: Kind,
     pub(crate) ends: [SocketAddr; 2],
     /// In which life of its host each side was made.
-    pub(crate) lives: [Counter; 2],
+    pub(crate) lives: [AtomicU64; 2],
     /// When the last packet to each side arrives, in µs since the network began.
-    pub(crate) last_us: [Counter; 2],
+    pub(crate) last_us: [AtomicU64; 2],
     network: Weak<Shared>,
     windows: [usize; 2],
     state: Mutex<WireState>,
@@ -65,7 +65,7 @@ struct WireState {
 struct Pipe {
     /// A packet of it has arrived.
     seen: bool,
-    ready: Ready,
+    ready: VecDeque<Bytes>,
     ready_bytes: usize,
     finished: bool,
     reader: Option<Waker>,
@@ -104,7 +104,7 @@ impl Wire {
             waiting: Default::default(),
             wakers: Default::default(),
         };
-        let lives = [Counter::new(life), Counter::new(0)];
+        let lives = [AtomicU64::new(life), AtomicU64::new(0)];
         Self { id, kind, ends, lives, last_us: Default::default(), network, windows, state: Mutex::new(state) }
     }
 

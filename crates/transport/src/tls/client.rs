@@ -10,7 +10,7 @@ use rustls::{
         Tls13ClientSessionValue,
     },
 };
-use rustls_pki_types::{CertificateDer, ServerName, pem::PemObject};
+use rustls_pki_types::{CertificateDer, ServerName};
 
 use super::{
     ALPN_GRPC, ALPN_QUIC, OURS, SERVER_NAME, TlsError,
@@ -71,11 +71,7 @@ impl ClientTls {
     /// Like [`ClientTls::public`], with the content of the PEM file.
     pub fn of_pem(pem: &[u8]) -> Result<Self, TlsError> {
         let name = Path::new("the authority");
-        let listed: Vec<_> =
-            CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>().map_err(|error| super::pem(name, error))?;
-        if listed.is_empty() {
-            return Err(TlsError::Empty { path: name.to_owned(), what: "certificate" });
-        }
+        let listed = super::parse_certificates(name, pem)?;
         let verifier = Arc::new(OfCluster { trust: Arc::new(Trust::of(name, &listed)?), allowed: None });
         Ok(Self::new(client()?.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth(), None))
     }

@@ -98,8 +98,12 @@ pub(crate) fn provider() -> Arc<CryptoProvider> {
 }
 
 pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let bytes = read(path)?;
-    let chain: Vec<_> = CertificateDer::pem_slice_iter(&bytes).collect::<Result<_, _>>().map_err(|e| pem(path, e))?;
+    parse_certificates(path, &read(path)?)
+}
+
+/// `path` names the bytes in errors.
+fn parse_certificates(path: &Path, bytes: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+    let chain: Vec<_> = CertificateDer::pem_slice_iter(bytes).collect::<Result<_, _>>().map_err(|e| pem(path, e))?;
     if chain.is_empty() {
         return Err(TlsError::Empty { path: path.to_owned(), what: "certificate" });
     }

@@ -23,11 +23,8 @@ use stentor_transport::{for_app::OPERATOR_APP, token::Claims};
 use tonic::metadata::MetadataMap;
 
 use crate::{
-    node::{
-        Node,
-        meta_view::{MetaView, text},
-        router,
-    },
+    base::text,
+    node::{Node, meta_view::MetaView, router},
     service::api::{Api, apps, inspect, token_rules},
 };
 
@@ -92,7 +89,8 @@ pub(crate) async fn set_restore(
     if request.source == 0 && view.restoring != 0 {
         Box::pin(open_consumers(api, &view)).await?;
     }
-    propose(&api.node, command::set_restore_state(request.source, request.lineage.map(stored))).await?;
+    router::commit(&api.node, META_SHARD, &command::set_restore_state(request.source, request.lineage.map(stored)))
+        .await?;
     Ok(SetRestoreStateResponse {})
 }
 
@@ -180,7 +178,7 @@ pub(crate) async fn restore_settings(
         }
     }
     commands.iter().try_for_each(command::validate)?;
-    try_join_all(commands.into_iter().map(|command| propose(node, command))).await?;
+    try_join_all(commands.iter().map(|command| router::commit(node, META_SHARD, command))).await?;
     Ok(RestoreSettingsResponse { in_use, skipped })
 }
 
@@ -213,8 +211,4 @@ async fn has_conversations(api: &Api, admin: &Claims, app: &AppId) -> Result<boo
     let claims = Claims { app: app.clone(), ..admin.clone() };
     let page = inspect::find(api, &claims, FindConversationsRequest { limit: 1, ..Default::default() }).await?;
     Ok(!page.conversations.is_empty())
-}
-
-async fn propose(node: &Node, command: Command) -> Result<(), Refusal> {
-    router::propose(node, META_SHARD, command::encode(&command)).await?.into_result().map(drop)
 }

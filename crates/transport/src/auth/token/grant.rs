@@ -15,7 +15,7 @@ use stentor_proto::{
     Bytes, Message,
     ids::{AppId, DeviceId, UserId},
     internal::{FileGrant, FileGrantUser},
-    v1::{BotScope, TokenRules},
+    v1::BotScope,
 };
 
 use super::{BadToken, Caller, Claims, Keys, Mark};
@@ -49,7 +49,7 @@ pub fn sign(caller: &Caller, (expires_s, held): (u64, bool), conversation: &str,
         token: Bytes::copy_from_slice(&mark.token),
         twin: mark.twin.map(|twin| Bytes::copy_from_slice(&twin)).unwrap_or_default(),
         fits_any_device: mark.fits_any_device,
-        signer: signer(&mark.kid, &mark.key, &mark.rules),
+        signer: signer(&mark.kid, &mark.key, &mark.rules.encode_to_vec()),
     };
     let payload = grant.encode_to_vec();
     let tag = hmac::sign(&signing_key(key), &signed_bytes(conversation, id, &payload));
@@ -66,9 +66,10 @@ fn claims_of(user: &FileGrantUser, admin: bool, expires_s: u64) -> Option<Claims
     Some(Claims { app: AppId::new(&user.app).ok()?, user: UserId::new(&user.user).ok()?, device, admin, expires_s })
 }
 
-fn signer(kid: &str, key: &[u8], rules: &TokenRules) -> u64 {
+/// The fingerprint of an app's key and encoded token rules. Device passwords store it, without rules.
+pub(super) fn signer(kid: &str, key: &[u8], rules: &[u8]) -> u64 {
     let mut hash = Context::new(&SHA256);
-    [kid.as_bytes(), &[0], key, &rules.encode_to_vec()].iter().for_each(|part| hash.update(part));
+    [kid.as_bytes(), &[0], key, rules].iter().for_each(|part| hash.update(part));
     u64::from_be_bytes(hash.finish().as_ref().first_chunk().copied().unwrap_or_default())
 }
 
@@ -130,7 +131,7 @@ impl Keys {
         let app = backend.as_ref().unwrap_or(&claims).app.to_string();
         let rules = self.rules.of(&app);
         let mut keys = self.keys.range((app.clone(), String::new())..).take_while(|((of, _), _)| *of == app);
-        let found = keys.find(|((_, kid), key)| signer(kid, &key.bytes, rules) == grant.signer);
+        let found = keys.find(|((_, kid), key)| signer(kid, &key.bytes, &rules.encode_to_vec()) == grant.signer);
         let ((_, kid), key) = found.ok_or(BadToken::KeyRemoved)?;
         let mark = Mark {
             issued_ms: grant.issued_ms,

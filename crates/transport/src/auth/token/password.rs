@@ -3,14 +3,13 @@
 
 use std::sync::Arc;
 
-use ring::digest::{Context, SHA256};
 use stentor_proto::{
     Bytes,
     ids::{AppId, DeviceId, UserId},
     internal::{DevicePassword, PasswordCreator},
 };
 
-use super::{BadToken, Caller, Claims, Keys, Mark};
+use super::{BadToken, Caller, Claims, Keys, Mark, grant::signer};
 use crate::auth::signed::Signed;
 
 /// The password with these random bits.
@@ -34,12 +33,6 @@ pub fn matches(stored: &DevicePassword, hash: &[u8; 32]) -> bool {
     stored.hash.len() == hash.len() && difference == 0
 }
 
-fn signing_key(kid: &str, key: &[u8]) -> u64 {
-    let mut hash = Context::new(&SHA256);
-    [kid.as_bytes(), &[0], key].iter().for_each(|part| hash.update(part));
-    u64::from_be_bytes(hash.finish().as_ref().first_chunk().copied().unwrap_or_default())
-}
-
 impl Caller {
     /// The hash of the password with which the caller has signed in; `None` for a token.
     pub fn password_hash(&self) -> Option<&[u8; 32]> {
@@ -59,7 +52,7 @@ impl Caller {
             device_kind: self.device_kind.clone(),
             // A token without a device can name any, and a password names one.
             fits_any_device: mark.fits_any_device || self.device.is_none(),
-            signing_key: signing_key(&mark.kid, &mark.key),
+            signing_key: signer(&mark.kid, &mark.key, &[]),
         })
     }
 }
@@ -75,7 +68,7 @@ impl Keys {
         let creator = password.creator.as_ref().ok_or(BadToken::Unverified)?;
         let mut keys =
             self.keys.range((app.to_string(), String::new())..).take_while(|((of, _), _)| of == app.as_str());
-        let found = keys.find(|((_, kid), key)| signing_key(kid, &key.bytes) == creator.signing_key);
+        let found = keys.find(|((_, kid), key)| signer(kid, &key.bytes, &[]) == creator.signing_key);
         let ((_, kid), key) = found.ok_or(BadToken::KeyRemoved)?;
         let digest = |bytes: &Bytes| <[u8; 32]>::try_from(&bytes[..]).map_err(|_| BadToken::Unverified);
         let mark = Mark {

@@ -226,15 +226,15 @@ impl Wanted {
         as_grpc(&mut parts, self.codec);
         let called = grpc.oneshot(Request::from_parts(parts, Body::from(envelope(0, &message))));
         // A router never fails by itself.
-        let response = self.within(async { called.await.map_err(|never| match never {}) }).await?;
+        let response = within(self.deadline, async { called.await.map_err(|never| match never {}) }).await?;
         let mut answers = Answers::of(response)?;
         if self.form != Form::Unary {
             return Ok(self.stream(answers));
         }
         let nothing = || because(Reason::Internal.with("the call was answered without a message"));
-        let message = self.within(answers.next()).await?.ok_or_else(nothing)?;
+        let message = within(self.deadline, answers.next()).await?.ok_or_else(nothing)?;
         // What comes behind it says whether the call went well.
-        while self.within(answers.next()).await?.is_some() {}
+        while within(self.deadline, answers.next()).await?.is_some() {}
         let written = self.codec.write(&self.method.output(), message)?;
         Ok(answer(self.codec.plain_type(), written.into()))
     }
@@ -271,10 +271,6 @@ impl Wanted {
         // nginx would hold the messages back until its buffer is full.
         response.headers_mut().insert("x-accel-buffering", HeaderValue::from_static("no"));
         response
-    }
-
-    async fn within<T>(&self, work: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
-        within(self.deadline, work).await
     }
 }
 
