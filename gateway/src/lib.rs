@@ -177,7 +177,10 @@ pub async fn start_on(
     let addresses = Addresses { quic: listener.local_addr(), http: http_addr };
 
     let mut tasks = JoinSet::new();
-    let gossip = gossip(&host, &config, addresses, &mut tasks).await.map_err(at("gossip.listen"))?;
+    // Probes may be for this machine alone; devices are not.
+    let usual = SocketAddr::new(addresses.quic.ip(), addresses.http.port());
+    let devices = config.reached_at(addresses.quic.port());
+    let gossip = gossip(&host, &config, ("gateway", devices), usual, &mut tasks).await.map_err(at("gossip.listen"))?;
     let metrics = Arc::new(Metrics::default());
     metrics.describe(&config.name, keys.clone());
     let scraped = metrics.clone();
@@ -218,34 +221,34 @@ pub async fn start_on(
     tasks.spawn(files::sweep::run(core.clone()));
     let accepting = tasks.spawn(accept(core.clone(), listener.clone(), Arc::new((origins, admission)))).id();
     tasks.spawn(announce(core.clone(), probes.clone(), health));
-    let serving = serve_probes(http, probes.clone(), pending());
-    tasks.spawn(async move {
-        if let Err(error) = serving.await {
-            tracing::warn!(event = "probes_failed", %error, "probes cannot be served");
-        }
-    });
+    tasks.spawn(answer_probes(http, probes.clone()));
     probes.set_started(true);
     Ok(Gateway { core, addresses, probes, listener, tasks: tasks.into(), accepting, callers, closers: added.closers })
 }
 
-/// Begins to gossip, with the brokers first.
+async fn answer_probes(http: Listener, probes: Probes) {
+    if let Err(error) = serve_probes(http, probes, pending()).await {
+        tracing::warn!(event = "probes_failed", %error, "probes cannot be served");
+    }
+}
+
+/// Begins to gossip, with the brokers first. It listens at `usual` unless the configuration names an address.
 async fn gossip(
     host: &Host,
     config: &GatewayConfig,
-    at: Addresses,
+    (role, devices): (&str, String),
+    usual: SocketAddr,
     tasks: &mut JoinSet<()>,
 ) -> Result<Gossip, BindError> {
     let card = NodeCard {
         name: config.name.clone(),
-        role: "gateway".into(),
+        role: role.into(),
         zone: config.zone(),
         version: env!("CARGO_PKG_VERSION").into(),
-        devices: config.reached_at(at.quic.port()),
+        devices,
         follows_splits: true,
         ..NodeCard::default()
     };
-    // Probes may be for this machine alone; devices are not.
-    let usual = SocketAddr::new(at.quic.ip(), at.http.port());
     let seeds = config.brokers.iter().map(|broker| broker.peer_addr.clone()).collect();
     stentor_gossip::start(host, &config.gossip, (usual, seeds), card, tasks).await
 }

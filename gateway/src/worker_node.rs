@@ -12,13 +12,12 @@ use std::{
 use serde::{Deserialize, Serialize};
 use stentor_engine::health::NEWS;
 use stentor_gossip::GossipConfig;
-use stentor_proto::internal::NodeCard;
 use stentor_transport::{
     Address, Host,
     config::{self, NodeConfig, Written},
     credentials::Credentials,
     outbound::OutboundConfig,
-    probes::{Probes, serve_probes},
+    probes::Probes,
     role::{Allowed, Role},
     tls::TlsFiles,
 };
@@ -29,11 +28,11 @@ use tokio::{
 };
 
 use crate::{
-    BrokerAddress, ConfigError, GatewayConfig, StartError,
+    BrokerAddress, ConfigError, GatewayConfig, StartError, answer_probes,
     config::SearchConfig,
     core::Core,
     extension::{self, Closers, Extension},
-    health, listen_http,
+    gossip, health, listen_http,
     metrics::Metrics,
     placement, until, wait_ready,
 };
@@ -137,17 +136,7 @@ impl WorkerNode {
         let (http, http_addr): (_, SocketAddr) = probed.map_err(at("http_listen"))?;
 
         let (mut tasks, version, name) = (JoinSet::new(), env!("CARGO_PKG_VERSION"), config.name.clone());
-        let (role, zone) = (ROLE.into(), config.zone());
-        let card = NodeCard {
-            name: name.clone(),
-            role,
-            zone,
-            version: version.into(),
-            follows_splits: true,
-            ..NodeCard::default()
-        };
-        let seeds = config.brokers.iter().map(|broker| broker.peer_addr.clone()).collect();
-        let gossip = stentor_gossip::start(&host, &config.gossip, (http_addr, seeds), card, &mut tasks).await;
+        let gossip = gossip(&host, &config, (ROLE, String::new()), http_addr, &mut tasks).await;
         let gossip = gossip.map_err(at("gossip.listen"))?;
         let metrics = Arc::new(Metrics::of_worker(&name, keys.clone()));
         let scraped = metrics.clone();
@@ -162,12 +151,7 @@ impl WorkerNode {
         tasks.spawn(core.clone().tick());
         tasks.spawn(health::run(core.clone()));
         tasks.spawn(announce(core.clone(), probes.clone()));
-        let serving = serve_probes(http, probes.clone(), pending());
-        tasks.spawn(async move {
-            if let Err(error) = serving.await {
-                tracing::warn!(event = "probes_failed", %error, "probes cannot be served");
-            }
-        });
+        tasks.spawn(answer_probes(http, probes.clone()));
         probes.set_started(true);
         Ok(Self { core, probes, tasks, closers })
     }

@@ -113,8 +113,9 @@ impl Act {
     }
 }
 
-fn truncate(text: &mut String, max_bytes: usize) {
-    text.truncate((0..=max_bytes).rev().find(|&end| text.is_char_boundary(end)).unwrap_or_default());
+/// Shortens a text to whole characters of at most `max_bytes`.
+pub(crate) fn truncate(text: &mut String, max_bytes: usize) {
+    text.truncate((0..=max_bytes.min(text.len())).rfind(|&end| text.is_char_boundary(end)).unwrap_or_default());
 }
 
 /// An act that is under way. If it is dropped unfinished, as when the caller disconnects, its outcome is recorded as unknown.

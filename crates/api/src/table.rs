@@ -219,7 +219,7 @@ fn bots_handler(path: &str) -> Result<Handler, Refusal> {
 pub(crate) fn guest_handler(path: &str) -> Result<Handler, Refusal> {
     let allowed: Handler = match path {
         conversations::Show::PATH => |h, claims, call, _| {
-            serve::<conversations::Show, _>(call, move |request| h.show_to(claims, request, Audience::Guest))
+            serve::<conversations::Show, _>(call, move |request| h.show_to(claims, request, Audience::Guest, None))
         },
         messages::History::PATH => |h, claims, call, via| {
             serve::<messages::History, _>(call, move |request| history(h, (claims, Audience::Guest), request, via))

@@ -103,7 +103,6 @@ impl ShardFeed {
         Self { lease, progress, position: saved, with_content: false, caught_up: None }
     }
 
-    /// The lease, for work that only its holder may do.
     /// Moves a consumer that is behind the feed's retention to the oldest entry that is left.
     pub async fn skip_expired(&mut self, expirations: &Counter) -> Result<(), Refusal> {
         let first = self.positions().await?.first;

@@ -28,17 +28,6 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// The name of the variant, for metrics and logs.
-    pub fn label(&self) -> &'static str {
-        match self {
-            Self::Sent => "sent",
-            Self::DeadToken(_) => "dead_token",
-            Self::RetryAfter { .. } => "retry",
-            Self::Rejected(_) => "rejected",
-            Self::BadCredentials(_) => "bad_credentials",
-        }
-    }
-
     /// The name in `PushAttempt.result`.
     pub fn result(&self) -> &'static str {
         match self {

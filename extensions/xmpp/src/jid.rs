@@ -99,12 +99,17 @@ pub(crate) fn encode(id: &str) -> String {
 /// The inverse of [`encode`]. The case of a local part is not significant (RFC 7622), so `Ann` is the user `ann`.
 pub(crate) fn decode(part: &str) -> Option<String> {
     let part = part.to_ascii_lowercase();
-    let (mut rest, mut bytes) = (part.bytes(), Vec::with_capacity(part.len()));
+    String::from_utf8(percent_decoded(&part)?).ok().filter(|id| encode(id) == part)
+}
+
+/// `None` if a `%` lacks its two hexadecimal digits.
+pub(crate) fn percent_decoded(text: &str) -> Option<Vec<u8>> {
+    let (mut rest, mut bytes) = (text.bytes(), Vec::with_capacity(text.len()));
     while let Some(byte) = rest.next() {
         let mut digit = || char::from(rest.next()?).to_digit(16);
         bytes.push(if byte == b'%' { (digit()? * 16 + digit()?) as u8 } else { byte });
     }
-    String::from_utf8(bytes).ok().filter(|id| encode(id) == part)
+    Some(bytes)
 }
 
 #[cfg(test)]

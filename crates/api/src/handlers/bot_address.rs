@@ -9,7 +9,7 @@ use stentor_engine::{
 };
 use stentor_proto::{
     ids::{AppId, UserId},
-    internal::{Audience, StoredBot},
+    internal::StoredBot,
     reason::Reason,
     v1::{BotAddress, GetBotAddressRequest, Refusal, Role, ShowRequest},
 };
@@ -50,7 +50,7 @@ impl Handlers {
         let user = UserId::from_field("user", &bot.user)?;
         let claims = Claims { app: app.clone(), user, device: None, admin: false, expires_s: 0 };
         let show = ShowRequest { conversation: conversation.clone(), linearizable: true };
-        let shown = self.show_to(&claims, show, Audience::Unspecified).await?;
+        let shown = self.describe(&claims, show, None).await?;
         if shown.role() == Role::Unspecified {
             return Err(Reason::NotAParticipant.with("the bot is not in the conversation"));
         }

@@ -7,15 +7,12 @@ use stentor_engine::{access::inbox::is_hidden, command, effect::Outcome, limits}
 use stentor_proto::{
     Bytes,
     ids::{ConversationId, UserId},
-    internal::{
-        self, Audience, ChangeDetails, Create, Hold, Lookup, UserConversationState, change_participant::Change, lookup,
-        lookup_done,
-    },
+    internal::{self, Audience, ChangeDetails, Create, Hold, UserConversationState, change_participant::Change},
     reason::Reason,
     v1::{
-        Conversation, ConversationKind, CreateRequest, CreateResponse, EncryptionMode, HoldRequest, HoldResponse,
-        ListRequest, ListResponse, ParticipantRequest, ParticipantResponse, Refusal, ShowRequest, UpdateRequest,
-        UpdateResponse,
+        Conversation, ConversationKind, CreateRequest, CreateResponse, Details, EncryptionMode, HoldRequest,
+        HoldResponse, ListRequest, ListResponse, ParticipantRequest, ParticipantResponse, Refusal, ShowRequest,
+        UpdateRequest, UpdateResponse,
     },
 };
 use stentor_transport::{Host, token::Claims};
@@ -108,10 +105,7 @@ impl Handlers {
     pub async fn update(&self, claims: &Claims, request: UpdateRequest) -> Result<UpdateResponse, Refusal> {
         let conversation = conversation_id(&request.conversation)?;
         self.check_details(claims, request.details.as_ref())?;
-        if let Some(space) = request.details.as_ref().map(|details| details.open_to()).filter(|id| !id.is_empty()) {
-            // Whoever made a space of this id later could let himself in.
-            self.describe(claims, ShowRequest { conversation: space.into(), linearizable: false }, None).await?;
-        }
+        self.check_open_to(claims, request.details.as_ref()).await?;
         let change = ChangeDetails {
             actor: Some(actor(claims)),
             details: request.details,
@@ -120,6 +114,14 @@ impl Handlers {
             client_key: Some(client_key(self.cluster.host(), &request.client_id, 0)),
         };
         self.change_settings(claims, &conversation, command::change_details(&claims.app, &conversation, change)).await
+    }
+
+    /// Refuses an `open_to` that the caller cannot see: whoever made a space of this id later could let himself in.
+    pub(super) async fn check_open_to(&self, claims: &Claims, details: Option<&Details>) -> Result<(), Refusal> {
+        match details.map(Details::open_to).filter(|id| !id.is_empty()) {
+            Some(space) => self.describe_id(claims, space).await.map(drop),
+            None => Ok(()),
+        }
     }
 
     /// Begins or ends a legal hold; for an admin.
@@ -133,7 +135,7 @@ impl Handlers {
     /// Describes a conversation, and how the caller keeps it.
     pub async fn show(&self, claims: &Claims, request: ShowRequest) -> Result<Conversation, Refusal> {
         let conversation = conversation_id(&request.conversation)?;
-        let described = self.show_to(claims, request, Audience::Public);
+        let described = self.show_to(claims, request, Audience::Public, None);
         let (shown, view) = join(described, self.view(claims, &conversation)).await;
         let view = match view {
             // Another shard knows it, and the conversation can be described without.
@@ -150,13 +152,12 @@ impl Handlers {
         request: ShowRequest,
         read: Option<u64>,
     ) -> Result<Conversation, Refusal> {
-        let conversation = conversation_id(&request.conversation)?;
-        let question = self.question(claims, conversation.as_str(), lookup::What::Show(request))?;
-        let max_body_bytes = self.cluster.services().max_body_bytes as u32;
-        match self.cluster.lookup(Lookup { read, ..question }).await? {
-            lookup_done::Result::Show(shown) => Ok(Conversation { max_body_bytes, ..*shown }),
-            _ => Err(Reason::Internal.refusal()),
-        }
+        self.show_to(claims, request, Audience::Unspecified, read).await
+    }
+
+    /// The same by its id, without a read cursor and not linearizable.
+    pub(super) async fn describe_id(&self, claims: &Claims, id: &str) -> Result<Conversation, Refusal> {
+        self.describe(claims, ShowRequest { conversation: id.into(), linearizable: false }, None).await
     }
 
     /// A page of the caller's conversations, all of them or none. His shard knows which; what they are now is asked of each

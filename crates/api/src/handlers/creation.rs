@@ -7,7 +7,7 @@ use stentor_proto::{
     internal::CreateSetup,
     reason::Reason,
     text::quoted,
-    v1::{ConversationKind, CreateRequest, Details, Permissions, Refusal, ShowRequest},
+    v1::{ConversationKind, CreateRequest, Details, Permissions, Refusal},
 };
 use stentor_transport::token::Claims;
 
@@ -25,10 +25,7 @@ impl Handlers {
             self.check_create_policy(claims, conversation, request).await?;
         }
         check_roles(claims, request)?;
-        if let Some(space) = request.details.as_ref().map(|details| details.open_to()).filter(|id| !id.is_empty()) {
-            // As in `Update`: whoever created a space of this id later could join.
-            self.describe(claims, ShowRequest { conversation: space.into(), linearizable: false }, None).await?;
-        }
+        self.check_open_to(claims, request.details.as_ref()).await?;
         let setup = CreateSetup {
             without_actor: request.without_caller,
             conceal_subscribers: request.conceal_subscribers,

@@ -3,24 +3,18 @@
 
 use std::collections::BTreeMap;
 
-use stentor_engine::{
-    bot::scope,
-    rules::LEVEL_5,
-    slots::{self, Slots},
-};
+use stentor_engine::{bot::scope, rules::LEVEL_5, slots};
 use stentor_proto::{
     Message,
     directory_queries::Names,
-    ids::{ShardId, UserId},
-    internal::{Lookup, NameMatch, NamesRequest, NamesResponse},
-    method::Method,
+    ids::UserId,
+    internal::{NameMatch, NamesRequest, NamesResponse},
     reason::Reason,
-    text::quoted,
     v1::{Directory, FoundUser, GetProfilesRequest, Refusal, SearchUsersRequest, SearchUsersResponse},
 };
 use stentor_transport::token::Claims;
 
-use super::{Handlers, query::decode_response};
+use super::{Handlers, bad_cursor};
 use crate::search::MAX_QUERY_BYTES;
 
 const DEFAULT_LIMIT: usize = 20;
@@ -69,13 +63,8 @@ impl Handlers {
     /// The first `limit` matches of all shards together.
     async fn best_matches(&self, claims: &Claims, asked: &NamesRequest) -> Result<NamesResponse, Refusal> {
         let wanted = if asked.exact_id_only { slots::of_id(claims.app.as_str(), &asked.query) } else { slots::ALL };
-        let lookup = self.query_lookup(claims, claims.user.as_str(), Names::PATH, asked.encode_to_vec().into())?;
-        let ask = |shard: ShardId, part: Slots| {
-            self.run_query(Lookup { shard: shard.0, slots: slots::stated(&part), ..lookup.clone() })
-        };
         let mut best = NamesResponse::default();
-        for page in self.each_shard(wanted, ask).await? {
-            let page: NamesResponse = decode_response(page)?;
+        for page in self.query_each_shard::<Names>(claims, wanted, asked).await? {
             best.incomplete |= page.incomplete;
             best.matches.extend(page.matches);
             best.matches.sort_by(|a, b| (a.rank, &a.key, &a.user).cmp(&(b.rank, &b.key, &b.user)));
@@ -126,9 +115,7 @@ fn parse_cursor(after: &str) -> Result<Option<NameMatch>, Refusal> {
         Some(NameMatch { rank: rank.parse().ok()?, key: key.to_owned(), user: user.to_owned() })
     };
     match parse() {
-        None if !after.is_empty() => {
-            Err(Reason::Malformed.invalid("after", quoted(after), "the `next` of an earlier page"))
-        }
+        None if !after.is_empty() => Err(bad_cursor(after)),
         parsed => Ok(parsed),
     }
 }

@@ -9,7 +9,7 @@ use stentor_proto::{
     reason::Reason,
     v1::{
         AnnotateRequest, CommitRequest, CommitResponse, ConfirmWelcomeResponse, EnableEncryptionRequest,
-        EncryptionMode, Refusal, RelateResponse, ShowRequest, UpdateResponse, WelcomeRequest,
+        EncryptionMode, Refusal, RelateResponse, UpdateResponse, WelcomeRequest,
     },
 };
 use stentor_transport::token::Claims;
@@ -110,8 +110,7 @@ impl Handlers {
         if self.encryption_mode(&claims.app) == EncryptionMode::Unspecified {
             return Ok(());
         }
-        let show = ShowRequest { conversation: conversation.to_string(), linearizable: false };
-        match self.describe(claims, show, None).await?.encrypted {
+        match self.describe_id(claims, conversation.as_str()).await?.encrypted {
             true => {
                 Err(Reason::EncryptionRequired.with("the `draft` of an encrypted conversation stays on the device"))
             }

@@ -18,7 +18,6 @@ use stentor_proto::{
     },
     method::Method,
     reason::Reason,
-    text::quoted,
     v1::{File, GetFilesRequest, GetFilesResponse, ListFilesRequest, ListFilesResponse, Refusal},
 };
 use stentor_transport::token::{
@@ -26,7 +25,7 @@ use stentor_transport::token::{
     grant::{self, SignedGrant},
 };
 
-use super::{Handlers, actor, client_key, conversation_id, query::decode_response};
+use super::{Handlers, actor, bad_cursor, client_key, conversation_id, query::decode_response};
 
 impl Handlers {
     /// The handlers for a call of the method at `path`. Those of `Files` sign addresses for this caller.
@@ -255,7 +254,7 @@ impl Handlers {
         Reason::Malformed.at_most("kinds", request.kinds.len(), read::PAGE, "entries")?;
         request.kinds.iter().try_for_each(|&kind| files::check_kind("kinds", kind))?;
         if read::Cursor::parse(&request.after).is_none() {
-            return Err(Reason::Malformed.invalid("after", quoted(&request.after), "the `next` of an earlier page"));
+            return Err(bad_cursor(&request.after));
         }
         let conversation = request.conversation.clone();
         let query = FileQuery { list: Some(request), ..query::<&str>(&conversation, Purpose::List, &[]) };

@@ -13,7 +13,6 @@ use stentor_proto::{
         ActivityRequest, ConversationActivity, InboxEntryRequest, InboxEntryResponse, InboxListRequest, InboxListed,
     },
     reason::Reason,
-    text::quoted,
     v1::{
         Conversation, ConversationView, CountUnreadRequest, InboxEntry, InboxRequest, InboxResponse, Refusal,
         UnreadTotal,
@@ -21,7 +20,7 @@ use stentor_proto::{
 };
 use stentor_transport::token::Claims;
 
-use super::{Handlers, conversation_id, conversations::is_gone, splits::regrouped};
+use super::{Handlers, bad_cursor, conversation_id, conversations::is_gone, splits::regrouped};
 use crate::event;
 
 /// Queries that one call has in flight.
@@ -113,18 +112,22 @@ impl Handlers {
         self.total(claims, self.ranked(claims, false).await?).await
     }
 
-    /// All conversations of the caller that are not hidden, in the order of the inbox. It fails if one shard does.
-    async fn ranked(&self, claims: &Claims, find_spaces: bool) -> Result<Vec<Ranked>, Refusal> {
+    /// All pages of the caller's list.
+    pub(super) async fn all_listed(&self, claims: &Claims) -> Result<Vec<InboxListed>, Refusal> {
         let (mut listed, mut request) = (Vec::new(), InboxListRequest::default());
         loop {
             let page = self.query::<List>(claims, claims.user.as_str(), &request).await?;
             listed.extend(page.conversations);
             if page.next <= request.after {
-                break;
+                return Ok(listed);
             }
             request.after = page.next;
         }
-        let mut all = self.rank(claims, listed, find_spaces).await?;
+    }
+
+    /// All conversations of the caller that are not hidden, in the order of the inbox. It fails if one shard does.
+    async fn ranked(&self, claims: &Claims, find_spaces: bool) -> Result<Vec<Ranked>, Refusal> {
+        let mut all = self.rank(claims, self.all_listed(claims).await?, find_spaces).await?;
         all.retain(|it| !is_hidden(it.view.as_ref(), it.activity.last_message_seq, it.activity.last_call_seq));
         Ok(all)
     }
@@ -283,7 +286,7 @@ fn parse_cursor(after: &str) -> Result<Option<(Reverse<u64>, &str)>, Refusal> {
         return Ok(None);
     }
     let cursor = after.split_once(':').and_then(|(time_ms, id)| Some((Reverse(time_ms.parse::<u64>().ok()?), id)));
-    cursor.map(Some).ok_or_else(|| Reason::Malformed.invalid("after", quoted(after), "the `next` of an earlier page"))
+    cursor.map(Some).ok_or_else(|| bad_cursor(after))
 }
 
 /// How many entries fit. The first one always does, if need be without the content of its last message.

@@ -14,7 +14,7 @@ use stentor_engine::{
 };
 use stentor_proto::{
     Bytes,
-    ids::{AppId, DeviceId, ShardId, UserId},
+    ids::{AppId, DeviceId, UserId},
     internal::{
         KeyClaim, KeyHolders, KeyHoldersRequest, KeyPublication, KeyRevocation, KeyRows, KeyRowsRequest,
         change_keys::Change,
@@ -32,9 +32,14 @@ use stentor_transport::{
     sign_in_code,
     token::{Caller, Claims},
 };
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
-use super::{Handlers, conversation_id, push::credential_of, splits::regrouped, user_id};
+use super::{
+    Handlers, conversation_id,
+    push::{credential_of, remove_revoked},
+    splits::regrouped,
+    user_id,
+};
 use crate::table::Via;
 
 /// Devices of one claim: as many as a group has.
@@ -46,8 +51,6 @@ const LOOKUPS_AT_ONCE: usize = 64;
 /// How long `ListGroupKeys` waits for the lists of new participants, and its longest pause between two looks.
 const LISTING_TIMEOUT: Duration = Duration::from_secs(5);
 const LISTING_PAUSE: Duration = Duration::from_millis(100);
-/// How long a revocation waits for the user's shard.
-const REVOKE_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Handlers {
     /// Whether the app has ever set its encryption policy. Other apps store no keys.
@@ -190,16 +193,10 @@ impl Handlers {
     }
 
     async fn key_rows_by_shard(&self, claims: &Claims, request: &KeyRowsRequest) -> Result<KeyRows, Refusal> {
-        let mut by_shard = BTreeMap::<ShardId, Vec<String>>::new();
-        for user in &request.users {
-            by_shard.entry(self.shard_of(&claims.app, user)?).or_default().push(user.clone());
-        }
         let mut lookups = Vec::new();
-        for users in by_shard.values() {
-            for users in users.chunks(IDS) {
-                let (claim, revoked) = (request.claim.clone(), request.revoked.clone());
-                lookups.push(self.key_rows_in_shard(claims, KeyRowsRequest { users: users.to_vec(), claim, revoked }));
-            }
+        for (_, users) in self.batches(&claims.app, &request.users, IDS)? {
+            let (claim, revoked) = (request.claim.clone(), request.revoked.clone());
+            lookups.push(self.key_rows_in_shard(claims, KeyRowsRequest { users, claim, revoked }));
         }
         let (mut results, mut all) = (stream::iter(lookups).buffer_unordered(LOOKUPS_AT_ONCE), KeyRows::default());
         while let Some(KeyRows { keys, packages, .. }) = results.try_next().await? {
@@ -221,8 +218,7 @@ impl Handlers {
         Ok(all)
     }
 
-    /// Removes the keys that devices have published with revoked tokens. The caller passes a refusal on only after the
-    /// revocation is committed.
+    /// Removes the keys that devices have published with revoked tokens.
     pub(super) async fn revoke_keys(&self, app: &AppId, user: &UserId, revoked: KeyRevocation) -> Result<(), Refusal> {
         if !self.may_have_keys(app) {
             return Ok(());
@@ -236,11 +232,7 @@ impl Handlers {
             }
             self.change_keys(app, user, Change::Revoke(revoked)).await
         };
-        let removed = timeout(REVOKE_TIMEOUT, Box::pin(removal)).await;
-        removed.unwrap_or_else(|_| Err(Reason::Unavailable.refusal())).map_err(|refusal| {
-            let message = format!("access is revoked, but the devices' keys are not removed yet: {}", refusal.message);
-            Refusal { message, ..refusal }
-        })
+        remove_revoked("the devices' keys", Box::pin(removal)).await
     }
 }
 

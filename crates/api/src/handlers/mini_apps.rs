@@ -50,7 +50,8 @@ impl Handlers {
         let AppButton { bot, signing_key, url, origin, .. } = self.app_button(claims, &conversation, seq, &url).await?;
         let show = ShowRequest { conversation: conversation.clone(), linearizable: false };
         let own_profile = self.profiles(claims, GetProfilesRequest::default(), limits::PAGE_BYTES);
-        let (shown, mut found) = Box::pin(try_join(self.show_to(claims, show, Audience::Public), own_profile)).await?;
+        let (shown, mut found) =
+            Box::pin(try_join(self.show_to(claims, show, Audience::Public, None), own_profile)).await?;
 
         let (app, user_id) = (claims.app.as_str(), claims.user.as_str());
         let name = found.profiles.pop().and_then(|found| found.profile?.name);

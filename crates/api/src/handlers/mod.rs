@@ -56,6 +56,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, ShardId, UserId},
     internal::{Actor, ClientKey, Command, Heads, Lookup, UserState, lookup, lookup_done},
     reason::Reason,
+    text::quoted,
     v1::{ConversationState, Gateway, ListRequest, LocateRequest, LocateResponse, Refusal},
 };
 use stentor_transport::{
@@ -165,18 +166,11 @@ impl Handlers {
         device: &str,
         ids: &[String],
     ) -> Result<BTreeMap<String, ConversationState>, Refusal> {
-        let mut by_shard: BTreeMap<ShardId, Vec<String>> = BTreeMap::new();
-        for id in ids {
-            by_shard.entry(self.shard_of(&claims.app, id)?).or_default().push(id.clone());
-        }
         let mut states = BTreeMap::new();
-        for (shard, ids) in by_shard {
-            for batch in ids.chunks(limits::HEADS_PER_QUERY) {
-                let (app, user, device) = (claims.app.to_string(), claims.user.to_string(), device.to_owned());
-                let heads =
-                    Heads { id: 0, shard: shard.0, app, user, device, conversations: batch.to_vec(), audience: 0 };
-                states.extend(self.cluster.heads(heads).await?.into_iter().map(|it| (it.conversation.clone(), it)));
-            }
+        for (shard, conversations) in self.batches(&claims.app, ids, limits::HEADS_PER_QUERY)? {
+            let (app, user, device) = (claims.app.to_string(), claims.user.to_string(), device.to_owned());
+            let heads = Heads { id: 0, shard: shard.0, app, user, device, conversations, audience: 0 };
+            states.extend(self.cluster.heads(heads).await?.into_iter().map(|it| (it.conversation.clone(), it)));
         }
         Ok(states)
     }
@@ -234,6 +228,10 @@ fn conversation_id(text: &str) -> Result<ConversationId, Refusal> {
 
 fn user_id(text: &str) -> Result<UserId, Refusal> {
     UserId::from_field("user", text)
+}
+
+fn bad_cursor(after: &str) -> Refusal {
+    Reason::Malformed.invalid("after", quoted(after), "the `next` of an earlier page")
 }
 
 /// `apply` returns only a reason. This replaces its default text with one that names the caller's values.

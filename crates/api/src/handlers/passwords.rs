@@ -14,9 +14,8 @@ use stentor_proto::{
     v1::{CreateDevicePasswordRequest, CreateDevicePasswordResponse, Device, Refusal},
 };
 use stentor_transport::token::{Caller, Claims, password};
-use tokio::time::timeout;
 
-use super::{Handlers, push::REVOKE_TIMEOUT};
+use super::{Handlers, push::remove_revoked};
 
 impl Handlers {
     /// Serves `Users/CreateDevicePassword`.
@@ -87,13 +86,7 @@ impl Handlers {
             return Ok(());
         }
         let (claims, command) = (owner(app, user), passwords::revoke(app, user, tokens));
-        let removed = timeout(REVOKE_TIMEOUT, Box::pin(self.propose_to_user(&claims, &command))).await;
-        let removed = removed.unwrap_or_else(|_| Err(Reason::Unavailable.refusal()));
-        removed.and_then(|outcome| outcome.refusal().map_or(Ok(()), Err)).map_err(|refusal| {
-            let message =
-                format!("access is revoked, but the device passwords are not removed yet: {}", refusal.message);
-            Refusal { message, ..refusal }
-        })
+        remove_revoked("the device passwords", Box::pin(self.change_own(&claims, &command))).await
     }
 
     async fn passwords(&self, claims: &Claims) -> Result<Vec<DevicePassword>, Refusal> {

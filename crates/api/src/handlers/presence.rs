@@ -13,7 +13,7 @@ use stentor_proto::{
     reason::Reason,
     v1::{
         ContactState, GetPresenceRequest, GetPresenceResponse, ListParticipantsRequest, PresenceState, Refusal,
-        SetPresenceRequest, SetPresenceResponse, ShowRequest, UserPresence,
+        SetPresenceRequest, SetPresenceResponse, UserPresence,
     },
 };
 use stentor_transport::token::Claims;
@@ -104,8 +104,7 @@ impl Handlers {
     /// Everybody in a conversation; `None` if they are too many.
     async fn members(&self, claims: &Claims, id: &ConversationId) -> Result<Option<Vec<UserId>>, Refusal> {
         if !claims.admin {
-            let show = ShowRequest { conversation: id.to_string(), linearizable: false };
-            let shown = self.describe(claims, show, None).await?;
+            let shown = self.describe_id(claims, id.as_str()).await?;
             let needed = sight::listing_role(self.list_subscribers(&claims.app), shown.conceal_subscribers);
             if sight::conceals(shown.kind(), Some(shown.role()), needed) {
                 return Err(sight::concealed());

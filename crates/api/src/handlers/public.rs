@@ -3,20 +3,19 @@
 use futures_util::{StreamExt, TryStreamExt, stream};
 use stentor_engine::{
     limits,
-    slots::{self, ListCursor, Slots},
+    slots::{ListCursor, Slots},
 };
 use stentor_proto::{
     Message,
-    ids::{MAX_CONVERSATION_BYTES, ShardId},
+    ids::MAX_CONVERSATION_BYTES,
     internal::{Audience, Lookup, lookup, lookup_done},
-    method::{Method, conversations::ListPublic},
+    method::conversations::ListPublic,
     reason::Reason,
-    text::quoted,
     v1::{Conversation, ListPublicRequest, ListPublicResponse, Refusal, ShowRequest},
 };
 use stentor_transport::token::Claims;
 
-use super::{Handlers, conversation_id, query::decode_response};
+use super::{Handlers, bad_cursor, conversation_id};
 
 /// Shards that one call visits at most.
 const SHARDS_PER_CALL: usize = 64;
@@ -26,17 +25,19 @@ const SHARDS_AT_ONCE: usize = 8;
 const ENTRY_OVERHEAD_BYTES: usize = 4;
 
 impl Handlers {
-    /// Describes a conversation, also to an outsider if it is public and the audience allows it.
+    /// Describes a conversation, also to an outsider if it is public and the audience allows it. `read` is the caller's read
+    /// cursor, for a list.
     pub(crate) async fn show_to(
         &self,
         claims: &Claims,
         request: ShowRequest,
         audience: Audience,
+        read: Option<u64>,
     ) -> Result<Conversation, Refusal> {
         let conversation = conversation_id(&request.conversation)?;
         let question = self.question(claims, conversation.as_str(), lookup::What::Show(request))?;
         let max_body_bytes = self.cluster.services().max_body_bytes as u32;
-        match self.cluster.lookup(Lookup { audience: audience as i32, ..question }).await? {
+        match self.cluster.lookup(Lookup { audience: audience as i32, read, ..question }).await? {
             lookup_done::Result::Show(shown) => Ok(Conversation { max_body_bytes, ..*shown }),
             _ => Err(Reason::Internal.refusal()),
         }
@@ -84,13 +85,8 @@ impl Handlers {
         slots: Slots,
         request: ListPublicRequest,
     ) -> Result<(Slots, ListPublicResponse), Refusal> {
-        let lookup =
-            self.query_lookup(claims, claims.user.as_str(), ListPublic::PATH, request.encode_to_vec().into())?;
-        let ask = |shard: ShardId, part: Slots| {
-            self.run_query(Lookup { shard: shard.0, slots: slots::stated(&part), ..lookup.clone() })
-        };
-        let pages = self.each_shard(slots.clone(), ask).await?.into_iter().map(decode_response);
-        Ok((slots, merged(pages.collect::<Result<_, _>>()?)))
+        let pages = self.query_each_shard::<ListPublic>(claims, slots.clone(), &request).await?;
+        Ok((slots, merged(pages)))
     }
 }
 
@@ -105,9 +101,7 @@ fn merged(pages: Vec<ListPublicResponse>) -> ListPublicResponse {
 
 fn parse_cursor(after: &str) -> Result<Option<ListCursor>, Refusal> {
     match ListCursor::parse(after) {
-        None if !after.is_empty() => {
-            Err(Reason::Malformed.invalid("after", quoted(after), "the `next` of an earlier page"))
-        }
+        None if !after.is_empty() => Err(bad_cursor(after)),
         cursor => Ok(cursor),
     }
 }

@@ -32,8 +32,8 @@ use twox_hash::XxHash3_64;
 use super::{Handlers, conversation_id, users::on_behalf};
 use crate::{MetaChange, quiet::check_time_zone, vapid_public_key};
 
-/// How long a revocation waits for the user's shard, which has the push tokens.
-pub(super) const REVOKE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a revocation waits for the user's shard, which has the push tokens, keys and passwords.
+const REVOKE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The device that a request names, or else the caller's own.
 fn device_of(claims: &Claims, named: &str) -> Result<DeviceId, Refusal> {
@@ -46,6 +46,19 @@ fn device_of(claims: &Claims, named: &str) -> Result<DeviceId, Refusal> {
 
 pub(super) fn credential_of(caller: &Caller) -> u64 {
     u64::from_be_bytes(caller.token_digest().first_chunk().copied().unwrap_or_default())
+}
+
+/// Waits for the removal of what revoked tokens have left. The caller passes a refusal on only after the revocation is
+/// committed.
+pub(super) async fn remove_revoked<T>(
+    what: &str,
+    removal: impl Future<Output = Result<T, Refusal>>,
+) -> Result<(), Refusal> {
+    let removed = timeout(REVOKE_TIMEOUT, removal).await.unwrap_or_else(|_| Err(Reason::Unavailable.refusal()));
+    removed.map(drop).map_err(|refusal| {
+        let message = format!("access is revoked, but {what} are not removed yet: {}", refusal.message);
+        Refusal { message, ..refusal }
+    })
 }
 
 fn provider_of(registration: &PushRegistration) -> PushProvider {
@@ -255,27 +268,14 @@ impl Handlers {
         is_chosen: impl Fn(&PushRegistration) -> bool + Send,
     ) -> Result<(), Refusal> {
         let secrets = join(self.revoke_keys(app, user, tokens.clone()), self.revoke_passwords(app, user, tokens));
-        let ((keys, passwords), push) = join(secrets, self.revoke_push_tokens(app, user, is_chosen)).await;
+        let push = remove_revoked("the push tokens", Box::pin(self.remove_push_tokens(app, user, is_chosen)));
+        let ((keys, passwords), push) = join(secrets, push).await;
         push.and(keys).and(passwords)
     }
 
     /// Removes a token that its provider no longer knows, unless the device has registered another one since.
     pub async fn remove_dead_push_token(&self, app: &AppId, user: &UserId, id: u64) -> Result<(), Refusal> {
         self.change_push(app, user, Change::Remove(PushRemoval { ids: vec![id] })).await
-    }
-
-    /// The caller passes a refusal on only after the revocation is committed.
-    async fn revoke_push_tokens(
-        &self,
-        app: &AppId,
-        user: &UserId,
-        is_chosen: impl Fn(&PushRegistration) -> bool + Send,
-    ) -> Result<(), Refusal> {
-        let removed = timeout(REVOKE_TIMEOUT, Box::pin(self.remove_push_tokens(app, user, is_chosen))).await;
-        removed.unwrap_or_else(|_| Err(Reason::Unavailable.refusal())).map_err(|refusal| {
-            let message = format!("access is revoked, but the push tokens are not removed yet: {}", refusal.message);
-            Refusal { message, ..refusal }
-        })
     }
 
     async fn remove_push_tokens(

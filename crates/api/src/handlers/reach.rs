@@ -11,17 +11,17 @@ use stentor_engine::{
     slots::{self, Slots},
 };
 use stentor_proto::{
-    ids::{ConversationId, ShardId, UserId},
+    ids::{ConversationId, UserId},
     internal::{
         Admission, RelationsQuery, SendersQuery, SocialQuery, SocialResult, UserRelation, lookup, lookup_done,
         social_query::Query,
     },
     reason::Reason,
-    v1::{ContactState, Conversation, ConversationKind, CreateRequest, CreateResponse, Reach, Refusal, ShowRequest},
+    v1::{ContactState, Conversation, ConversationKind, CreateRequest, CreateResponse, Reach, Refusal},
 };
 use stentor_transport::token::Claims;
 
-use super::Handlers;
+use super::{Handlers, splits::regrouped};
 
 /// Users of one lookup.
 const USERS_PER_LOOKUP: usize = 500;
@@ -73,7 +73,7 @@ impl Handlers {
         }
         let is_other = |user: &&String| user.as_str() != claims.user.as_str() && UserId::check(user.as_bytes()).is_ok();
         let others: BTreeSet<String> = users.iter().filter(is_other).cloned().collect();
-        let mut theirs = self.relations_to_caller(claims, others).await?;
+        let mut theirs = regrouped(|| self.relations_to_caller(claims, &others)).await?;
         // If the caller has just accepted a request, only the caller's own shard knows it.
         let needs_contact = matches!(reach, Reach::Contacts | Reach::Consent);
         let asked = theirs.iter().filter(|(_, relation)| needs_contact && relation.contact() == ContactState::Outgoing);
@@ -117,8 +117,7 @@ impl Handlers {
 
     /// Whether a direct conversation of the caller exists with both users, so that `Create` would only open it.
     pub(super) async fn has_both(&self, claims: &Claims, conversation: &ConversationId) -> Result<bool, Refusal> {
-        let show = ShowRequest { conversation: conversation.to_string(), linearizable: false };
-        match self.describe(claims, show, None).await {
+        match self.describe_id(claims, conversation.as_str()).await {
             Err(refusal) if !refusal.retryable => Ok(false),
             shown => Ok(shown?.participants == 2),
         }
@@ -155,31 +154,15 @@ impl Handlers {
         self.has_requested(claims, ConversationId::direct(&claims.user, user).as_str()).await
     }
 
-    /// What each of these users has stored about the caller.
+    /// What each of these users has stored about the caller. Call it within [`regrouped`].
     async fn relations_to_caller(
-        &self,
-        claims: &Claims,
-        users: BTreeSet<String>,
-    ) -> Result<BTreeMap<String, UserRelation>, Refusal> {
-        super::splits::regrouped(|| self.relations_by_shard(claims, &users)).await
-    }
-
-    async fn relations_by_shard(
         &self,
         claims: &Claims,
         users: &BTreeSet<String>,
     ) -> Result<BTreeMap<String, UserRelation>, Refusal> {
-        let mut by_shard: BTreeMap<ShardId, Vec<String>> = BTreeMap::new();
-        for user in users {
-            by_shard.entry(self.shard_of(&claims.app, user)?).or_default().push(user.clone());
-        }
-        let (mut lookups, mut found) = (Vec::new(), BTreeMap::new());
-        for users in by_shard.values() {
-            for users in users.chunks(USERS_PER_LOOKUP) {
-                lookups.push(self.relations_in_shard(claims, users.to_vec()));
-            }
-        }
-        let mut results = stream::iter(lookups).buffer_unordered(AT_ONCE);
+        let batches = self.batches(&claims.app, users, USERS_PER_LOOKUP)?;
+        let lookups: Vec<_> = batches.into_iter().map(|(_, users)| self.relations_in_shard(claims, users)).collect();
+        let (mut results, mut found) = (stream::iter(lookups).buffer_unordered(AT_ONCE), BTreeMap::new());
         while let Some(relations) = results.try_next().await? {
             found.extend(relations);
         }

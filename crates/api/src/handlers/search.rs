@@ -8,10 +8,9 @@ use stentor_engine::{limits, rules::LEVEL_5, slots};
 use stentor_proto::{
     Message,
     ids::{AppId, ShardId},
-    inbox_queries::List,
     internal::{
-        Audience, InboxListRequest, Lookup, SearchCall, SearchReply, VisibleRequest, VisibleResponse, VisibleSeqs,
-        file_query::Purpose, lookup, lookup_done, search_call::What,
+        Audience, Lookup, SearchCall, SearchReply, VisibleRequest, VisibleResponse, VisibleSeqs, file_query::Purpose,
+        lookup, lookup_done, search_call::What,
     },
     method::Method,
     reason::Reason,
@@ -24,7 +23,7 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 
 use super::{Handlers, conversation_id, files, query::decode_response, user_id};
-use crate::{Cluster, event, poll};
+use crate::{audit::truncate, event, poll};
 
 /// The name of the indexer as a consumer of the feed.
 pub const SEARCH_CONSUMER: &str = "search";
@@ -57,7 +56,7 @@ impl Searchable {
         let is_readable = question.is_some() || matches!(event.content, Some(Content::Text(_)));
         let names = attachments(&event).filter(|_| is_readable).filter_map(|file| names.get(&file.id).cloned());
         let mut label = question.into_iter().chain(names).collect::<Vec<_>>().join("\n");
-        cut(&mut label, LABEL_BYTES);
+        truncate(&mut label, LABEL_BYTES);
         Self { event, label }
     }
 
@@ -91,11 +90,6 @@ fn attachments(event: &Event) -> impl Iterator<Item = &Attachment> {
     event.files.iter().filter(|file| file.kind() != FileKind::Sticker)
 }
 
-fn cut(text: &mut String, bytes: usize) {
-    let end = (0..=bytes.min(text.len())).rev().find(|&at| text.is_char_boundary(at));
-    text.truncate(end.unwrap_or(0));
-}
-
 /// Events of one conversation. It is empty if the reader has no access, or the conversation is gone.
 #[derive(Debug, Default)]
 pub struct SearchablePage {
@@ -106,11 +100,6 @@ pub struct SearchablePage {
 }
 
 impl Handlers {
-    /// The cluster, for the node that serves a search.
-    pub fn search_cluster(&self) -> &dyn Cluster {
-        &*self.cluster
-    }
-
     /// Serves `Search/Messages`.
     pub(crate) async fn search_messages(
         &self,
@@ -126,7 +115,7 @@ impl Handlers {
             stentor_proto::ids::UserId::from_field("sender", &request.sender)?;
         }
         Reason::Malformed.at_most("after", request.after.len(), CURSOR_BYTES, "bytes")?;
-        cut(&mut request.query, QUERY_BYTES);
+        truncate(&mut request.query, QUERY_BYTES);
         if self.cluster.integrations(&claims.app).search.as_ref().is_some_and(|search| search.off) {
             return Err(Reason::SearchOff.refusal());
         }
@@ -173,32 +162,15 @@ impl Handlers {
         if !conversation.is_empty() {
             return self.ask_visible(claims, vec![conversation.to_owned()], Audience::Public).await;
         }
-        let (mut ids, mut request) = (Vec::new(), InboxListRequest::default());
-        loop {
-            let page = self.query::<List>(claims, claims.user.as_str(), &request).await?;
-            for listed in page.conversations {
-                if !listed.view.is_some_and(|view| view.request && view.declined) {
-                    ids.push(listed.conversation);
-                }
-            }
-            if page.next <= request.after {
-                break;
-            }
-            request.after = page.next;
-        }
+        let mut listed = self.all_listed(claims).await?;
+        listed.retain(|it| !it.view.as_ref().is_some_and(|view| view.request && view.declined));
+        let ids: Vec<String> = listed.into_iter().map(|it| it.conversation).collect();
         super::splits::regrouped(|| self.visible_by_shard(claims, &ids)).await
     }
 
     async fn visible_by_shard(&self, claims: &Claims, ids: &[String]) -> Result<Vec<VisibleSeqs>, Refusal> {
-        let (mut by_shard, mut queries) = (BTreeMap::<ShardId, Vec<String>>::new(), Vec::new());
-        for id in ids {
-            by_shard.entry(self.shard_of(&claims.app, id)?).or_default().push(id.clone());
-        }
-        for ids in by_shard.into_values() {
-            for batch in ids.chunks(Visible::CONVERSATIONS) {
-                queries.push(self.ask_visible(claims, batch.to_vec(), Audience::Unspecified));
-            }
-        }
+        let batches = self.batches(&claims.app, ids, Visible::CONVERSATIONS)?.into_iter();
+        let queries: Vec<_> = batches.map(|(_, ids)| self.ask_visible(claims, ids, Audience::Unspecified)).collect();
         stream::iter(queries).buffer_unordered(QUERIES_AT_ONCE).try_concat().await
     }
 

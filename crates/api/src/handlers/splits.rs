@@ -1,6 +1,8 @@
 //! Requests that concern several ids or whole shards, and therefore cannot simply be redirected after a split. They get
 //! `WRONG_SHARD` once this node has the newer placement, and are divided again here.
 
+use std::collections::BTreeMap;
+
 use futures_util::{StreamExt, stream};
 use stentor_engine::{
     slots::{self, ListCursor, Slots, is_wrong_shard},
@@ -127,6 +129,34 @@ impl Handlers {
     ) -> Result<M::Response, Refusal> {
         let lookup = self.query_lookup(claims, claims.user.as_str(), M::PATH, request.encode_to_vec().into())?;
         decode_response(self.run_query(self.address(lookup, slots)).await?)
+    }
+
+    /// Runs a query in each shard that has some of these slots, and returns the responses in no order.
+    pub(super) async fn query_each_shard<M: Method>(
+        &self,
+        claims: &Claims,
+        slots: Slots,
+        request: &M::Request,
+    ) -> Result<Vec<M::Response>, Refusal> {
+        let lookup = self.query_lookup(claims, claims.user.as_str(), M::PATH, request.encode_to_vec().into())?;
+        let ask = |shard: ShardId, part: Slots| {
+            self.run_query(Lookup { shard: shard.0, slots: slots::stated(&part), ..lookup.clone() })
+        };
+        self.each_shard(slots, ask).await?.into_iter().map(decode_response).collect()
+    }
+
+    /// Divides ids into batches of at most `size` that share a shard. Call it within [`regrouped`].
+    pub(super) fn batches<'a>(
+        &self,
+        app: &AppId,
+        ids: impl IntoIterator<Item = &'a String>,
+        size: usize,
+    ) -> Result<Vec<(ShardId, Vec<String>)>, Refusal> {
+        let mut by_shard = BTreeMap::<ShardId, Vec<String>>::new();
+        for id in ids {
+            by_shard.entry(self.shard_of(app, id)?).or_default().push(id.clone());
+        }
+        Ok(by_shard.iter().flat_map(|(&shard, ids)| ids.chunks(size).map(move |ids| (shard, ids.to_vec()))).collect())
     }
 
     /// How many ids at the beginning of a list are in the same shard.

@@ -14,7 +14,7 @@ use stentor_engine::gossip::user_key;
 use stentor_gossip::Watch;
 use stentor_proto::{
     ids::UserId,
-    v1::{GetPresenceRequest, GetPresenceResponse, Refusal, ShowRequest, UserPresence},
+    v1::{GetPresenceRequest, GetPresenceResponse, Refusal, UserPresence},
 };
 use stentor_transport::token::Claims;
 use tokio::time::{Instant, sleep_until};
@@ -137,8 +137,7 @@ impl Watching {
         self.poll_at = Instant::now() + VERSION_POLL;
         let mut versions = Vec::new();
         for conversation in self.request.conversations.iter().take(MOST_CONVERSATIONS) {
-            let show = ShowRequest { conversation: conversation.clone(), ..ShowRequest::default() };
-            versions.push(self.handlers.describe(&self.claims, show, None).await.ok().map(|shown| shown.version));
+            versions.push(self.handlers.describe_id(&self.claims, conversation).await.ok().map(|shown| shown.version));
         }
         std::mem::replace(&mut self.versions, versions) != self.versions
     }

@@ -172,13 +172,13 @@ impl SearchNode {
             What::Status(generation) => {
                 let engine = if self.config.folder.is_some() { "embedded" } else { "opensearch" }.to_owned();
                 let status =
-                    self.status(handlers.search_cluster(), &claims.app, generation).await.unwrap_or_else(|error| {
+                    self.status(&**handlers.cluster(), &claims.app, generation).await.unwrap_or_else(|error| {
                         SearchStatus { state: "unavailable".into(), problem: error.to_string(), ..Default::default() }
                     });
                 reply.status = Some(SearchStatus { engine, ..status });
             }
             What::Purge(_) => {
-                let now_ms = handlers.search_cluster().host().wall_ms();
+                let now_ms = handlers.cluster().host().wall_ms();
                 self.purge_asked_ms.store(now_ms, Ordering::Relaxed);
                 let index = self.index_now().map_err(unavailable)?;
                 let epoch = index.epoch().await.map_err(unavailable)?;

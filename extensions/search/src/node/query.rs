@@ -39,7 +39,7 @@ pub(super) async fn run(
     request: &SearchRequest,
     max_bytes: usize,
 ) -> Result<SearchResponse, Refusal> {
-    let cluster = handlers.search_cluster();
+    let cluster = handlers.cluster();
     let limit = if request.limit == 0 { DEFAULT_LIMIT } else { request.limit.min(limits::LIST_PAGE) as usize };
     let sealer = Sealer::new(&cluster.gossip().keys(), claims, request);
     let stale = || Reason::Malformed.with("`after` is not the `next` of an earlier page of the same search");

@@ -56,7 +56,7 @@ impl<'a> Chat<'a> {
     pub(super) fn message(self, user: &str) -> Element {
         let message = Element::client("message").with("from", self.author_jid(user));
         if self.is_room() {
-            let occupant = (!user.is_empty()).then(|| rooms::occupant_id(self.session, self.id, user));
+            let occupant = (!user.is_empty()).then(|| rooms::occupant_id(self.id, user));
             return message.with("type", "groupchat").with_children(occupant);
         }
         message.with("type", "chat").with_optional("to", self.is_own(user).then(|| self.jid()))

@@ -241,7 +241,7 @@ impl<'a> Renderer<'a> {
         let retract = Element::new("retract", ns::RETRACT)
             .with("id", if chat.is_room() { &target.reference } else { &target.id });
         let message = if chat.is_room() && (deleter != target.sender || deleter.is_empty()) {
-            let occupant = (!deleter.is_empty()).then(|| rooms::occupant_id(chat.session, chat.id, &deleter));
+            let occupant = (!deleter.is_empty()).then(|| rooms::occupant_id(chat.id, &deleter));
             let moderated = Element::new("moderated", ns::MODERATE).with("by", chat.author_jid(&deleter));
             chat.message("").with_child(retract.with_child(moderated.with_children(occupant)))
         } else {

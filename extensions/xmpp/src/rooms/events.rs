@@ -172,7 +172,7 @@ fn event_in(session: &Session, room: &mut Room, event: &record::Event) -> Follow
             if let Some(description) = &details.description {
                 let room_jid = || session.domain.room_jid(room.id.as_str());
                 let from = if actor.is_empty() { room_jid() } else { room.occupant_jid(session, actor) };
-                let id = (!actor.is_empty()).then(|| occupant_id(session, &room.id, actor));
+                let id = (!actor.is_empty()).then(|| occupant_id(&room.id, actor));
                 session.emit(subject(session, from, description).with_children(id));
             }
             if details.title.is_some() {

@@ -352,7 +352,7 @@ fn user_of_jid(session: &Session, jid: &str) -> Result<UserId, StanzaError> {
 
 /// What a message of a user carries in a room: the occupant id (XEP-0421). It needs no secret, since a nickname names
 /// its user anyway.
-pub(crate) fn occupant_id(_: &Session, conversation: &ConversationId, user: &str) -> Element {
+pub(crate) fn occupant_id(conversation: &ConversationId, user: &str) -> Element {
     let hash = digest::digest(&digest::SHA256, format!("{user}/{conversation}").as_bytes());
     Element::new("occupant-id", OCCUPANT_ID).with("id", URL_SAFE_NO_PAD.encode(&hash.as_ref()[..18]))
 }

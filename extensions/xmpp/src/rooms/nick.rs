@@ -33,12 +33,7 @@ pub(super) fn of(user: &str) -> String {
 
 /// The inverse of [`of`].
 pub(super) fn user(nick: &str) -> Option<UserId> {
-    let (mut rest, mut bytes) = (nick.bytes(), Vec::with_capacity(nick.len()));
-    while let Some(byte) = rest.next() {
-        let mut digit = || char::from(rest.next()?).to_digit(16);
-        bytes.push(if byte == b'%' { (digit()? * 16 + digit()?) as u8 } else { byte });
-    }
-    UserId::new(bytes).ok().filter(|user| of(user.as_str()) == nick)
+    UserId::new(crate::jid::percent_decoded(nick)?).ok().filter(|user| of(user.as_str()) == nick)
 }
 
 /// Whether an occupant may choose this name for the rest of a visit.

@@ -246,7 +246,7 @@ impl Room {
         Element::client("presence")
             .with("from", self.occupant_jid(session, user))
             .with_child(Element::new("x", MUC_USER).with_child(item).with_children(more).with_children(codes))
-            .with_child(occupant_id(session, &self.id, user))
+            .with_child(occupant_id(&self.id, user))
     }
 
     /// Emits a notice of the room itself.

@@ -13,7 +13,7 @@ use stentor_proto::{
     reason::Reason,
     v1::{
         Bot, BotUpdate, BotUpdateKind, Conversation, ConversationKind, Event, GetProfilesRequest, HistoryRequest,
-        Refusal, Role, ShowRequest,
+        Refusal, Role,
     },
 };
 use stentor_transport::token::Claims;
@@ -93,8 +93,7 @@ impl Handlers {
     /// `None` if the bot gets nothing from this conversation.
     async fn source(&self, claims: &Claims, id: &str, seqs: BTreeSet<u64>) -> Result<Option<Source>, Refusal> {
         let mut events = Events::default();
-        let show = ShowRequest { conversation: id.into(), linearizable: false };
-        let shown = Box::pin(self.show_to(claims, show, Audience::Unspecified));
+        let shown = Box::pin(self.describe_id(claims, id));
         let (shown, read) = join(shown, Box::pin(self.read_events(claims, id, seqs, &mut events))).await;
         let Some(conversation) = unless_gone(shown)?.filter(|it| !it.encrypted && it.role() != Role::Unspecified)
         else {
