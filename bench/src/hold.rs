@@ -93,9 +93,8 @@ pub struct Hold {
 impl Hold {
     /// Creates the conversations and connects all devices, to the gateways in turn.
     pub async fn connect(target: &Target, settings: &HoldSettings, census: Census) -> Result<Self, BenchError> {
-        let users =
-            |what: &str, count: usize| (0..count).map(|n| target.user(what, n)).collect::<Result<Vec<UserId>, _>>();
-        let (hosts, users) = (send::connect(target, &users("host", HOSTS)?).await?, users("held", settings.devices)?);
+        let hosts = send::connect(target, &target.users("host", 0..HOSTS)?).await?;
+        let users = target.users("held", 0..settings.devices)?;
         let groups = users.chunks(settings.group).enumerate();
         let wanted = groups.map(|(n, group)| (hosts[n % HOSTS].clone(), target.named("hold", n), group.to_vec()));
         let talks = talk::create_all(wanted.collect(), None).await?;

@@ -55,7 +55,7 @@ async fn node_at(http: SocketAddr) -> Result<Node, BenchError> {
     else {
         return Err(BenchError::Settings(format!("http://{http}/metrics is not that of a broker or gateway")));
     };
-    Ok(Node { name, role, pid: None, api: None, quic: None, http: Some(http), data_dir: None, xmpp: None })
+    Ok(Node { name, role, pid: None, api: None, quic: None, http: Some(http), xmpp: None })
 }
 
 /// The processes of these nodes, named by their nodes; `None` if one does not respond.

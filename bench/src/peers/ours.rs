@@ -20,6 +20,7 @@ use crate::{
     scenario::{
         Stop, Tasks,
         api::ApiLoad,
+        arrives,
         connect::{ConnectLoad, ConnectSettings},
         fanout::{FanoutLoad, FanoutSettings},
         idle::{IdleLoad, IdleSettings},
@@ -127,9 +128,12 @@ impl Ours {
         Ok(outcomes)
     }
 
-    async fn chat(&self, pairs: usize, timing: Timing) -> Result<Vec<Outcome>, PeerError> {
+    async fn pairs<F>(&self, pairs: usize, task: Task<F>, timing: Timing) -> Result<Vec<Outcome>, PeerError>
+    where
+        Pairs<F>: workers::Load,
+    {
         let prepared = stream::iter(0..pairs).map(|n| self.pair(n)).buffered(CONNECTING);
-        let mut load = Chat { pairs: prepared.try_collect().await? };
+        let mut load = Pairs { pairs: prepared.try_collect().await?, task };
         self.measure(&mut load, Pace::Closed, timing).await
     }
 
@@ -182,17 +186,21 @@ impl Ours {
 /// A conversation of two, and their devices.
 type Pair = (ConversationId, Client, Client);
 
-/// Pairs that talk.
-struct Chat {
+/// What the `n`-th pair does until it is told to stop.
+type Task<F> = fn(usize, Pair, Arc<Meters>, Stop) -> F;
+
+/// Pairs that talk, or signal.
+struct Pairs<F> {
     pairs: Vec<Pair>,
+    task: Task<F>,
 }
 
-impl workers::Load for Chat {
+impl<F: Future<Output = Result<(), BenchError>> + Send + 'static> workers::Load for Pairs<F> {
     async fn run(&mut self, _: Pace, stage: &mut Stage) -> Result<(), BenchError> {
         let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
         stage.gather(self.pairs.len()).await?;
         let pairs = std::mem::take(&mut self.pairs).into_iter().enumerate();
-        let tasks = Tasks::start(pairs.map(|(n, pair)| talk(n, pair, Arc::clone(&meters), stop.clone())));
+        let tasks = Tasks::start(pairs.map(|(n, pair)| (self.task)(n, pair, Arc::clone(&meters), stop.clone())));
         let measured = stage.measure(&meters).await;
         stop.now();
         tasks.ended().await?.into_iter().collect::<Result<(), BenchError>>()?;
@@ -208,17 +216,8 @@ async fn talk(n: usize, (id, one, other): Pair, meters: Arc<Meters>, stop: Stop)
         let said = from.send_pipelined(&id, Message::bytes(String::new(), vec![0x2a; MESSAGE_BYTES])).await;
         let answer = said.map_err(BenchError::client("send"))?;
         let sent = answer.await.map_err(BenchError::client("send"))?;
-        let comes = async {
-            while let Some(incoming) = to.next().await {
-                if let Incoming::Event { event, .. } = incoming
-                    && event.seq == sent.seq
-                {
-                    return Ok(());
-                }
-            }
-            Err(BenchError::Late("the end of a session".into()))
-        };
-        timeout(ARRIVES_WITHIN, comes).await.map_err(|_| BenchError::Late("a message".into()))??;
+        let is_it = |incoming: &Incoming| matches!(incoming, Incoming::Event { event, .. } if event.seq == sent.seq);
+        arrives(to, "a message", ARRIVES_WITHIN, is_it).await?;
         meters.units.note_one(n, began.elapsed());
         std::mem::swap(&mut from, &mut to);
     }
@@ -227,25 +226,9 @@ async fn talk(n: usize, (id, one, other): Pair, meters: Arc<Meters>, stop: Stop)
     Ok(())
 }
 
-/// One device that signals to another.
-struct Signals(Option<Pair>);
-
-impl workers::Load for Signals {
-    async fn run(&mut self, _: Pace, stage: &mut Stage) -> Result<(), BenchError> {
-        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
-        stage.gather(1).await?;
-        let pairs = self.0.take().into_iter();
-        let tasks = Tasks::start(pairs.map(|pair| signal(pair, Arc::clone(&meters), stop.clone())));
-        let measured = stage.measure(&meters).await;
-        stop.now();
-        tasks.ended().await?.into_iter().collect::<Result<(), BenchError>>()?;
-        measured
-    }
-}
-
 /// The next signal when the last one has come. Until the first has, they go again: the gateway may not know yet that both
 /// follow the conversation. After that a lost one is an error.
-async fn signal((id, one, other): Pair, meters: Arc<Meters>, stop: Stop) -> Result<(), BenchError> {
+async fn signal(n: usize, (id, one, other): Pair, meters: Arc<Meters>, stop: Stop) -> Result<(), BenchError> {
     let (body, mut patience) = (Bytes::from(vec![0x2a; MESSAGE_BYTES]), SIGNAL_AGAIN);
     let deadline = Instant::now() + ARRIVES_WITHIN;
     while !stop.is_set() {
@@ -261,7 +244,7 @@ async fn signal((id, one, other): Pair, meters: Arc<Meters>, stop: Stop) -> Resu
         match timeout(patience, comes).await {
             Ok(()) => {
                 patience = ARRIVES_WITHIN;
-                meters.units.note_one(0, began.elapsed());
+                meters.units.note_one(n, began.elapsed());
             }
             Err(_) if patience == SIGNAL_AGAIN && Instant::now() < deadline => {}
             Err(_) => return Err(BenchError::Late("a signal".into())),
@@ -302,7 +285,7 @@ impl Peer for Ours {
                     load.close().await;
                     outcomes
                 }
-                Load::Chat { pairs } => self.chat(pairs, timing).await?,
+                Load::Chat { pairs } => self.pairs(pairs, talk, timing).await?,
                 Load::Idle { connections } => self.idle(connections, timing).await?,
                 Load::Handshakes { window, back } => {
                     let settings = ConnectSettings { concurrency: window, resumed: false, back };
@@ -311,10 +294,7 @@ impl Peer for Ours {
                     load.close().await;
                     outcomes
                 }
-                Load::Signals => {
-                    let mut load = Signals(Some(self.pair(0).await?));
-                    self.measure(&mut load, Pace::Closed, timing).await?
-                }
+                Load::Signals => self.pairs(1, signal, timing).await?,
                 Load::Parked => vec![parked::hold(&self.target, timing).await?],
                 Load::Echo | Load::Raw => return Err(PeerError::unable("a Stentor cluster", load)),
             };

@@ -10,9 +10,8 @@ use clap::Args;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use stentor_client::{Client, Incoming};
-use tokio::time::timeout;
 
-use super::{Stop, Tasks};
+use super::{Stop, Tasks, arrives};
 use crate::{
     BenchError, Target,
     meter::Meters,
@@ -155,13 +154,5 @@ async fn connect(
 async fn come_back(client: &Client) -> Result<(), BenchError> {
     while client.try_next().is_some() {}
     client.reconnect().await.map_err(BenchError::client("reconnect"))?;
-    let back = async {
-        while let Some(incoming) = client.next().await {
-            if matches!(incoming, Incoming::Connected { .. }) {
-                return Ok(());
-            }
-        }
-        Err(BenchError::Late("the end of a session".into()))
-    };
-    timeout(BACK_WITHIN, back).await.map_err(|_| BenchError::Late("a device that comes back".into()))?
+    arrives(client, "a device that comes back", BACK_WITHIN, |it| matches!(it, Incoming::Connected { .. })).await
 }

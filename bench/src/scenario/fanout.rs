@@ -20,7 +20,6 @@ use super::{
     Stop, Tasks, crowd,
     lane::{Gate, LATE, Lane, SENT},
     send,
-    spread::SENDS_PER_SESSION,
     talk::{self, Talk},
 };
 use crate::{
@@ -150,8 +149,7 @@ impl FanoutLoad {
         if s.typing && users.count(0) + s.offline >= talk::GROUP_PARTICIPANTS {
             return Err(BenchError::Settings("10,000 readers make a channel, in which they do not type".into()));
         }
-        let sender_users: Vec<UserId> =
-            (0..s.conversations).map(|n| target.user("speaker", n)).collect::<Result<_, BenchError>>()?;
+        let sender_users = target.users("speaker", 0..s.conversations)?;
         let senders = send::connect(target, &sender_users).await?;
         let wanted =
             senders.iter().enumerate().map(|(n, sender)| Ok((sender.clone(), target.named("fanout", n), users.of(n)?)));
@@ -217,17 +215,8 @@ impl FanoutLoad {
     }
 
     fn lane(&self, n: usize, turns: &Turns, pace: Pace) -> Lane {
-        Lane {
-            number: turns.number(n),
-            lanes: turns.of(),
-            client: self.senders[n].clone(),
-            talks: vec![Arc::clone(&self.talks[n])],
-            window: SENDS_PER_SESSION,
-            bodies: Arc::clone(&self.bodies),
-            stamped: true,
-            answers: SENT,
-            gate: (pace == Pace::Closed).then(|| Arc::clone(&self.gates[n])),
-        }
+        let lane = Lane::of_deliveries(n, turns, &self.senders[n], vec![Arc::clone(&self.talks[n])], &self.bodies);
+        Lane { gate: (pace == Pace::Closed).then(|| Arc::clone(&self.gates[n])), ..lane }
     }
 
     /// Waits until every device has got everything, and every cursor has moved there.

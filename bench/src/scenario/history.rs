@@ -69,8 +69,7 @@ impl HistoryLoad {
         if s.sessions == 0 || s.conversations < s.sessions || !(1..=READS_PER_SESSION).contains(&s.concurrency) {
             return Err(BenchError::Settings("each of the sessions needs a conversation and 1 to 8 reads".into()));
         }
-        let users: Vec<_> = (0..s.sessions).map(|n| target.user("reader", n)).collect::<Result<_, BenchError>>()?;
-        let clients = send::connect(target, &users).await?;
+        let clients = send::connect(target, &target.users("reader", 0..s.sessions)?).await?;
         let mine = |n: usize| (n..s.conversations).step_by(s.sessions);
         let filled = clients.into_iter().enumerate().map(|(n, client)| {
             let wanted = mine(n).map(|c| (client.clone(), target.named("history", c), Vec::new())).collect();

@@ -95,9 +95,7 @@ impl IdleLoad {
         }
         let owner = send::connect(&self.target, &[self.target.user("host", repeat)?]).await?.remove(0);
         let first = self.clients.len();
-        let users: Vec<_> = (first..first + self.settings.devices)
-            .map(|n| self.target.user("idler", n))
-            .collect::<Result<_, BenchError>>()?;
+        let users = self.target.users("idler", first..first + self.settings.devices)?;
         let name = |n| self.target.named(&format!("idle{repeat}"), n);
         let wanted = (0..self.settings.conversations).map(|n| (owner.clone(), name(n), users.clone()));
         let talks = talk::create_all(wanted.collect(), None).await?;

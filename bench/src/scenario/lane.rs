@@ -18,11 +18,12 @@ use tokio::{
     time::{sleep_until, timeout},
 };
 
-use super::{Stop, talk::Talk};
+use super::{Stop, spread::SENDS_PER_SESSION, talk::Talk};
 use crate::{
     body::Bodies,
     meter::Meters,
     pace::{Pace, Schedule},
+    workers::Turns,
 };
 
 /// A shard that refuses is not asked again at once.
@@ -103,6 +104,27 @@ struct Running<'a> {
 }
 
 impl Lane {
+    /// The `n`-th lane of a load whose units are deliveries.
+    pub(crate) fn of_deliveries(
+        n: usize,
+        turns: &Turns,
+        client: &Client,
+        talks: Vec<Arc<Talk>>,
+        bodies: &Arc<Bodies>,
+    ) -> Self {
+        Self {
+            number: turns.number(n),
+            lanes: turns.of(),
+            client: client.clone(),
+            talks,
+            window: SENDS_PER_SESSION,
+            bodies: Arc::clone(bodies),
+            stamped: true,
+            answers: SENT,
+            gate: None,
+        }
+    }
+
     /// Sends until it is told to stop, and until every answer is there.
     pub(crate) async fn run(self, pace: Pace, began: Instant, meters: Arc<Meters>, stop: Stop) {
         let mut running = Running {
@@ -210,12 +232,7 @@ impl Running<'_> {
 
     /// Notes what has come besides.
     fn ready(&mut self) {
-        while let Some(oldest) = self.waiting.front_mut() {
-            let Some(answer) = (&mut oldest.handle).now_or_never() else { return };
-            let (due, talk) = (oldest.due, oldest.talk);
-            self.waiting.pop_front();
-            self.answered(due, talk, answer);
-        }
+        while !self.waiting.is_empty() && self.oldest().now_or_never().is_some() {}
     }
 
     fn answered(&mut self, due: Instant, talk: usize, answer: Result<Sent, ClientError>) {

@@ -30,7 +30,6 @@ use super::{
     Stop, Tasks,
     lane::{LATE, Lane, SENT},
     send,
-    spread::SENDS_PER_SESSION,
     talk::{self, Talk},
 };
 use crate::{
@@ -146,11 +145,9 @@ impl MixedLoad {
             return Err(BenchError::Settings("users, conversations and a rate are needed".into()));
         }
         let day = Day::draw(&s)?;
-        let users: Vec<_> =
-            (0..day.orders.len()).map(|n| target.user("writer", n)).collect::<Result<_, BenchError>>()?;
-        let writers = send::connect(target, &users).await?;
+        let writers = send::connect(target, &target.users("writer", 0..day.orders.len())?).await?;
         let wanted = day.readers.iter().enumerate().map(|(n, readers)| {
-            let users = readers.iter().map(|&user| target.user("person", user)).collect::<Result<_, BenchError>>()?;
+            let users = target.users("person", readers.iter().copied())?;
             Ok((writers[n % WRITERS].clone(), target.named("mixed", n), users))
         });
         let talks = talk::create_all(wanted.collect::<Result<_, BenchError>>()?, None).await?;
@@ -158,17 +155,8 @@ impl MixedLoad {
     }
 
     fn lane(&self, n: usize, turns: &Turns) -> Lane {
-        Lane {
-            number: turns.number(n),
-            lanes: turns.of(),
-            client: self.writers[n].clone(),
-            talks: self.day.orders[n].iter().map(|&n| Arc::clone(&self.talks[n])).collect(),
-            window: SENDS_PER_SESSION,
-            bodies: Arc::clone(&self.bodies),
-            stamped: true,
-            answers: SENT,
-            gate: None,
-        }
+        let talks = self.day.orders[n].iter().map(|&n| Arc::clone(&self.talks[n])).collect();
+        Lane::of_deliveries(n, turns, &self.writers[n], talks, &self.bodies)
     }
 
     /// Waits until every device has the last message of every conversation of its user.

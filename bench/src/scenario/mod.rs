@@ -26,6 +26,7 @@ use std::{
     time::Duration,
 };
 
+use stentor_client::{Client, Incoming};
 use tokio::{sync::Notify, task::JoinSet, time::timeout};
 
 pub use work::{Prepared, Work};
@@ -90,6 +91,24 @@ impl<T: Send + 'static> Tasks<T> {
             Err(_) => Err(BenchError::Late("the answer to the last message".into())),
         }
     }
+}
+
+/// Skips what a device receives until `what` comes.
+pub(crate) async fn arrives(
+    client: &Client,
+    what: &str,
+    within: Duration,
+    is_it: impl Fn(&Incoming) -> bool,
+) -> Result<(), BenchError> {
+    let comes = async {
+        while let Some(incoming) = client.next().await {
+            if is_it(&incoming) {
+                return Ok(());
+            }
+        }
+        Err(BenchError::Late("the end of a session".into()))
+    };
+    timeout(within, comes).await.map_err(|_| BenchError::Late(what.into()))?
 }
 
 #[cfg(test)]

@@ -10,9 +10,8 @@ use clap::Args;
 use futures_util::{StreamExt, TryStreamExt, future::join_all, stream};
 use serde::{Deserialize, Serialize};
 use stentor_client::{Client, Create, Incoming, PresenceState, UserId};
-use tokio::time::timeout;
 
-use super::{Stop, Tasks};
+use super::{Stop, Tasks, arrives};
 use crate::{
     BenchError, Target,
     meter::Meters,
@@ -77,15 +76,8 @@ async fn connect(target: &Target, user: &UserId, gateway: usize) -> Result<Clien
 }
 
 async fn told(watches: &Client, state: PresenceState) -> Result<(), BenchError> {
-    let told = async {
-        while let Some(incoming) = watches.next().await {
-            if matches!(&incoming, Incoming::Presence { users } if users.iter().any(|user| user.state() == state)) {
-                return Ok(());
-            }
-        }
-        Err(BenchError::Late("the end of a session".into()))
-    };
-    timeout(TOLD_WITHIN, told).await.map_err(|_| BenchError::Late("news of a user".into()))?
+    let is_it = |it: &Incoming| matches!(it, Incoming::Presence { users } if users.iter().any(|u| u.state() == state));
+    arrives(watches, "news of a user", TOLD_WITHIN, is_it).await
 }
 
 impl Load for PresenceLoad {

@@ -79,14 +79,12 @@ impl ResumeLoad {
         if s.devices == 0 || s.conversations == 0 {
             return Err(BenchError::Settings("at least one device and one conversation are needed".into()));
         }
-        let users: Vec<_> = (0..WRITERS).map(|n| target.user("writer", n)).collect::<Result<_, BenchError>>()?;
-        let writers = send::connect(target, &users).await?;
+        let writers = send::connect(target, &target.users("writer", 0..WRITERS)?).await?;
         let groups = s.devices.div_ceil(TOGETHER);
         let wanted = (0..groups * s.conversations).map(|n| {
             let group = n / s.conversations;
             let devices = group * TOGETHER..s.devices.min((group + 1) * TOGETHER);
-            let users = devices.map(|device| target.user("away", device)).collect::<Result<_, BenchError>>()?;
-            Ok((writers[n % WRITERS].clone(), target.named("resume", n), users))
+            Ok((writers[n % WRITERS].clone(), target.named("resume", n), target.users("away", devices)?))
         });
         let talks = talk::create_all(wanted.collect::<Result<_, BenchError>>()?, None).await?;
         let load = Self { target: target.clone(), settings: s, writers, talks, bodies, sent: 0 };

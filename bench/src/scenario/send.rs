@@ -57,8 +57,7 @@ impl SendLoad {
     /// Connects the devices and creates the conversations.
     pub async fn prepare(target: &Target, settings: &SendSettings, bodies: Bodies) -> Result<Self, BenchError> {
         let plan = spread::plan(settings.conversations, settings.window, settings.sessions)?;
-        let users: Vec<UserId> =
-            (0..plan.sessions).map(|n| target.user("sender", n)).collect::<Result<_, BenchError>>()?;
+        let users = target.users("sender", 0..plan.sessions)?;
         let clients = connect(target, &users).await?;
         let mut members = vec![Vec::new(); settings.conversations];
         for lane in &plan.lanes {

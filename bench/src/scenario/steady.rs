@@ -18,7 +18,6 @@ use super::{
     fanout::{Seen, skip_until},
     lane::{LATE, Lane, SENT},
     send,
-    spread::SENDS_PER_SESSION,
     talk::{self, Talk},
 };
 use crate::{
@@ -82,10 +81,8 @@ impl SteadyLoad {
     /// Creates the conversations, each with a first message, and connects the readers.
     pub async fn prepare(target: &Target, settings: &SteadySettings, bodies: Bodies) -> Result<Self, BenchError> {
         settings.check()?;
-        let users =
-            |what: &str, count: usize| (0..count).map(|n| target.user(what, n)).collect::<Result<Vec<UserId>, _>>();
-        let writers = send::connect(target, &users("writer", WRITERS.min(settings.conversations))?).await?;
-        let readers = users("reader", settings.readers)?;
+        let writers = send::connect(target, &target.users("writer", 0..WRITERS.min(settings.conversations))?).await?;
+        let readers = target.users("reader", 0..settings.readers)?;
         let wanted = (0..settings.conversations).map(|n| {
             (writers[n % writers.len()].clone(), target.named("steady", n), vec![readers[n % readers.len()].clone()])
         });
@@ -104,17 +101,7 @@ impl SteadyLoad {
     }
 
     fn lane(&self, n: usize, turns: &Turns) -> Lane {
-        Lane {
-            number: turns.number(n),
-            lanes: turns.of(),
-            client: self.writers[n].clone(),
-            talks: share(&self.talks, n, self.writers.len()),
-            window: SENDS_PER_SESSION,
-            bodies: Arc::clone(&self.bodies),
-            stamped: true,
-            answers: SENT,
-            gate: None,
-        }
+        Lane::of_deliveries(n, turns, &self.writers[n], share(&self.talks, n, self.writers.len()), &self.bodies)
     }
 
     /// Waits until each conversation's reader has every message, and the server has confirmed its cursor.

@@ -62,8 +62,6 @@ pub struct Node {
     pub quic: Option<SocketAddr>,
     /// Probes and metrics.
     pub http: Option<SocketAddr>,
-    /// A broker's data.
-    pub data_dir: Option<PathBuf>,
     /// A gateway's listeners for XMPP.
     pub xmpp: Option<XmppListeners>,
 }
@@ -181,6 +179,11 @@ impl Target {
     /// A user of this run.
     pub fn user(&self, what: &str, number: usize) -> Result<UserId, BenchError> {
         UserId::new(self.named(what, number)).map_err(BenchError::cluster)
+    }
+
+    /// Several of them.
+    pub fn users(&self, what: &str, numbers: impl Iterator<Item = usize>) -> Result<Vec<UserId>, BenchError> {
+        numbers.map(|number| self.user(what, number)).collect()
     }
 
     /// A token for a user's device.

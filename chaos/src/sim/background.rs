@@ -11,7 +11,9 @@ use parking_lot::Mutex;
 use stentor_client::{
     Client, ClientError, ConversationId, Create, Details, History, Item, MemoryCursors, Message, Reason, SendOptions,
     Seq, UserId,
+    rpc::{HistoryRequest, item, messages},
 };
+use stentor_proto::{ids::key_crc, record};
 use tokio::time::{Instant, sleep, timeout};
 
 use self::across_shards::AcrossShards;
@@ -49,7 +51,7 @@ pub(super) fn user(name: &str) -> UserId {
     UserId::new(name).unwrap_or_else(|error| unreachable!("{name}: {error}"))
 }
 
-async fn connect(cluster: &Cluster, name: &str, gateway: usize) -> Result<Client, ClientError> {
+pub(super) async fn connect(cluster: &Cluster, name: &str, gateway: usize) -> Result<Client, ClientError> {
     cluster.connect(&Device::new(name, "phone"), Arc::new(MemoryCursors::new()), gateway).await
 }
 
@@ -61,6 +63,24 @@ pub(super) async fn call<T: Clone>(
 ) -> Outcome<T> {
     sleep(Duration::from_millis(dice.below(max_ms + 1))).await;
     timeout(CALL_TIMEOUT, call).await.map_or(Outcome::Unknown, |answer| outcome(&answer, T::clone))
+}
+
+/// The events of a conversation that fits into one page of `limit`, where 0 is the server's default.
+pub(super) async fn events(
+    client: &Client,
+    id: &ConversationId,
+    limit: u32,
+) -> Result<Vec<record::Event>, ClientError> {
+    let mut request = HistoryRequest::default();
+    (request.conversation, request.after_seq, request.linearizable) = (id.to_string(), Some(0), true);
+    request.limit = limit;
+    let crc = key_crc(Cluster::app().as_str().as_bytes(), id.as_str().as_bytes());
+    let mut events = Vec::new();
+    for item in client.call::<messages::History>(request).await?.items {
+        let Some(item::Item::Record(record)) = item.item else { continue };
+        events.push(record::decode(&record, crc).map_err(|e| ClientError::Damaged(e.to_string()))?);
+    }
+    Ok(events)
 }
 
 impl<'a> Background<'a> {

@@ -5,35 +5,27 @@ mod keys;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
     time::Duration,
 };
 
 use futures_util::future::{join_all, try_join_all};
 use parking_lot::Mutex;
 use stentor_client::{
-    Client, ClientError, ConversationId, Create, MemoryCursors, Role,
-    rpc::{
-        AnnotateRequest, CommitRequest, EnableEncryptionRequest, GetGroupRequest, HistoryRequest, ListGroupKeysRequest,
-        encryption, item, messages,
-    },
+    Client, ClientError, ConversationId, Create, Role,
+    rpc::{AnnotateRequest, CommitRequest, EnableEncryptionRequest, GetGroupRequest, ListGroupKeysRequest, encryption},
 };
 use stentor_proto::{
     Message,
-    ids::key_crc,
-    record::{self, Event},
+    record::Event,
     v1::{AppConfig, CommitEvent, EncryptionMode, EncryptionPolicy, EventKind, Relation, SetAppConfigRequest},
 };
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     Cluster,
-    background::{call, user},
+    background::{self, call, connect, user},
 };
-use crate::{
-    oracle::{Device, Outcome},
-    workload::{Connect, Dice},
-};
+use crate::{oracle::Outcome, workload::Dice};
 
 const USERS: [&str; 3] = ["kim", "lou", "max"];
 /// Comes and goes, and has no device.
@@ -72,9 +64,7 @@ async fn allow_encryption(cluster: &Cluster) -> Option<()> {
 impl Commits {
     /// Connects the devices and creates their conversation, before any fault.
     pub(super) async fn begin(cluster: &Cluster, seed: u64) -> Result<Self, ClientError> {
-        let connect =
-            async |n: usize| cluster.connect(&Device::new(USERS[n], "phone"), Arc::new(MemoryCursors::new()), n).await;
-        let clients = try_join_all((0..USERS.len()).map(connect)).await?;
+        let clients = try_join_all((0..USERS.len()).map(|n| connect(cluster, USERS[n], n))).await?;
         let id = ConversationId::new(format!("commits-{seed:x}")).map_err(|e| ClientError::Config(e.to_string()))?;
         let others = USERS[1..].iter().map(|name| user(name));
         clients[0].create_conversation(Create::group(others).id(id.clone())).await?;
@@ -158,7 +148,7 @@ impl Commits {
             Ok(Err(error)) => Some(format!("L: the keys of {} cannot be changed: {error}", self.id)),
             Err(_) => Some(format!("L: a change of keys does not reach {}", self.id)),
         };
-        match timeout(READ_TIMEOUT, Box::pin(self.events())).await {
+        match timeout(READ_TIMEOUT, Box::pin(background::events(&self.clients[0], &self.id, 1_000))).await {
             Ok(Ok(events)) => broken(&events, &self.attempts.lock()).into_iter().chain(of_keys).collect(),
             Ok(Err(error)) => vec![format!("L: {} cannot be read: {error}", self.id)],
             Err(_) => vec![format!("L: reading {} times out", self.id)],
@@ -173,20 +163,6 @@ impl Commits {
             _ => String::new(),
         };
         self.attempts.lock().values().map(name).collect()
-    }
-
-    /// The conversation fits into one page.
-    async fn events(&self) -> Result<Vec<Event>, ClientError> {
-        let mut request = HistoryRequest::default();
-        (request.conversation, request.after_seq, request.linearizable) = (self.id.to_string(), Some(0), true);
-        request.limit = 1_000;
-        let crc = key_crc(Cluster::app().as_str().as_bytes(), self.id.as_str().as_bytes());
-        let mut events = Vec::new();
-        for item in self.clients[0].call::<messages::History>(request).await?.items {
-            let Some(item::Item::Record(record)) = item.item else { continue };
-            events.push(record::decode(&record, crc).map_err(|e| ClientError::Damaged(e.to_string()))?);
-        }
-        Ok(events)
     }
 }
 

@@ -8,13 +8,12 @@ use parking_lot::Mutex;
 use stentor_client::{
     Client, ClientError, ConversationId, Create, MemoryCursors,
     rpc::{
-        CallResponse, CallState, DeclineCallRequest, EndCallRequest, GetCallRequest, HistoryRequest, JoinCallRequest,
-        JoinCallResponse, LeaveCallRequest, RenewCallRequest, StartCallRequest, calls, item, messages,
+        CallResponse, CallState, DeclineCallRequest, EndCallRequest, GetCallRequest, JoinCallRequest, JoinCallResponse,
+        LeaveCallRequest, RenewCallRequest, StartCallRequest, calls,
     },
 };
 use stentor_proto::{
     Message,
-    ids::key_crc,
     reason::Reason,
     record,
     v1::{CallChange, Relation},
@@ -23,7 +22,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     Cluster,
-    background::{call, user},
+    background::{self, call, user},
 };
 use crate::{
     oracle::{CallEvent, CallLog, CallSnapshot, Device, Outcome},
@@ -134,15 +133,9 @@ impl Calls {
 
     /// The call events. These conversations fit into one page.
     async fn events(&self, room: &Room) -> Result<Vec<CallEvent>, ClientError> {
-        let mut request = HistoryRequest::default();
-        (request.conversation, request.after_seq, request.linearizable) = (room.id.to_string(), Some(0), true);
-        let crc = key_crc(Cluster::app().as_str().as_bytes(), room.id.as_str().as_bytes());
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         let mut events = Vec::new();
-        for item in self.clients[0].call::<messages::History>(request).await?.items {
-            let Some(item::Item::Record(record)) = item.item else { continue };
-            let event = record::decode(&record, crc).map_err(|e| ClientError::Damaged(e.to_string()))?;
-            let record::Event { header, body } = event;
+        for record::Event { header, body } in background::events(&self.clients[0], &room.id, 0).await? {
             if header.relation() == Relation::Call {
                 let change = CallChange::decode(body).map_err(|e| ClientError::Damaged(e.to_string()))?;
                 self.reached.lock().insert(format!("{:?} {:?}", change.step(), change.reason()));

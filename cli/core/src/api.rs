@@ -96,6 +96,21 @@ impl Api {
         M::Response::decode(response).map_err(|error| Failure::failed(format_args!("the response is invalid: {error}")))
     }
 
+    /// Calls a paged method to its end. `request` gets the cursor, and `take` returns the next one, or an empty one.
+    pub async fn pages<M: Method>(
+        &self,
+        request: impl Fn(String) -> M::Request,
+        mut take: impl FnMut(M::Response) -> Result<String, Failure>,
+    ) -> Result<(), Failure> {
+        let mut after = String::new();
+        loop {
+            after = take(self.call::<M>(request(after)).await?)?;
+            if after.is_empty() {
+                return Ok(());
+            }
+        }
+    }
+
     /// It is not generic, so that the retry loop is compiled once.
     fn call_encoded(&self, path: &'static str, class: Retry, request: Bytes) -> BoxFuture<'_, Result<Bytes, Failure>> {
         Box::pin(self.retry(class, move |channel| {

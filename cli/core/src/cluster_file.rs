@@ -154,11 +154,7 @@ impl ClusterFile {
     /// The same as it was written.
     pub fn written(dir: &Path) -> Result<Option<Self>, Failure> {
         let path = dir.join(NAME);
-        let text = match fs::read_to_string(&path) {
-            Ok(text) => text,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(Failure::failed(format_args!("cannot read {}: {error}", path.display()))),
-        };
+        let Some(text) = read_text(&path)? else { return Ok(None) };
         serde_json::from_str(&text)
             .map(Some)
             .map_err(|error| Failure::failed(format_args!("{} is damaged: {error}", path.display())))
@@ -214,6 +210,15 @@ fn has_files(dir: &Path) -> bool {
 fn is_same(one: &Path, other: &Path) -> bool {
     let place = |path: &Path| fs::metadata(path).map(|meta| (meta.dev(), meta.ino())).ok();
     place(one) == place(other)
+}
+
+/// The text of a file; `None` if there is no such file.
+pub fn read_text(path: &Path) -> Result<Option<String>, Failure> {
+    match fs::read_to_string(path) {
+        Ok(text) => Ok(Some(text)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(Failure::failed(format_args!("cannot read {}: {error}", path.display()))),
+    }
 }
 
 /// Writes a file beside the old one, syncs it, and puts it into the old one's place.

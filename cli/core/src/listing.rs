@@ -14,16 +14,13 @@ const PAGE: u32 = 500;
 /// All conversations of the user who acts, in the order of their ids; of those that are archived or not, if that is said.
 pub async fn all_conversations(api: &Api, archived: Option<bool>) -> Result<Vec<v1::Conversation>, Failure> {
     let mut all = Vec::new();
-    let mut after = String::new();
-    loop {
-        let request = ListRequest { after, limit: PAGE, archived, ..ListRequest::default() };
-        let page = api.call::<conversations::List>(request).await?;
+    let request = |after| ListRequest { after, limit: PAGE, archived, ..ListRequest::default() };
+    api.pages::<conversations::List>(request, |page| {
         all.extend(page.conversations);
-        after = page.next;
-        if after.is_empty() {
-            return Ok(all);
-        }
-    }
+        Ok(page.next)
+    })
+    .await?;
+    Ok(all)
 }
 
 /// Everybody who takes part; `None` where brokers of the first release do not know the call.

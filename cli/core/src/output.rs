@@ -85,35 +85,30 @@ impl Output {
 
     /// A progress bar on stderr, hidden unless a person looks at it.
     pub fn progress(self, total: u64, what: &str) -> ProgressBar {
-        let target = if self.json { ProgressDrawTarget::hidden() } else { ProgressDrawTarget::stderr() };
-        let bar = ProgressBar::with_draw_target(Some(total), target);
-        if let Ok(style) = ProgressStyle::with_template("{msg:20} {wide_bar} {human_pos}/{human_len} {elapsed_precise}")
-        {
-            bar.set_style(style);
-        }
-        bar.set_message(what.to_owned());
-        bar
+        self.bar(Some(total), "{msg:20} {wide_bar} {human_pos}/{human_len} {elapsed_precise}", what)
     }
 
     /// A progress bar for the bytes of a file, hidden unless stderr is a terminal.
     pub fn transfer(self, bytes: u64, name: &str) -> ProgressBar {
-        let bar = self.progress(bytes, &crate::text::fit(&one_line(name), 20));
         let template = "{msg} {wide_bar} {decimal_bytes}/{decimal_total_bytes} {decimal_bytes_per_sec} {eta}";
-        if let Ok(style) = ProgressStyle::with_template(template) {
-            bar.set_style(style);
-        }
-        bar
+        self.bar(Some(bytes), template, &crate::text::fit(&one_line(name), 20))
     }
 
     /// A line on stderr that lives while something goes on, hidden unless a person looks at it.
-    pub fn spinner(self) -> ProgressBar {
-        let target = if self.json { ProgressDrawTarget::hidden() } else { ProgressDrawTarget::stderr() };
-        let line = ProgressBar::with_draw_target(None, target);
-        if let Ok(style) = ProgressStyle::with_template("{spinner} {msg}") {
-            line.set_style(style);
-        }
+    pub fn spinner(self, what: &str) -> ProgressBar {
+        let line = self.bar(None, "{spinner} {msg}", what);
         line.enable_steady_tick(std::time::Duration::from_millis(200));
         line
+    }
+
+    fn bar(self, total: Option<u64>, template: &str, what: &str) -> ProgressBar {
+        let target = if self.json { ProgressDrawTarget::hidden() } else { ProgressDrawTarget::stderr() };
+        let bar = ProgressBar::with_draw_target(total, target);
+        if let Ok(style) = ProgressStyle::with_template(template) {
+            bar.set_style(style);
+        }
+        bar.set_message(what.to_owned());
+        bar
     }
 
     /// Tells why the command failed.

@@ -314,13 +314,28 @@ fn new_node(
     before: Option<&ClusterFile>,
     ports: &mut Ports,
 ) -> Result<Node, Failure> {
-    let node = match role {
-        Role::Broker => new_broker(dir, number, before, ports)?,
-        Role::Gateway => new_gateway(number, before, ports)?,
-        Role::Worker => workers::new_node(number, before, ports)?,
+    let (name, number) = (format!("{}-{number}", role.name()), number as u16);
+    let mut port = |field, wire, usual| choose((before, &name), field, (wire, usual), ports);
+    let (mut api, mut peer, mut quic) = (None, None, None);
+    let http = match role {
+        Role::Broker => {
+            let step = 10 * (number - 1);
+            api = port(|n| n.api, Wire::Tcp, 7410 + step)?;
+            peer = port(|n| n.peer, Wire::Tcp, 7411 + step)?;
+            port(|n| n.http, Wire::Tcp, 7490 + number)?
+        }
+        Role::Gateway => {
+            quic = port(|n| n.quic, Wire::Both, 7442 + number)?;
+            // The brokers' stand behind 7490.
+            port(|n| n.http, Wire::Tcp, if number == 1 { 7490 } else { 7390 + number })?
+        }
+        // Gossip takes the same number on UDP.
+        Role::Worker => port(|n| n.http, Wire::Both, 7290 + number)?,
     };
-    let had = before.and_then(|file| file.nodes.iter().find(|known| known.name == node.name));
-    Ok(Node { zone: had.map_or(zone, |had| had.zone.clone()), ..node })
+    let had = before.and_then(|file| file.nodes.iter().find(|known| known.name == name));
+    let zone = had.map_or(zone, |had| had.zone.clone());
+    let data_dir = (role == Role::Broker).then(|| dir.join(&name));
+    Ok(Node { name, role, pid: None, api, peer, quic, http, data_dir, zone, xmpp: None })
 }
 
 fn next_number(file: &ClusterFile, role: Role) -> u32 {
@@ -348,42 +363,6 @@ fn choose(
     let had = node.and_then(field);
     let chosen = ports.choose(wire, had.map_or(Ports::first_choice(usual)?, |address| address.port()))?;
     Ok(Some(SocketAddr::new(had.map_or(chosen.ip(), |address| address.ip()), chosen.port())))
-}
-
-fn new_broker(dir: &Path, number: u32, before: Option<&ClusterFile>, ports: &mut Ports) -> Result<Node, Failure> {
-    let name = format!("broker-{number}");
-    let step = 10 * (number as u16 - 1);
-    let mut port = |field, usual| choose((before, &name), field, (Wire::Tcp, usual), ports);
-    Ok(Node {
-        role: Role::Broker,
-        pid: None,
-        api: port(|n| n.api, 7410 + step)?,
-        peer: port(|n| n.peer, 7411 + step)?,
-        quic: None,
-        http: port(|n| n.http, 7490 + number as u16)?,
-        data_dir: Some(dir.join(&name)),
-        zone: None,
-        xmpp: None,
-        name,
-    })
-}
-
-fn new_gateway(number: u32, before: Option<&ClusterFile>, ports: &mut Ports) -> Result<Node, Failure> {
-    let name = format!("gateway-{number}");
-    // The brokers' stand behind 7490.
-    let http = if number == 1 { 7490 } else { 7390 + number as u16 };
-    Ok(Node {
-        role: Role::Gateway,
-        pid: None,
-        api: None,
-        peer: None,
-        quic: choose((before, &name), |n| n.quic, (Wire::Both, 7442 + number as u16), ports)?,
-        http: choose((before, &name), |n| n.http, (Wire::Tcp, http), ports)?,
-        data_dir: None,
-        zone: None,
-        xmpp: None,
-        name,
-    })
 }
 
 fn broker_config(

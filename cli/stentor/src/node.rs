@@ -87,11 +87,7 @@ pub(crate) async fn broker(args: &NodeArgs) -> Result<(), Failure> {
     let broker = Box::pin(stentor_broker::start_in(broker_environment(), config)).await.map_err(Failure::failed)?;
     let stop = terminated()?;
     let ended = tokio::select! {
-        () = stop => {
-            told_to_stop(&name);
-            Ok(())
-        }
-        why = broker.failed() => Err(Failure::failed(format_args!("{name} has stopped: {why}"))),
+        ended = end_of(&name, stop, broker.failed()) => ended,
         () = say_what_it_lacks(&broker, &name) => Ok(()),
     };
     broker.shutdown().await;
@@ -116,14 +112,7 @@ pub(crate) async fn gateway(args: &NodeArgs) -> Result<(), Failure> {
     let config = source.read::<GatewayConfig>()?.in_folder(&source.folder);
     let name = config.name.clone();
     let gateway = Box::pin(stentor_gateway::start(config, ASSETS, EXTENSIONS)).await.map_err(Failure::failed)?;
-    let stop = terminated()?;
-    let ended = tokio::select! {
-        () = stop => {
-            told_to_stop(&name);
-            Ok(())
-        }
-        why = gateway.failed() => Err(Failure::failed(format_args!("{name} has stopped: {why}"))),
-    };
+    let ended = end_of(&name, terminated()?, gateway.failed()).await;
     gateway.shutdown().await;
     ended
 }
@@ -135,20 +124,20 @@ pub(crate) async fn worker(args: &NodeArgs) -> Result<(), Failure> {
     let config = source.read::<WorkerNodeConfig>()?.in_folder(&source.folder);
     let name = config.name.clone();
     let mut worker = Box::pin(WorkerNode::start(config, EXTENSIONS)).await.map_err(Failure::failed)?;
-    let stop = terminated()?;
-    let ended = tokio::select! {
-        () = stop => {
-            told_to_stop(&name);
-            Ok(())
-        }
-        why = worker.failed() => Err(Failure::failed(format_args!("{name} has stopped: {why}"))),
-    };
+    let ended = end_of(&name, terminated()?, worker.failed()).await;
     worker.shutdown().await;
     ended
 }
 
-fn told_to_stop(name: &str) {
-    tracing::info!(target: NEWS, event = "stopping", "{name} was told to stop");
+/// Waits until a node is told to stop, or fails.
+async fn end_of(name: &str, stop: impl Future<Output = ()>, why: impl Future<Output = String>) -> Result<(), Failure> {
+    tokio::select! {
+        () = stop => {
+            tracing::info!(target: NEWS, event = "stopping", "{name} was told to stop");
+            Ok(())
+        }
+        why = why => Err(Failure::failed(format_args!("{name} has stopped: {why}"))),
+    }
 }
 
 /// A node has no terminal to lose, and reads its certificates again by itself.

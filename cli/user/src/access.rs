@@ -63,15 +63,7 @@ pub(crate) async fn run(api: &Api, verb: AccessVerb, output: Output) -> Result<(
 }
 
 fn change(needed: &NeededArgs) -> Permissions {
-    let role = |needed: Option<Needed>| {
-        needed.map(|needed| match needed {
-            Needed::Default => Role::Unspecified as i32,
-            Needed::Reader => Role::Reader as i32,
-            Needed::Writer => Role::Writer as i32,
-            Needed::Admin => Role::Admin as i32,
-            Needed::Owner => Role::Owner as i32,
-        })
-    };
+    let role = |needed: Option<Needed>| needed.map(|needed| needed as i32);
     Permissions {
         send: role(needed.send),
         react: role(needed.react),
@@ -121,19 +113,16 @@ fn ms(lasts: Option<Duration>) -> u64 {
 }
 
 async fn bans(api: &Api, conversation: String, output: Output) -> Result<(), Failure> {
-    let mut request = ListBansRequest { conversation, after: String::new(), limit: PAGE };
-    loop {
-        let page = api.call::<conversations::ListBans>(request.clone()).await?;
+    let request = |after| ListBansRequest { conversation: conversation.clone(), after, limit: PAGE };
+    api.pages::<conversations::ListBans>(request, |page| {
         for ban in page.bans {
             let until_ms = Some(ban.until_ms).filter(|&until_ms| until_ms > 0);
             let value = json!({ "user": ban.user, "by": ban.by, "since_ms": ban.since_ms, "until_ms": until_ms });
             output.result(&value, &format!("{}{}, by {}", ban.user, until(ban.until_ms), ban.by))?;
         }
-        request.after = page.next;
-        if request.after.is_empty() {
-            return Ok(());
-        }
-    }
+        Ok(page.next)
+    })
+    .await
 }
 
 fn until(until_ms: u64) -> String {
@@ -194,18 +183,15 @@ async fn join(api: &Api, token: String, output: Output) -> Result<(), Failure> {
 }
 
 async fn requests(api: &Api, conversation: String, output: Output) -> Result<(), Failure> {
-    let mut request = ListApplicantsRequest { conversation, after: String::new(), limit: PAGE };
-    loop {
-        let page = api.call::<conversations::ListApplicants>(request.clone()).await?;
+    let request = |after| ListApplicantsRequest { conversation: conversation.clone(), after, limit: PAGE };
+    api.pages::<conversations::ListApplicants>(request, |page| {
         for who in page.applicants {
             let value = json!({ "user": who.user, "asked_ms": who.asked_ms, "link": who.link });
             output.result(&value, &format!("{} since {}, by {}", who.user, moment(who.asked_ms), who.link))?;
         }
-        request.after = page.next;
-        if request.after.is_empty() {
-            return Ok(());
-        }
-    }
+        Ok(page.next)
+    })
+    .await
 }
 
 async fn answer(api: &Api, of: RestrictArgs, refuse: bool, output: Output) -> Result<(), Failure> {

@@ -32,7 +32,7 @@ use stentor_proto::{
     },
 };
 
-use self::args::{CardVerb, EventArgs, Response};
+use self::args::{CardVerb, EventArgs};
 use crate::message::tell;
 
 /// Calls the verb.
@@ -67,14 +67,8 @@ async fn call(api: &Api, conversation: String, verb: CardVerb, output: Output) -
             api.call::<cards::ChangeTask>(request).await?.seq
         }
         CardVerb::Respond { card, response } => {
-            let attendance = match response {
-                Response::Accept => Attendance::Accepted,
-                Response::Tentative => Attendance::Tentative,
-                Response::Decline => Attendance::Declined,
-                Response::Withdraw => Attendance::Unspecified,
-            };
             let request =
-                RespondRequest { conversation, seq: card.seq, attendance: attendance.into(), ..Default::default() };
+                RespondRequest { conversation, seq: card.seq, attendance: response as i32, ..Default::default() };
             api.call::<cards::Respond>(request).await?.seq
         }
         CardVerb::Show(card) => return Box::pin(show(api, &conversation, card.seq, output)).await,

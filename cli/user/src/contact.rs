@@ -50,20 +50,17 @@ fn answer(decline: bool) -> &'static str {
 }
 
 async fn list_contacts(owner: &OwnerArgs, output: Output) -> Result<(), Failure> {
-    let api = connect(&owner.context)?;
-    let mut request = v1::ListContactsRequest { owner: owner.of.clone().unwrap_or_default(), ..Default::default() };
-    loop {
-        let page = api.call::<users::ListContacts>(request.clone()).await?;
+    let (api, owner) = (connect(&owner.context)?, owner.of.as_deref().unwrap_or_default());
+    let request = |after| v1::ListContactsRequest { owner: owner.into(), after, ..Default::default() };
+    api.pages::<users::ListContacts>(request, |page| {
         for contact in page.contacts {
             let state = short(contact.state().as_str_name(), "CONTACT_STATE_");
             let value = json!({ "user": contact.user, "state": state, "since_ms": contact.since_ms });
             output.result(&value, &format!("{} ({state})", one_line(&contact.user)))?;
         }
-        request.after = page.next;
-        if request.after.is_empty() {
-            return Ok(());
-        }
-    }
+        Ok(page.next)
+    })
+    .await
 }
 
 /// Runs a verb of `stentor invitation`.
@@ -92,37 +89,31 @@ fn print_result(at: &AnswerArgs, done: &str, output: Output) -> Result<(), Failu
 }
 
 async fn list_received(context: &ContextArgs, output: Output) -> Result<(), Failure> {
-    let (api, mut request) = (connect(context)?, v1::ListInvitationsRequest::default());
-    loop {
-        let page = api.call::<users::ListInvitations>(request.clone()).await?;
+    let (api, request) = (connect(context)?, |after| v1::ListInvitationsRequest { after, ..Default::default() });
+    api.pages::<users::ListInvitations>(request, |page| {
         for v1::ReceivedInvitation { conversation, title, inviter, invited_ms } in page.invitations {
             let line = one_line(format!("{conversation} from {inviter}  {title}").trim_end());
             let value =
                 json!({ "conversation": conversation, "title": title, "inviter": inviter, "invited_ms": invited_ms });
             output.result(&value, &line)?;
         }
-        request.after = page.next;
-        if request.after.is_empty() {
-            return Ok(());
-        }
-    }
+        Ok(page.next)
+    })
+    .await
 }
 
 async fn list_invited(context: &ContextArgs, conversation: &str, output: Output) -> Result<(), Failure> {
     let api = connect(context)?;
-    let mut request = v1::ListInvitedRequest { conversation: conversation.into(), ..Default::default() };
-    loop {
-        let page = api.call::<conversations::ListInvited>(request.clone()).await?;
+    let request = |after| v1::ListInvitedRequest { conversation: conversation.into(), after, ..Default::default() };
+    api.pages::<conversations::ListInvited>(request, |page| {
         for v1::InvitedUser { user, inviter, invited_ms, lapsed, .. } in page.users {
             let line = format!("{user} by {inviter}{}", if lapsed { " (lapsed)" } else { "" });
             let value = json!({ "user": user, "inviter": inviter, "invited_ms": invited_ms, "lapsed": lapsed });
             output.result(&value, &one_line(&line))?;
         }
-        request.after = page.next;
-        if request.after.is_empty() {
-            return Ok(());
-        }
-    }
+        Ok(page.next)
+    })
+    .await
 }
 
 /// Runs a verb of `stentor request`.
@@ -138,16 +129,14 @@ pub(crate) async fn requests(verb: RequestVerb, output: Output) -> Result<(), Fa
 }
 
 async fn list_requests(context: &ContextArgs, output: Output) -> Result<(), Failure> {
-    let (api, mut request) = (connect(context)?, v1::ListRequest { request: Some(true), ..Default::default() });
-    loop {
-        let page = api.call::<conversations::List>(request.clone()).await?;
+    let api = connect(context)?;
+    let request = |after| v1::ListRequest { request: Some(true), after, ..Default::default() };
+    api.pages::<conversations::List>(request, |page| {
         for v1::Conversation { conversation, unread, .. } in page.conversations {
             let line = format!("{} ({unread} unread)", one_line(&conversation));
             output.result(&json!({ "conversation": conversation, "unread": unread }), &line)?;
         }
-        request.after = page.next;
-        if request.after.is_empty() {
-            return Ok(());
-        }
-    }
+        Ok(page.next)
+    })
+    .await
 }

@@ -22,7 +22,7 @@ use stentor_cli_core::{
 use stentor_proto::{
     ids::{ConversationId, UserId},
     method::{conversations, encryption},
-    v1::{self, ConversationKind, CreateRequest, ParticipantRequest, ShowRequest},
+    v1::{self, CreateRequest, ParticipantRequest, ShowRequest},
 };
 
 use crate::{
@@ -118,14 +118,9 @@ fn create_request(
         ConversationId::new(id)?;
     }
     participants.iter().try_for_each(|user| UserId::new(user).map(drop))?;
-    let kind = match kind {
-        Kind::Direct => ConversationKind::Direct,
-        Kind::Group => ConversationKind::Group,
-        Kind::Channel => ConversationKind::Channel,
-    };
     Ok(CreateRequest {
         conversation: id.unwrap_or_default(),
-        kind: kind.into(),
+        kind: kind as i32,
         participants,
         history_full: history == HistoryShown::Full,
         ..Default::default()
@@ -144,19 +139,8 @@ fn with_setup(mut request: CreateRequest, setup: SetupArgs) -> CreateRequest {
 fn participant_request(conversation: &str, user: &str, role: Option<Role>) -> Result<ParticipantRequest, Failure> {
     ConversationId::new(conversation)?;
     UserId::new(user)?;
-    let role = match role {
-        None => v1::Role::Unspecified,
-        Some(Role::Reader) => v1::Role::Reader,
-        Some(Role::Writer) => v1::Role::Writer,
-        Some(Role::Admin) => v1::Role::Admin,
-        Some(Role::Owner) => v1::Role::Owner,
-    };
-    Ok(ParticipantRequest {
-        conversation: conversation.into(),
-        user: user.into(),
-        role: role.into(),
-        ..Default::default()
-    })
+    let role = role.map_or(v1::Role::Unspecified as i32, |role| role as i32);
+    Ok(ParticipantRequest { conversation: conversation.into(), user: user.into(), role, ..Default::default() })
 }
 
 fn created(output: Output, answer: &v1::CreateResponse) -> Result<(), Failure> {

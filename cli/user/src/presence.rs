@@ -87,13 +87,13 @@ pub(crate) enum PresenceVerb {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ShownState {
     /// The state that the user's devices report
-    Online,
+    Online = PresenceState::Online as isize,
     /// Temporarily unavailable
-    Away,
+    Away = PresenceState::Away as isize,
     /// Do not disturb
-    Busy,
+    Busy = PresenceState::Busy as isize,
     /// Appear offline, even while a device is connected
-    Offline,
+    Offline = PresenceState::Offline as isize,
 }
 
 /// Calls the verb.
@@ -101,14 +101,15 @@ pub(crate) async fn run(args: PresenceArgs, output: Output) -> Result<(), Failur
     let api = Api::new(&context::api(args.context())?)?;
     if let Some(PresenceVerb::Set { state, text, lasts, hidden, last_seen_hidden, .. }) = args.verb {
         let request = SetPresenceRequest {
-            state: wanted(state).into(),
+            state: state as i32,
             text: text.unwrap_or_default(),
             for_ms: lasts.map_or(0, |lasts| lasts.as_millis() as u64),
             hidden,
             last_seen_hidden,
         };
+        let state = short(request.state().as_str_name(), "PRESENCE_STATE_");
         api.call::<presence::Set>(request).await?;
-        return output.result(&json!({ "state": short(wanted(state).as_str_name(), "PRESENCE_STATE_") }), "set");
+        return output.result(&json!({ "state": state }), "set");
     }
     args.users.iter().try_for_each(|user| UserId::new(user).map(drop))?;
     args.conversations.iter().try_for_each(|id| ConversationId::new(id).map(drop))?;
@@ -125,15 +126,6 @@ pub(crate) async fn run(args: PresenceArgs, output: Output) -> Result<(), Failur
     }
     let rows = told.users.iter().map(|user| vec![user.user.clone(), state(user), last_seen(user), user.text.clone()]);
     output.table(&["user", "state", "last seen", "text"], rows)
-}
-
-fn wanted(state: ShownState) -> PresenceState {
-    match state {
-        ShownState::Online => PresenceState::Online,
-        ShownState::Away => PresenceState::Away,
-        ShownState::Busy => PresenceState::Busy,
-        ShownState::Offline => PresenceState::Offline,
-    }
 }
 
 async fn changes(

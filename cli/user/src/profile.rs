@@ -74,15 +74,12 @@ pub(crate) async fn block(args: BlockArgs, output: Output) -> Result<(), Failure
 }
 
 async fn list(api: &Api, output: Output) -> Result<(), Failure> {
-    let mut request = ListBlockedRequest::default();
-    loop {
-        let page = api.call::<users::ListBlocked>(request.clone()).await?;
+    let request = |after| ListBlockedRequest { after, ..Default::default() };
+    api.pages::<users::ListBlocked>(request, |page| {
         for user in page.users {
             output.result(&json!({ "user": user }), &one_line(&user))?;
         }
-        request.after = page.next;
-        if request.after.is_empty() {
-            return Ok(());
-        }
-    }
+        Ok(page.next)
+    })
+    .await
 }

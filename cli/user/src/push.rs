@@ -55,17 +55,17 @@ pub enum PushVerb {
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum Provider {
-    Web,
-    Apns,
-    Fcm,
-    Custom,
+    Web = PushProvider::Web as isize,
+    Apns = PushProvider::Apns as isize,
+    Fcm = PushProvider::Fcm as isize,
+    Custom = PushProvider::Custom as isize,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum Level {
-    All,
-    Mentions,
-    None,
+    All = PushLevel::All as isize,
+    Mentions = PushLevel::Mentions as isize,
+    None = PushLevel::None as isize,
 }
 
 /// Options of `push register`.
@@ -175,15 +175,9 @@ async fn get(api: &Api, conversation: Option<String>) -> Result<PushSettings, Fa
 }
 
 async fn register(args: RegisterArgs) -> Result<PushSettings, Failure> {
-    let provider = match args.provider {
-        Provider::Web => PushProvider::Web,
-        Provider::Apns => PushProvider::Apns,
-        Provider::Fcm => PushProvider::Fcm,
-        Provider::Custom => PushProvider::Custom,
-    };
     let (p256dh, auth) = (args.p256dh.unwrap_or_default(), args.auth.unwrap_or_default());
     let token = Some(PushToken {
-        provider: provider.into(),
+        provider: args.provider as i32,
         token: args.push_token,
         p256dh,
         auth,
@@ -206,12 +200,7 @@ async fn set(args: SetArgs) -> Result<PushSettings, Failure> {
         (None, None) => known.preferences,
     };
     let mut new = present.filter(|_| !args.reset).unwrap_or_default();
-    match args.level {
-        Some(Level::All) => new.set_level(PushLevel::All),
-        Some(Level::Mentions) => new.set_level(PushLevel::Mentions),
-        Some(Level::None) => new.set_level(PushLevel::None),
-        None => {}
-    }
+    new.level = args.level.map_or(new.level, |level| level as i32);
     (new.preview, new.quiet_hours) = (args.preview.or(new.preview), args.quiet_hours.or(new.quiet_hours));
     new.muted_until_ms =
         args.pause.map_or(new.muted_until_ms, |pause| unix_time().saturating_add(pause).as_millis() as u64);

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use async_nats::{
     Client, Message, jetstream,
-    jetstream::consumer::{self, Consumer, IntoConsumerConfig},
+    jetstream::consumer::{self, Consumer, FromConsumer, IntoConsumerConfig},
 };
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, TryStreamExt, future::BoxFuture, stream};
@@ -56,11 +56,8 @@ impl Nats {
                     max_ack_pending: window as i64,
                     ..Default::default()
                 };
-                let context = self.context(stream.server);
-                let made = context.create_consumer_on_stream(config.clone(), stream.name.as_str()).await;
-                let made = made.map_err(|e| failed("make a durable consumer")(&e))?;
-                let messages =
-                    self.at_its_leader(made, config).await?.messages().await.map_err(|e| failed("subscribe")(&e))?;
+                let consumer = self.consumer(stream, config, "make a durable consumer").await?;
+                let messages = consumer.messages().await.map_err(|e| failed("subscribe")(&e))?;
                 Ok::<_, PeerError>(Device::from_iter([acknowledging(n, messages, spread)]))
             }
         });
@@ -83,11 +80,8 @@ impl Nats {
             async move {
                 let config =
                     consumer::push::OrderedConfig { deliver_subject: format!("to.{run}.{n}"), ..Default::default() };
-                let context = self.context(stream.server);
-                let made = context.create_consumer_on_stream(config.clone(), stream.name.as_str()).await;
-                let made = made.map_err(|e| failed("make an ordered consumer")(&e))?;
-                let messages =
-                    self.at_its_leader(made, config).await?.messages().await.map_err(|e| failed("subscribe")(&e))?;
+                let consumer = self.consumer(stream, config, "make an ordered consumer").await?;
+                let messages = consumer.messages().await.map_err(|e| failed("subscribe")(&e))?;
                 let bodies = messages.filter_map(async |message| Some(message.ok()?.message.payload));
                 Ok::<_, PeerError>(Device::from_iter([receiving(n, bodies, spread)]))
             }
@@ -125,13 +119,15 @@ impl Nats {
         self.spread(&spread, publish, rate_per_s, timing, connected, run).await
     }
 
-    /// The consumer as a device has it that is connected to the server which leads it, on whichever of the three that is:
-    /// what comes is not passed on.
-    pub(super) async fn at_its_leader<C: IntoConsumerConfig>(
-        &self,
-        made: Consumer<C>,
-        config: C,
-    ) -> Result<Consumer<C>, PeerError> {
+    /// Makes a consumer, and returns it as a device has it that is connected to the server which leads it, on whichever
+    /// of the three that is: what comes is not passed on.
+    pub(super) async fn consumer<C>(&self, stream: &Led, config: C, what: &str) -> Result<Consumer<C>, PeerError>
+    where
+        C: IntoConsumerConfig + FromConsumer + Clone,
+    {
+        let context = self.context(stream.server);
+        let made = context.create_consumer_on_stream(config.clone(), stream.name.as_str()).await;
+        let made = made.map_err(|e| failed(what)(&e))?;
         let deadline = Instant::now() + super::READY_WITHIN;
         let mut info = made.cached_info().clone();
         loop {

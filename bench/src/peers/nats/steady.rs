@@ -74,10 +74,7 @@ impl Nats {
             num_replicas: SERVERS,
             ..Default::default()
         };
-        let context = self.context(stream.server);
-        let made = context.create_consumer_on_stream(config.clone(), stream.name.as_str()).await;
-        let made = made.map_err(|e| failed("make a durable consumer")(&e))?;
-        let consumer = self.at_its_leader(made, config).await?;
+        let consumer = self.consumer(stream, config, "make a durable consumer").await?;
         let messages = consumer.messages().await.map_err(|e| failed("subscribe")(&e))?;
         Ok((consumer, Device::from_iter([acknowledging(n, messages, spread)])))
     }

@@ -21,8 +21,7 @@ pub(super) async fn run(args: &CreateArgs, output: Output) -> Result<(), Failure
         return preview(&place, &known, (args.partial, keep), output).await;
     }
     let has_lineage = known.lineage.is_some();
-    let line = output.spinner();
-    line.set_message("reading conversations, users and files");
+    let line = output.spinner("reading conversations, users and files");
     let options = Options { full: args.full, partial: args.partial };
     let created = Box::pin(stentor_backup::create(&place, &cluster, known, (options, now_ms))).await;
     line.finish_and_clear();

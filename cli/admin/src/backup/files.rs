@@ -68,8 +68,7 @@ pub(super) async fn restore(
         ));
         return Ok(None);
     };
-    let line = output.spinner();
-    line.set_message("restoring files");
+    let line = output.spinner("restoring files");
     let copied = Box::pin(stentor_backup::restore_files(place, manifest, store, only)).await;
     line.finish_and_clear();
     let copied = copied.map_err(failed)?;

@@ -290,8 +290,7 @@ pub(super) async fn all(
     let copied = if mode.wants_files { files::restore((place, manifest), store, None, output).await? } else { None };
     let lacked_keys = plan.state.lacks(manifest).iter().any(|app| !app.keys.is_empty());
     let own_rules = plan.take_own_rules(cluster);
-    let line = output.spinner();
-    line.set_message(format!("restoring {}", sentence(manifest)));
+    let line = output.spinner(&format!("restoring {}", sentence(manifest)));
     let done = match plan.has_gone_on && !mode.merge && !plan.resumes {
         true => Box::pin(only_compare(place, manifest, &plan)).await,
         false => Box::pin(write(place, manifest, cluster, plan, output)).await,

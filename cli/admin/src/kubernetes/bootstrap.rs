@@ -1,7 +1,7 @@
 //! `stentor kubernetes bootstrap`: lets a broker create a cluster only on the first volume that it ever had. A ConfigMap
 //! records that volume before the broker starts, so no cluster can exist whose loss would go unnoticed.
 
-use std::{fs, io::ErrorKind, path::Path};
+use std::path::Path;
 
 use serde_json::{Value, json};
 use stentor_cli_core::{cluster_file, failure::Failure, output::Output, unix_time};
@@ -13,10 +13,10 @@ const VOLUME_ID: &str = "volume-id";
 
 /// Writes the broker's configuration, with `[bootstrap]` if this is its first volume.
 pub(super) async fn run(args: &BootstrapArgs, output: Output) -> Result<(), Failure> {
-    let config = read(&args.config)?;
+    let config = cluster_file::read_text(&args.config)?;
     let mut config = config.ok_or_else(|| Failure::misuse(format_args!("{} is missing", args.config.display())))?;
     let name = &args.name;
-    let (may_found, text) = match read(&args.section)? {
+    let (may_found, text) = match cluster_file::read_text(&args.section)? {
         None => (false, format!("the cluster exists, and {name} will not create another")),
         Some(section) if is_first_volume(args, output).await? => {
             config = format!("{config}\n{section}");
@@ -52,20 +52,12 @@ async fn is_first_volume(args: &BootstrapArgs, output: Output) -> Result<bool, F
 /// The time at which the volume was first used, in nanoseconds.
 fn volume_id(data_dir: &Path) -> Result<String, Failure> {
     let path = data_dir.join(VOLUME_ID);
-    if let Some(id) = read(&path)? {
+    if let Some(id) = cluster_file::read_text(&path)? {
         return Ok(id);
     }
     let id = unix_time().as_nanos().to_string();
     write(&path, &id)?;
     Ok(id)
-}
-
-fn read(path: &Path) -> Result<Option<String>, Failure> {
-    match fs::read_to_string(path) {
-        Ok(text) => Ok(Some(text)),
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(Failure::failed(format_args!("cannot read {}: {error}", path.display()))),
-    }
 }
 
 fn write(path: &Path, text: &str) -> Result<(), Failure> {

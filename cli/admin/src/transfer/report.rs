@@ -45,7 +45,7 @@ pub(super) struct Report {
 
 impl Report {
     pub(super) fn new(output: Output, dry_run: bool) -> Self {
-        let (progress, warnings) = (output.spinner(), Vec::new());
+        let (progress, warnings) = (output.spinner(""), Vec::new());
         Self { output, dry_run, progress, warnings, conversations: 0, events: 0, files: 0, unchanged: 0, refused: 0 }
     }
 

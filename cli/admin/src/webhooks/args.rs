@@ -4,7 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, Subcommand, ValueEnum, builder::BoolishValueParser};
 use stentor_cli_core::args::{ContextArgs, duration, duration_or_none};
-use stentor_proto::v1::{ConversationKind, DeliveryFilter, WebhookSettings};
+use stentor_proto::v1::{ConversationKind, DeliveryFilter, SaslMechanism, WebhookSettings};
 
 /// What to do with the app's webhooks.
 #[derive(Debug, Subcommand)]
@@ -80,9 +80,9 @@ pub struct ResolveArgs {
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum Kind {
-    Direct,
-    Group,
-    Channel,
+    Direct = ConversationKind::Direct as isize,
+    Group = ConversationKind::Group as isize,
+    Channel = ConversationKind::Channel as isize,
 }
 
 /// Which entries are delivered.
@@ -106,12 +106,7 @@ impl FilterArgs {
             filter.types = types.into_iter().filter(|name| !name.is_empty()).collect();
         }
         if let Some(kinds) = self.kinds {
-            let number = |kind: Kind| match kind {
-                Kind::Direct => ConversationKind::Direct as i32,
-                Kind::Group => ConversationKind::Group as i32,
-                Kind::Channel => ConversationKind::Channel as i32,
-            };
-            filter.conversation_kinds = kinds.into_iter().map(number).collect();
+            filter.conversation_kinds = kinds.into_iter().map(|kind| kind as i32).collect();
         }
         DeliveryFilter { conversation_prefix: self.prefix.unwrap_or(filter.conversation_prefix), ..filter }
     }
@@ -167,11 +162,11 @@ pub enum KafkaVerb {
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 pub(super) enum Sasl {
-    Plain,
+    Plain = SaslMechanism::Plain as isize,
     #[value(name = "scram-sha-256")]
-    ScramSha256,
+    ScramSha256 = SaslMechanism::ScramSha256 as isize,
     #[value(name = "scram-sha-512")]
-    ScramSha512,
+    ScramSha512 = SaslMechanism::ScramSha512 as isize,
 }
 
 /// Options of `kafka set`.

@@ -10,7 +10,7 @@ use stentor_proto::{
 };
 
 use super::{
-    args::{KafkaArgs, KafkaVerb, Sasl},
+    args::{KafkaArgs, KafkaVerb},
     show,
 };
 use crate::scope::Scope;
@@ -46,19 +46,13 @@ fn sink(args: KafkaArgs) -> Result<KafkaSink, Failure> {
         }
         None => String::new(),
     };
-    let sasl = match args.sasl {
-        None => SaslMechanism::Unspecified,
-        Some(Sasl::Plain) => SaslMechanism::Plain,
-        Some(Sasl::ScramSha256) => SaslMechanism::ScramSha256,
-        Some(Sasl::ScramSha512) => SaslMechanism::ScramSha512,
-    };
     Ok(KafkaSink {
         brokers: args.brokers,
         topic: args.topic,
         filter: Some(args.filter.applied_to(DeliveryFilter::default())),
         with_text: args.with_text,
         tls: args.tls,
-        sasl: sasl.into(),
+        sasl: args.sasl.map_or(SaslMechanism::Unspecified as i32, |sasl| sasl as i32),
         username: args.username.unwrap_or_default(),
         password: password.trim_end_matches(['\r', '\n']).to_owned(),
         max_batch_bytes: args.max_batch_bytes.unwrap_or(0),

@@ -93,15 +93,14 @@ async fn test(api: &Api, webhook: String, output: Output) -> Result<(), Failure>
 }
 
 async fn dead_letters(api: &Api, webhook: &str) -> Result<Vec<DeadLetter>, Failure> {
-    let (mut request, mut all) = (ListDeadLettersRequest { webhook: webhook.into(), ..Default::default() }, Vec::new());
-    loop {
-        let page = api.call::<admin::ListDeadLetters>(request.clone()).await?;
+    let mut all = Vec::new();
+    let request = |after| ListDeadLettersRequest { webhook: webhook.into(), after, ..Default::default() };
+    api.pages::<admin::ListDeadLetters>(request, |page| {
         all.extend(page.dead_letters);
-        request.after = page.next;
-        if request.after.is_empty() {
-            return Ok(all);
-        }
-    }
+        Ok(page.next)
+    })
+    .await?;
+    Ok(all)
 }
 
 /// `--all` lists first, so that it ends although failed replays become new dead letters.

@@ -23,8 +23,7 @@ pub(super) async fn run(args: &OwnClusterArgs, feature: Feature, output: Output)
     let timing = Timing { warm_up_s: 0.0, seconds: 0.0, repeats: 1 };
     let mut report = Report::begin(feature.name(), Cluster::local(size), &feature, timing);
     let binary = std::env::current_exe().map_err(Failure::failed)?;
-    let (bar, stop) = (output.spinner(), stop_signal()?);
-    bar.set_message("filling and measuring a cluster");
+    let (bar, stop) = (output.spinner("filling and measuring a cluster"), stop_signal()?);
     let measuring = async {
         let mut cluster = Local::start_with(&binary, size, feature.cluster_flags()).await?;
         feature.run(&mut cluster, texts).await

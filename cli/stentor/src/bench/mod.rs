@@ -132,8 +132,7 @@ async fn measure(run: &RunArgs, work: &Work, output: Output) -> Result<Report, F
     let mut local = None;
     let (target, cluster) = match (&run.dir, run.local) {
         (_, true) => {
-            let bar = output.spinner();
-            bar.set_message(format!("starting {} brokers and {} gateways", size.brokers, size.gateways));
+            let bar = output.spinner(&format!("starting {} brokers and {} gateways", size.brokers, size.gateways));
             let binary = std::env::current_exe().map_err(Failure::failed)?;
             let started = local.insert(Local::start(&binary, size).await.map_err(failure)?);
             bar.finish_and_clear();
@@ -159,8 +158,7 @@ async fn load(
         session::somebody_listens(&target.gateways()).await?;
     }
     let timing = Timing { warm_up_s: run.warm_up, seconds: run.seconds, repeats: run.repeats };
-    let bar = output.spinner();
-    bar.set_message("preparing");
+    let bar = output.spinner("preparing");
     let observer = observer(&bar, run.repeats);
     let mut report = Report::begin(work.name(), cluster, &work.settings(), timing);
     let led = match run.workers.is_empty() {

@@ -2,7 +2,7 @@
 //! nodes and their addresses.
 
 use std::{
-    fs, io,
+    fs,
     net::SocketAddr,
     path::{Path, PathBuf},
 };
@@ -240,11 +240,7 @@ fn edit(dir: &Path, file: &ClusterFile, change: impl Fn(&mut Config) -> Result<(
 
 /// A node's configuration; nodes of `dev` have none.
 fn read(path: &Path, role: Role) -> Result<Option<Config>, Failure> {
-    let text = match fs::read_to_string(path) {
-        Ok(text) => text,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(Failure::failed(format_args!("cannot read {}: {error}", path.display()))),
-    };
+    let Some(text) = cluster_file::read_text(path)? else { return Ok(None) };
     let wrong = |error| Failure::misuse(format_args!("{}: {error}", path.display()));
     Config::read(role, &text).map(Some).map_err(wrong)
 }

@@ -1,34 +1,15 @@
-//! The ports and the configuration of a development cluster's workers.
+//! The configuration of a development cluster's workers.
 
 use std::path::Path;
 
 use stentor_cli_core::{
-    cluster_file::{ClusterFile, Node, Role},
+    cluster_file::{ClusterFile, Node},
     failure::Failure,
 };
 use stentor_gateway::WorkerNodeConfig;
 use stentor_transport::pki::Pki;
 
-use super::{address, addresses, choose, issue};
-use crate::ports::{Ports, Wire};
-
-pub(super) fn new_node(number: u32, before: Option<&ClusterFile>, ports: &mut Ports) -> Result<Node, Failure> {
-    let name = format!("worker-{number}");
-    // Gossip takes the same number on UDP.
-    let http = choose((before, &name), |n| n.http, (Wire::Both, 7290 + number as u16), ports)?;
-    Ok(Node {
-        role: Role::Worker,
-        pid: None,
-        api: None,
-        peer: None,
-        quic: None,
-        http,
-        data_dir: None,
-        zone: None,
-        xmpp: None,
-        name,
-    })
-}
+use super::{address, addresses, issue};
 
 pub(super) fn config(dir: &Path, pki: &Pki, file: &ClusterFile, node: &Node) -> Result<WorkerNodeConfig, Failure> {
     Ok(WorkerNodeConfig {

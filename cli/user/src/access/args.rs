@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 use stentor_cli_core::args::{ContextArgs, InArgs, duration};
+use stentor_proto::v1::Role;
 
 /// What to do about it.
 #[derive(Debug, Subcommand)]
@@ -132,15 +133,15 @@ pub struct NeededArgs {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Needed {
     /// What holds without a setting
-    Default,
+    Default = Role::Unspecified as isize,
     /// Everybody who takes part
-    Reader,
+    Reader = Role::Reader as isize,
     /// Writers, admins and owners
-    Writer,
+    Writer = Role::Writer as isize,
     /// Admins and owners
-    Admin,
+    Admin = Role::Admin as isize,
     /// Owners alone
-    Owner,
+    Owner = Role::Owner as isize,
 }
 
 /// What to do with links.

@@ -9,20 +9,18 @@ use stentor_proto::{
 
 /// Prints all pages.
 pub(super) async fn list(api: &Api, prefix: String, search: Option<String>, output: Output) -> Result<(), Failure> {
-    let mut request = ListPublicRequest { prefix, query: search.unwrap_or_default(), ..Default::default() };
-    loop {
-        let page = api.call::<conversations::ListPublic>(request.clone()).await?;
+    let query = search.unwrap_or_default();
+    let request = |after| ListPublicRequest { prefix: prefix.clone(), query: query.clone(), after, limit: 0 };
+    api.pages::<conversations::ListPublic>(request, |page| {
         for found in page.conversations {
             let (id, kind) = (&found.conversation, short(found.kind().as_str_name(), "CONVERSATION_KIND_"));
             let value =
                 json!({ "conversation": id, "kind": kind, "participants": found.participants, "title": found.title });
             output.result(&value, &one_line(&format!("{id}  {kind}  {}  {}", found.participants, found.title)))?;
         }
-        request.after = page.next;
-        if request.after.is_empty() {
-            return Ok(());
-        }
-    }
+        Ok(page.next)
+    })
+    .await
 }
 
 pub(super) async fn join(api: &Api, conversation: String, output: Output) -> Result<(), Failure> {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 use stentor_cli_core::args::{InArgs, duration};
+use stentor_proto::v1::Attendance;
 
 /// What to do with a task list or a calendar event.
 #[derive(Debug, Subcommand)]
@@ -98,13 +99,13 @@ pub struct EventArgs {
 #[derive(Debug, Clone, Copy, ValueEnum)]
 pub enum Response {
     /// You attend, and get the reminder
-    Accept,
+    Accept = Attendance::Accepted as isize,
     /// You may attend
-    Tentative,
+    Tentative = Attendance::Tentative as isize,
     /// You do not attend
-    Decline,
+    Decline = Attendance::Declined as isize,
     /// Take your response back
-    Withdraw,
+    Withdraw = Attendance::Unspecified as isize,
 }
 
 impl CardVerb {

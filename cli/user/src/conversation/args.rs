@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 use stentor_cli_core::args::{ContextArgs, InArgs, duration, duration_or_none, field, retention};
+use stentor_proto::v1::{self, ConversationKind};
 
 use crate::access::args::AccessVerb;
 
@@ -257,24 +258,24 @@ impl ConversationVerb {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Kind {
     /// Exactly two users
-    Direct,
+    Direct = ConversationKind::Direct as isize,
     /// Everybody writes
-    Group,
+    Group = ConversationKind::Group as isize,
     /// Few write, many read
-    Channel,
+    Channel = ConversationKind::Channel as isize,
 }
 
 /// A participant's role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Role {
     /// Reads only
-    Reader,
+    Reader = v1::Role::Reader as isize,
     /// Reads and writes
-    Writer,
+    Writer = v1::Role::Writer as isize,
     /// Adds and removes participants too
-    Admin,
+    Admin = v1::Role::Admin as isize,
     /// Everything
-    Owner,
+    Owner = v1::Role::Owner as isize,
 }
 
 /// What a participant who joins later sees.
