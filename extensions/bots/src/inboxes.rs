@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{StreamExt, TryStreamExt, future::BoxFuture, stream};
+use futures_util::{StreamExt, TryStreamExt, stream};
 use prometheus_client::{metrics::counter::Counter, registry::Registry};
 use stentor_api::Handlers;
 use stentor_engine::bot::{
@@ -18,13 +18,13 @@ use stentor_engine::bot::{
     trail::Trail,
 };
 use stentor_proto::{
-    ids::{AppId, UserId},
+    ids::UserId,
     internal::{BotCheck, BotMember, BotUpdateRow, FeedEventsRead, FeedItem, Integrations},
     reason::Reason,
     v1::{Bot, ConversationKind, Event, FeedEntry, Refusal},
 };
 use stentor_transport::token::Claims;
-use stentor_worker::{Consumer, ShardFeed, retried};
+use stentor_worker::{ShardFeed, retried};
 use tokio::time::{Instant, sleep};
 
 const READ_ENTRIES: u32 = 500;
@@ -55,7 +55,7 @@ impl BotInboxes {
         Self { queued, expirations }
     }
 
-    async fn consume(&self, mut feed: ShardFeed) -> Result<(), Refusal> {
+    pub(crate) async fn consume(&self, mut feed: ShardFeed) -> Result<(), Refusal> {
         let (cluster, app, progress) = (feed.cluster().clone(), feed.app().clone(), feed.progress());
         // The queries ignore the user, but every lookup names one.
         let user = UserId::from_field("user", CONSUMER)?;
@@ -96,16 +96,6 @@ impl BotInboxes {
             }
             progress.done(trail.advance(now_ms()));
         }
-    }
-}
-
-impl Consumer for BotInboxes {
-    fn names(&self, _: &AppId, integrations: &Integrations) -> Vec<String> {
-        if integrations.bots.is_empty() { Vec::new() } else { vec![CONSUMER.into()] }
-    }
-
-    fn run(self: Arc<Self>, feed: ShardFeed) -> BoxFuture<'static, Result<(), Refusal>> {
-        Box::pin(async move { self.consume(feed).await })
     }
 }
 

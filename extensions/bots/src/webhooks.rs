@@ -5,9 +5,12 @@ mod request;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use futures_util::future::BoxFuture;
+use futures_util::{FutureExt, future::BoxFuture};
 use prometheus_client::registry::Registry;
-use stentor_engine::bot::delivery::{Delivery, ROUND_MS, webhook_of};
+use stentor_engine::bot::{
+    audience::CONSUMER,
+    delivery::{Delivery, ROUND_MS, webhook_of},
+};
 use stentor_proto::{
     ids::AppId,
     internal::{Integrations, StoredBot},
@@ -22,6 +25,7 @@ use tokio::{
 };
 
 use self::request::Metrics;
+use crate::inboxes::BotInboxes;
 
 /// How often this node's copy of the settings is checked for changes.
 const TICK: Duration = Duration::from_millis(250);
@@ -32,14 +36,14 @@ const LEASE: Duration = Duration::from_secs(1);
 
 /// Runs the deliveries beside the consumer that fills the inboxes.
 pub(crate) struct BotWebhooks {
-    inboxes: Arc<dyn Consumer>,
+    inboxes: BotInboxes,
     metrics: Metrics,
 }
 
 impl BotWebhooks {
-    /// Registers the metrics. `inboxes` must run on every shard of an app that has a bot.
-    pub(crate) fn beside(inboxes: Arc<dyn Consumer>, registry: &mut Registry) -> Self {
-        Self { inboxes, metrics: Metrics::new(registry) }
+    /// Registers the metrics.
+    pub(crate) fn new(registry: &mut Registry) -> Self {
+        Self { inboxes: BotInboxes::new(registry), metrics: Metrics::new(registry) }
     }
 
     /// Keeps one task per bot, and tells it of its settings. A change lets a request in flight finish.
@@ -76,15 +80,15 @@ impl BotWebhooks {
 }
 
 impl Consumer for BotWebhooks {
-    fn names(&self, app: &AppId, integrations: &Integrations) -> Vec<String> {
-        self.inboxes.names(app, integrations)
+    fn names(&self, _: &AppId, integrations: &Integrations) -> Vec<String> {
+        if integrations.bots.is_empty() { Vec::new() } else { vec![CONSUMER.into()] }
     }
 
     fn run(self: Arc<Self>, feed: ShardFeed) -> BoxFuture<'static, Result<(), Refusal>> {
         Box::pin(async move {
             let lease = feed.lease();
             tokio::select! {
-                ended = self.inboxes.clone().run(feed) => ended,
+                ended = self.inboxes.consume(feed).boxed() => ended,
                 refusal = self.serve(lease) => Err(refusal),
             }
         })

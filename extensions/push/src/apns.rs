@@ -113,15 +113,15 @@ pub(crate) fn headers(notification: &Notification, salt: &[u8], now_ms: u64) -> 
         0 => 0,
         ttl_s => now_ms / 1_000 + ttl_s,
     };
-    let (push_type, is_urgent) = match notification.purpose {
-        Purpose::VoipRing => ("voip", true),
+    let (push_type, priority) = match notification.purpose {
+        Purpose::VoipRing => ("voip", "10"),
         // APNs refuses an urgent push that shows nothing.
-        Purpose::Stop => ("background", false),
-        Purpose::Message | Purpose::Ring | Purpose::Missed => ("alert", notification.is_urgent),
+        Purpose::Stop => ("background", "5"),
+        Purpose::Message | Purpose::Ring | Purpose::Missed => ("alert", "10"),
     };
     let mut headers = vec![
         ("apns-push-type", push_type.to_owned()),
-        ("apns-priority", if is_urgent { "10" } else { "5" }.to_owned()),
+        ("apns-priority", priority.to_owned()),
         ("apns-expiration", expiration.to_string()),
     ];
     headers.extend(notification.collapse_id(salt).map(|id| ("apns-collapse-id", id)));
@@ -134,9 +134,7 @@ pub(crate) fn aps(notification: &Notification) -> Value {
     if let Some(badge) = notification.badge {
         aps["badge"] = json!(badge);
     }
-    if notification.sound {
-        aps["sound"] = json!("default");
-    }
+    aps["sound"] = json!("default");
     if !notification.thread.is_empty() {
         aps["thread-id"] = json!(notification.thread);
     }

@@ -120,9 +120,9 @@ impl Fcm {
 /// The message without its token. The values of `data` must be strings.
 fn render(notification: &Notification, device: &str, now_ms: u64) -> Value {
     let mut android = json!({
-        "priority": if notification.is_urgent { "HIGH" } else { "NORMAL" },
+        "priority": "HIGH",
         "ttl": format!("{}s", notification.ttl_s()),
-        "notification": { "default_sound": notification.sound },
+        "notification": { "default_sound": true },
     });
     if let Some(id) = notification.collapse_id(device.as_bytes()) {
         // The key replaces a message that waits at FCM, and the tag one that the device shows.

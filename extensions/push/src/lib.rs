@@ -1,4 +1,4 @@
-//! Push notifications. `consumer` follows the feed and decides whom to notify. [`Providers::send`] sends one notification by
+//! Push notifications. `consumer` follows the feed and decides whom to notify. [`Sender::send`] sends one notification by
 //! Web Push, APNs or FCM, and classifies the result.
 
 #![forbid(unsafe_code)]
@@ -11,7 +11,6 @@ mod extension;
 mod fcm;
 mod notification;
 mod outcome;
-mod providers;
 mod sender;
 mod target;
 mod web_push;
@@ -20,7 +19,6 @@ pub use self::{
     extension::{CHECKS, EXTENSION},
     notification::{Notification, Purpose},
     outcome::Outcome,
-    providers::Providers,
     sender::{Sender, target_of},
     target::Target,
 };

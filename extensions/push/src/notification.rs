@@ -49,10 +49,6 @@ pub struct Notification {
     pub thread: String,
     /// The number on the app's icon; `None` leaves it unchanged.
     pub badge: Option<u32>,
-    /// Plays the default sound.
-    pub sound: bool,
-    /// Wakes a device that saves power.
-    pub is_urgent: bool,
     /// How long the provider keeps it for a device that is offline; zero means now or never.
     pub ttl: Duration,
 }

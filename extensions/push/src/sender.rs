@@ -1,6 +1,6 @@
 //! Sends the API's payload to a registered token: by its provider, or by the app's push webhook.
 
-use std::time::Duration;
+use std::{convert::identity, time::Duration};
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use jiff::Timestamp;
@@ -18,8 +18,11 @@ use stentor_transport::{
 };
 
 use crate::{
-    Notification, Outcome, Providers, Purpose, Target,
+    Notification, Outcome, Purpose, Target,
+    apns::Apns,
+    fcm::Fcm,
     outcome::{describe, json_of},
+    web_push::{self, WebPush},
 };
 
 /// How long a provider keeps a notification for a device that is offline.
@@ -86,16 +89,24 @@ fn to_json(payload: &PushPayload) -> Map<String, Value> {
         .collect()
 }
 
-/// A process keeps one, as it does of [`Providers`].
+/// Sends the notifications of all apps. It caches tokens and connections, and APNs refuses a sender that renews its
+/// token too often, so a process should keep one.
 pub struct Sender {
-    providers: Providers,
+    web_push: WebPush,
+    apns: Apns,
+    fcm: Fcm,
     outbound: Outbound,
 }
 
 impl Sender {
-    /// `outbound` is the node's client.
+    /// `outbound` is the node's client. Web Push uses its rules for the addresses that users supply.
     pub fn new(outbound: &Outbound) -> Self {
-        Self { providers: Providers::new(outbound), outbound: outbound.clone() }
+        Self {
+            web_push: WebPush::new(outbound.for_users()),
+            apns: Apns::new(outbound.clone()),
+            fcm: Fcm::new(outbound.clone()),
+            outbound: outbound.clone(),
+        }
     }
 
     /// Makes one attempt.
@@ -127,19 +138,46 @@ impl Sender {
             collapse_key: payload.tag.clone(),
             thread: payload.tag.clone(),
             badge: payload.badge,
-            sound: true,
-            is_urgent: true,
             ttl,
         };
         if let Some(voip) = voip_target(&token).filter(|_| purpose == Purpose::Ring) {
             let ring = Notification { purpose: Purpose::VoipRing, ..notification.clone() };
-            let outcome = self.providers.send(integrations, &voip, &ring, now_ms).await;
+            let outcome = Box::pin(self.notify(integrations, &voip, &ring, now_ms)).await.unwrap_or_else(identity);
             // A refused PushKit token says nothing about the other token, which then gets the ring as an alert.
             if matches!(outcome, Outcome::Sent | Outcome::RetryAfter { .. }) {
                 return outcome;
             }
         }
-        self.providers.send(integrations, &target, &notification, now_ms).await
+        Box::pin(self.notify(integrations, &target, &notification, now_ms)).await.unwrap_or_else(identity)
+    }
+
+    /// Makes one attempt with the credentials in `integrations`. Only an expired provider token causes a second
+    /// request. Each request ends within 10 s.
+    async fn notify(
+        &self,
+        integrations: &Integrations,
+        target: &Target,
+        notification: &Notification,
+        now_ms: u64,
+    ) -> Result<Outcome, Outcome> {
+        let missing = |what: &str| Outcome::BadCredentials(format!("the app has no {what}"));
+        target.check().map_err(|refusal| Outcome::DeadToken(refusal.message))?;
+        match target {
+            Target::WebPush { endpoint, p256dh, auth } => {
+                let vapid = integrations.vapid.as_ref().ok_or_else(|| missing("VAPID key"))?;
+                let subscription = web_push::subscription(endpoint, p256dh, auth);
+                let subscription = subscription.map_err(|refusal| Outcome::DeadToken(refusal.message))?;
+                self.web_push.send(vapid, &subscription, notification, now_ms).await
+            }
+            Target::Apns { token, sandbox } => {
+                let apns = integrations.apns.as_ref().ok_or_else(|| missing("APNs credentials"))?;
+                self.apns.send(apns, token, *sandbox, notification, now_ms).await
+            }
+            Target::Fcm { token } => {
+                let fcm = integrations.fcm.as_ref().ok_or_else(|| missing("FCM credentials"))?;
+                self.fcm.send(fcm, token, notification, now_ms).await
+            }
+        }
     }
 
     async fn post(

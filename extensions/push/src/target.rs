@@ -59,15 +59,6 @@ impl Target {
         }
     }
 
-    /// The provider's name, for metrics and logs.
-    pub fn label(&self) -> &'static str {
-        match self {
-            Self::WebPush { .. } => "web_push",
-            Self::Apns { .. } => "apns",
-            Self::Fcm { .. } => "fcm",
-        }
-    }
-
     /// Names the server, so that a caller can back off from one without delaying the others: the origin of a Web Push
     /// endpoint, `apns`, `apns-sandbox` or `fcm`.
     pub fn service(&self) -> String {
@@ -76,7 +67,8 @@ impl Target {
                 Url::parse(endpoint).map(|url| url.origin().ascii_serialization()).unwrap_or_default()
             }
             Self::Apns { sandbox: true, .. } => "apns-sandbox".into(),
-            _ => self.label().into(),
+            Self::Apns { .. } => "apns".into(),
+            Self::Fcm { .. } => "fcm".into(),
         }
     }
 }

@@ -70,7 +70,7 @@ impl WebPush {
             ("content-encoding", "aes128gcm".to_owned()),
             ("content-type", "application/octet-stream".to_owned()),
             ("ttl", notification.ttl_s().to_string()),
-            ("urgency", if notification.is_urgent { "high" } else { "normal" }.to_owned()),
+            ("urgency", "high".to_owned()),
         ];
         headers.extend(notification.collapse_id(&subscription.auth).map(|id| ("topic", id)));
         let response = self.outbound.send(Request::post(subscription.endpoint.as_str(), headers, body)).await;

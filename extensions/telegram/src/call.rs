@@ -3,7 +3,6 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
 use serde_json::Value;
 use stentor_api::{Budget, Handlers};
 use stentor_engine::{
@@ -12,33 +11,19 @@ use stentor_engine::{
     rate::{Cost, Meter},
     text::Text,
 };
-pub(crate) use stentor_gateway::extension::Upload;
+use stentor_gateway::extension::BotFiles;
 use stentor_proto::{
     ids::AppId,
     internal::StoredBot,
     method::{Method, bots},
     reason::Reason,
     v1::{
-        Bot, BotScope, Conversation, ConversationKind, Event, File, FileKind, HistoryRequest, Refusal,
-        ResolveNumberRequest, ShowRequest,
+        Bot, BotScope, Conversation, ConversationKind, Event, File, HistoryRequest, ResolveNumberRequest, ShowRequest,
     },
 };
 use stentor_transport::token::{self, Caller};
 
 use crate::{Error, Params, markup, methods, objects::Scene};
-
-/// Stores the files that a bot sends.
-pub trait FileStore: Send + Sync {
-    /// Uploads a file with the name, type and media details of `file` as the calling bot, and returns it complete. Without a
-    /// kind, the content decides.
-    fn store<'a>(
-        &'a self,
-        conversation: &'a str,
-        file: File,
-        kind: Option<FileKind>,
-        content: Upload,
-    ) -> BoxFuture<'a, Result<File, Refusal>>;
-}
 
 /// The caller of a bot's token. Other tokens are not accepted in a path.
 pub(crate) fn authenticate(handlers: &Handlers, token: &str) -> Result<Caller, Error> {
@@ -71,7 +56,7 @@ pub struct Call<'a> {
     pub(crate) handlers: &'a Handlers,
     pub(crate) caller: &'a Caller,
     pub(crate) bot: Arc<Bot>,
-    pub(crate) files: Option<&'a dyn FileStore>,
+    pub(crate) files: Option<&'a BotFiles<'a>>,
     pub(crate) params: Params,
 }
 
@@ -100,7 +85,7 @@ impl<'a> Call<'a> {
     pub fn new(
         handlers: &'a Handlers,
         caller: &'a Caller,
-        files: Option<&'a dyn FileStore>,
+        files: Option<&'a BotFiles<'a>>,
         params: Params,
     ) -> Result<Self, Error> {
         let bot = caller.bot.clone().ok_or_else(Error::unauthorized)?;
@@ -206,8 +191,7 @@ impl<'a> Call<'a> {
     pub(crate) async fn text(&self, params: &Params, name: &str) -> Result<Text, Error> {
         let entities = params.json(if name == "caption" { "caption_entities" } else { "entities" })?;
         let mode = params.text("parse_mode");
-        let mode = Some(mode.as_str()).filter(|mode| !mode.is_empty());
-        let parsed = markup::parse(&params.text(name), mode, Some(&entities).filter(|it| !it.is_null()))?;
+        let parsed = markup::parse(&params.text(name), Some(&mode), Some(&entities))?;
         let mut users = BTreeMap::new();
         for number in parsed.user_numbers() {
             users.extend(self.user_of(number).await?.map(|user| (number, user)));

@@ -3,25 +3,20 @@
 
 use std::sync::Arc;
 
-use futures_util::future::BoxFuture;
 use http::{HeaderValue, Method, Request, StatusCode, header, request::Parts};
 use percent_encoding::percent_decode_str;
 use prometheus_client::metrics::counter::Counter;
 use serde_json::{Value, json};
 use stentor_api::Handlers;
-use stentor_files::inspect::BY_CONTENT;
 use stentor_gateway::{
     StartError,
-    extension::{BotBuffers, BotFiles, Core, Extension, Setup, Upload},
+    extension::{BotBuffers, BotFiles, Core, Extension, Setup},
 };
-use stentor_proto::{
-    reason::Reason,
-    v1::{File, FileKind, Refusal},
-};
+use stentor_proto::reason::Reason;
 use stentor_transport::prefix_route::{self, Prefix, RequestBody, ResponseBody};
 
 use crate::{
-    call::{Call, FileStore, authenticate},
+    call::{Call, authenticate},
     error::Error,
     ids::native_file_path,
     params::{MAX_PARAMETER_BYTES, Params, is_multipart},
@@ -60,18 +55,6 @@ fn start(setup: &mut Setup<'_>) -> Result<(), StartError> {
         });
     }
     Ok(())
-}
-
-impl FileStore for BotFiles<'_> {
-    fn store<'a>(
-        &'a self,
-        conversation: &'a str,
-        file: File,
-        kind: Option<FileKind>,
-        content: Upload,
-    ) -> BoxFuture<'a, Result<File, Refusal>> {
-        Box::pin(self.upload(conversation, File { kind: kind.unwrap_or(BY_CONTENT).into(), ..file }, content))
-    }
 }
 
 impl Route {

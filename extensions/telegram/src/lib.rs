@@ -17,8 +17,7 @@ mod objects;
 mod params;
 mod updates;
 
-pub(crate) use call::Upload;
-pub use call::{Call, FileStore, call_from_webhook};
+pub use call::{Call, call_from_webhook};
 pub use error::Error;
 pub use extension::EXTENSION;
 pub use params::Params;

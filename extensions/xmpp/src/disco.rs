@@ -77,14 +77,18 @@ impl Entity {
         if node.is_some_and(|node| node.split_once('#') != Some((CAPS_NODE, &self.hash))) {
             return Err(unknown_node());
         }
-        let identity = Element::new("identity", ns::DISCO_INFO).with("category", self.category).with("type", self.kind);
-        let features = self.features.iter().map(|name| Element::new("feature", ns::DISCO_INFO).with("var", *name));
-        let info = Element::new("query", ns::DISCO_INFO).with_optional("node", node);
-        Ok(info.with_child(identity.with("name", NAME)).with_children(features))
+        Ok(info(self.category, self.kind, NAME, self.features.iter().copied()).with_optional("node", node))
     }
 }
 
-fn unknown_node() -> StanzaError {
+/// The response to a query for an identity and its features.
+pub(crate) fn info<'a>(category: &str, kind: &str, name: &str, features: impl IntoIterator<Item = &'a str>) -> Element {
+    let identity = Element::new("identity", ns::DISCO_INFO).with("category", category).with("type", kind);
+    let features = features.into_iter().map(|var| Element::new("feature", ns::DISCO_INFO).with("var", var));
+    Element::new("query", ns::DISCO_INFO).with_child(identity.with("name", name)).with_children(features)
+}
+
+pub(crate) fn unknown_node() -> StanzaError {
     StanzaError::new(Condition::ItemNotFound, "there is no such node")
 }
 

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use stentor_engine::session::client::{Output, Step};
+use stentor_engine::session::client::Output;
 
 use crate::{
     contacts, disco, error::StanzaError, jid::Target, messages, ns, rooms, session::Session, upload, xml::Element,
@@ -72,20 +72,18 @@ pub(crate) fn response(stanza: &Element, kind: &str) -> Element {
         .with_optional("from", stanza.attribute("to"))
 }
 
+pub(crate) fn is_response(stanza: &Element) -> bool {
+    matches!(stanza.attribute("type"), Some("result" | "error"))
+}
+
 /// `None` for a stanza that is itself a response.
 pub(crate) fn error_response(stanza: &Element, error: &StanzaError) -> Option<Element> {
-    let is_response = matches!(stanza.attribute("type"), Some("error" | "result"));
-    (!is_response).then(|| response(stanza, "error").with_child(error.element()))
+    (!is_response(stanza)).then(|| response(stanza, "error").with_child(error.element()))
 }
 
 /// Shows an output to each feature. An error ends the stream: the client reconnects and continues from its cursors.
 pub(crate) async fn update(session: &Arc<Session>, update: Update) -> Result<(), StanzaError> {
     contacts::update(session, &update).await?;
     rooms::update(session, &update).await?;
-    match update {
-        Output::Step { conversation, step: Step::Event(record), .. } => {
-            messages::event(session, &conversation, record).await
-        }
-        other => messages::update(session, &other).await,
-    }
+    messages::update(session, &update).await
 }

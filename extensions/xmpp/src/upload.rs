@@ -10,11 +10,12 @@ use stentor_proto::{
 };
 
 use crate::{
+    disco,
     dispatch::{Iq, IqResult},
     error::{Condition, StanzaError},
     ns,
     session::Session,
-    xml::Element,
+    xml::{Element, field, form},
 };
 
 fn uploader(session: &Session) -> Uploader<'_> {
@@ -74,20 +75,8 @@ pub(crate) async fn iq(session: &Arc<Session>, iq: &Iq<'_>) -> IqResult {
 }
 
 fn info(max_bytes: u64) -> Element {
-    let field = |name: &str, value: String| {
-        let value = Element::new("value", ns::DATA_FORMS).with_text(value);
-        Element::new("field", ns::DATA_FORMS).with("var", name).with_child(value)
-    };
-    let form = Element::new("x", ns::DATA_FORMS)
-        .with("type", "result")
-        .with_child(field("FORM_TYPE", ns::UPLOAD.into()).with("type", "hidden"))
-        .with_child(field("max-file-size", max_bytes.to_string()));
-    let identity = Element::new("identity", ns::DISCO_INFO).with("category", "store").with("type", "file");
-    let features = [ns::DISCO_INFO, ns::UPLOAD].map(|it| Element::new("feature", ns::DISCO_INFO).with("var", it));
-    Element::new("query", ns::DISCO_INFO)
-        .with_child(identity.with("name", "File upload"))
-        .with_children(features)
-        .with_child(form)
+    let form = form("result", ns::UPLOAD).with_child(field("max-file-size", &max_bytes.to_string()));
+    disco::info("store", "file", "File upload", [ns::DISCO_INFO, ns::UPLOAD]).with_child(form)
 }
 
 fn requested(request: &Element) -> Result<File, StanzaError> {

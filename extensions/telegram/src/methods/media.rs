@@ -1,6 +1,9 @@
 //! Sends and copies messages with files, and names the files for download.
 
+use futures_util::FutureExt;
 use serde_json::{Value, json};
+use stentor_files::inspect::BY_CONTENT;
+use stentor_gateway::extension::Upload;
 use stentor_proto::{
     method::files,
     reason::Reason,
@@ -8,13 +11,13 @@ use stentor_proto::{
 };
 
 use super::sends::{of_text, post, post_one};
-use crate::{Call, Error, Params, Upload, call::Chat, ids, keyboards, objects};
+use crate::{Call, Error, Params, call::Chat, ids, keyboards, objects};
 
 const MAX_FILES: usize = 10;
 const MAX_PHOTO_DOWNLOAD_BYTES: usize = 5 * 1024 * 1024;
 const MAX_DOWNLOAD_BYTES: usize = 20 * 1024 * 1024;
 
-/// The file in the parameter `name`: a part of the request, an address or a `file_id`.
+/// The file in the parameter `name`: a part of the request, an address or a `file_id`. Without a kind, the content decides.
 async fn file(
     call: &Call<'_>,
     chat: &Chat,
@@ -22,7 +25,7 @@ async fn file(
     kind: Option<FileKind>,
 ) -> Result<File, Error> {
     let given = params.text(name);
-    let mut file = File::default();
+    let mut file = File { kind: kind.unwrap_or(BY_CONTENT).into(), ..File::default() };
     let content = if let Some(part) = call.params.file(given.strip_prefix("attach://").unwrap_or(name)) {
         if part.content.is_empty() {
             return Err(Error::bad("file must be non-empty"));
@@ -50,7 +53,7 @@ async fn file(
     file.width = params.number("width")?.unwrap_or_default();
     file.height = params.number("height")?.unwrap_or_default();
     let store = call.files.ok_or_else(|| Error::bad("the response of a webhook can send files only by file_id"))?;
-    store.store(&chat.id, file, kind, content).await.map_err(|refusal| chat.explain(refusal.into()))
+    store.upload(&chat.id, file, content).boxed().await.map_err(|refusal| chat.explain(refusal.into()))
 }
 
 async fn copy_file(call: &Call<'_>, conversation: String, id: String, to: &Chat) -> Result<File, Error> {

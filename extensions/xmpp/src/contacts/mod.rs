@@ -23,7 +23,7 @@ pub(crate) use self::{
     presence::{end, set_inactive},
     relay::{route_iq, route_message},
     vcard::VCARD,
-    watch::{presence_of, renew_watch},
+    watch::{availability, presence_of, renew_watch},
 };
 use crate::{
     disco,

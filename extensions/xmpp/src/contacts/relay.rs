@@ -21,7 +21,7 @@ use tokio::sync::oneshot::{self, error::TryRecvError};
 use super::{directed, watch::RESOURCE};
 use crate::{
     disco,
-    dispatch::{Pending, response},
+    dispatch::{Pending, is_response, response},
     error::{Condition, StanzaError},
     jid::{self, Target},
     ns,
@@ -105,10 +105,6 @@ impl Address {
 /// Absent, native, hidden and blocking devices all get this.
 fn unreachable() -> StanzaError {
     StanzaError::new(Condition::ServiceUnavailable, "no XMPP client is available at this address")
-}
-
-fn is_response(stanza: &Element) -> bool {
-    matches!(stanza.attribute("type"), Some("result" | "error"))
 }
 
 /// Whether the parsers of all clients accept the names. Some end the stream at a name or a namespace that ours accepts.

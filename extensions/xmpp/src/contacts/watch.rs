@@ -90,6 +90,17 @@ pub(crate) fn renew_watch(session: &Session) {
     }
 }
 
+/// The `<show/>` and `<status/>` of a presence, as far as it has them.
+pub(crate) fn availability(state: PresenceState, text: &str) -> impl Iterator<Item = Element> {
+    let show = match state {
+        PresenceState::Away => Some("away"),
+        PresenceState::Busy => Some("dnd"),
+        _ => None,
+    };
+    let status = (!text.is_empty()).then(|| Element::client("status").with_text(text));
+    show.map(|show| Element::client("show").with_text(show)).into_iter().chain(status)
+}
+
 /// Sends a user's presence if the client's view of it is out of date.
 fn show(session: &Session, state: &mut State, user: &str, has_changed: bool) {
     let jid = session.domain.user_jid(user);
@@ -100,15 +111,7 @@ fn show(session: &Session, state: &mut State, user: &str, has_changed: bool) {
     let was_shown = std::mem::replace(is_shown, shows);
     let stanza = Element::client("presence").with("from", format!("{jid}/{RESOURCE}"));
     if shows && (has_changed || !was_shown) {
-        let show = match presence.state() {
-            PresenceState::Away => Some("away"),
-            PresenceState::Busy => Some("dnd"),
-            _ => None,
-        };
-        let status = Some(&presence.text).filter(|text| !text.is_empty());
-        let stanza = stanza
-            .with_children(show.map(|show| Element::client("show").with_text(show)))
-            .with_children(status.map(|text| Element::client("status").with_text(text)));
+        let stanza = stanza.with_children(availability(presence.state(), &presence.text));
         session.emit(stanza.with_child(disco::user_caps()));
     } else if was_shown && !shows && state.own.is_available {
         session.emit(stanza.with("type", "unavailable"));

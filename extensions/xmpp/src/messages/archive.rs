@@ -23,7 +23,7 @@ use crate::{
     error::{Condition, StanzaError},
     jid::Target,
     session::Session,
-    xml::Element,
+    xml::{self, Element},
 };
 
 const DEFAULT_RESULTS: usize = 50;
@@ -62,9 +62,7 @@ fn unknown_id() -> StanzaError {
 
 fn form(is_room: bool) -> Element {
     let field = |var, kind| Element::new("field", ns::DATA_FORMS).with("var", var).with("type", kind);
-    let form = Element::new("x", ns::DATA_FORMS)
-        .with("type", "form")
-        .with_child(field("FORM_TYPE", "hidden").with_child(Element::new("value", ns::DATA_FORMS).with_text(ns::MAM)))
+    let form = xml::form("form", ns::MAM)
         .with_children((!is_room).then(|| field("with", "jid-single")))
         .with_children(["start", "end"].map(|var| field(var, "text-single")));
     Element::new("query", ns::MAM).with_child(form)

@@ -18,7 +18,7 @@ mod typing;
 use std::sync::Arc;
 
 use stentor_engine::session::client::{Output, Step};
-use stentor_proto::{Bytes, ids::ConversationId, record};
+use stentor_proto::{Bytes, ids::ConversationId};
 
 use self::chat::Chat;
 pub(crate) use self::{send::message, state::State};
@@ -64,17 +64,12 @@ pub(crate) async fn iq(session: &Arc<Session>, iq: &Iq<'_>) -> IqResult {
     Ok(None)
 }
 
-pub(crate) async fn event(
-    session: &Arc<Session>,
-    conversation: &ConversationId,
-    event: record::Event,
-) -> Result<(), StanzaError> {
-    delivery::step(Chat::new(session, conversation), event.header.seq, Some(&event)).await
-}
-
 pub(crate) async fn update(session: &Arc<Session>, update: &Update) -> Result<(), StanzaError> {
     let chat = |conversation| Chat::new(session, conversation);
     match update {
+        Output::Step { conversation, step: Step::Event(event), .. } => {
+            delivery::step(chat(conversation), event.header.seq, Some(event)).await?;
+        }
         Output::Step { conversation, step: Step::Hidden(hidden), .. } => {
             Box::pin(delivery::step(chat(conversation), hidden.to, None)).await?;
         }

@@ -111,7 +111,7 @@ pub(super) async fn leave(session: &Session, id: &ConversationId) -> Result<(), 
     Subject { session, id, user: &session.user }.remove("").await
 }
 
-fn no_such_participant() -> StanzaError {
+pub(super) fn no_such_participant() -> StanzaError {
     StanzaError::new(Condition::ItemNotFound, "no participant has this nickname")
 }
 

@@ -9,13 +9,14 @@ use stentor_proto::{
     v1::{self, ConversationKind, Role},
 };
 
-use super::{MAX_ROOMS, MUC, OCCUPANT_ID, bookmarks, field, form, nick, owner::is_open, show, with_room};
+use super::{MAX_ROOMS, MUC, OCCUPANT_ID, bookmarks, nick, owner::is_open, show, with_room};
 use crate::{
+    disco,
     dispatch::{Iq, IqResult},
-    error::{Condition, StanzaError},
+    error::StanzaError,
     messages, ns,
     session::Session,
-    xml::Element,
+    xml::{Element, field, form},
 };
 
 const FEATURES: &[&str] = &[ns::DISCO_INFO, ns::DISCO_ITEMS, ns::PING, MUC, OCCUPANT_ID];
@@ -24,23 +25,20 @@ const RESERVED_NICK: &str = "x-roomuser-item";
 /// Pages of public conversations that the service lists.
 const MAX_PUBLIC_PAGES: usize = 5;
 
-fn info<'a>(name: Option<&str>, features: impl IntoIterator<Item = &'a str>) -> Element {
-    let identity = Element::new("identity", ns::DISCO_INFO).with("category", "conference").with("type", "text");
-    Element::new("query", ns::DISCO_INFO)
-        .with_child(identity.with_optional("name", name))
-        .with_children(features.into_iter().map(|var| Element::new("feature", ns::DISCO_INFO).with("var", var)))
+fn info<'a>(name: &str, features: impl IntoIterator<Item = &'a str>) -> Element {
+    disco::info("conference", "text", name, features)
 }
 
 fn refuse_node(iq: &Iq<'_>) -> Result<(), StanzaError> {
     match iq.payload.attribute("node") {
         None | Some("") => Ok(()),
-        Some(_) => Err(StanzaError::new(Condition::ItemNotFound, "there is no such node")),
+        Some(_) => Err(disco::unknown_node()),
     }
 }
 
 pub(super) fn service_info(iq: &Iq<'_>) -> IqResult {
     refuse_node(iq)?;
-    Ok(Some(info(Some("Groups and channels"), FEATURES.iter().copied())))
+    Ok(Some(info("Groups and channels", FEATURES.iter().copied())))
 }
 
 /// The user's groups and channels, and the public ones.
@@ -74,7 +72,7 @@ pub(super) async fn room_info(session: &Session, iq: &Iq<'_>, id: &ConversationI
     if iq.payload.attribute("node") == Some(RESERVED_NICK) {
         let own = session.user.as_str();
         let nick = with_room(session, id, |room| room.nick(own)).unwrap_or_else(|| nick::of(own));
-        return Ok(Some(info(Some(&nick), []).with("node", RESERVED_NICK)));
+        return Ok(Some(info(&nick, []).with("node", RESERVED_NICK)));
     }
     refuse_node(iq)?;
     let shown = match show(session, id).await {
@@ -96,7 +94,7 @@ pub(super) async fn room_info(session: &Session, iq: &Iq<'_>, id: &ConversationI
         if known.conceal_subscribers { "muc_semianonymous" } else { "muc_nonanonymous" },
     ];
     let features = FEATURES.iter().chain(messages::ROOM_FEATURES).copied().chain(properties);
-    Ok(Some(info(Some(bookmarks::name(&known).unwrap_or(id.as_str())), features).with_children(shown.map(details))))
+    Ok(Some(info(bookmarks::name(&known).unwrap_or(id.as_str()), features).with_children(shown.map(details))))
 }
 
 fn details(shown: v1::Conversation) -> Element {

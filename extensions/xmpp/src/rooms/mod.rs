@@ -170,7 +170,7 @@ async fn private_message(
     let user =
         with_room(session, id, |room| user.filter(|it| room.listing != Listing::Complete || is_listed(room, it)));
     let user = user.ok_or_else(not_joined)?;
-    let user = user.ok_or_else(|| StanzaError::new(Condition::ItemNotFound, "no participant has this nickname"))?;
+    let user = user.ok_or_else(admin::no_such_participant)?;
     let origin = Element::new("private", "urn:stentor:room").with("room", id.as_str());
     messages::message(session, &stanza.clone().with_child(origin), &Target::User { user, resource: None }).await
 }
@@ -394,16 +394,6 @@ async fn participants(
 fn subject(session: &Session, from: String, description: &str) -> Element {
     let message = Element::client("message").with("type", "groupchat").with("from", from).with("id", session.new_id());
     message.with_child(Element::client("subject").with_text(description))
-}
-
-fn form(kind: &str, form_type: &str) -> Element {
-    let form_type = field("FORM_TYPE", form_type).with("type", "hidden");
-    Element::new("x", ns::DATA_FORMS).with("type", kind).with_child(form_type)
-}
-
-fn field(name: &str, value: &str) -> Element {
-    let value = Element::new("value", ns::DATA_FORMS).with_text(value);
-    Element::new("field", ns::DATA_FORMS).with("var", name).with_child(value)
 }
 
 fn text(bytes: &[u8]) -> &str {

@@ -6,13 +6,13 @@ use stentor_proto::{
     v1::{self, Role},
 };
 
-use super::{MUC_OWNER, field, form, show, with_room};
+use super::{MUC_OWNER, show, with_room};
 use crate::{
     dispatch::{Iq, IqResult},
     error::{Condition, StanzaError},
     ns,
     session::Session,
-    xml::Element,
+    xml::{Element, field, form},
 };
 
 const NAME: &str = "muc#roomconfig_roomname";

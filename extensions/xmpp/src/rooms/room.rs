@@ -9,7 +9,7 @@ use stentor_proto::{
 };
 
 use super::{MUC_USER, events::Change, nick, occupant_id};
-use crate::{session::Session, xml::Element};
+use crate::{contacts, session::Session, xml::Element};
 
 /// Status codes (XEP-0045, 15.6).
 pub(super) mod status {
@@ -200,15 +200,9 @@ impl Room {
     pub(super) fn available(&mut self, session: &Session, user: &str, codes: &[u16]) -> Option<Element> {
         let member = self.members.get(user)?;
         let (affiliation, role) = (affiliation(member.role), self.role(member, session.environment.wall_ms()));
-        let show = match member.state {
-            PresenceState::Away => Some("away"),
-            PresenceState::Busy => Some("dnd"),
-            _ => None,
-        };
         let presence = self
             .presence(session, user, item(session, user, affiliation, role), codes, None)
-            .with_children(show.map(|show| Element::client("show").with_text(show)))
-            .with_children((!member.text.is_empty()).then(|| Element::client("status").with_text(&member.text)));
+            .with_children(contacts::availability(member.state, &member.text));
         let member = self.members.get_mut(user)?;
         member.shown = Some((affiliation, role, member.state));
         Some(presence)

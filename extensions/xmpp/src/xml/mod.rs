@@ -116,6 +116,17 @@ impl Element {
     }
 }
 
+/// A data form (XEP-0004).
+pub(crate) fn form(kind: &str, form_type: &str) -> Element {
+    let form_type = field("FORM_TYPE", form_type).with("type", "hidden");
+    Element::new("x", ns::DATA_FORMS).with("type", kind).with_child(form_type)
+}
+
+pub(crate) fn field(name: &str, value: &str) -> Element {
+    let value = Element::new("value", ns::DATA_FORMS).with_text(value);
+    Element::new("field", ns::DATA_FORMS).with("var", name).with_child(value)
+}
+
 /// Parses one whole element, whose default namespace is `jabber:client`.
 pub(crate) fn parse(bytes: &[u8]) -> Option<Element> {
     match parser::Parser::new(parser::Limits::after_login(bytes.len())).message(bytes) {
