@@ -306,11 +306,7 @@ impl<'a> Crew<'a> {
                     }
                 },
             };
-            let place = match &said {
-                Some((place, Ok(_))) => *place,
-                _ => return self.aside(said).and(Err(lost())),
-            };
-            let Some((_, Ok(word))) = said else { continue };
+            let Some((place, Ok(word))) = said else { return self.aside(said).and(Err(lost())) };
             match take(word) {
                 Ok(answer) if !all.contains_key(&place) => drop(all.insert(place, answer)),
                 Ok(_) => return Err(self.failed(place, BenchError::Protocol("it answered twice".into()))),

@@ -55,10 +55,9 @@ fn times(suspension: &Suspension) -> Value {
 /// Prints all users of the app. JSON lines are printed as their pages arrive.
 pub(super) async fn list(args: UsersArgs, for_app: Option<&str>, output: Output) -> Result<(), Failure> {
     let scope = Scope::open(&args.context, for_app, output).await?;
-    let mut request = ListUsersRequest { prefix: args.prefix.unwrap_or_default(), ..ListUsersRequest::default() };
-    let mut rows = Vec::new();
-    loop {
-        let page = scope.api.call::<admin::ListUsers>(request.clone()).await?;
+    let (prefix, mut rows) = (args.prefix.unwrap_or_default(), Vec::new());
+    let request = |after| ListUsersRequest { prefix: prefix.clone(), after, ..ListUsersRequest::default() };
+    let listed = scope.api.pages::<admin::ListUsers>(request, |page| {
         for ListedUser { user, profile, suspension } in page.users {
             let profile = profile.unwrap_or_default();
             if output.json() {
@@ -74,11 +73,9 @@ pub(super) async fn list(args: UsersArgs, for_app: Option<&str>, output: Output)
                 ]);
             }
         }
-        request.after = page.next;
-        if request.after.is_empty() {
-            break;
-        }
-    }
+        Ok(page.next)
+    });
+    listed.await?;
     rows.sort_unstable();
     if output.json() { Ok(()) } else { output.table(&["user", "name", "suspended until"], rows) }
 }
@@ -100,15 +97,13 @@ pub(super) async fn suspend(args: SuspendArgs, for_app: Option<&str>, output: Ou
 /// Prints the suspended users of the app.
 pub(super) async fn suspensions(args: &ContextArgs, for_app: Option<&str>, output: Output) -> Result<(), Failure> {
     let scope = Scope::open(args, for_app, output).await?;
-    let (mut request, mut all) = (ListSuspensionsRequest::default(), Vec::new());
-    loop {
-        let page = scope.api.call::<admin::ListSuspensions>(request.clone()).await?;
+    let mut all = Vec::new();
+    let request = |after| ListSuspensionsRequest { after, ..ListSuspensionsRequest::default() };
+    let listed = scope.api.pages::<admin::ListSuspensions>(request, |page| {
         all.extend(page.suspensions);
-        request.after = page.next;
-        if request.after.is_empty() {
-            break;
-        }
-    }
+        Ok(page.next)
+    });
+    listed.await?;
     if output.json() {
         let value = |it: &Suspension| json!({ "app": scope.app.as_str(), "user": it.user, "suspension": times(it) });
         return all.iter().try_for_each(|it| output.value(&value(it)));

@@ -25,8 +25,6 @@ pub struct Pruned {
     pub damaged: Vec<String>,
     /// The number of chunks that were removed.
     pub chunks: usize,
-    /// The number of copies of files that were removed.
-    pub files: u64,
 }
 
 /// Removes a cluster's older backups so that `keep` are left with the `newest` one, which is given by its id and its
@@ -79,11 +77,11 @@ pub async fn prune(
         }
     }
     if pruned.damaged.is_empty() {
-        pruned.files = match Box::pin(crate::files::prune(place, UNDER_WAY)).await {
+        match Box::pin(crate::files::prune(place, UNDER_WAY)).await {
             // A damaged chunk may be the one that names a copy.
-            Err(BackupError::Damaged { .. }) => 0,
-            removed => removed?,
-        };
+            Ok(_) | Err(BackupError::Damaged { .. }) => {}
+            Err(error) => return Err(error),
+        }
     }
     Ok(pruned)
 }

@@ -262,7 +262,8 @@ impl Stage {
                 fingerprint: fingerprint(kind, user.as_str(), &line.text),
                 sent_us: self.shared.now_us(),
             };
-            let handle = send(&client, &scene.id, kind, line.text.clone()).await;
+            let handle =
+                client.send_pipelined(&scene.id, Message { kind, ..Message::bytes("", line.text.clone()) }).await;
             sent += 1;
             let sending = Sending { line: number, acknowledged, handle, _mark: mark, _place: place };
             if to.send(sending).await.is_err() {
@@ -356,15 +357,6 @@ fn move_devices(planned: &Conversation, scene: &Scene, line: usize) {
             device.leave();
         }
     }
-}
-
-async fn send(
-    client: &Client,
-    conversation: &ConversationId,
-    kind: EventKind,
-    text: bytes::Bytes,
-) -> Result<SendHandle, ClientError> {
-    client.send_pipelined(conversation, Message { kind, ..Message::bytes("", text) }).await
 }
 
 async fn answer(sending: Sending) -> (usize, Result<Acknowledged, ClientError>) {

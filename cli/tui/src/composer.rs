@@ -55,17 +55,13 @@ impl Composer {
         true
     }
 
-    pub(crate) fn backspace(&mut self) {
-        let to = self.at;
-        self.left();
-        self.text.replace_range(self.at..to, "");
-    }
-
-    pub(crate) fn delete(&mut self) {
+    /// Deletes what the cursor passes on a move, such as [`Self::word_left`].
+    pub(crate) fn delete(&mut self, movement: fn(&mut Self)) {
         let from = self.at;
-        self.right();
-        self.text.replace_range(from..self.at, "");
-        self.at = from;
+        movement(self);
+        let passed = from.min(self.at)..from.max(self.at);
+        self.at = passed.start;
+        self.text.replace_range(passed, "");
     }
 
     pub(crate) fn left(&mut self) {
@@ -86,34 +82,12 @@ impl Composer {
         self.at = words.next().map_or(self.text.len(), |(at, word)| self.at + at + word.len());
     }
 
-    /// Deletes back to the begin of the word.
-    pub(crate) fn delete_word(&mut self) {
-        let to = self.at;
-        self.word_left();
-        self.text.replace_range(self.at..to, "");
-    }
-
     pub(crate) fn line_start(&mut self) {
         self.at = self.text[..self.at].rfind('\n').map_or(0, |at| at + 1);
     }
 
     pub(crate) fn line_end(&mut self) {
         self.at = self.text[self.at..].find('\n').map_or(self.text.len(), |at| self.at + at);
-    }
-
-    /// Deletes back to the begin of the line.
-    pub(crate) fn delete_to_start(&mut self) {
-        let to = self.at;
-        self.line_start();
-        self.text.replace_range(self.at..to, "");
-    }
-
-    /// Deletes up to the end of the line.
-    pub(crate) fn delete_to_end(&mut self) {
-        let from = self.at;
-        self.line_end();
-        self.text.replace_range(from..self.at, "");
-        self.at = from;
     }
 
     /// One drawn line up, or down; false when there is none.
@@ -189,18 +163,18 @@ mod tests {
     #[test]
     fn glyphs_are_edited_whole() {
         let mut composer = with("ae\u{301}👨\u{200d}👩\u{200d}👧");
-        composer.backspace();
+        composer.delete(Composer::left);
         assert_eq!(composer.text(), "ae\u{301}");
         composer.left();
         composer.insert("三");
         assert_eq!(composer.text(), "a三e\u{301}");
-        composer.delete();
-        composer.delete();
+        composer.delete(Composer::right);
+        composer.delete(Composer::right);
         assert_eq!(composer.text(), "a三");
         composer.left();
         composer.left();
         composer.left();
-        composer.backspace();
+        composer.delete(Composer::left);
         assert_eq!((composer.text(), composer.at), ("a三", 0));
     }
 
@@ -218,12 +192,12 @@ mod tests {
     fn words_and_lines() {
         let mut composer = with("one two\r\nthree four");
         assert_eq!(composer.text(), "one two\nthree four");
-        composer.delete_word();
-        composer.delete_to_start();
+        composer.delete(Composer::word_left);
+        composer.delete(Composer::line_start);
         assert_eq!(composer.text(), "one two\n");
         composer.left();
         composer.word_left();
-        composer.delete_to_end();
+        composer.delete(Composer::line_end);
         assert_eq!(composer.text(), "one \n");
         composer.word_left();
         composer.word_right();

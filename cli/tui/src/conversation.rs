@@ -259,14 +259,13 @@ impl Conversation {
 
     /// Messages to show behind the last row. Those whose events came already, but not their answers, are the first
     /// of those that wait.
-    pub(crate) fn to_show(&self) -> impl DoubleEndedIterator<Item = &Sending> {
+    pub(crate) fn to_show(&self) -> impl Iterator<Item = &Sending> {
         let mut hide = self.early.len();
-        let shown = self.sending.iter().filter(move |s| {
+        self.sending.iter().filter(move |s| {
             let hidden = hide > 0 && s.fate == Fate::Waiting;
             hide -= usize::from(hidden);
             !hidden
-        });
-        shown.collect::<Vec<_>>().into_iter()
+        })
     }
 
     /// Whether a page is what was asked for and fits the window.

@@ -75,7 +75,7 @@ impl People {
 
 /// The other user of a direct conversation.
 pub(crate) fn partner<'c>(conversation: &'c ConversationId, me: &str) -> Option<&'c str> {
-    let (one, other) = conversation.as_str().strip_prefix("direct/")?.split_once('/')?;
+    let (one, other) = conversation.direct_users()?;
     Some(if one == me { other } else { one })
 }
 

@@ -59,10 +59,8 @@ impl View<'_> {
 
     /// Whether less than a view's height stands above it.
     pub(crate) fn is_near_begin(&self, place: Place) -> bool {
-        match self.top(place) {
-            Some(top) => self.lines_above(top, self.height) < self.height,
-            None => true,
-        }
+        let Some(top) = self.top(place) else { return true };
+        self.count(top.line, (0..top.block).rev(), self.height) < self.height
     }
 
     /// Whether less than a view's height stands below it.
@@ -108,20 +106,14 @@ impl View<'_> {
         Spot { line: spot.line.saturating_sub(left), ..spot }
     }
 
-    fn lines_above(&self, spot: Spot, enough: usize) -> usize {
-        let mut lines = spot.line;
-        for block in (0..spot.block).rev() {
-            if lines >= enough {
-                break;
-            }
-            lines += self.paper.block(block).len();
-        }
-        lines
+    fn lines_from(&self, spot: Spot, enough: usize) -> usize {
+        let own = self.paper.block(spot.block).len().saturating_sub(spot.line);
+        self.count(own, spot.block + 1..self.paper.len(), enough)
     }
 
-    fn lines_from(&self, spot: Spot, enough: usize) -> usize {
-        let mut lines = self.paper.block(spot.block).len().saturating_sub(spot.line);
-        for block in spot.block + 1..self.paper.len() {
+    /// Adds the lines of blocks to `lines`, until there are enough.
+    fn count(&self, mut lines: usize, blocks: impl Iterator<Item = usize>, enough: usize) -> usize {
+        for block in blocks {
             if lines >= enough {
                 break;
             }

@@ -32,13 +32,7 @@ impl Screen {
         let taken = enable_raw_mode()
             .and_then(|()| execute!(io::stdout(), EnterAlternateScreen, EnableBracketedPaste, EnableFocusChange))
             .and_then(|()| Terminal::new(CrosstermBackend::new(io::stdout())));
-        match taken {
-            Ok(terminal) => Ok(Self { terminal }),
-            Err(error) => {
-                give_back();
-                Err(error)
-            }
-        }
+        taken.map(|terminal| Self { terminal }).inspect_err(|_| give_back())
     }
 
     /// Draws a frame as one synchronized update. A frame takes several writes, and between them a scrolled line can be

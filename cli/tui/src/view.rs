@@ -56,6 +56,13 @@ fn row_of(area: Rect, n: usize) -> Option<Rect> {
     Some(Rect { y: area.y + y, height: 1, ..area })
 }
 
+/// Lines from the row `first` on, as many as have room.
+fn write_lines<'l>(frame: &mut Frame<'_>, area: Rect, first: usize, lines: impl IntoIterator<Item = Line<'l>>) {
+    for (row, line) in (first..).map_while(|n| row_of(area, n)).zip(lines) {
+        write(frame, row, line);
+    }
+}
+
 fn list(model: &Model, frame: &mut Frame<'_>, area: Rect) {
     if area.is_empty() {
         return;
@@ -77,15 +84,10 @@ fn list(model: &Model, frame: &mut Frame<'_>, area: Rect) {
             _ if Some(id) == model.open.as_ref() => BOLD,
             _ => Style::new(),
         };
-        let first = n * usize::from(each);
-        if let Some(row) = row_of(area, first) {
-            write(frame, row, entry(model, c, usize::from(area.width)).style(chosen));
-        }
-        if each == 2
-            && let Some(row) = row_of(area, first + 1)
-        {
-            write(frame, row, Line::styled(preview(c, usize::from(area.width)), DIM));
-        }
+        let width = usize::from(area.width);
+        let second = (each == 2).then(|| Line::styled(preview(c, width), DIM));
+        let lines = [entry(model, c, width).style(chosen)].into_iter().chain(second);
+        write_lines(frame, area, n * usize::from(each), lines);
     }
 }
 
@@ -194,11 +196,7 @@ fn messages(model: &Model, frame: &mut Frame<'_>, area: Rect) {
     };
     // What is less than a screen stands at its end, where the next message comes.
     let blank = usize::from(area.height).saturating_sub(lines.len());
-    for (n, line) in lines.into_iter().enumerate() {
-        if let Some(row) = row_of(area, blank + n) {
-            write(frame, row, line);
-        }
-    }
+    write_lines(frame, area, blank, lines);
     if below > 0 && area.height > 1 {
         let count = if below >= 1_000 { "999+".to_owned() } else { below.to_string() };
         let text = clip(&format!(" ↓ {count} lines, Ctrl-End "), usize::from(area.width));
@@ -232,11 +230,7 @@ fn composer(model: &Model, frame: &mut Frame<'_>, area: Rect) {
 fn field(frame: &mut Frame<'_>, content: &Composer, area: Rect, has_focus: bool) {
     let drawn = content.draw(usize::from(area.width));
     let skip = (drawn.cursor.0 + 1).saturating_sub(usize::from(area.height));
-    for (n, line) in drawn.lines.into_iter().skip(skip).enumerate() {
-        if let Some(row) = row_of(area, n) {
-            write(frame, row, Line::raw(line));
-        }
-    }
+    write_lines(frame, area, 0, drawn.lines.into_iter().skip(skip).map(Line::raw));
     if has_focus {
         cursor(frame, area, drawn.cursor.0 - skip, drawn.cursor.1);
     }
@@ -323,25 +317,8 @@ fn draw_dialog(frame: &mut Frame<'_>, dialog: &Dialog) {
         area
     };
     // The question's field first: it is needed most.
-    if let Some(content) = content {
-        let width = usize::from(inner.width).max(1);
-        let line = Rect { height: inner.height.min(1), ..inner };
-        field_on_one_line(frame, content, line, width);
+    if let (Some(content), Some(row)) = (content, row_of(inner, 0)) {
+        field(frame, content, row, true);
     }
-    let skip = usize::from(content.is_some());
-    for (n, line) in lines.into_iter().enumerate() {
-        if let Some(row) = row_of(inner, n + skip) {
-            write(frame, row, line);
-        }
-    }
-}
-
-/// An editor of one line; of a long one the end.
-fn field_on_one_line(frame: &mut Frame<'_>, content: &Composer, area: Rect, width: usize) {
-    let drawn = content.draw(width);
-    let (line, column) = drawn.cursor;
-    if let Some(text) = drawn.lines.get(line) {
-        write(frame, area, Line::raw(text.clone()));
-    }
-    cursor(frame, area, 0, column);
+    write_lines(frame, inner, usize::from(content.is_some()), lines);
 }

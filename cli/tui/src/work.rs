@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use stentor_cli_core::{failure::Failure, files::Descriptions, route::transcode};
+use stentor_cli_core::{files::Descriptions, route::transcode};
 use stentor_client::{
     Client, ClientError, Conversation, ConversationId, Create, EntityKind, From, History, Identity, Item, Message,
     Role, Seq, UserId, rpc,
@@ -233,6 +233,6 @@ async fn send_in_turn(client: Client, mut turn: mpsc::Receiver<Outgoing>, inputs
 fn words(error: ClientError) -> String {
     match error.refusal() {
         Some(refusal) => format!("{} ({})", refusal.message, refusal.reason),
-        None => Failure::failed(error).refusal().map(|refusal| refusal.message).unwrap_or_default(),
+        None => error.to_string(),
     }
 }

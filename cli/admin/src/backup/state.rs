@@ -136,12 +136,8 @@ fn covers(known: &v1::Revocation, other: &Revocation) -> bool {
     is_same && has_device && known.issued_ms >= other.issued_ms && known.until_ms >= other.until_ms
 }
 
-fn is_not_built(failure: &Failure) -> bool {
-    failure.refusal().is_some_and(|refusal| refusal.reason == Reason::NotBuilt.code())
-}
-
-fn is_wrong_app(failure: &Failure) -> bool {
-    failure.refusal().is_some_and(|refusal| refusal.reason == Reason::WrongApp.code())
+fn has_reason(failure: &Failure, reason: Reason) -> bool {
+    failure.refusal().is_some_and(|refusal| refusal.reason == reason.code())
 }
 
 fn sent(Lineage { id, series, inherited_ms }: Lineage) -> BackupLineage {
@@ -271,7 +267,7 @@ impl Cluster {
         let request = SetRestoreStateRequest { source, lineage: None, skip_seqs: true };
         let deadline = Instant::now() + SPREAD_TIMEOUT;
         while let Err(failure) = self.api().call::<admin::SetRestoreState>(request).await {
-            if !is_not_built(&failure) {
+            if !has_reason(&failure, Reason::NotBuilt) {
                 return Err(failure);
             }
             // A new cluster raises its level a moment after it is ready, once all brokers have answered.
@@ -332,8 +328,10 @@ impl Cluster {
         let (all, mut is_taken): (Vec<_>, _) = (rest.chain(rules(app)?).chain([last]).collect(), true);
         for settings in all {
             match self.api().call::<admin::RestoreSettings>(RestoreSettingsRequest { settings: Some(settings) }).await {
-                Err(failure) if is_not_built(&failure) => return self.put_keys(app, state).await.map(|()| false),
-                Err(failure) if is_wrong_app(&failure) => return Ok(false),
+                Err(failure) if has_reason(&failure, Reason::NotBuilt) => {
+                    return self.put_keys(app, state).await.map(|()| false);
+                }
+                Err(failure) if has_reason(&failure, Reason::WrongApp) => return Ok(false),
                 other => is_taken &= other.map(|taken| !taken.in_use && !taken.skipped)?,
             }
         }
@@ -345,7 +343,7 @@ impl Cluster {
         let mut is_taken = true;
         for settings in rules(app)? {
             match self.api().call::<admin::RestoreSettings>(RestoreSettingsRequest { settings: Some(settings) }).await {
-                Err(failure) if is_not_built(&failure) => return Ok(false),
+                Err(failure) if has_reason(&failure, Reason::NotBuilt) => return Ok(false),
                 other => is_taken &= !other?.skipped,
             }
         }

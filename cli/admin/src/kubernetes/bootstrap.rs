@@ -60,7 +60,7 @@ fn volume_id(data_dir: &Path) -> Result<String, Failure> {
     Ok(id)
 }
 
-fn write(path: &Path, text: &str) -> Result<(), Failure> {
+pub(super) fn write(path: &Path, text: &str) -> Result<(), Failure> {
     cluster_file::replace(path, text.as_bytes())
         .map_err(|error| Failure::failed(format_args!("cannot write {}: {error}", path.display())))
 }

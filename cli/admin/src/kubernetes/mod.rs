@@ -11,7 +11,7 @@ mod service;
 use std::path::Path;
 
 use serde_json::{Value, json};
-use stentor_cli_core::{VerbFuture, cluster_file, failure::Failure, output::Output};
+use stentor_cli_core::{VerbFuture, failure::Failure, output::Output};
 
 use self::api::Api;
 pub use self::args::KubernetesVerb;
@@ -38,8 +38,7 @@ async fn zone(pod: &PodArgs, node: &str, to: &Path, output: Output) -> Result<()
     let found = Api::of_pod(&pod.service_account, output)?.get(&format!("/api/v1/nodes/{node}")).await?;
     let found = found.ok_or_else(|| Failure::failed(format_args!("Kubernetes has no node {node}")))?;
     let zone = found["metadata"]["labels"].get(ZONE).and_then(Value::as_str).unwrap_or_default();
-    cluster_file::replace(to, zone.as_bytes())
-        .map_err(|error| Failure::failed(format_args!("cannot write {}: {error}", to.display())))?;
+    bootstrap::write(to, zone)?;
     let text = if zone.is_empty() { format!("{node} has no label {ZONE}") } else { format!("{node} stands in {zone}") };
     output.result(&json!({ "node": node, "zone": zone }), &text)
 }

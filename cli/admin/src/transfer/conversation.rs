@@ -79,8 +79,9 @@ pub(super) struct Conversation {
     pub(super) files: BTreeMap<u64, Vec<Planned>>,
     /// The number of files that are left out.
     pub(super) lacking_files: u64,
-    app: AppId,
-    key_crc: u32,
+    pub(super) app: AppId,
+    /// Ties records to the conversation.
+    pub(super) key_crc: u32,
     known: HashSet<UserId>,
     named: Named,
     /// The last event that a participant's stays name, and the line that does.

@@ -20,7 +20,7 @@ use stentor_proto::{
 };
 
 use super::{
-    file_entry::FileEntry,
+    file_entry::{FileEntry, is_default},
     line::{by_name, conversation_kind, role},
     related::Totals,
 };
@@ -75,12 +75,12 @@ pub(super) struct EventLine {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) deleted: bool,
     /// When its content is deleted.
-    #[serde(skip_serializing_if = "is_none")]
+    #[serde(skip_serializing_if = "is_default")]
     pub(super) vanishes_ms: u64,
-    #[serde(skip_serializing_if = "is_none")]
+    #[serde(skip_serializing_if = "is_default")]
     pub(super) vanish_after_read_ms: u64,
     /// The first of the messages that it opens.
-    #[serde(skip_serializing_if = "is_none")]
+    #[serde(skip_serializing_if = "is_default")]
     pub(super) from_seq: u64,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) entities: Vec<EntityLine>,
@@ -104,20 +104,15 @@ pub(super) struct EventLine {
     pub(super) poll: Option<serde_json::Value>,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) conversation_kind: String,
-    #[serde(skip_serializing_if = "is_none")]
+    #[serde(skip_serializing_if = "is_default")]
     pub(super) send_no: u64,
     /// Its number among the messages.
-    #[serde(skip_serializing_if = "is_none")]
+    #[serde(skip_serializing_if = "is_default")]
     pub(super) message_no: u64,
-    #[serde(skip_serializing_if = "is_none")]
+    #[serde(skip_serializing_if = "is_default")]
     pub(super) version: u64,
-    #[serde(skip_serializing_if = "is_none")]
+    #[serde(skip_serializing_if = "is_default")]
     pub(super) epoch: u64,
-}
-
-#[allow(clippy::trivially_copy_pass_by_ref, reason = "serde calls it so")]
-fn is_none(number: &u64) -> bool {
-    *number == 0
 }
 
 impl EventLine {

@@ -14,7 +14,7 @@ use super::{super::pages::Pages, conversation::Taken, event_line::EventLine, sur
 /// The first event of the file that the conversation there does not have, or has otherwise. It may have further ones.
 pub(super) async fn differs(api: &Api, survey: &Survey) -> Result<Option<u64>, Failure> {
     let failed = |why: &dyn std::fmt::Display| Failure::failed(format_args!("cannot compare: {why}"));
-    let (name, key_crc) = (survey.name(), survey.key_crc());
+    let (name, key_crc) = (survey.name(), survey.conversation.key_crc);
     let mut pages = Pages::new(api, name, survey.conversation.head.first_seq - 1);
     let mut there = VecDeque::<Bytes>::new();
     let mut reading = survey.again().map_err(|error| failed(&error))?;

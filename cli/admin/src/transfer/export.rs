@@ -165,10 +165,8 @@ impl Export {
     async fn of_app(&mut self, cluster: &Cluster, wanted: Option<BTreeSet<String>>) -> Result<(), Failure> {
         // They are in the order of their slots, so conversations have the same order wherever they are exported.
         let mut shards = cluster.shards().await?;
-        let slots = wanted
-            .as_ref()
-            .map(|wanted| wanted.iter().map(|id| u32::from(Slot::of(&self.app, id).0)).collect::<Vec<_>>());
-        if let Some(slots) = slots {
+        if let Some(wanted) = &wanted {
+            let slots: Vec<_> = wanted.iter().map(|id| u32::from(Slot::of(&self.app, id).0)).collect();
             shards.retain(|shard| slots.iter().any(|slot| (shard.first_slot..shard.end_slot).contains(slot)));
         }
         let mut listing = Listing::new(self.app.clone(), wanted);

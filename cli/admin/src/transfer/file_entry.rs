@@ -39,7 +39,7 @@ pub(super) struct FileEntry {
     pub(super) poster_path: String,
 }
 
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 

@@ -77,7 +77,7 @@ pub(super) fn find(path: &Path, warnings: &mut Warnings) -> Result<Vec<Input>, F
 
 /// Whether this is the file with the messages in an archive of Telegram or WhatsApp. The others are attachments.
 fn is_chat(path: &str) -> bool {
-    let name = path.rsplit('/').next().unwrap_or(path);
+    let name = file_name(path);
     matches!(name, "result.json" | "_chat.txt") || name.contains("WhatsApp") && name.ends_with(".txt")
 }
 

@@ -4,10 +4,7 @@
 use std::{collections::VecDeque, io, sync::Arc};
 
 use stentor_backup::Part;
-use stentor_proto::{
-    ids::{AppId, key_crc},
-    internal::ConversationRow,
-};
+use stentor_proto::{ids::AppId, internal::ConversationRow};
 use twox_hash::XxHash3_64;
 
 use super::{
@@ -73,7 +70,6 @@ pub(super) struct Survey {
     file: Arc<Source>,
     /// Its own line.
     from: Mark,
-    app: AppId,
     pub(super) conversation: Conversation,
     /// A hash of all that is imported.
     pub(super) source: u64,
@@ -125,15 +121,7 @@ pub(super) fn survey(
     }
     let (_, _, head) = parts::head(conversation.head);
     let source = XxHash3_64::oneshot_with_seed(source, &head);
-    let survey = Survey {
-        file: file.clone(),
-        from: line.from,
-        app: app.clone(),
-        conversation,
-        source,
-        times,
-        file_rows: Vec::new(),
-    };
+    let survey = Survey { file: file.clone(), from: line.from, conversation, source, times, file_rows: Vec::new() };
     let mut counted = Some(related).filter(|_| is_good);
     checks.warnings.line = line.number;
     for _ in (0..survey.conversation.lacking_files).filter(|_| is_good) {
@@ -167,11 +155,6 @@ impl Survey {
         self.conversation.name()
     }
 
-    /// Ties records to the conversation.
-    pub(super) fn key_crc(&self) -> u32 {
-        key_crc(self.app.as_str().as_bytes(), self.name().as_bytes())
-    }
-
     /// Begins to read it again.
     pub(super) fn again(&self) -> io::Result<Reading> {
         let mut lines = Lines::new(&self.file, self.from);
@@ -179,7 +162,7 @@ impl Survey {
         let Some(Ok(Given::Conversation(about))) = about else {
             return Err(io::Error::other("it has changed since it was read first"));
         };
-        Ok(Reading::new(lines, &self.app, 0, about).0)
+        Ok(Reading::new(lines, &self.conversation.app, 0, about).0)
     }
 
     /// Counts what did not fit before.
@@ -194,7 +177,7 @@ impl Survey {
     /// Its parts, of which only the last one ends it.
     pub(super) fn parts(&self) -> io::Result<Parts<'_>> {
         let head = &self.conversation.head;
-        let cutter = Cutter::new(&self.app, self.name(), head.first_seq, self.source);
+        let cutter = Cutter::new(&self.conversation.app, self.name(), head.first_seq, self.source);
         let (reading, related) = (Some(self.again()?), Some(Related::default()));
         Ok(Parts { survey: self, reading, cutter, related, has_related: false, is_over: false, ready: VecDeque::new() })
     }

@@ -1,6 +1,8 @@
 //! Derives timestamps from chat logs, which often give only a time of day. Reading a file twice gives the same times.
 
-use chrono::{Datelike, Days, FixedOffset, Local, Month, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, TimeZone};
+use chrono::{
+    Datelike, Days, FixedOffset, Local, Month, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, TimeZone, Timelike,
+};
 
 use crate::transfer::args::DateOrder;
 
@@ -95,7 +97,7 @@ impl Written {
     fn half(&mut self, is_second: bool) {
         let half = if is_second { HALF_A_DAY } else { TimeDelta::zero() };
         self.clock = self.clock.map(|clock| {
-            let first = if clock >= NOON { clock - HALF_A_DAY } else { clock };
+            let first = if clock.hour() >= 12 { clock - HALF_A_DAY } else { clock };
             first + half
         });
     }
@@ -133,11 +135,6 @@ impl Written {
         NaiveDate::from_ymd_opt(year, month, day).filter(|date| date.year() <= LAST_YEAR)
     }
 }
-
-const NOON: NaiveTime = match NaiveTime::from_hms_opt(12, 0, 0) {
-    Some(noon) => noon,
-    None => NaiveTime::MIN,
-};
 
 /// The day that a line without a time names, as some programs write it when one begins.
 pub(super) fn day(line: &[u8]) -> Option<NaiveDate> {

@@ -312,7 +312,7 @@ impl<'a> Writer<'a> {
             ..self.header(&creator)
         };
         self.current.last_ms = self.current.last_ms.max(created.stamp_ms);
-        write_event(&mut self.out, created, Bytes::new())?;
+        write_line(&mut self.out, &EventLine::of("", &Event { header: created, body: Bytes::new() }, None))?;
         let details = Details {
             title: self.detail(&chat.title.replace(char::is_control, " "), MAX_TITLE_BYTES),
             description: self.detail(&chat.description, MAX_DESCRIPTION_BYTES),
@@ -359,10 +359,6 @@ impl<'a> Writer<'a> {
         }
         (!text.is_empty()).then(|| shortened(&text, max_bytes).to_owned())
     }
-}
-
-fn write_event(to: &mut impl Write, header: EventHeader, body: Bytes) -> io::Result<()> {
-    write_line(to, &EventLine::of("", &Event { header, body }, None))
 }
 
 fn write_line(to: &mut impl Write, line: &impl Serialize) -> io::Result<()> {
