@@ -2,13 +2,14 @@
 
 import { effect, signal } from "@preact/signals";
 import type { VNode } from "preact";
-import { keep, recall } from "./stored.js";
+import { read, write } from "../../shared/storage.js";
 
-const theme = signal(recall("localStorage", "theme"));
+const THEME = "stentor.console.theme";
+const theme = signal(read("localStorage", THEME) ?? "");
 
 effect(() => {
   document.documentElement.dataset.theme = theme.value;
-  keep("localStorage", "theme", theme.value);
+  write("localStorage", THEME, theme.value || undefined);
 });
 
 export function ThemeChoice(): VNode {

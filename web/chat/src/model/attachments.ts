@@ -11,7 +11,7 @@ import { asPlainFile, isMedia, type Prepared, prepare } from "./prepare.js";
 import type { Recording } from "./recording.js";
 import type { Room, Writing } from "./room.js";
 
-export const FILES_PER_MESSAGE = 10;
+const FILES_PER_MESSAGE = 10;
 const FILES_PER_TRAY = 50;
 const SMALL_BYTES = 4 << 20;
 

@@ -15,7 +15,8 @@ const ID_BYTES = 128;
 /** Characters that fit into the 256 bytes of a query. */
 export const QUERY_CHARACTERS = 64;
 
-const plain = (text: string): string => text.normalize("NFKD").replace(/\p{M}/gu, "").toLowerCase().trim();
+/** For searching without regard to case and accents. */
+export const folded = (text: string): string => text.normalize("NFKD").replace(/\p{M}/gu, "").toLowerCase().trim();
 const cleaned = (text: string): string => text.trim().normalize().replace(/^@/, "");
 const isId = (text: string): boolean =>
   !!text && !/[/\p{C}]/u.test(text) && new TextEncoder().encode(text).length <= ID_BYTES;
@@ -121,7 +122,7 @@ export class Choice {
     const all = [...new Set([...users, ...this.#acquaintances()])].filter((user) => this.#isOffered(user));
     const { name } = this.chat.people;
     const alike = all.filter((user) => user === text || skeleton(name(user)) === skeleton(text));
-    return alike.length === 1 ? alike.find((user) => user === text || plain(name(user)) === plain(text)) : undefined;
+    return alike.length === 1 ? alike.find((user) => user === text || folded(name(user)) === folded(text)) : undefined;
   }
 
   async #find(query: string, after = ""): Promise<Matches> {
@@ -143,9 +144,9 @@ export class Choice {
   }
 
   #isMatch(user: string, query: string): boolean {
-    const name = ` ${plain(this.chat.people.name(user))}`;
+    const name = ` ${folded(this.chat.people.name(user))}`;
     const hasWord = (word: string): boolean => name.includes(/^[\u2e80-\uffff]/.test(word) ? word : ` ${word}`);
-    return user === query || plain(query).split(/\s+/).every(hasWord);
+    return user === query || folded(query).split(/\s+/).every(hasWord);
   }
 
   /** With a whole directory they only change the order: it knows who is suspended or erased. */

@@ -2,6 +2,7 @@
 
 /** Two notices of one calendar event within this time are of the same reminder. */
 const SAME_REMINDER_MS = 120_000;
+const LOOKS = { icon: "icon-192.png", badge: "badge.png", dir: "auto" } as const;
 
 /** One message of a user's conversation. It is the `data` of a notification. */
 export interface Subject {
@@ -48,7 +49,7 @@ export interface PageAnswer {
 }
 
 /** One notification for each conversation, however many tabs there are. */
-export function tagOf({ user, conversation }: Omit<Subject, "seq">): string {
+function tagOf({ user, conversation }: Omit<Subject, "seq">): string {
   return `${user}/${conversation}`;
 }
 
@@ -78,9 +79,7 @@ export function present(registration: ServiceWorkerRegistration, notice: Notice)
       timestamp: timeMs,
       renotify: !newer,
       silent: !!newer || notice.isSilent,
-      icon: "icon-192.png",
-      badge: "badge.png",
-      dir: "auto" as const,
+      ...LOOKS,
     };
     // Safari does not replace by tag.
     if (!("renotify" in Notification.prototype)) for (const old of shown) old.close();
@@ -112,8 +111,7 @@ export function presentReminder(registration: ServiceWorkerRegistration, notice:
     const shown = await registration.getNotifications({ tag });
     const isNew = !shown.some(({ data }) => Math.abs(data?.remindedMs - timeMs) < SAME_REMINDER_MS);
     const data = { user, conversation, seq, remindedMs: timeMs };
-    const looks = { icon: "icon-192.png", badge: "badge.png", dir: "auto" as const };
-    const options = { ...looks, tag, body, data, renotify: isNew, silent: !isNew || notice.isSilent };
+    const options = { ...LOOKS, tag, body, data, renotify: isNew, silent: !isNew || notice.isSilent };
     if (!("renotify" in Notification.prototype)) for (const old of shown) old.close();
     await registration.showNotification(title, options);
   });
@@ -145,9 +143,7 @@ export function presentRing(
       requireInteraction: !data.isOver,
       renotify: isNew,
       silent: !isNew || ring.isSilent,
-      icon: "icon-192.png",
-      badge: "badge.png",
-      dir: "auto" as const,
+      ...LOOKS,
     };
     if (!("renotify" in Notification.prototype)) for (const old of shown) old.close();
     await registration.showNotification(newer?.title ?? ring.title, options);

@@ -1,8 +1,9 @@
 // The SDK's store of posts, as a signal.
 
-import { type ReadonlySignal, signal } from "@preact/signals";
+import type { ReadonlySignal } from "@preact/signals";
 import { type Author, Posts } from "@stentor/client";
 import type { Chat } from "./chat.js";
+import { mirror } from "./mirror.js";
 
 interface Feed {
   store: Posts;
@@ -16,8 +17,7 @@ export function postsOf(chat: Chat): Feed {
   const known = feeds.get(chat);
   if (known) return known;
   const store = new Posts(chat.client);
-  const authors = signal(store.getSnapshot());
-  store.subscribe(() => (authors.value = store.getSnapshot()));
+  const authors = mirror(store);
   feeds.set(chat, { store, authors });
   return { store, authors };
 }

@@ -30,7 +30,7 @@ export interface Results {
 }
 
 /** The last word may be unfinished, so it is searched as a prefix. */
-export function queryOf(typed: string): string {
+function queryOf(typed: string): string {
   const isInPhrase = (typed.match(/["“”]/g)?.length ?? 0) % 2 === 1;
   const isOpen =
     /[\p{L}\p{N}]{2}$/u.test(typed) && !UNSPACED.test(typed) && !isInPhrase && !/(^|\s)-[^\s-]\S*$/.test(typed);

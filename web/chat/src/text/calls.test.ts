@@ -1,7 +1,8 @@
 import { create } from "@bufbuild/protobuf";
 import { CallReason, CallStep, EventSchema } from "@stentor/client";
 import { expect, test } from "vitest";
-import { callRecord, isCallDetail, stopwatch } from "./calls.js";
+import { callRecord, isCallDetail } from "./calls.js";
+import { stopwatch } from "./time.js";
 
 test("a duration gets hours only when it has some", () => {
   expect([-5, 999, 7_000, 754_000, 3_723_000].map(stopwatch)).toEqual(["0:00", "0:00", "0:07", "12:34", "1:02:03"]);

@@ -1,7 +1,8 @@
-// Call events and call durations in words.
+// Call events in words.
 
 import { CallReason, CallStep, type Event } from "@stentor/client";
 import { t } from "../texts/index.js";
+import { stopwatch } from "./time.js";
 
 /** How a finished call appears to one user. */
 export interface CallRecord {
@@ -11,14 +12,6 @@ export interface CallRecord {
   video: boolean;
   isOwn: boolean;
   isMissed: boolean;
-}
-
-/** `0:07`, `12:34` or `1:02:03`. */
-export function stopwatch(ms: number | bigint): string {
-  const seconds = Math.max(0, Math.floor(Number(ms) / 1_000));
-  const [hours, minutes] = [Math.floor(seconds / 3_600), Math.floor(seconds / 60) % 60];
-  const padded = (count: number): string => String(count).padStart(2, "0");
-  return `${hours ? `${hours}:${padded(minutes)}` : minutes}:${padded(seconds % 60)}`;
 }
 
 /** Undefined unless the event is the end of a call. A call that has not rung is not missed. */

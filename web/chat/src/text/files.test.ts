@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { fileSize, parseCoordinates, playTime, splitName } from "./files.js";
+import { fileSize, parseCoordinates, splitName } from "./files.js";
+import { stopwatch } from "./time.js";
 
 test("a name cannot hide its extension", () => {
   expect(splitName("photo\u202egpj.exe")).toEqual(["photo\ufffdgpj", ".exe"]);
@@ -10,7 +11,7 @@ test("a name cannot hide its extension", () => {
 
 test("sizes and durations", () => {
   expect([0, 999, 999_999, 25_000_000n].map(fileSize)).toEqual(["0 B", "999 B", "1 MB", "25 MB"]);
-  expect([0, 65_900, 3_665_000].map(playTime)).toEqual(["0:00", "1:05", "1:01:05"]);
+  expect([0, 65_900, 3_665_000].map(stopwatch)).toEqual(["0:00", "1:05", "1:01:05"]);
 });
 
 test("typed coordinates", () => {

@@ -1,4 +1,4 @@
-// File names, sizes, durations and coordinates as text.
+// File names, sizes and coordinates as text.
 
 import { locale, t } from "../texts/index.js";
 
@@ -20,15 +20,6 @@ export function fileSize(bytes: number | bigint): string {
   let [size, unit] = [Number(bytes), 0];
   while (size >= 999.5 && unit < UNITS.length - 1) [size, unit] = [size / 1_000, unit + 1];
   return `${size.toLocaleString(locale, { maximumFractionDigits: size < 10 ? 1 : 0 })} ${UNITS[unit]}`;
-}
-
-/** As `1:05` or `1:01:05`. */
-export function playTime(ms: number | bigint): string {
-  const seconds = Math.floor(Number(ms) / 1_000);
-  const two = (count: number): string => String(Math.floor(count) % 60).padStart(2, "0");
-  return seconds < 3_600
-    ? `${Math.floor(seconds / 60)}:${two(seconds)}`
-    : `${Math.floor(seconds / 3_600)}:${two(seconds / 60)}:${two(seconds)}`;
 }
 
 export interface Position {

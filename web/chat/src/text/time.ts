@@ -38,3 +38,11 @@ export function brief(ms: Ms): string {
   if (isSameDay(ms, Date.now())) return clock(ms);
   return Date.now() - Number(ms) < 6 * DAY_MS ? weekday(ms) : shortDate(ms);
 }
+
+/** `0:07`, `12:34` or `1:02:03`. */
+export function stopwatch(ms: Ms): string {
+  const seconds = Math.max(0, Math.floor(Number(ms) / 1_000));
+  const [hours, minutes] = [Math.floor(seconds / 3_600), Math.floor(seconds / 60) % 60];
+  const padded = (count: number): string => String(count).padStart(2, "0");
+  return `${hours ? `${hours}:${padded(minutes)}` : minutes}:${padded(seconds % 60)}`;
+}

@@ -9,7 +9,7 @@ import type { Room } from "../model/room.js";
 import "../styles/people.css";
 import { sentence } from "../text/words.js";
 import { t } from "../texts/index.js";
-import { Avatar } from "./parts.js";
+import { Avatar, Problem } from "./parts.js";
 
 /** Without `room`, the user's own picture. */
 export function AvatarEditor({ chat, room }: { chat: Chat; room?: Room }): VNode {
@@ -46,11 +46,7 @@ export function AvatarEditor({ chat, room }: { chat: Chat; room?: Room }): VNode
             {t.people.removePicture}
           </button>
         )}
-        {problem.value && (
-          <p role="alert" class="problem">
-            {problem}
-          </p>
-        )}
+        <Problem text={problem.value} />
       </div>
     </div>
   );

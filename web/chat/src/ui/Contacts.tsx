@@ -5,11 +5,10 @@ import { ContactState } from "@stentor/client";
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import type { Chat } from "../model/chat.js";
-import { sentence } from "../text/words.js";
 import { locale, t } from "../texts/index.js";
 import { PeoplePicker, useChoice } from "./PeoplePicker.js";
 import { Identity } from "./Person.js";
-import { Dialog, Icon } from "./parts.js";
+import { type Attempt, Dialog, Icon, Problem, useAttempt } from "./parts.js";
 
 const ROWS = 50;
 /** Sorting loads the names, so longer lists keep the order of the ids. */
@@ -38,32 +37,24 @@ export function ContactsButton({ chat }: { chat: Chat }): VNode {
 type Action = [label: string, run: (user: string) => Promise<unknown>];
 
 function Contacts({ chat, onClose }: { chat: Chat; onClose: () => void }): VNode {
-  const [{ social }, problem] = [chat, useSignal("")];
+  const [{ social }, [attempt, problem]] = [chat, useAttempt()];
   const choice = useChoice(chat, (user) =>
     [ContactState.CONTACT, ContactState.OUTGOING].includes(social.stateOf(user)),
   );
   useEffect(() => void social.loadBlocked(), [social]);
-  const run = (action: Promise<unknown>): void => {
-    problem.value = "";
-    action.catch((error) => (problem.value = sentence(error)));
-  };
-  const add = (user: string): void => run(social.addContact(user).then(() => (choice.text.value = "")));
+  const add = (user: string): unknown => attempt(() => social.addContact(user).then(() => (choice.text.value = "")));
   const write = async (user: string): Promise<void> => {
     const conversation = await chat.client.direct(user);
     onClose();
     chat.open(conversation);
   };
   const group = (title: string, users: string[], ...actions: Action[]): VNode | false =>
-    users.length > 0 && <Group chat={chat} title={title} users={users} actions={actions} run={run} />;
+    users.length > 0 && <Group chat={chat} title={title} users={users} actions={actions} attempt={attempt} />;
   return (
     <Dialog title={t.people.contacts} onClose={onClose}>
       <div class="form">
         <PeoplePicker choice={choice} label={t.people.addAContact} onPick={add} />
-        {problem.value && (
-          <p role="alert" class="problem">
-            {problem}
-          </p>
-        )}
+        <Problem text={problem} />
         {group(
           t.people.incoming,
           social.incoming.value,
@@ -87,10 +78,10 @@ interface GroupProps {
   title: string;
   users: string[];
   actions: Action[];
-  run: (action: Promise<unknown>) => void;
+  attempt: Attempt;
 }
 
-function Group({ chat, title, users, actions, run }: GroupProps): VNode {
+function Group({ chat, title, users, actions, attempt }: GroupProps): VNode {
   const [rows, { name }] = [useSignal(ROWS), chat.people];
   const sorted = users.length > SORTED ? users : users.toSorted((a, b) => name(a).localeCompare(name(b), locale));
   return (
@@ -104,7 +95,7 @@ function Group({ chat, title, users, actions, run }: GroupProps): VNode {
             </button>
             <span class="chips">
               {actions.map(([label, action]) => (
-                <button key={label} type="button" onClick={() => run(action(user))}>
+                <button key={label} type="button" onClick={() => attempt(() => action(user))}>
                   {label}
                 </button>
               ))}

@@ -7,7 +7,7 @@ import type { Emoji } from "../../emoji-data.js";
 import { loadEmoji, noteEmoji, recentEmoji, searchEmoji, setSkinTone, skinTone } from "../model/emoji.js";
 import "../styles/emoji.css";
 import { language, t } from "../texts/index.js";
-import { Dialog, Icon } from "./parts.js";
+import { Dialog, PopupButton } from "./parts.js";
 
 const COLUMNS = 8;
 const MAX_RESULTS = 160;
@@ -37,16 +37,7 @@ export function EmojiButton({ onPick }: Pick<PickerProps, "onPick">): VNode {
   const anchor = useSignal<Element | undefined>(undefined);
   return (
     <>
-      <button
-        type="button"
-        class="round"
-        aria-label={t.composer.emoji}
-        title={t.composer.emoji}
-        aria-haspopup="dialog"
-        onClick={({ currentTarget }) => (anchor.value = currentTarget)}
-      >
-        <Icon name="emoji" />
-      </button>
+      <PopupButton icon="emoji" label={t.composer.emoji} onOpen={(button) => (anchor.value = button)} />
       {anchor.value && <EmojiPicker anchor={anchor.value} onPick={onPick} onClose={() => (anchor.value = undefined)} />}
     </>
   );

@@ -8,7 +8,7 @@ import type { Room } from "../model/room.js";
 import { moment } from "../text/time.js";
 import { t } from "../texts/index.js";
 import { PeoplePicker, useChoice } from "./PeoplePicker.js";
-import { type Fields, Form } from "./parts.js";
+import { Check, type Fields, Form } from "./parts.js";
 
 const WEEK_MS = 7n * 24n * 60n * 60n * 1_000n;
 const words = t.spaces.invite;
@@ -51,9 +51,7 @@ export function Invite({ room }: { room: Room }): VNode {
         <summary>{words.title}</summary>
         <Form action={words.action} onSubmit={invite}>
           <PeoplePicker choice={choice} label={words.users} />
-          <label class="check">
-            <input type="checkbox" name="now" /> {words.now}
-          </label>
+          <Check label={words.now} name="now" />
         </Form>
         <p role="status">{done}</p>
       </details>
@@ -83,9 +81,7 @@ function Links({ room: { client, chat, id: conversation }, links }: { room: Room
     <details>
       <summary>{words.links}</summary>
       <Form action={words.makeLink} onSubmit={make}>
-        <label class="check">
-          <input type="checkbox" name="approval" /> {words.approval}
-        </label>
+        <Check label={words.approval} name="approval" />
         {address.value && (
           <label>
             {words.newLink}

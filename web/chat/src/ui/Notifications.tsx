@@ -17,6 +17,7 @@ import "../styles/notifications.css";
 import { moment } from "../text/time.js";
 import { sentence } from "../text/words.js";
 import { t } from "../texts/index.js";
+import { Problem, useAttempt } from "./parts.js";
 
 const HOUR_MS = 3_600_000;
 const DURATIONS: [number, string][] = [
@@ -33,26 +34,6 @@ const LEVELS: [number, string][] = [
   [PushLevel.NONE, t.notify.levels.none],
 ];
 const NIGHT = { startMinute: 22 * 60, endMinute: 7 * 60 };
-
-/** Runs a change, and shows why it has failed. */
-type Attempt = (change: () => Promise<unknown>) => Promise<void>;
-
-function useAttempt(): [Attempt, VNode | null] {
-  const problem = useSignal("");
-  const attempt: Attempt = async (change) => {
-    problem.value = "";
-    await change().catch((error) => (problem.value = sentence(error)));
-  };
-  return [attempt, problem.value ? <Problem text={problem.value} /> : null];
-}
-
-function Problem({ text }: { text: string }): VNode {
-  return (
-    <p role="alert" class="problem">
-      {text}
-    </p>
-  );
-}
 
 /** A control's value: the user's choice while it is being saved, and then the stored one. */
 function useChoice<T>(stored: T, save: (value: T) => unknown): [T, (value: T) => Promise<void>] {
@@ -162,7 +143,7 @@ export function NotificationSettings({ chat }: { chat: Chat }): VNode {
         <Check label={t.notify.push} value={pushes.isOn.value} onChange={(isOn) => attempt(() => pushes.turn(isOn))} />
       )}
       {!CAN_PUSH && <small class="quiet">{t.notify.needsInstall}</small>}
-      {problem ?? (!!pushes.failure.value && <Problem text={sentence(pushes.failure.value)} />)}
+      <Problem text={problem || (pushes.failure.value ? sentence(pushes.failure.value) : "")} />
       <Check label={t.notify.sound} value={sound.value === "on"} onChange={switchSound} />
       <Folded title={t.notify.more}>
         <Rules pushes={pushes} />
@@ -225,7 +206,7 @@ function Rules({ pushes }: { pushes: Pushes }): VNode {
           />
         </div>
       )}
-      {problem}
+      <Problem text={problem} />
     </>
   );
 }
@@ -305,7 +286,7 @@ function ConversationRules({ room }: { room: Room }): VNode {
         options={[[OFF, t.notify.notMuted], ...until, ...DURATIONS, [FOR_GOOD, t.notify.forGood]]}
         onChange={mute}
       />
-      {problem}
+      <Problem text={problem} />
       {decisions.value.map(({ device, reason, message }) => (
         <p key={device} class="decision">
           <bdi>{device === room.chat.pushes.device ? t.notify.thisBrowser : device}</bdi>

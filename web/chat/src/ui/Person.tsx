@@ -7,10 +7,10 @@ import { useEffect } from "preact/hooks";
 import type { Chat } from "../model/chat.js";
 import { shortId } from "../model/namesakes.js";
 import "../styles/people.css";
-import { presenceLine, sentence, stateName } from "../text/words.js";
+import { presenceLine, stateName } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { BotBadge, readingLine } from "./bots/Badge.js";
-import { Avatar, Dialog } from "./parts.js";
+import { type Attempt, Avatar, Dialog, Problem, useAttempt } from "./parts.js";
 
 interface PersonProps {
   chat: Chat;
@@ -85,7 +85,7 @@ export function OpenCard({ chat }: { chat: Chat }): VNode | null {
 
 function Card({ chat, user }: PersonProps): VNode {
   const { people, social } = chat;
-  const [asked, problem] = [useSignal<UserPresence | undefined>(undefined), useSignal("")];
+  const [asked, [attempt, problem]] = [useSignal<UserPresence | undefined>(undefined), useAttempt()];
   useEffect(() => {
     const room = chat.current.peek();
     const conversations = room && !room.partner ? [room.id] : [];
@@ -100,10 +100,6 @@ function Card({ chat, user }: PersonProps): VNode {
   const [name, presence] = [people.name(user), asked.value ?? people.presence(user)];
   const close = (): void => {
     social.card.value = "";
-  };
-  const run = (action: Promise<unknown>): void => {
-    problem.value = "";
-    action.catch((error) => (problem.value = sentence(error)));
   };
   const write = async (): Promise<void> => {
     const conversation = await chat.client.direct(user);
@@ -124,36 +120,28 @@ function Card({ chat, user }: PersonProps): VNode {
         {user !== chat.user && (
           <div class="actions">
             {!isBlocked && (
-              <button type="button" class="primary" onClick={() => run(write())}>
+              <button type="button" class="primary" onClick={() => attempt(write)}>
                 {t.people.sendMessage}
               </button>
             )}
-            {!isBlocked && <ContactActions chat={chat} user={user} run={run} />}
+            {!isBlocked && <ContactActions chat={chat} user={user} attempt={attempt} />}
             {chat.encryption.isUsed.value && !people.isBot(user) && (
               <button type="button" aria-haspopup="dialog" onClick={() => (chat.encryption.dialog.value = { user })}>
                 {t.encryption.safetyNumber}
               </button>
             )}
-            <button type="button" class="danger" onClick={() => run(social.block(user, isBlocked))}>
+            <button type="button" class="danger" onClick={() => attempt(() => social.block(user, isBlocked))}>
               {isBlocked ? t.people.unblock : t.people.block}
             </button>
           </div>
         )}
-        {problem.value && (
-          <p role="alert" class="problem">
-            {problem}
-          </p>
-        )}
+        <Problem text={problem} />
       </div>
     </Dialog>
   );
 }
 
-function ContactActions({
-  chat: { social },
-  user,
-  run,
-}: PersonProps & { run: (action: Promise<void>) => void }): VNode {
+function ContactActions({ chat: { social }, user, attempt }: PersonProps & { attempt: Attempt }): VNode {
   const state = social.stateOf(user);
   const [label, action] = {
     [ContactState.UNSPECIFIED]: [t.people.addContact, () => social.addContact(user)] as const,
@@ -162,7 +150,7 @@ function ContactActions({
     [ContactState.CONTACT]: [t.people.removeContact, () => social.removeContact(user)] as const,
   }[state];
   return (
-    <button type="button" onClick={() => run(action())}>
+    <button type="button" onClick={() => attempt(action)}>
       {label}
     </button>
   );

@@ -11,7 +11,7 @@ import { Browse } from "./Browse.js";
 import { EncryptOption } from "./encryption/InRoom.js";
 import { PeoplePicker, useChoice } from "./PeoplePicker.js";
 import type { Pane } from "./pane.js";
-import { Dialog, Field, type Fields, Form } from "./parts.js";
+import { Check, Dialog, Field, type Fields, Form } from "./parts.js";
 
 const MODES = ["direct", "group", "channel", "browse"] as const;
 type Mode = (typeof MODES)[number];
@@ -105,12 +105,8 @@ function NewGroup({ chat, isChannel, onClose }: DialogProps & { isChannel: boole
       {!isChannel && <EncryptOption chat={chat} isOn={wantsEncryption} />}
       {!encrypted && (
         <>
-          <label class="check">
-            <input type="checkbox" name="history" defaultChecked /> {t.people.fullHistory}
-          </label>
-          <label class="check">
-            <input type="checkbox" name="public" /> {t.people.makePublic}
-          </label>
+          <Check label={t.people.fullHistory} name="history" defaultChecked />
+          <Check label={t.people.makePublic} name="public" />
         </>
       )}
     </Form>
@@ -138,9 +134,7 @@ export function PollDialog({ pane, onClose }: { pane: Pane; onClose: () => void 
           {t.people.poll.options}
           <textarea name="options" rows={4} dir="auto" required />
         </label>
-        <label class="check">
-          <input type="checkbox" name="several" /> {t.people.poll.several}
-        </label>
+        <Check label={t.people.poll.several} name="several" />
       </Form>
     </Dialog>
   );

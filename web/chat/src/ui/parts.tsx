@@ -84,6 +84,29 @@ export function IconButton({ icon, label, onClick }: { icon: IconName; label: st
   );
 }
 
+interface PopupButtonProps {
+  icon: IconName;
+  label: string;
+  class?: string;
+  /** Gets the button, at which a menu opens. */
+  onOpen: (anchor: Element) => void;
+}
+
+export function PopupButton({ icon, label, class: classes = "round", onOpen }: PopupButtonProps): VNode {
+  return (
+    <button
+      type="button"
+      class={classes}
+      aria-label={label}
+      title={label}
+      aria-haspopup="dialog"
+      onClick={({ currentTarget }) => onOpen(currentTarget)}
+    >
+      <Icon name={icon} />
+    </button>
+  );
+}
+
 /** The class of an id's own colour. */
 export function hue(id: string): string {
   return `hue-${[...id].reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0)) % 9973, 0) % 8}`;
@@ -162,6 +185,27 @@ function place(dialog: HTMLElement, at: DOMRect): void {
   dialog.style.setProperty("--top", within(at.bottom > lowest - 8 && above >= 8 ? above : at.bottom, lowest));
 }
 
+/** Shows nothing for an empty text. */
+export function Problem({ text }: { text: string }): VNode | null {
+  return text ? (
+    <p role="alert" class="problem">
+      {text}
+    </p>
+  ) : null;
+}
+
+export type Attempt = (change: () => Promise<unknown>) => Promise<void>;
+
+/** What runs a change, and why the last one has failed. */
+export function useAttempt(): [Attempt, string] {
+  const problem = useSignal("");
+  const attempt: Attempt = async (change) => {
+    problem.value = "";
+    await change().catch((error) => (problem.value = sentence(error)));
+  };
+  return [attempt, problem.value];
+}
+
 export type Fields = (name: string) => string;
 
 interface FormProps {
@@ -190,11 +234,7 @@ export function Form({ action, onSubmit, children }: FormProps): VNode {
   return (
     <form class="form" onSubmit={submit} onInput={() => (problem.value = "")}>
       {children}
-      {problem.value && (
-        <p role="alert" class="problem">
-          {problem}
-        </p>
-      )}
+      <Problem text={problem.value} />
       <button type="submit" class="primary" aria-disabled={isBusy.value}>
         {action}
       </button>
@@ -217,6 +257,14 @@ export function Field({ label, value, ...input }: FieldProps): VNode {
     <label>
       {label}
       <input {...input} defaultValue={value} dir="auto" autocomplete="off" autocapitalize="off" />
+    </label>
+  );
+}
+
+export function Check({ label, ...input }: { label: string; name: string; defaultChecked?: boolean }): VNode {
+  return (
+    <label class="check">
+      <input type="checkbox" {...input} /> {label}
     </label>
   );
 }

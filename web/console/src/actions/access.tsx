@@ -4,7 +4,7 @@ import type { VNode } from "preact";
 import { admin, users } from "../api.js";
 import { type Keyed, newApp, withKey, withoutKey } from "../keys.js";
 import { useLive } from "../live.js";
-import { Loaded } from "../parts/basic.js";
+import { Input, Loaded } from "../parts/basic.js";
 import { Confirm } from "../parts/confirm.js";
 import { usePoll } from "../poll.js";
 
@@ -51,17 +51,9 @@ export function AddKey({ app }: { app?: string }): VNode {
   }
   return (
     <Confirm title={app ? `Add a key to ${app}` : "New app"} verb={app ? "Add key" : "Create"} act={act}>
-      {!app && (
-        <label>
-          App
-          <input name="app" required autocomplete="off" autocapitalize="off" />
-        </label>
-      )}
+      {!app && <Input label="App" name="app" required />}
       <div class="row">
-        <label>
-          Key id
-          <input name="kid" required autocomplete="off" autocapitalize="off" />
-        </label>
+        <Input label="Key id" name="kid" required />
         <label>
           Algorithm
           <select name="algorithm">

@@ -5,6 +5,7 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { GATEWAY } from "../../../shared/gateway.js";
 import { admin } from "../api.js";
+import { Input } from "../parts/basic.js";
 import { Confirm } from "../parts/confirm.js";
 import { useClientId } from "./webhooks.js";
 
@@ -42,10 +43,7 @@ export function EditBot({ bot }: { bot?: Bot }): VNode {
     <Confirm title={bot ? `Edit ${bot.user}` : "New bot"} verb="Save" ready={ready} act={act}>
       {!bot && (
         <>
-          <label>
-            User id
-            <input name="user" required autocomplete="off" autocapitalize="off" />
-          </label>
+          <Input label="User id" name="user" required />
           <label>
             Display name
             <input name="name" autocomplete="off" />
@@ -59,10 +57,11 @@ export function EditBot({ bot }: { bot?: Bot }): VNode {
         </label>
       ))}
       {!ready && <p class="note">A bot needs at least one scope.</p>}
-      <label>
-        Origins of its mini-apps, such as https://shop.example.com
-        <input name="origins" autocomplete="off" autocapitalize="off" defaultValue={bot?.origins.join(", ")} />
-      </label>
+      <Input
+        label="Origins of its mini-apps, such as https://shop.example.com"
+        name="origins"
+        defaultValue={bot?.origins.join(", ")}
+      />
     </Confirm>
   );
 }
@@ -76,10 +75,7 @@ export function BotAddress({ user }: { user: string }): VNode {
   return (
     <Confirm title={`Address for ${user}`} verb="Show" act={act}>
       <p>Shows what Slack and Telegram clients need to post to a conversation that the bot is in.</p>
-      <label>
-        Conversation
-        <input name="conversation" required autocomplete="off" autocapitalize="off" />
-      </label>
+      <Input label="Conversation" name="conversation" required />
     </Confirm>
   );
 }

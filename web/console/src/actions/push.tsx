@@ -4,6 +4,7 @@ import type { ApnsProvider, FcmProvider, WebPushProvider } from "@stentor/client
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { admin } from "../api.js";
+import { Input, type InputProps } from "../parts/basic.js";
 import { Confirm } from "../parts/confirm.js";
 
 /** No key file is larger, even in UTF-16. */
@@ -18,21 +19,8 @@ async function textOf(file: File | undefined): Promise<string> {
   return new TextDecoder(bytes[0] === 0xff ? "utf-16le" : bytes[0] === 0xfe ? "utf-16be" : "utf-8").decode(bytes);
 }
 
-interface InputProps {
-  label: string;
-  name: string;
-  defaultValue?: string;
-  required?: boolean;
-  placeholder?: string;
-}
-
-function Input({ label, ...input }: InputProps): VNode {
-  return (
-    <label>
-      {label}
-      <input {...input} autocomplete="off" autocapitalize="off" spellcheck={false} />
-    </label>
-  );
+function Setting(props: InputProps): VNode {
+  return <Input {...props} spellcheck={false} />;
 }
 
 function KeyFile({ label, required, take }: { label: string; required?: boolean; take: (file?: File) => void }): VNode {
@@ -53,7 +41,7 @@ export function SetVapid({ old }: { old?: WebPushProvider }): VNode {
   }
   return (
     <Confirm title="Web Push" verb="Save" act={act}>
-      <Input label="Contact: an email address or https URL" name="subject" defaultValue={old?.subject} required />
+      <Setting label="Contact: an email address or https URL" name="subject" defaultValue={old?.subject} required />
       <KeyFile label="Import a private VAPID key (optional)" take={setFile} />
       {old && file && (
         <p class="note warn">With another key, browsers get no notifications until their users open the app again.</p>
@@ -75,10 +63,10 @@ export function SetApns({ old }: { old?: ApnsProvider }): VNode {
     <Confirm title="APNs key" verb="Save" act={act}>
       <KeyFile label="Key file (.p8)" required take={setFile} />
       <div class="row">
-        <Input key={keyId} label="Key id" name="key" defaultValue={keyId} required />
-        <Input label="Team id" name="team" defaultValue={old?.teamId} required />
+        <Setting key={keyId} label="Key id" name="key" defaultValue={keyId} required />
+        <Setting label="Team id" name="team" defaultValue={old?.teamId} required />
       </div>
-      <Input label="Bundle id" name="topic" defaultValue={old?.topic} placeholder="com.example.chat" required />
+      <Setting label="Bundle id" name="topic" defaultValue={old?.topic} placeholder="com.example.chat" required />
       <label>
         Environment
         <select name="sandbox">
@@ -88,7 +76,7 @@ export function SetApns({ old }: { old?: ApnsProvider }): VNode {
           </option>
         </select>
       </label>
-      <Input label="Relay instead of Apple's servers (optional)" name="url" defaultValue={old?.url} />
+      <Setting label="Relay instead of Apple's servers (optional)" name="url" defaultValue={old?.url} />
     </Confirm>
   );
 }
@@ -103,8 +91,8 @@ export function SetFcm({ old }: { old?: FcmProvider }): VNode {
   return (
     <Confirm title="FCM service account" verb="Save" act={act}>
       <KeyFile label="Key file (.json)" required take={setFile} />
-      <Input label="Project id, if it is not that of the file" name="project" />
-      <Input label="Relay instead of Google's servers (optional)" name="url" defaultValue={old?.url} />
+      <Setting label="Project id, if it is not that of the file" name="project" />
+      <Setting label="Relay instead of Google's servers (optional)" name="url" defaultValue={old?.url} />
     </Confirm>
   );
 }

@@ -6,6 +6,7 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { admin } from "../api.js";
 import { count } from "../format.js";
+import { Input } from "../parts/basic.js";
 import { Confirm } from "../parts/confirm.js";
 
 type Field = (name: string) => string;
@@ -49,14 +50,16 @@ export function EditWebhook({ webhook }: { webhook?: Webhook }): VNode {
         Description
         <input name="description" autocomplete="off" defaultValue={old?.description} />
       </label>
-      <label>
-        Types, such as message.created or participant.*; empty for all except presence
-        <input name="types" autocomplete="off" autocapitalize="off" defaultValue={old?.filter?.types.join(", ")} />
-      </label>
-      <label>
-        Only conversations whose id begins with
-        <input name="prefix" autocomplete="off" autocapitalize="off" defaultValue={old?.filter?.conversationPrefix} />
-      </label>
+      <Input
+        label="Types, such as message.created or participant.*; empty for all except presence"
+        name="types"
+        defaultValue={old?.filter?.types.join(", ")}
+      />
+      <Input
+        label="Only conversations whose id begins with"
+        name="prefix"
+        defaultValue={old?.filter?.conversationPrefix}
+      />
       <div class="row">
         Only these kinds:
         {Object.entries(KINDS).map(([name, kind]) => (

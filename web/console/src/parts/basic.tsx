@@ -1,6 +1,6 @@
 // Small parts of all views.
 
-import type { ComponentChildren, VNode } from "preact";
+import type { ComponentChildren, ComponentProps, VNode } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import type { Failure } from "../failure.js";
 import { clock } from "../format.js";
@@ -105,6 +105,18 @@ export function UserLink({ user }: { user: string }): VNode {
     </a>
   ) : (
     <span>–</span>
+  );
+}
+
+export type InputProps = { label: string } & ComponentProps<"input">;
+
+/** A field for an id or a name, which the browser neither completes nor capitalises. */
+export function Input({ label, ...input }: InputProps): VNode {
+  return (
+    <label>
+      {label}
+      <input {...input} autocomplete="off" autocapitalize="off" />
+    </label>
   );
 }
 

@@ -28,15 +28,6 @@ export function FilterForm({
   );
 }
 
-export function TextFilter({ label, name }: { label: string; name: string }): VNode {
-  return (
-    <label>
-      {label}
-      <input name={name} type="search" autocomplete="off" autocapitalize="off" />
-    </label>
-  );
-}
-
 export function Choice({ label, name, of }: { label: string; name: string; of: [string | number, string][] }): VNode {
   return (
     <label>

@@ -6,8 +6,8 @@ import { useState } from "preact/hooks";
 import { admin } from "../api.js";
 import { count, moment } from "../format.js";
 import { useLive } from "../live.js";
-import { Badge, Card, Loaded, Title, UserLink } from "../parts/basic.js";
-import { Choice, type Chosen, FilterForm, filledPage, TextFilter } from "../parts/filter-form.js";
+import { Badge, Card, Input, Loaded, Title, UserLink } from "../parts/basic.js";
+import { Choice, type Chosen, FilterForm, filledPage } from "../parts/filter-form.js";
 import { Pager, Table, usePages } from "../parts/table.js";
 import { usePoll } from "../poll.js";
 import { href } from "../route.js";
@@ -39,10 +39,10 @@ export function Audit(): VNode {
           />
         )}
         <Choice label="Period" name="period" of={PERIODS} />
-        <TextFilter label="Action" name="action" />
-        <TextFilter label="Actor" name="actor" />
-        <TextFilter label="Target" name="target" />
-        <TextFilter label="Affected user" name="user" />
+        <Input label="Action" name="action" type="search" />
+        <Input label="Actor" name="actor" type="search" />
+        <Input label="Target" name="target" type="search" />
+        <Input label="Affected user" name="user" type="search" />
       </FilterForm>
       <Records key={JSON.stringify(chosen)} chosen={chosen} />
     </>

@@ -4,7 +4,7 @@ import { type ConsumerStatus, FeedStart } from "@stentor/client/api";
 import type { VNode } from "preact";
 import { feed } from "../api.js";
 import { count, moment, number } from "../format.js";
-import { Badge, Card, Loaded, Title } from "../parts/basic.js";
+import { Badge, Card, Input, Loaded, Title } from "../parts/basic.js";
 import { Action, Confirm, outcome } from "../parts/confirm.js";
 import { Table } from "../parts/table.js";
 import { usePoll } from "../poll.js";
@@ -107,10 +107,7 @@ function CreateGroup(): VNode {
   }
   return (
     <Confirm title="New consumer group" verb="Create" act={act}>
-      <label>
-        Name
-        <input name="name" required maxLength={48} autocomplete="off" autocapitalize="off" />
-      </label>
+      <Input label="Name" name="name" required maxLength={48} />
       <p class="quiet">The group gets all events from now on. Its token can read every message of the app.</p>
     </Confirm>
   );

@@ -3,7 +3,7 @@
 import { FilterAction, HookFailure, type SendHook, type WordFilter } from "@stentor/client/api";
 import type { VNode } from "preact";
 import { admin } from "../api.js";
-import { Card, Facts, Loaded, Title } from "../parts/basic.js";
+import { Card, Facts, Input, Loaded, Title } from "../parts/basic.js";
 import { Action, Confirm } from "../parts/confirm.js";
 import { Table } from "../parts/table.js";
 import { usePoll } from "../poll.js";
@@ -70,12 +70,7 @@ function EditFilter({ filter, taken }: { filter?: WordFilter; taken: string[] })
   }
   return (
     <Confirm title={filter ? `Edit ${filter.name}` : "New filter"} verb="Save" act={act}>
-      {!filter && (
-        <label>
-          Name
-          <input name="name" required autocomplete="off" autocapitalize="off" />
-        </label>
-      )}
+      {!filter && <Input label="Name" name="name" required />}
       <label>
         Effect
         <select name="action">

@@ -7,7 +7,7 @@ import { RemoveProvider, SetApns, SetFcm, SetVapid } from "../actions/push.js";
 import { admin, push } from "../api.js";
 import { type Failure, failureOf } from "../failure.js";
 import { clock, words } from "../format.js";
-import { Badge, Card, Facts, Loaded, Problem, submitted, Title } from "../parts/basic.js";
+import { Badge, Card, Facts, Input, Loaded, Problem, submitted, Title } from "../parts/basic.js";
 import { Action } from "../parts/confirm.js";
 import { Table } from "../parts/table.js";
 import { usePoll } from "../poll.js";
@@ -129,14 +129,8 @@ function Check(): VNode {
     <Card title="Check a user's devices">
       <form class="stack" onSubmit={submit}>
         <div class="row">
-          <label>
-            User
-            <input name="user" required autocomplete="off" autocapitalize="off" />
-          </label>
-          <label>
-            Conversation
-            <input name="conversation" autocomplete="off" autocapitalize="off" />
-          </label>
+          <Input label="User" name="user" required />
+          <Input label="Conversation" name="conversation" />
           <label>
             Message
             <input name="seq" inputMode="numeric" pattern="[0-9]{1,19}" placeholder="seq; empty: the next one" />

@@ -8,10 +8,10 @@ import { GATEWAY } from "../../../shared/gateway.js";
 import { Dismiss, measuresOf, TakeAction } from "../actions/review.js";
 import { admin, files } from "../api.js";
 import { count, moment, number, words } from "../format.js";
-import { Badge, Card, Facts, Loaded, Title, UserLink } from "../parts/basic.js";
+import { Badge, Card, Facts, Input, Loaded, Title, UserLink } from "../parts/basic.js";
 import { Action } from "../parts/confirm.js";
 import { Content } from "../parts/event.js";
-import { Choice, type Chosen, FilterForm, filledPage, TextFilter } from "../parts/filter-form.js";
+import { Choice, type Chosen, FilterForm, filledPage } from "../parts/filter-form.js";
 import { Pager, Table, usePages } from "../parts/table.js";
 import { usePoll } from "../poll.js";
 import { href } from "../route.js";
@@ -64,8 +64,8 @@ export function Reports(): VNode {
         />
         <Choice label="Target" name="target" of={choices(ReportTarget)} />
         <Choice label="Category" name="category" of={choices(ReportCategory)} />
-        <TextFilter label="Conversation" name="conversation" />
-        <TextFilter label="Reported user" name="user" />
+        <Input label="Conversation" name="conversation" type="search" />
+        <Input label="Reported user" name="user" type="search" />
       </FilterForm>
       <Queue key={JSON.stringify(chosen)} chosen={chosen} />
     </>

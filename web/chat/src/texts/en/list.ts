@@ -24,7 +24,6 @@ export const list = {
   replies: "Replies",
   noMessages: "No messages yet.",
   messagesFailed: (cause: string): string => `Messages could not be loaded. ${cause}`,
-  newMessage: "New message",
   newMessages: "New messages",
   firstNew: (count: number): string =>
     count === 1 ? "Go to the 1 new message" : `Go to the first of ${count} new messages`,

@@ -26,7 +26,6 @@ export const list: Catalogue["list"] = {
   replies: "回复",
   noMessages: "还没有消息。",
   messagesFailed: (cause) => `无法加载消息。${cause}`,
-  newMessage: "新消息",
   newMessages: "新消息",
   firstNew: (count) => `跳到 ${count} 条新消息中的第一条`,
   newCount: (count) => `${count} 条新消息`,

@@ -6,7 +6,7 @@ import type { ComponentChildren, VNode } from "preact";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import type { Calls } from "../../model/calls.js";
 import "../../styles/calls.css";
-import { stopwatch } from "../../text/calls.js";
+import { stopwatch } from "../../text/time.js";
 import { t } from "../../texts/index.js";
 import { Icon, type IconName } from "../parts.js";
 import type { Size } from "./layout.js";

@@ -4,7 +4,7 @@ import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import type { Chat } from "../../model/chat.js";
 import { t } from "../../texts/index.js";
-import { Dialog, Icon, moveFocus } from "../parts.js";
+import { Dialog, moveFocus, PopupButton } from "../parts.js";
 import { NewPost } from "../spaces/NewPost.js";
 import { NewSpace } from "../spaces/Spaces.js";
 import { Saved } from "./Saved.js";
@@ -25,16 +25,7 @@ export function More({ chat }: { chat: Chat }): VNode {
   };
   return (
     <>
-      <button
-        type="button"
-        class="round"
-        aria-label={t.controls.more}
-        title={t.controls.more}
-        aria-haspopup="dialog"
-        onClick={({ currentTarget }) => (anchor.value = currentTarget)}
-      >
-        <Icon name="menu" />
-      </button>
+      <PopupButton icon="menu" label={t.controls.more} onOpen={(button) => (anchor.value = button)} />
       {anchor.value && (
         <Dialog title={t.controls.more} anchor={anchor.value} onClose={() => (anchor.value = undefined)}>
           <div role="toolbar" aria-orientation="vertical" onKeyDown={(key) => moveFocus(key, "button")}>

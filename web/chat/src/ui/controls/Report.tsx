@@ -6,7 +6,7 @@ import type { VNode } from "preact";
 import type { Room } from "../../model/room.js";
 import { summary } from "../../text/words.js";
 import { t } from "../../texts/index.js";
-import { Dialog, type Fields, Form } from "../parts.js";
+import { Check, Dialog, type Fields, Form } from "../parts.js";
 import { tell } from "./common.js";
 
 /** In UTF-16 units, of which none takes more than 3 of the server's 1,024 bytes. */
@@ -41,9 +41,7 @@ export function Report({ room, event, onClose }: { room: Room; event: Event; onC
           <textarea name="comment" rows={2} maxLength={COMMENT_LENGTH} dir="auto" />
         </label>
         {!event.system && !social.blocked.value.includes(event.sender) && (
-          <label class="check">
-            <input type="checkbox" name="block" /> {words.block(people.label(event.sender))}
-          </label>
+          <Check label={words.block(people.label(event.sender))} name="block" />
         )}
         <small class="quiet">{event.epoch && room.isEncrypted ? t.encryption.reportPrivacy : words.privacy}</small>
       </Form>

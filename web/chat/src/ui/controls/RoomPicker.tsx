@@ -4,10 +4,10 @@ import { type Signal, useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import type { Chat } from "../../model/chat.js";
+import { folded } from "../../model/choice.js";
 import type { Room } from "../../model/room.js";
 import { t } from "../../texts/index.js";
 import { Avatar } from "../parts.js";
-import { folded } from "./common.js";
 
 const ROWS = 50;
 

@@ -8,8 +8,8 @@ import { clock, moment } from "../../text/time.js";
 import { roleName } from "../../text/words.js";
 import { t } from "../../texts/index.js";
 import { type Pane, useTimeline, type Vanishing } from "../pane.js";
-import { Dialog, type Fields, Form, Icon, IconButton, moveFocus } from "../parts.js";
-import { Check, DAY, DurationField, duration, HOUR, MINUTE, SECOND, tell, useIsAhead, WEEK } from "./common.js";
+import { Check, Dialog, type Fields, Form, Icon, IconButton, moveFocus, PopupButton } from "../parts.js";
+import { DAY, DurationField, duration, HOUR, MINUTE, SECOND, tell, useIsAhead, WEEK } from "./common.js";
 
 const VANISH_AFTER = [5 * SECOND, 30 * SECOND, 5 * MINUTE, HOUR, DAY, WEEK, 4 * WEEK];
 
@@ -55,16 +55,12 @@ export function SendOptions({ pane, message, onScheduled }: OptionsProps): VNode
   };
   return (
     <>
-      <button
-        type="button"
+      <PopupButton
+        icon={canSchedule ? "clock" : "timer"}
+        label={label}
         class="round send-options"
-        aria-label={label}
-        title={label}
-        aria-haspopup="dialog"
-        onClick={canSchedule ? ({ currentTarget }) => (anchor.value = currentTarget) : () => open("vanish")}
-      >
-        <Icon name={canSchedule ? "clock" : "timer"} />
-      </button>
+        onOpen={canSchedule ? (button) => (anchor.value = button) : () => open("vanish")}
+      />
       {anchor.value && (
         <Dialog title={t.controls.sendOptions} anchor={anchor.value} onClose={() => (anchor.value = undefined)}>
           <div role="toolbar" aria-orientation="vertical" onKeyDown={(key) => moveFocus(key, "button")}>

@@ -6,7 +6,7 @@ import { useEffect, useMemo, useReducer } from "preact/hooks";
 import "../../styles/controls.css";
 import { sentence } from "../../text/words.js";
 import { locale, t } from "../../texts/index.js";
-import { Dialog, Form } from "../parts.js";
+import { Dialog, Form, Problem } from "../parts.js";
 
 export const SECOND = 1_000;
 export const MINUTE = 60 * SECOND;
@@ -59,14 +59,6 @@ export function Select({ label, value, options, ...select }: SelectProps): VNode
           </option>
         ))}
       </select>
-    </label>
-  );
-}
-
-export function Check({ label, ...input }: { label: string; name: string; defaultChecked?: boolean }): VNode {
-  return (
-    <label class="check">
-      <input type="checkbox" {...input} /> {label}
     </label>
   );
 }
@@ -142,11 +134,7 @@ export function Paged<Item>({ load, empty, row }: PagedProps<Item>): VNode {
     <div class="paged" tabIndex={items.length > 5 ? 0 : undefined}>
       <ul>{items.map(row)}</ul>
       {!items.length && !problem && !next && <p class="note">{isLoading ? t.core.loading : empty}</p>}
-      {problem && (
-        <p role="alert" class="problem">
-          {problem}
-        </p>
-      )}
+      <Problem text={problem} />
       {(next || problem) && (
         <button type="button" aria-disabled={isLoading} onClick={list.more}>
           {problem ? t.controls.tryAgain : t.controls.showMore}
@@ -164,9 +152,4 @@ export function tell(words: string): void {
   notice.value = words;
   clearTimeout(noticeTimer);
   noticeTimer = setTimeout(() => (notice.value = ""), 3_000);
-}
-
-/** For searching without regard to case and accents. */
-export function folded(words: string): string {
-  return words.normalize("NFKD").replace(/\p{M}/gu, "").toLowerCase().trim();
 }

@@ -11,7 +11,7 @@ import { moment } from "../../text/time.js";
 import { sentence } from "../../text/words.js";
 import { t } from "../../texts/index.js";
 import { Confirmed, tell } from "../controls/common.js";
-import { Dialog, Field, type Fields, Form, Icon } from "../parts.js";
+import { Dialog, Field, type Fields, Form, Icon, Problem } from "../parts.js";
 import { QrCode, ScanButton } from "./Qr.js";
 
 /** How long a sign-out waits for the last messages to reach the archive. */
@@ -37,11 +37,7 @@ export function DeviceDialog({ chat, onClose }: { chat: Chat; onClose: () => voi
           </p>
         )}
         {!status && !problem.value && <p class="quiet">{t.core.loading}</p>}
-        {problem.value && (
-          <p role="alert" class="problem">
-            {problem}
-          </p>
-        )}
+        <Problem text={problem.value} />
         {status?.approved && <Approved chat={chat} status={status} />}
         {status?.approved === false && <Waiting chat={chat} status={status} />}
       </div>

@@ -4,6 +4,7 @@ import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import { t } from "../../texts/index.js";
+import { Problem } from "../parts.js";
 
 const SCAN_INTERVAL_MS = 200;
 
@@ -37,11 +38,7 @@ export function ScanButton({ onScan }: { onScan: (text: string) => void }): VNod
         {state.value === "on" ? t.encryption.stopScan : t.encryption.scan}
       </button>
       {state.value === "on" && <Camera onEnd={end} />}
-      {state.value === "failed" && (
-        <p role="alert" class="problem">
-          {t.encryption.noCamera}
-        </p>
-      )}
+      {state.value === "failed" && <Problem text={t.encryption.noCamera} />}
     </>
   );
 }

@@ -8,7 +8,7 @@ import type { Chat } from "../../model/chat.js";
 import "../../styles/encryption.css";
 import { sentence } from "../../text/words.js";
 import { t } from "../../texts/index.js";
-import { Dialog, Icon } from "../parts.js";
+import { Dialog, Icon, Problem } from "../parts.js";
 import { DeviceDialog } from "./Device.js";
 import { QrCode, ScanButton } from "./Qr.js";
 
@@ -48,11 +48,7 @@ function Safety({ chat, user, onClose }: { chat: Chat; user: string; onClose: ()
       <div class="form keys">
         {shown && <Comparison name={name} shown={shown} trust={trust} />}
         {!shown && !problem.value && <p class="quiet">{t.core.loading}</p>}
-        {problem.value && (
-          <p role="alert" class="problem">
-            {problem}
-          </p>
-        )}
+        <Problem text={problem.value} />
       </div>
     </Dialog>
   );

@@ -7,13 +7,13 @@ import { Recording } from "../../model/recording.js";
 import { t } from "../../texts/index.js";
 import { EventDialog, TasksDialog } from "../cards/dialogs.js";
 import type { Pane } from "../pane.js";
-import { Dialog, Icon, IconButton, type IconName, moveFocus } from "../parts.js";
+import { Dialog, Icon, IconButton, type IconName, moveFocus, PopupButton } from "../parts.js";
 import { LocationDialog } from "./Location.js";
 import { StickerPicker } from "./Stickers.js";
 import { trayOf } from "./Tray.js";
 
 export function AttachButton({ pane, onPoll }: { pane: Pane; onPoll?: () => void }): VNode {
-  const [button, input] = [useRef<HTMLButtonElement>(null), useRef<HTMLInputElement>(null)];
+  const [button, input] = [useRef<Element | null>(null), useRef<HTMLInputElement>(null)];
   const [open, tray] = [useSignal<"menu" | "stickers" | "location" | "tasks" | "event" | "">(""), trayOf(pane)];
   const [anchor, close] = [button.current as Element, (): unknown => (open.value = "")];
   const item = (icon: IconName, label: string, work: () => unknown): VNode => (
@@ -28,17 +28,11 @@ export function AttachButton({ pane, onPoll }: { pane: Pane; onPoll?: () => void
   };
   return (
     <>
-      <button
-        ref={button}
-        type="button"
-        class="round"
-        aria-label={t.media.attach}
-        title={t.media.attach}
-        aria-haspopup="dialog"
-        onClick={() => (open.value = "menu")}
-      >
-        <Icon name="attach" />
-      </button>
+      <PopupButton
+        icon="attach"
+        label={t.media.attach}
+        onOpen={(at) => ([button.current, open.value] = [at, "menu"])}
+      />
       <input ref={input} type="file" multiple hidden onChange={({ currentTarget }) => onPicked(currentTarget)} />
       {open.value === "menu" && (
         <Dialog title={t.media.attach} anchor={anchor} onClose={() => open.value === "menu" && close()}>
@@ -67,16 +61,12 @@ export function QuickButtons({ pane, isEmpty }: { pane: Pane; isEmpty: boolean }
   const [anchor, tray] = [useSignal<Element | undefined>(undefined), trayOf(pane)];
   return (
     <span class={`quick ${isEmpty && !tray.items.value.length ? "idle" : ""}`}>
-      <button
-        type="button"
+      <PopupButton
+        icon="sticker"
+        label={t.media.stickersAndGifs}
         class="round sticker-button"
-        aria-label={t.media.stickersAndGifs}
-        title={t.media.stickersAndGifs}
-        aria-haspopup="dialog"
-        onClick={({ currentTarget }) => (anchor.value = currentTarget)}
-      >
-        <Icon name="sticker" />
-      </button>
+        onOpen={(button) => (anchor.value = button)}
+      />
       <IconButton
         icon="microphone"
         label={t.media.recordVoice}

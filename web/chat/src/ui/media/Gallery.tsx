@@ -8,6 +8,7 @@ import { mediaOf } from "../../model/attachments.js";
 import type { Room } from "../../model/room.js";
 import { sentence } from "../../text/words.js";
 import { t } from "../../texts/index.js";
+import { Problem } from "../parts.js";
 import { FileRow } from "./FileRow.js";
 import { labelOf } from "./Files.js";
 import { Picture } from "./Picture.js";
@@ -78,11 +79,7 @@ function Listed({ room, tab }: { room: Room; tab: Tab }): VNode {
           );
         })}
       </div>
-      {problem.value && (
-        <p role="alert" class="problem">
-          {problem}
-        </p>
-      )}
+      <Problem text={problem.value} />
       {isLoading.value && <p class="note">{t.core.loading}</p>}
       {!isLoading.value && !problem.value && !next.value && !files.length && <p class="note">{t.media.nothingYet}</p>}
       {!isLoading.value && (next.value || problem.value) && (

@@ -6,7 +6,7 @@ import type { VNode } from "preact";
 import { useEffect, useMemo, useRef } from "preact/hooks";
 import { thumbHashToDataURL } from "thumbhash";
 import { isGif } from "../../model/stickers.js";
-import { playTime } from "../../text/files.js";
+import { stopwatch } from "../../text/time.js";
 import { t } from "../../texts/index.js";
 import { Icon } from "../parts.js";
 import { type Place, useSource } from "./source.js";
@@ -34,7 +34,7 @@ export function Picture({ place, file }: Props): VNode {
       )}
       {(isVideo || (isGif(file) && !plays)) && (
         <span class="stamp" aria-hidden="true">
-          <Icon name="play" /> {isVideo ? playTime(file.durationMs) : t.media.gif}
+          <Icon name="play" /> {isVideo ? stopwatch(file.durationMs) : t.media.gif}
         </span>
       )}
     </>

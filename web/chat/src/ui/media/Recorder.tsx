@@ -4,10 +4,10 @@ import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import type { Recording } from "../../model/recording.js";
-import { playTime } from "../../text/files.js";
+import { stopwatch } from "../../text/time.js";
 import { t } from "../../texts/index.js";
 import type { Pane } from "../pane.js";
-import { IconButton } from "../parts.js";
+import { IconButton, Problem } from "../parts.js";
 import { Bars, Sound, startAt } from "./players.js";
 import { sendFile } from "./send.js";
 import { trayOf } from "./Tray.js";
@@ -60,11 +60,7 @@ function Running({ pane, recording }: { pane: Pane; recording: Recording }): VNo
       <div>
         {hasSound && <IconButton icon="bin" label={words.discardRecording} onClick={end} />}
         {state.name === "asking" && <p role="status">{words.device[recording.kind].asking}</p>}
-        {state.name === "failed" && (
-          <p role="alert" class="problem">
-            {state.problem}
-          </p>
-        )}
+        {state.name === "failed" && <Problem text={state.problem} />}
         {state.name === "recording" && <Level recording={recording} />}
         {state.name === "recording" && (
           <IconButton icon="stop" label={words.stopRecording} onClick={() => recording.stop()} />
@@ -72,7 +68,7 @@ function Running({ pane, recording }: { pane: Pane; recording: Recording }): VNo
         {state.name === "recorded" && recording.kind === "voice" && (
           <Sound source={state} durationMs={recording.elapsedMs.value} waveform={recording.waveform} />
         )}
-        {state.name === "recorded" && recording.kind === "video" && <p>{playTime(recording.elapsedMs.value)}</p>}
+        {state.name === "recorded" && recording.kind === "video" && <p>{stopwatch(recording.elapsedMs.value)}</p>}
         {hasSound ? (
           <IconButton icon="send" label={words.sendRecording} onClick={send} />
         ) : (
@@ -84,7 +80,7 @@ function Running({ pane, recording }: { pane: Pane; recording: Recording }): VNo
 }
 
 function Level({ recording }: { recording: Recording }): VNode {
-  const elapsed = playTime(recording.elapsedMs.value);
+  const elapsed = stopwatch(recording.elapsedMs.value);
   const heights = [...Array(LEVELS).fill(0), ...recording.levels.slice(-LEVELS)].slice(-LEVELS).map(Math.sqrt);
   return (
     <p class="level">

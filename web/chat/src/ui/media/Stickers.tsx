@@ -11,7 +11,7 @@ import { fileName } from "../../text/files.js";
 import { t } from "../../texts/index.js";
 import { tell } from "../controls/common.js";
 import type { Pane } from "../pane.js";
-import { Dialog, Icon, IconButton } from "../parts.js";
+import { Dialog, Icon, IconButton, Problem } from "../parts.js";
 import { labelOf } from "./Files.js";
 import { Picture } from "./Picture.js";
 import { addressed, sendFile } from "./send.js";
@@ -91,11 +91,7 @@ function Own({ pane, onClose }: { pane: Pane; onClose: () => void }): VNode {
           </button>
         )}
       </header>
-      {problem.value && (
-        <p role="alert" class="problem">
-          {problem}
-        </p>
-      )}
+      <Problem text={problem.value} />
       <input
         ref={input}
         type="file"

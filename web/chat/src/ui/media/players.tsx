@@ -5,7 +5,8 @@ import { type FileInfo, FileKind } from "@stentor/client";
 import type { ComponentProps, VNode } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { waveformOf } from "../../model/recording.js";
-import { fileName, playTime } from "../../text/files.js";
+import { fileName } from "../../text/files.js";
+import { stopwatch } from "../../text/time.js";
 import { t } from "../../texts/index.js";
 import { IconButton } from "../parts.js";
 import { Download, FileName } from "./FileRow.js";
@@ -102,7 +103,7 @@ function usePlayback(source: SoundProps["source"], durationMs: number, rate: num
 export function Sound({ source, durationMs, waveform, title }: SoundProps): VNode {
   const rate = waveform ? speed.value : 1;
   const { attributes, isRunning, atMs, totalMs, seek, toggle } = usePlayback(source, durationMs, rate);
-  const time = atMs ? `${playTime(atMs)} / ${playTime(totalMs)}` : playTime(totalMs);
+  const time = atMs ? `${stopwatch(atMs)} / ${stopwatch(totalMs)}` : stopwatch(totalMs);
   return (
     <div class="sound">
       <audio {...attributes} />
@@ -152,7 +153,7 @@ function Track({ atMs, totalMs, waveform, onSeek }: TrackProps): VNode {
       <input
         type="range"
         aria-label={t.media.position}
-        aria-valuetext={playTime(atMs)}
+        aria-valuetext={stopwatch(atMs)}
         max={Math.round(totalMs)}
         value={atMs}
         onInput={({ currentTarget }) => onSeek(currentTarget.valueAsNumber)}

@@ -8,9 +8,9 @@ import type { Room } from "../../model/room.js";
 import { moment } from "../../text/time.js";
 import { roleName } from "../../text/words.js";
 import { t } from "../../texts/index.js";
-import { Check, DAY, DurationField, HOUR, MINUTE, Paged, SECOND, Select, tell, WEEK } from "../controls/common.js";
+import { DAY, DurationField, HOUR, MINUTE, Paged, SECOND, Select, tell, WEEK } from "../controls/common.js";
 import { PersonLine } from "../controls/PersonLine.js";
-import { Dialog, type Fields, Form } from "../parts.js";
+import { Check, Dialog, type Fields, Form } from "../parts.js";
 
 const ROLES = [Role.READER, Role.WRITER, Role.ADMIN, Role.OWNER];
 const ACTIONS = ["send", "react", "pin", "invite", "changeDetails", "deleteMessages"] as const;

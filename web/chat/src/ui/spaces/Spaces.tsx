@@ -8,9 +8,9 @@ import type { Chat } from "../../model/chat.js";
 import type { Room } from "../../model/room.js";
 import { sentence } from "../../text/words.js";
 import { t } from "../../texts/index.js";
-import { Check, Select, tell } from "../controls/common.js";
+import { Select, tell } from "../controls/common.js";
 import { RoomPicker } from "../controls/RoomPicker.js";
-import { Avatar, Dialog, Field, type Fields, Form, IconButton } from "../parts.js";
+import { Avatar, Check, Dialog, Field, type Fields, Form, IconButton, Problem, useAttempt } from "../parts.js";
 
 /** The id of the space by which the list is filtered; empty: none. */
 export const chosenSpace: Signal<string> = signal("");
@@ -62,13 +62,9 @@ export function SpaceBar({ chat }: { chat: Chat }): VNode | null {
 
 function Entries({ space, onOpen }: { space: Room; onOpen?: () => void }): VNode {
   const { chat, client } = space;
-  const problem = useSignal("");
+  const [attempt, problem] = useAttempt();
   useEffect(() => chat.loadAll(), [chat]);
   const joined = new Map(chat.rooms.value.map((room) => [room.id, room]));
-  const attempt = (work: () => Promise<unknown>): void => {
-    problem.value = "";
-    work().catch((error) => (problem.value = sentence(error)));
-  };
   const open = async (conversation: string): Promise<void> => {
     if (!joined.has(conversation))
       await client.join({ conversation, space: space.id }).catch((error) => {
@@ -116,11 +112,7 @@ function Entries({ space, onOpen }: { space: Room; onOpen?: () => void }): VNode
             </li>
           ))}
       </ul>
-      {problem.value && (
-        <p role="alert" class="problem">
-          {problem}
-        </p>
-      )}
+      <Problem text={problem} />
     </div>
   );
 }
