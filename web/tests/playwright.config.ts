@@ -5,7 +5,8 @@ export default defineConfig({
   testMatch: "*.spec.ts",
   // Most tests wait for processes. Measurements need the machine for themselves.
   workers: process.env.STENTOR_FIGURES ? 1 : 3,
-  timeout: 180_000,
+  // Each wait has its own timeout. On a busy machine, the longest tests need about 3 minutes in all.
+  timeout: 360_000,
   expect: { timeout: 30_000 },
   forbidOnly: true,
   reporter: "list",
