@@ -359,6 +359,11 @@ impl Broker {
         self.node.failed.borrow().clone()
     }
 
+    /// Compactions of erased data that have failed. They are retried, and do not stop the broker.
+    pub fn failed_compactions(&self) -> u64 {
+        self.node.store.scrub_stats().failures
+    }
+
     /// Hands its shards over to others as far as they take them, then stops as [`Self::halt`] does.
     pub async fn shutdown(self) {
         hand_over::all(&self.node).await;

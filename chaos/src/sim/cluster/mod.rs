@@ -263,8 +263,9 @@ impl Cluster {
     }
 
     /// Lets an operation of a broker's disk fail. True when the broker has stopped of it; false when nothing came of it
-    /// within a while. A broker that goes on with a disk that has failed is a problem.
+    /// within a while. A broker that continues is a problem, unless the operation was a compaction, which it retries.
     pub(super) async fn fail_disk(&self, n: usize, operation: u64, error: DiskError) -> bool {
+        let failed_compactions = self.failed_compactions(n);
         let Some((disk, life, due)) = ({
             let mut brokers = self.0.brokers.lock();
             brokers.get_mut(n).filter(|place| !place.failing).map(|place| {
@@ -294,10 +295,14 @@ impl Cluster {
                 place.excused = Some(place.life);
             }
         }
-        if goes_on {
+        if goes_on && self.failed_compactions(n) == failed_compactions {
             self.problem(format!("broker {n} goes on though operation {operation} of its disk failed"));
         }
         failed
+    }
+
+    fn failed_compactions(&self, n: usize) -> u64 {
+        self.0.brokers.lock().get(n).and_then(|place| place.running.as_ref()).map_or(0, Broker::failed_compactions)
     }
 
     fn has_failed(&self, n: usize) -> bool {
