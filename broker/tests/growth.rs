@@ -135,6 +135,29 @@ async fn three_brokers_grow_to_six_and_shrink_again_under_load() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removed_broker_returns_at_another_address_than_the_others_have_configured() {
+    let mut cluster = Cluster::start(3, SHARDS).await;
+    grow(&mut cluster, &[""]).await;
+    let old_address = cluster.configs[3].peers[1].clone();
+    for n in 0..3 {
+        cluster.halt(n).await;
+        cluster.configs[n].peers.push(old_address.clone());
+        cluster.start_ready(n).await;
+    }
+    eventually("the broker has left", || async {
+        (change(&cluster, 3, BrokerAction::Remove).await.ok()?.state == "removed").then_some(())
+    })
+    .await;
+    cluster.halt(3).await;
+    cluster.brokers.pop();
+    std::fs::remove_dir_all(cluster.configs.pop().unwrap().data_dir).unwrap();
+    grow(&mut cluster, &[""]).await;
+    assert_ne!(cluster.configs[3].peer_listen, old_address.peer_addr);
+    shared_by(&cluster, &[0, 1, 2, 3]).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn one_broker_grows_to_three() {
     let mut cluster = Cluster::start(1, SHARDS).await;
     let load = Load::start(&cluster).await;

@@ -67,6 +67,8 @@ pub(crate) struct Broker {
     pub(crate) name: String,
     /// Where nodes reach it: where the configuration says, if it does.
     pub(crate) addr: Address,
+    /// Its address in the placement.
+    announced: String,
 }
 
 /// The cluster as the last placement has it.
@@ -124,6 +126,8 @@ pub struct Core {
     /// For calls to the peer port of brokers; set at the start.
     pub(crate) peer_tls: std::sync::OnceLock<stentor_transport::tls::ClientTls>,
     view: ArcSwap<View>,
+    /// The address that each broker had announced when it first left the placement.
+    removed_brokers: Mutex<BTreeMap<BrokerId, String>>,
     keys: watch::Sender<Arc<Keys>>,
     placed: watch::Sender<bool>,
     sessions: Mutex<HashMap<Who, (SessionNo, Arc<Inbox>)>>,
@@ -161,6 +165,7 @@ impl Core {
             unknown_keys: UnknownKeys::default(),
             peer_tls: std::sync::OnceLock::new(),
             view: ArcSwap::default(),
+            removed_brokers: Mutex::default(),
             keys: watch::Sender::new(Arc::new(keys)),
             placed: watch::channel(false).0,
             sessions: Mutex::default(),

@@ -220,7 +220,7 @@ async fn stage(replicas: &Replicas, identity: Option<&Identity>) -> Stage {
 /// Whether a broker answers with this directory (0: an empty one): another one may be alive there. It is where this broker's
 /// configuration says, or where it says itself, which may be another place than before.
 async fn is_there(node: &Node, broker: BrokerId, incarnation: Incarnation, peer: &str) -> Result<(), Refusal> {
-    let configured = node.config.peers.iter().find(|known| known.broker == broker).map(|known| known.peer_addr.clone());
+    let configured = node.configured_peer(broker, peer).map(|known| known.peer_addr.clone());
     let channel = match configured.or_else(|| peer.parse::<Address>().ok()) {
         Some(addr) => {
             let channel = node.host.channel(addr, &node.tls.peers);

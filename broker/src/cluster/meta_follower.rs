@@ -159,10 +159,16 @@ fn broker_info(row: &internal::PutBroker) -> BrokerInfo {
     BrokerInfo { broker: row.broker, name: text(&row.name), peer: text(&row.peer), api: text(&row.api) }
 }
 
-/// The rows have where a broker was when they were written; where it is now, the configuration says.
-fn relocate(broker: &mut BrokerInfo, config: &BrokerConfig) {
-    if let Some(peer) = config.peers.iter().find(|peer| peer.broker.0 == broker.broker) {
-        (broker.peer, broker.api) = (peer.peer_addr.to_string(), peer.api_addr.to_string());
+/// Replaces the addresses of the rows, which may be old, with the configured ones. Records removed brokers first, because
+/// their entries may be old too.
+fn relocate(view: &mut MetaView, node: &Node) {
+    for (broker, known) in view.known.iter().filter(|(_, known)| known.state == BrokerState::Removed) {
+        node.links.removed.lock().entry(*broker).or_insert_with(|| known.peer.clone());
+    }
+    for broker in &mut view.brokers {
+        if let Some(peer) = node.configured_peer(BrokerId(broker.broker), &broker.peer) {
+            (broker.peer, broker.api) = (peer.peer_addr.to_string(), peer.api_addr.to_string());
+        }
     }
 }
 
@@ -181,7 +187,7 @@ pub(crate) async fn follow(node: Arc<Node>, reader: ShardReader, own: ReplicaId)
         applied.mark_unchanged();
         match load(&reader, &node.config).await {
             Ok(Some(mut view)) => {
-                view.brokers.iter_mut().for_each(|broker| relocate(broker, &node.config));
+                relocate(&mut view, &node);
                 node.levels.heard(view.level);
                 node.clocks.set_alone(view.brokers.len() == 1);
                 node.links.fence(&view.fences().to_proto());

@@ -55,6 +55,8 @@ impl Peer {
 /// The outgoing lines to all other brokers of the cluster.
 pub(crate) struct Links {
     peers: ArcSwap<BTreeMap<BrokerId, Arc<Peer>>>,
+    /// The address that each broker had announced when this process first saw it removed.
+    pub(crate) removed: Mutex<BTreeMap<BrokerId, String>>,
     /// What peers say of this directory's places.
     pub(crate) replaced: Arc<Replaced>,
     /// Directories with which no Raft message is exchanged.
@@ -77,6 +79,7 @@ impl Links {
         let snapshots = Pace::new(snapshot_bytes_per_s);
         Arc::new(Self {
             peers: ArcSwap::default(),
+            removed: Mutex::default(),
             replaced: Arc::default(),
             fences: ArcSwap::default(),
             parking,

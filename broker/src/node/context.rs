@@ -23,7 +23,12 @@ use tokio_util::sync::CancellationToken;
 use super::{meta_view::Meta, move_state::Moves, quota::AppBytes, slot_writes::SlotWrites, space::LowBrokers};
 use crate::{
     base::{
-        clocks::Clocks, config::BrokerConfig, environment::Environment, levels::Levels, metrics::Metrics, raft::LEASE,
+        clocks::Clocks,
+        config::{BrokerConfig, PeerConfig},
+        environment::Environment,
+        levels::Levels,
+        metrics::Metrics,
+        raft::LEASE,
     },
     network::Links,
     replica::{effects::Hook, interest::Watched, replicas::Replicas},
@@ -186,6 +191,12 @@ impl Node {
         let mut tasks = std::mem::take(&mut *self.tasks.lock());
         tasks.shutdown().await;
         self.links.close();
+    }
+
+    /// A broker's entry in `[[peers]]`, unless that broker was removed and now announces another address.
+    pub(crate) fn configured_peer(&self, broker: BrokerId, announced: &str) -> Option<&PeerConfig> {
+        let has_moved = self.links.removed.lock().get(&broker).is_some_and(|old| old != announced);
+        self.config.peers.iter().find(|peer| peer.broker == broker && !has_moved)
     }
 
     /// A broker's name; its number where nobody has told it.

@@ -26,7 +26,7 @@ use tokio::sync::watch;
 
 use crate::{base::text, replica::replicas::Replicas};
 
-/// What the cluster knows of a broker besides where it is.
+/// What the cluster knows of a broker.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Known {
     /// The number of its directory; 0: it has none yet.
@@ -36,6 +36,8 @@ pub(crate) struct Known {
     zone: String,
     /// Empty until its first directory has joined.
     pub(crate) name: String,
+    /// The peer address that it has announced.
+    pub(crate) peer: String,
     /// Directories up to this one are fenced.
     pub(crate) fenced: Incarnation,
     pub(crate) state: BrokerState,
@@ -222,6 +224,7 @@ impl Known {
             given: Incarnation(given),
             zone: text(&row.zone),
             name,
+            peer: row.broker.as_ref().map(|put| text(&put.peer)).unwrap_or_default(),
             fenced: Incarnation(row.fenced),
             state,
         }

@@ -76,11 +76,20 @@ impl Core {
         known.map_or_else(|| format!("broker {broker}"), |known| known.name.clone())
     }
 
-    fn located(&self, broker: &BrokerInfo) -> Option<Broker> {
-        let id = BrokerId(broker.broker);
-        let configured = self.config.brokers.iter().find(|configured| configured.broker == id);
-        let addr = configured.map(|configured| configured.peer_addr.clone()).or_else(|| broker.peer.parse().ok())?;
-        Some(Broker { id, name: broker.name.clone(), addr })
+    /// A broker's entry in `[[brokers]]` takes precedence, unless that broker was removed and now has another address.
+    fn locate(&self, listed: &[BrokerInfo], before: &View) -> Arc<[Broker]> {
+        let mut removed = self.removed_brokers.lock();
+        for gone in before.brokers.iter().filter(|old| listed.iter().all(|it| it.broker != old.id.0)) {
+            removed.entry(gone.id).or_insert_with(|| gone.announced.clone());
+        }
+        let located = |broker: &BrokerInfo| {
+            let id = BrokerId(broker.broker);
+            let has_moved = removed.get(&id).is_some_and(|old| *old != broker.peer);
+            let configured = self.config.brokers.iter().find(|it| it.broker == id && !has_moved);
+            let addr = configured.map(|it| it.peer_addr.clone()).or_else(|| broker.peer.parse().ok())?;
+            Some(Broker { id, name: broker.name.clone(), addr, announced: broker.peer.clone() })
+        };
+        listed.iter().filter_map(located).collect()
     }
 
     /// Takes over a placement, unless it is older than the present one or of another cluster.
@@ -126,7 +135,7 @@ impl Core {
             shards.insert(id, shard);
         }
         let apis = view.brokers.iter().filter_map(|broker| broker.api.parse().ok()).collect();
-        let brokers = view.brokers.iter().filter_map(|broker| self.located(broker)).collect();
+        let brokers = self.locate(&view.brokers, &before);
         let level = upgrade::level(view.level);
         self.traces.iter().for_each(|traces| traces.of_cluster(&view.cluster_id));
         let (cluster_id, position) = (view.cluster_id, view.position.max(before.position));
@@ -202,11 +211,31 @@ mod tests {
     use super::*;
     use crate::config::GatewayConfig;
 
+    fn core() -> Core {
+        let config = GatewayConfig::from_toml(crate::config::tests::GOOD).unwrap();
+        Core::new(config, Host::real(), Arc::default(), Gossip::alone(Host::real(), Default::default()), None)
+    }
+
+    #[test]
+    fn a_configured_address_applies_until_a_removed_broker_returns_at_another_one() {
+        let (core, shards) = (core(), plan(&[ReplicaId::from_u64(2 << 32 | 1)], 1, 1).unwrap());
+        let located = |announced: Option<&str>| {
+            let info = |peer: &str| BrokerInfo { broker: 1, peer: peer.into(), ..Default::default() };
+            let brokers = announced.map(info).into_iter().collect();
+            core.placed(PlacementView { version: 1, shards: shards.clone(), brokers, ..Default::default() });
+            core.brokers().first().map(|broker| broker.addr.to_string())
+        };
+        let (configured, old, new) = (Some("127.0.0.1:7411"), Some("10.0.0.1:1"), Some("10.0.0.2:1"));
+        assert_eq!(located(old).as_deref(), configured);
+        for (announced, expected) in [(old, configured), (new, new), (new, new)] {
+            assert_eq!(located(None), None);
+            assert_eq!(located(announced).as_deref(), expected);
+        }
+    }
+
     #[test]
     fn the_largest_cluster_has_room() {
-        let config = GatewayConfig::from_toml(crate::config::tests::GOOD).unwrap();
-        let gossip = Gossip::alone(Host::real(), Default::default());
-        let core = Core::new(config, Host::real(), Arc::default(), gossip, None);
+        let core = core();
         let brokers: Vec<_> = (1..=3).map(|broker| ReplicaId::from_u64(broker << 32 | 1)).collect();
         let shards = plan(&brokers, limits::MAX_SHARDS, 3).unwrap();
         let view = PlacementView { cluster_id: "c".into(), version: 1, shards, ..Default::default() };
