@@ -142,7 +142,7 @@ pub(super) async fn greet(
 }
 
 async fn hello(core: &Core, server: &mut Server, reader: &mut FrameReader) -> Result<v1::Hello, Refusal> {
-    let late = |_| Reason::Malformed.with("no hello came in time");
+    let late = |_| Reason::Unavailable.with("the hello did not arrive in time");
     let (kind, message) = match timeout(HELLO_TIMEOUT, reader.next()).await.map_err(late)? {
         Ok(Some(frame)) => frame,
         Ok(None) => return Err(Reason::Malformed.with("the stream ended before a hello")),

@@ -103,6 +103,15 @@ async fn a_broken_hello_is_refused() {
 }
 
 #[tokio::test]
+async fn a_hello_that_times_out_can_be_retried() {
+    let cluster = Cluster::start().await;
+    let mut device = cluster.connect().await;
+    device.raw(Bytes::from_static(&[100])).await;
+    let ServerFrame::Fatal(fatal) = device.next().await else { panic!("the connection was not refused") };
+    assert_eq!(fatal.refusal.map(|it| (it.reason, it.retryable)), Some(("UNAVAILABLE".into(), true)));
+}
+
+#[tokio::test]
 async fn a_stranger_cannot_send_long_frames_and_a_friend_can() {
     let cluster = Cluster::start().await;
     let mut stranger = cluster.connect().await;
