@@ -484,7 +484,9 @@ fn bad_frame(error: &ReadError) -> Refusal {
     let reason = match error {
         ReadError::BadFrame(BadFrame::TooLarge { .. }) => Reason::FrameTooLarge,
         ReadError::BadFrame(BadFrame::UnknownKind(_)) => Reason::UnexpectedFrame,
-        _ => Reason::Malformed,
+        ReadError::BadFrame(_) => Reason::Malformed,
+        // A WebSocket that times out within a frame ends like this, and its client is not at fault.
+        ReadError::CutShort | ReadError::Abandoned(_) | ReadError::Connection(_) => Reason::Unavailable,
     };
     reason.with(error.to_string())
 }

@@ -159,7 +159,7 @@ async fn frames_in_the_wrong_state_or_form_end_the_session() {
 }
 
 #[tokio::test]
-async fn a_frame_that_is_cut_short_is_malformed_and_a_skippable_one_is_skipped() {
+async fn a_frame_that_is_cut_short_can_be_retried_and_a_skippable_one_is_skipped() {
     let cluster = Cluster::start().await;
     let mut device = cluster.device("ann", "phone").await;
     device.raw(Bytes::from_static(&[3, 0, 0, 0, 200, 1, 2])).await;
@@ -172,7 +172,7 @@ async fn a_frame_that_is_cut_short_is_malformed_and_a_skippable_one_is_skipped()
     });
     let () = finished;
     let ServerFrame::Fatal(fatal) = reason else { panic!("{reason:?}") };
-    assert_eq!(fatal.refusal.unwrap().reason, "MALFORMED");
+    assert_eq!(fatal.refusal.unwrap().reason, "UNAVAILABLE");
 }
 
 #[tokio::test]
