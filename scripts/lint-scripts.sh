@@ -21,7 +21,7 @@ lint_python() {
   "$bin/ruff" check --quiet --no-cache --line-length 120 --extend-select B,I,UP "$@" || status=1
   "$bin/ruff" format --quiet --no-cache --line-length 120 --diff "$@" || status=1
   # Test cases and their fixtures need no annotations.
-  typed=$(printf '%s\n' "$@" | grep -vE '/tests/|/test_[^/]*$|^tests/backends/|^tests/xmpp/' && echo tests/xmpp/conformance.py)
+  typed=$(printf '%s\n' "$@" | grep -vE '/tests/|/test_[^/]*$|^tests/backends/|^tests/grpc/|^tests/xmpp/' && echo tests/xmpp/conformance.py)
   # One run per folder, since scripts in different folders may share a name.
   for folder in $(xargs dirname <<<"$typed" | sort -u); do
     grep -x "$folder/[^/]*" <<<"$typed" |

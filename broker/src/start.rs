@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use futures_util::future::join_all;
+use futures_util::{FutureExt, future::join_all};
 use stentor_engine::{
     health::{NEWS, in_short},
     limits,
@@ -65,11 +65,14 @@ pub struct Broker {
     node: Arc<Node>,
     addresses: Addresses,
     servers: JoinSet<()>,
+    api_server: JoinSet<()>,
     _stop_on_drop: DropGuard,
 }
 
 /// How long it waits for calls under way to let go of the directory.
 const RELEASE: Duration = Duration::from_secs(10);
+/// If its open calls take longer than this, a stopping broker may have become a leader again.
+const SLOW_DRAIN: Duration = Duration::from_millis(100);
 
 /// Starts a broker: opens its directory, listens, and begins to take part. Returns before it is ready: see
 /// [`Broker::ready`].
@@ -165,7 +168,7 @@ fn begin(
     node.services.search.set_tls(search_tls);
     scrape::begin(&node);
     let mut servers = JoinSet::new();
-    serve(&node, &mut servers, (peer, &server_tls), (api, &api_tls), http)?;
+    let api_server = serve(&node, &mut servers, (peer, &server_tls), (api, &api_tls), http)?;
     for peer in node.config.peers.iter().chain(&met) {
         // What runs for the first ones must not outlive a failure.
         peers::meet(&node, peer.broker, &peer.peer_addr).inspect_err(|_| node.stop.cancel())?;
@@ -201,7 +204,7 @@ fn begin(
     node.run(stentor_api::tell_receipts(Arc::new(Api::new(node.clone()))));
     node.run(stentor_api::store_audit_records(Arc::new(Api::new(node.clone()))));
     introduce(&node, addresses);
-    Ok(Broker { _stop_on_drop: node.stop.clone().drop_guard(), node, addresses, servers })
+    Ok(Broker { _stop_on_drop: node.stop.clone().drop_guard(), node, addresses, servers, api_server })
 }
 
 fn introduce(node: &Node, Addresses { api, peer, http }: Addresses) {
@@ -239,13 +242,14 @@ fn check_directory(config: &BrokerConfig, identity: Option<&Identity>) -> Result
     })
 }
 
+/// Starts the servers, and returns that of the API, which stops before the others.
 fn serve(
     node: &Arc<Node>,
     servers: &mut JoinSet<()>,
     (peer, peer_tls): (Listener, &ServerTls),
     (api, api_tls): (Listener, &ServerTls),
     http: Listener,
-) -> Result<(), StartError> {
+) -> Result<JoinSet<()>, StartError> {
     let of_brokers = PeerServer::new(PeerService { node: node.clone() })
         .max_decoding_message_size(limits::PEER_MESSAGE_BYTES)
         .max_encoding_message_size(limits::PEER_MESSAGE_BYTES);
@@ -262,14 +266,16 @@ fn serve(
     let lines = peer::lines(node, gateway::lines(node, Lines::default()));
     let peers = grpc::serve_with(peer, peer_tls, (peer_routes, lines), node.stop.clone().cancelled_owned());
     run(node, servers, "peer port", peers);
-    run(node, servers, "API port", grpc::serve(api, api_tls, api_routes, node.stop.clone().cancelled_owned()));
+    let (mut api_server, stopping) =
+        (JoinSet::new(), node.stop.clone().run_until_cancelled_owned(node.services.drained()));
+    run(node, &mut api_server, "API port", grpc::serve(api, api_tls, api_routes, stopping.map(drop)));
     let scraped = node.clone();
     let probes = Probes::new(move || scraped.metrics.text());
     probes.set_started(true);
     let serving = serve_probes(http, probes.clone(), node.stop.clone().cancelled_owned());
     run(node, servers, "probes", serving);
     servers.spawn(node.supervised(readiness::probes(node.clone(), probes, health)));
-    Ok(())
+    Ok(api_server)
 }
 
 fn run<E: std::fmt::Display>(
@@ -364,20 +370,27 @@ impl Broker {
         self.node.store.scrub_stats().failures
     }
 
-    /// Hands its shards over to others as far as they take them, then stops as [`Self::halt`] does.
-    pub async fn shutdown(self) {
+    /// Hands its shards over to others as far as they take them, answers its open calls, then stops as [`Self::halt`] does.
+    pub async fn shutdown(mut self) {
         hand_over::all(&self.node).await;
+        self.node.services.draining.send_replace(true);
+        let began = Instant::now();
+        self.api_server.join_next().await;
+        if began.elapsed() > SLOW_DRAIN {
+            hand_over::all(&self.node).await;
+        }
         self.halt().await;
     }
 
     /// Stops without handing anything over, as a crash would; what was acknowledged is on disk already.
     pub async fn halt(self) {
-        let Self { node, mut servers, .. } = self;
+        let Self { node, mut servers, mut api_server, .. } = self;
         node.stop.cancel();
+        node.services.draining.send_replace(true);
         node.end_tasks().await;
         // An error means that the replica had stopped before.
         join_all(node.replicas.take().iter().map(|hosted| hosted.raft.shutdown())).await;
-        while servers.join_next().await.is_some() {}
+        while servers.join_next().await.is_some() || api_server.join_next().await.is_some() {}
         let store = node.store.clone();
         drop(node);
         store.close().await;

@@ -119,8 +119,8 @@ pub struct Core {
     pub(crate) traces: Option<Traces>,
     /// `None` without a file store.
     pub(crate) files: Option<Arc<Files>>,
-    /// True from the moment on in which this gateway sends its devices away.
-    pub(crate) draining: watch::Sender<bool>,
+    /// The connections that have shown no token yet.
+    pub(crate) before_hello: stentor_transport::idle::IdleConnections,
     /// The apps whose keys the brokers are to fetch.
     pub(crate) unknown_keys: UnknownKeys,
     /// For calls to the peer port of brokers; set at the start.
@@ -161,7 +161,7 @@ impl Core {
             feed_hints: stentor_api::FeedHints::default(),
             traces,
             files: None,
-            draining: watch::channel(false).0,
+            before_hello: Default::default(),
             unknown_keys: UnknownKeys::default(),
             peer_tls: std::sync::OnceLock::new(),
             view: ArcSwap::default(),
@@ -228,7 +228,7 @@ impl Core {
 
     /// Begins to send devices away.
     pub(crate) fn drain(&self) {
-        self.draining.send_replace(true);
+        self.services.draining.send_replace(true);
         let sessions = self.places.read().everybody();
         sessions.iter().for_each(|session| session.wake());
     }

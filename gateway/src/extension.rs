@@ -190,8 +190,7 @@ impl Core {
 
     /// Completes when the node begins to stop.
     pub fn drained(&self) -> impl Future<Output = ()> + Send + use<> {
-        let mut draining = self.draining.subscribe();
-        async move { drop(draining.wait_for(|draining| *draining).await) }
+        futures_util::FutureExt::map(self.services.drained(), drop)
     }
 
     /// Counts a new connection; `None` without a file descriptor to spare.

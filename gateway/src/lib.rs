@@ -319,13 +319,13 @@ async fn wait_ready(core: &Core) {
 async fn announce(core: Arc<Core>, probes: Probes, health: Health) {
     health.set(false).await;
     wait_ready(&core).await;
-    if !*core.draining.borrow() {
+    if !*core.services.draining.borrow() {
         tracing::info!(target: NEWS, event = "ready", cluster = core.cluster_id(), "{} is ready", core.config.name);
         probes.set_ready(true);
         health.set(true).await;
     }
     core.drained().await;
-    health.set(false).await;
+    health.stop().await;
 }
 
 fn listen_http(host: &Host, addr: SocketAddr) -> Result<(Listener, SocketAddr), BindError> {
@@ -361,7 +361,7 @@ async fn until(condition: impl Fn() -> bool) {
 async fn accept(core: Arc<Core>, listener: Arc<QuicListener>, rules: Arc<(Origins, Admission)>) {
     let mut sessions = JoinSet::new();
     while let Some(incoming) = listener.accept().await {
-        if *core.draining.borrow() {
+        if *core.services.draining.borrow() {
             core.metrics.refused_connections.inc();
             incoming.refuse();
             continue;

@@ -38,7 +38,7 @@ async fn settle(handlers: &Handlers, request: Request<RequestBody>) -> Result<bo
     if head.method != Method::POST {
         return Err(Reason::Malformed.with("a callback is a POST"));
     }
-    let body = body.whole(MAX_BODY_BYTES).await?;
+    let body = body.whole(MAX_BODY_BYTES, handlers.cluster().services().memory.of_anonymous(&head.extensions)).await?;
     let header = |name: &str| head.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let callback = Callback {
         id: header("webhook-id"),

@@ -18,6 +18,7 @@ pub(crate) fn begin(core: &Arc<Core>) {
 
 fn figures(core: &Core, out: &mut Figures<'_>) -> fmt::Result {
     core.files.iter().try_for_each(|files| files.figures(out))?;
+    core.services.memory.figures("gateway", out)?;
     let help = "The most connections that devices may have here.";
     out.gauge("stentor_gateway_connections_limit", help, core.config.limits.max_connections() as u64)?;
     let queues = [

@@ -182,7 +182,7 @@ impl WorkerNode {
 
 async fn announce(core: Arc<Core>, probes: Probes) {
     wait_ready(&core).await;
-    if !*core.draining.borrow() {
+    if !*core.services.draining.borrow() {
         tracing::info!(target: NEWS, event = "ready", cluster = core.cluster_id(), "{} is ready", core.config.name);
         probes.set_ready(true);
     }

@@ -39,6 +39,8 @@ pub mod released_lookups;
 pub mod rtc_queries;
 #[cfg(feature = "server")]
 pub mod search_queries;
+#[cfg(feature = "server")]
+pub mod send_queries;
 pub mod text;
 
 /// The generated code, nested like its packages because it uses relative paths.

@@ -16,6 +16,7 @@ use stentor_proto::{
     internal::{BrokerState, SpareRequest, peer_client::PeerClient},
 };
 use stentor_transport::probes::Probes;
+use tokio::time::Instant;
 
 use super::ask::ASK_TIMEOUT;
 use crate::{
@@ -26,6 +27,8 @@ use crate::{
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Leaders are asked at every so many polls whether they can do without this broker.
 const ASK_EVERY: u64 = 10;
+/// The health service keeps saying `SERVING` for this long. Calls wait for an election, which all brokers see at once.
+const HEALTH_GRACE: Duration = Duration::from_secs(5);
 
 /// Keeps `Node::catching_up` current, and ends when the broker has caught up. Replicas that move here later do not make it
 /// unready again. `is_new`: the data directory was empty at the start.
@@ -163,19 +166,22 @@ fn have_begun(node: &Node, view: &MetaView, all: &All) -> bool {
 
 /// Keeps the probes and the gRPC health service true, after each heartbeat.
 pub(crate) async fn probes(node: Arc<Node>, probes: Probes, health: Health) {
-    let (mut told, mut readiness) = (None, Readiness::default());
+    let (mut told, mut readiness, mut ready_at) = (None, Readiness::default(), None);
     loop {
         tokio::select! {
             () = node.heartbeats.notified() => {}
-            () = node.stop.cancelled() => break,
+            _ = node.stop.run_until_cancelled(node.services.drained()) => break,
         }
         let ready = readiness.is_ready(&node);
         probes.set_ready(ready);
-        probes.set_live(node.failed.borrow().is_none());
-        if told.replace(ready) != Some(ready) {
-            health.set(ready).await;
+        let is_live = node.failed.borrow().is_none();
+        probes.set_live(is_live);
+        ready_at = ready.then(Instant::now).or(ready_at);
+        let is_serving = is_live && ready_at.is_some_and(|at| at.elapsed() < HEALTH_GRACE);
+        if told.replace(is_serving) != Some(is_serving) {
+            health.set(is_serving).await;
         }
     }
     probes.set_ready(false);
-    health.set(false).await;
+    health.stop().await;
 }

@@ -46,6 +46,7 @@ mod signal;
 mod social;
 mod threads;
 mod unread;
+mod used_ids;
 mod user_data;
 mod user_directory;
 mod visible;
@@ -106,6 +107,7 @@ public_queries! {
     inbox_queries::Entry,
     inbox_queries::List,
     stentor_proto::search_queries::Visible,
+    stentor_proto::send_queries::UsedIds,
     stentor_proto::ledger_queries::Named,
     stentor_proto::ledger_queries::Records,
     stentor_proto::ledger_queries::Reports,

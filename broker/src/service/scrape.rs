@@ -21,6 +21,7 @@ fn figures(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
     let stats = node.store.stats();
     store(&stats, out)?;
     queues(node, &stats, out)?;
+    node.services.memory.figures("broker", out)?;
     disk(node, out)?;
     tasks(node, out)?;
     erasure(node, out)?;

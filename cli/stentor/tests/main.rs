@@ -51,6 +51,7 @@ mod revocation;
 mod rotation;
 mod rtc_state;
 mod search;
+mod services;
 mod sign_in;
 mod signals;
 mod slow_link;

@@ -9,7 +9,7 @@ use stentor_engine::{
 use stentor_proto::{
     Message,
     method::{self, Method, Retry, Visitor, conversations, messages},
-    v1::{ParticipantAction, request::Call},
+    v1::{ParticipantAction, Rpc, request::Call},
 };
 
 /// The calls that a read counts for if it asks many shards.
@@ -22,6 +22,15 @@ pub fn of_frame(call: Option<&Call>) -> Cost {
         // `watch_presence`, which has no path.
         Some((None, _)) => Cost::of(Meter::Calls, WIDE_READ),
         None => Cost::of(Meter::Calls, 1),
+    }
+}
+
+/// The least that a call of the method at `path` costs.
+pub(crate) fn least(path: &str) -> Cost {
+    match path {
+        conversations::Inbox::PATH => Cost::of(Meter::Calls, 1),
+        // One byte, which decodes to no request.
+        _ => of(path, &Call::Rpc(Rpc { method: String::new(), request: stentor_proto::Bytes::from_static(&[0]) })),
     }
 }
 
@@ -92,7 +101,7 @@ fn count<M: Method>(call: &Call, of: impl FnOnce(&M::Request) -> usize) -> usize
     request.as_ref().map_or(0, of).min(Rules::at(LEVEL).create_participants)
 }
 
-fn is_write(path: &str) -> bool {
+pub(crate) fn is_write(path: &str) -> bool {
     struct Find<'a>(&'a str, bool);
     impl Visitor for Find<'_> {
         fn visit<M: Method>(&mut self) {
@@ -106,7 +115,7 @@ fn is_write(path: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use stentor_proto::v1::{CreateRequest, Rpc};
+    use stentor_proto::v1::CreateRequest;
 
     use super::*;
 

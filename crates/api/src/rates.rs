@@ -14,7 +14,7 @@ use stentor_proto::{
 use stentor_transport::token::{Caller, Claims};
 use tokio::time::Instant;
 
-use crate::{Cluster, Handlers};
+use crate::{Cluster, Handlers, Services};
 
 /// The locks over which buckets are spread, so that the sends of different users rarely wait for each other.
 const STRIPES: usize = 64;
@@ -127,6 +127,17 @@ impl<'a> Budget<'a> {
             self.cluster.services().counters.rate_limited.inc();
         }
         (admitted, limited)
+    }
+
+    /// Says how long a request of this cost must wait, and charges nothing.
+    pub(crate) fn check(&self, cost: Cost) -> Result<(), Limited> {
+        if self.terms.is_unlimited() {
+            return Ok(());
+        }
+        let Services { rates, counters, .. } = self.cluster.services();
+        let now_ms = rates.now_ms();
+        let limited = rates.stripe(self.payer, &self.terms).lock().check(self.payer, &self.terms, cost, now_ms);
+        limited.inspect(|_| _ = counters.rate_limited.inc()).map_or(Ok(()), Err)
     }
 
     /// Charges one request, or says how long it must wait.

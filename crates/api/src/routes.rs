@@ -1,5 +1,7 @@
 //! Assembles the routes of a node's API port: gRPC, HTTP with JSON, health checks and reflection.
 
+use std::sync::Arc;
+
 use stentor_proto::DESCRIPTORS;
 use stentor_transport::{
     connect::{self, BadDescriptors},
@@ -25,11 +27,24 @@ pub struct Health(HealthReporter);
 impl Health {
     /// Whether callers should call here.
     pub async fn set(&self, serving: bool) {
-        // The empty name is the whole server. Every service needs the cluster, so all have the same status.
-        for name in ["", "stentor.v1.Admin"].into_iter().chain(SERVICES) {
+        for name in health_names() {
             self.0.set_service_status(name, if serving { Serving } else { NotServing }).await;
         }
     }
+
+    /// Reports `NOT_SERVING` for good, and ends the watches, which would keep their connections open.
+    pub async fn stop(mut self) {
+        self.set(false).await;
+        for name in health_names() {
+            self.0.clear_service_status(name).await;
+            self.0.set_service_status(name, NotServing).await;
+        }
+    }
+}
+
+/// The empty name is the whole server. Every service needs the cluster, so all have the same status.
+fn health_names() -> impl Iterator<Item = &'static str> {
+    ["", "stentor.v1.Admin"].into_iter().chain(SERVICES)
 }
 
 /// Services that cannot be served: a fault of this build.
@@ -68,9 +83,9 @@ pub fn routes(handlers: Handlers, beside: impl FnOnce(Routes) -> Routes) -> Resu
         .add_service(Api::<11>(handlers.clone()))
         .add_service(Api::<12>(handlers.clone()))
         .add_service(Api::<13>(handlers.clone()))
-        .add_service(Api::<{ SERVICES.len() - 1 }>(handlers))
+        .add_service(Api::<{ SERVICES.len() - 1 }>(handlers.clone()))
         .add_service(health)
         .add_service(reflection().build_v1()?)
         .add_service(reflection().build_v1alpha()?);
-    Ok((connect::in_front_of(beside(routes), &sets, PAGES)?, Health(reporter)))
+    Ok((connect::in_front_of(beside(routes), &sets, PAGES, Arc::new(handlers))?, Health(reporter)))
 }

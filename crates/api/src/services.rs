@@ -3,10 +3,12 @@
 use std::sync::{Arc, OnceLock};
 
 use prometheus_client::metrics::counter::Counter;
+use stentor_proto::{reason::Reason, v1::Refusal};
 use stentor_transport::{Host, outbound::Outbound, rtc::MediaServers};
+use tokio::sync::watch;
 
 use crate::{
-    AuditQueue, PushChecks, PushTester, RateLimiter, Receipts, RtcCounters, SearchRoute,
+    AuditQueue, PushChecks, PushTester, RateLimiter, Receipts, RequestMemory, RtcCounters, SearchRoute,
     handlers::groups::Acks,
     screening::{self, Screener},
 };
@@ -32,6 +34,10 @@ pub struct Services {
     pub media_servers: MediaServers,
     /// The token buckets.
     pub rates: RateLimiter,
+    /// The memory of open requests.
+    pub memory: RequestMemory,
+    /// Whether the node is stopping gracefully.
+    pub draining: watch::Sender<bool>,
     /// The longest body of a send.
     pub max_body_bytes: usize,
     /// The cursor moves that [`crate::tell_receipts`] has yet to report to their conversations.
@@ -63,6 +69,8 @@ impl Services {
             outbound,
             media_servers,
             rates,
+            memory: RequestMemory::for_node(stentor_telemetry::memory_limit()),
+            draining: watch::Sender::new(false),
             max_body_bytes,
             receipts: Receipts::default(),
             search: SearchRoute::default(),
@@ -71,6 +79,15 @@ impl Services {
             acks: Acks::default(),
             audit: AuditQueue::default(),
             counters,
+        }
+    }
+
+    /// Waits until the node begins to stop, and returns the refusal that ends streams then.
+    pub fn drained(&self) -> impl Future<Output = Refusal> + Send + use<> {
+        let mut draining = self.draining.subscribe();
+        async move {
+            drop(draining.wait_for(|draining| *draining).await);
+            Reason::Draining.with("this node is shutting down; reconnect")
         }
     }
 }

@@ -9,6 +9,7 @@ mod address;
 pub mod bind;
 mod host;
 mod http;
+pub mod memory;
 pub mod quic;
 pub mod sim;
 pub mod tls;
@@ -26,7 +27,9 @@ cfg_if::cfg_if! {
         mod auth;
         pub mod config;
         pub mod datagram;
+        pub mod idle;
         pub mod line;
+        pub mod lists;
         pub mod rtc;
         mod sealed;
         pub mod xmpp;

@@ -96,8 +96,9 @@ async fn post(core: &Arc<Core>, request: Request<RequestBody>) -> Result<(), Fai
         return Err(Reason::Unavailable.refusal().into());
     }
     let (handlers, address) = (Handlers::new(core.clone()), Prefix::Slack.rest(head.uri.path()));
-    handlers.open_slack_address(address)?;
-    let (body, max_bytes) = (body.whole(MAX_REQUEST_BYTES).await?, core.services().max_body_bytes);
+    let (caller, _) = handlers.open_slack_address(address)?;
+    let (body, max_bytes) =
+        (body.whole(MAX_REQUEST_BYTES, core.services().memory.of_user(&caller)).await?, core.services().max_body_bytes);
     let message = if body.len() <= INLINE_BYTES {
         payload::message(&body, max_bytes)?
     } else {

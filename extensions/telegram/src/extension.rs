@@ -81,7 +81,7 @@ impl Route {
         let content_type = head.headers.get(header::CONTENT_TYPE).and_then(|it| it.to_str().ok()).unwrap_or_default();
         let body = match is_multipart(content_type) {
             true => self.buffers.read(&caller.claims, body).await?,
-            false => body.whole(MAX_PARAMETER_BYTES).await?,
+            false => body.whole(MAX_PARAMETER_BYTES, self.core.services().memory.of_user(&caller)).await?,
         };
         let params = Params::parse(head.uri.query().unwrap_or_default(), content_type, &body)?;
         drop(body);

@@ -95,7 +95,7 @@ pub(super) async fn store_body(
     let _lease = files.buffers.uploads.lease(&user, base_bytes, PATIENCE).await?;
     let piece = Piece::new(&record.key, chain.length());
     let mut writer = Writer { files, user, record, chain, piece, began: Instant::now(), base_bytes, spare: Vec::new() };
-    let mut draining = context.core.draining.subscribe();
+    let mut draining = context.core.services.draining.subscribe();
     let ended = loop {
         let next = tokio::select! {
             biased;

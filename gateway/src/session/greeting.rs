@@ -35,6 +35,8 @@ use crate::{
 
 /// A gateway that has just started learns it within this time; who waits longer should hear what is missing.
 const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(2);
+/// A tenth of the gateway's connections may wait for their hello, and at least this many.
+const MIN_BEFORE_HELLO: usize = 2_000;
 
 impl Session {
     /// A session that has not said anything, without a right beyond its user's. The inbox has its caller.
@@ -89,7 +91,7 @@ pub(super) async fn greet(
         }
         _ => reason.refusal(),
     })?;
-    if *core.draining.borrow() {
+    if *core.services.draining.borrow() {
         return Err(Reason::Draining.refusal());
     }
     // The listener counts only QUIC. This connection is counted already, and `Subscribe` streams are only among the sessions.
@@ -121,6 +123,7 @@ pub(super) async fn greet(
     let is_limited = sign_in.is_some();
     Handlers::new(core.clone()).check_new_users(&who.app, &[who.user.as_str()]).await?;
     let (session_no, status) = open(core, (&who, &caller), &greeting, sign_in).await?;
+    reader.charge_to(core.services.memory.of_user(&caller));
     let inbox = Arc::new(Inbox::of(caller));
     core.enter(&who, session_no, &inbox).map_err(Reason::refusal)?;
     server.opened(session_no);
@@ -141,9 +144,20 @@ pub(super) async fn greet(
     Ok(session)
 }
 
+/// Waits for a client that has shown no token yet. `None` after the timeout, or when too many newer ones wait.
+pub(super) async fn before_hello<T>(core: &Core, next: impl Future<Output = T>) -> Option<T> {
+    let waiting = core.before_hello.add();
+    core.before_hello.evict_beyond((core.config.limits.max_connections() / 10).max(MIN_BEFORE_HELLO));
+    tokio::select! {
+        biased;
+        next = timeout(HELLO_TIMEOUT, next) => next.ok(),
+        () = waiting.evicted() => None,
+    }
+}
+
 async fn hello(core: &Core, server: &mut Server, reader: &mut FrameReader) -> Result<v1::Hello, Refusal> {
-    let late = |_| Reason::Unavailable.with("the hello did not arrive in time");
-    let (kind, message) = match timeout(HELLO_TIMEOUT, reader.next()).await.map_err(late)? {
+    let late = || Reason::Unavailable.with("the hello did not arrive in time");
+    let (kind, message) = match before_hello(core, reader.next()).await.ok_or_else(late)? {
         Ok(Some(frame)) => frame,
         Ok(None) => return Err(Reason::Malformed.with("the stream ended before a hello")),
         Err(error) => return Err(bad_frame(&error)),

@@ -53,6 +53,7 @@ use crate::{
     sessions::SessionPlace,
     shard::Ticket,
 };
+use greeting::before_hello;
 use outgoing::Outgoing;
 use presence::{Here, Watched};
 use profiles::WatchedProfiles;
@@ -130,7 +131,7 @@ pub(crate) async fn serve(core: Arc<Core>, incoming: QuicIncoming, rules: Arc<(O
 }
 
 async fn serve_connection(core: Arc<Core>, connection: &QuicConnection) {
-    let Ok(Ok((mut writer, mut reader))) = timeout(HELLO_TIMEOUT, connection.accept_stream()).await else {
+    let Some(Ok((mut writer, mut reader))) = Box::pin(before_hello(&core, connection.accept_stream())).await else {
         return connection.close(0, "no stream was opened");
     };
     let why = converse(&core, None, &mut writer, &mut reader).await;
@@ -140,7 +141,8 @@ async fn serve_connection(core: Arc<Core>, connection: &QuicConnection) {
 
 /// The same for a device that came by WebTransport.
 async fn serve_browser(core: Arc<Core>, mut browser: Box<Browser>, origins: &Origins) {
-    let (mut writer, mut reader) = match browser.open(origins, HELLO_TIMEOUT).await {
+    let Some(opened) = Box::pin(before_hello(&core, browser.open(origins, HELLO_TIMEOUT))).await else { return };
+    let (mut writer, mut reader) = match opened {
         Ok(stream) => stream,
         Err(error) => return tracing::debug!(%error, "no WebTransport session began"),
     };
@@ -210,7 +212,7 @@ async fn refuse(writer: &mut FrameWriter, refusal: Refusal) {
 impl Session {
     async fn run(mut self: Box<Self>, writer: &mut FrameWriter, reader: &mut FrameReader) {
         // `Core::drain` wakes the inbox: waiting for the channel itself would take a lock that all sessions share.
-        let mut draining = self.core.draining.subscribe();
+        let mut draining = self.core.services.draining.subscribe();
         draining.mark_changed();
         let mut timer = pin!(sleep_until(self.core.instant(self.deadline_ms(self.core.now_ms()))));
         let (mut batch, mut writing) = (Vec::new(), false);
@@ -316,6 +318,7 @@ impl Session {
 
     fn frame(&mut self, kind: u8, message: Bytes) -> Result<(), Refusal> {
         let frame_bytes = message.len();
+        stentor_transport::lists::check_frame(kind, &message)?;
         let frame = ClientFrame::decode(kind, message).map_err(|bad| bad_frame(&bad.into()))?;
         let Some(frame) = frame else { return Ok(()) };
         self.core.metrics.device_frame(&frame);
@@ -485,6 +488,7 @@ fn bad_frame(error: &ReadError) -> Refusal {
         ReadError::BadFrame(BadFrame::TooLarge { .. }) => Reason::FrameTooLarge,
         ReadError::BadFrame(BadFrame::UnknownKind(_)) => Reason::UnexpectedFrame,
         ReadError::BadFrame(_) => Reason::Malformed,
+        ReadError::Overloaded => Reason::Overloaded,
         // A WebSocket that times out within a frame ends like this, and its client is not at fault.
         ReadError::CutShort | ReadError::Abandoned(_) | ReadError::Connection(_) => Reason::Unavailable,
     };

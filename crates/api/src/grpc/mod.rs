@@ -1,6 +1,7 @@
 //! The gRPC services of `stentor.v1` that every node serves. Unary methods go through the method table as encoded bytes;
-//! the three streaming methods are written out here. Every method outside `Gateways` verifies the caller's token first.
+//! the three streaming methods are written out here. `gate` has checked the caller's token before the body was read.
 
+mod gate;
 mod group_token;
 mod keep_alive;
 mod rates;
@@ -59,6 +60,10 @@ pub(crate) const SERVICES: [&str; 15] = [
     "stentor.v1.Gateways",
 ];
 
+const SEND_STREAM: &str = "/stentor.v1.Messages/SendStream";
+const SUBSCRIBE: &str = "/stentor.v1.Messages/Subscribe";
+const WATCH: &str = "/stentor.v1.Presence/Watch";
+
 /// The responses of a streaming method.
 pub type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
@@ -95,13 +100,13 @@ fn route(
         };
     }
     match request.uri().path() {
-        "/stentor.v1.Messages/SendStream" => {
+        SEND_STREAM => {
             serve!(streaming, ProstCodec::default(), |it| ready(send_stream(&handlers, it)))
         }
-        "/stentor.v1.Messages/Subscribe" => {
+        SUBSCRIBE => {
             serve!(server_streaming, ProstCodec::default(), |it| subscribe(&handlers, it))
         }
-        "/stentor.v1.Presence/Watch" => serve!(server_streaming, ProstCodec::default(), |it| watch(&handlers, it)),
+        WATCH => serve!(server_streaming, ProstCodec::default(), |it| watch(&handlers, it)),
         // A device calls it before it has a token.
         Locate::PATH => serve!(unary, ProstCodec::default(), |it: Request<v1::LocateRequest>| {
             ready(Ok::<_, Status>(Response::new(handlers.locate(it.get_ref()))))
@@ -128,9 +133,9 @@ async fn unary(
     handlers: &Handlers,
     path: &str,
     (handler, for_guests): (Handler, Option<Handler>),
-    request: Request<Bytes>,
+    mut request: Request<Bytes>,
 ) -> Result<Response<Bytes>, Status> {
-    let caller = caller_or_guest(&*handlers.cluster, request.metadata())?;
+    let caller = gate::caller_of(handlers, &mut request)?;
     let handler = if caller.guest { for_guests.ok_or_else(read_only)? } else { handler };
     let via = if request.extensions().get::<ReadsJson>().is_some() { Via::Json } else { Via::Grpc };
     let call = v1::request::Call::Rpc(v1::Rpc { method: String::new(), request: request.into_inner() });
@@ -157,12 +162,13 @@ fn send_stream(
     request: Request<Streaming<v1::Send>>,
 ) -> Result<Response<Answers<SendAnswer>>, Status> {
     let caller = caller(&*handlers.cluster, request.metadata())?;
-    check_scope(&caller, "/stentor.v1.Messages/SendStream")?;
+    check_scope(&caller, SEND_STREAM)?;
     let sends = request.into_inner();
     rates::admit(handlers, &caller, Cost::of(Meter::Calls, 1))?;
-    let sends = rates::paced(handlers.clone(), caller.clone(), sends);
-    let answers = send_stream::answers(handlers.clone(), caller.claims.clone(), sends);
-    Ok(Response::new(while_good(handlers, caller, answers)))
+    // The sends that were taken before a graceful stop still get their responses.
+    let sends = end_with(rates::paced(handlers.clone(), caller.clone(), sends), handlers.cluster.services().drained());
+    let answers = send_stream::answers(handlers.clone(), &caller, sends);
+    Ok(Response::new(until_disowned(handlers, caller, answers)))
 }
 
 async fn subscribe(
@@ -171,7 +177,7 @@ async fn subscribe(
 ) -> Result<Response<Answers<SubscribeResponse>>, Status> {
     let caller = caller_or_guest(&*handlers.cluster, request.metadata())?;
     rates::admit(handlers, &caller, Cost::of(Meter::Calls, 1))?;
-    check_scope(&caller, "/stentor.v1.Messages/Subscribe")?;
+    check_scope(&caller, SUBSCRIBE)?;
     let events = handlers.cluster.clone().subscribe(&caller, request.get_ref()).map_err(|it| from_refusal(&it))?;
     Ok(Response::new(keep_alive::add(started(events).await?, request.get_ref().keep_alive)))
 }
@@ -181,23 +187,31 @@ async fn watch(
     request: Request<GetPresenceRequest>,
 ) -> Result<Response<Answers<GetPresenceResponse>>, Status> {
     let caller = caller(&*handlers.cluster, request.metadata())?;
-    check_scope(&caller, "/stentor.v1.Presence/Watch")?;
+    check_scope(&caller, WATCH)?;
     let keep_alive = request.get_ref().keep_alive;
     rates::admit(handlers, &caller, Cost::of(Meter::Calls, cost::WIDE_READ))?;
     let changes = started(handlers.watch_presence(&caller, request.into_inner())).await?;
     Ok(Response::new(while_good(handlers, caller, keep_alive::add(changes, keep_alive))))
 }
 
-/// Ends a stream when its caller's token expires or is revoked.
+/// Ends a stream when its caller's token expires or is revoked, or when the node drains.
 pub fn while_good<T: Send + 'static>(handlers: &Handlers, caller: Caller, told: Answers<T>) -> Answers<T> {
+    end_with(until_disowned(handlers, caller, told), handlers.cluster.services().drained())
+}
+
+fn until_disowned<T: Send + 'static>(handlers: &Handlers, caller: Caller, told: Answers<T>) -> Answers<T> {
     let cluster = handlers.cluster.clone();
-    let over = async move { from_refusal(&cluster.disowned(&caller).await) };
+    end_with(told, async move { cluster.disowned(&caller).await })
+}
+
+/// Ends a stream with a refusal as soon as that is ready.
+fn end_with<T: Send + 'static>(told: Answers<T>, over: impl Future<Output = Refusal> + Send + 'static) -> Answers<T> {
     let state = Some((told, Box::pin(over)));
     Box::pin(stream::unfold(state, async |state| {
         let (mut told, mut over) = state?;
         tokio::select! {
             biased;
-            refused = &mut over => Some((Err(refused), None)),
+            refused = &mut over => Some((Err(from_refusal(&refused)), None)),
             next = told.next() => Some((next?, Some((told, over)))),
         }
     }))

@@ -3,9 +3,12 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use stentor_engine::rate::Cost;
+use stentor_engine::rate::{Cost, Limited};
 use stentor_proto::{Message, v1::Send};
-use stentor_transport::{status::from_refusal, token::Caller};
+use stentor_transport::{
+    status::{RETRY_PUSHBACK, from_refusal},
+    token::Caller,
+};
 use tokio::time::sleep;
 use tonic::{Status, Streaming};
 
@@ -15,14 +18,22 @@ use crate::{Budget, Handlers};
 /// A waiting stream checks again after this time, since the app's rates can change.
 const MAX_WAIT_MS: u64 = 1_000;
 
-/// Charges one request. A refusal has `retry-after`, by which the transport also recognizes a flood.
+/// Charges one request.
 pub(super) fn admit(handlers: &Handlers, caller: &Caller, cost: Cost) -> Result<(), Status> {
-    Budget::of_caller(&*handlers.cluster, caller).admit(cost).map_err(|refusal| {
-        let mut status = from_refusal(&refusal);
-        let seconds = refusal.until_ms.saturating_sub(handlers.cluster.host().wall_ms()).div_ceil(1_000).max(1);
-        status.metadata_mut().insert("retry-after", seconds.into());
-        status
-    })
+    Budget::of_caller(&*handlers.cluster, caller).try_admit(cost).map_err(|limited| refused(handlers, limited))
+}
+
+/// Refuses a request whose caller cannot pay even this much, and charges nothing.
+pub(super) fn check(handlers: &Handlers, caller: &Caller, cost: Cost) -> Result<(), Status> {
+    Budget::of_caller(&*handlers.cluster, caller).check(cost).map_err(|limited| refused(handlers, limited))
+}
+
+/// The transport recognizes a flood by the `retry-after` of its refusals.
+fn refused(handlers: &Handlers, limited: Limited) -> Status {
+    let mut status = from_refusal(&limited.refusal(handlers.cluster.host().wall_ms()));
+    status.metadata_mut().insert("retry-after", limited.wait_ms.div_ceil(1_000).into());
+    status.metadata_mut().insert(RETRY_PUSHBACK, limited.wait_ms.into());
+    status
 }
 
 /// Slows a stream of sends down to its caller's rates. Refusing some of them instead would let later ones overtake.

@@ -1,16 +1,22 @@
 //! `Messages/SendStream`: batches the sends that have arrived and proposes them as runs.
 //!
-//! Sends of one conversation keep their order: a run is proposed only after the previous one has its response.
+//! Sends of one conversation keep their order: a run is proposed only after the previous one has its response. Unnumbered
+//! sends in a row are pipelined instead (`handlers/pipeline.rs`).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{FutureExt, StreamExt, stream};
 use stentor_engine::{effect::Outcome, fields, limits};
 use stentor_proto::{
+    Message,
     reason::Reason,
     v1::{Refusal, Send, SendAnswer, SendRefused, Sent, send_answer::Answer},
 };
-use stentor_transport::token::Claims;
+use stentor_transport::{
+    lists::ITEM_BYTES,
+    memory::Reservation,
+    token::{Caller, Claims},
+};
 use tonic::Status;
 
 use super::Answers;
@@ -19,22 +25,27 @@ use crate::{Handlers, handlers::explained, rates::charge_stranger};
 /// Sends that are taken from a stream at a time.
 const SENDS_AT_ONCE: usize = 2 * limits::RUN_SENDS;
 
-/// No more are taken once their bodies have so many bytes.
+/// The estimated memory of a send in flight, without its content.
+const SEND_BYTES: usize = 1024;
+/// No more are taken once they have so many bytes.
 const BYTES_AT_ONCE: usize = 1024 * 1024;
 /// Conversations of one stream that are proposed to at the same time.
 const CONVERSATIONS_AT_ONCE: usize = 64;
 
 /// The answers to a caller's sends, in their order. An error ends the stream; what of the sends that were taken with it
 /// has no answer then may have been accepted.
-pub(super) fn answers(handlers: Handlers, claims: Claims, sends: Answers<Send>) -> Answers<SendAnswer> {
-    let state = (handlers, claims, sends, None);
-    let batches = stream::unfold(state, async |(handlers, claims, mut sends, ended): (_, _, _, Option<Status>)| {
-        if let Some(status) = ended {
-            return (!is_end(&status)).then(|| (vec![Err(status)], (handlers, claims, sends, Some(end()))));
-        }
-        let (taken, ended) = take(&mut sends).await;
-        let answers = answer_all(&handlers, &claims, taken).await.into_iter().map(Ok).collect();
-        Some((answers, (handlers, claims, sends, ended)))
+pub(super) fn answers(handlers: Handlers, caller: &Caller, sends: Answers<Send>) -> Answers<SendAnswer> {
+    let memory = handlers.cluster.services().memory.of_user(caller.owner());
+    let state = Box::new((handlers, caller.claims.clone(), sends, memory));
+    let batches = stream::unfold(Some(state), async |state| {
+        let mut state = state?;
+        let (handlers, claims, sends, memory) = &mut *state;
+        let (taken, ended) = take(sends, memory).await;
+        let mut answers: Vec<_> = answer_all(handlers, claims, taken).await.into_iter().map(Ok).collect();
+        memory.release();
+        let next = ended.is_none().then_some(state);
+        answers.extend(ended.filter(|status| !is_end(status)).map(Err));
+        Some((answers, next))
     });
     Box::pin(batches.flat_map(stream::iter))
 }
@@ -48,20 +59,25 @@ fn is_end(status: &Status) -> bool {
     status.code() == tonic::Code::Ok
 }
 
-/// At least one send, and what has come with it; why no more will come.
-async fn take(sends: &mut Answers<Send>) -> (Vec<Send>, Option<Status>) {
+/// At least one send, and what has come with it; why no more will come. A caller at its share of memory gets smaller batches.
+async fn take(sends: &mut Answers<Send>, memory: &mut Reservation) -> (Vec<Send>, Option<Status>) {
     let (mut taken, mut bytes) = (Vec::new(), 0);
     let mut next = Some(sends.next().await);
     while let Some(message) = next {
         match message.transpose() {
             Ok(Some(send)) => {
-                bytes += content_bytes(&send);
+                bytes += send.encoded_len() + (send.entities.len() + send.fields.len() + send.files.len()) * ITEM_BYTES;
                 taken.push(send);
             }
             Ok(None) => return (taken, Some(end())),
             Err(status) => return (taken, Some(status)),
         }
-        next = if taken.len() < SENDS_AT_ONCE && bytes < BYTES_AT_ONCE { sends.next().now_or_never() } else { None };
+        let has_memory = memory.grow_to((bytes + taken.len() * SEND_BYTES).next_power_of_two()).is_ok();
+        next = if has_memory && taken.len() < SENDS_AT_ONCE && bytes < BYTES_AT_ONCE {
+            sends.next().now_or_never()
+        } else {
+            None
+        };
     }
     (taken, None)
 }
@@ -102,10 +118,13 @@ async fn of_conversation(
 ) -> Vec<(usize, Answer)> {
     let (mut answers, mut sends) = (Vec::with_capacity(sends.len()), &sends[..]);
     while !sends.is_empty() {
-        let (run, rest) = sends.split_at(run_length(claims, sends));
+        let (run, rest) = sends.split_at(run_length(handlers, claims, sends));
         sends = rest;
         let results = match run {
             [(_, send)] => vec![handlers.send(claims, send.clone()).await],
+            [(_, Send { send_no: 0, .. }), ..] => {
+                handlers.send_unnumbered(claims, &id, run.iter().map(|(_, send)| send.clone()).collect()).await
+            }
             run => {
                 let outcomes = handlers.send_run(claims, &id, run.iter().map(|(_, send)| send.clone()).collect()).await;
                 let refused = outcomes.as_ref().map(|(_, refused)| refused.clone()).unwrap_or_default();
@@ -138,9 +157,16 @@ fn answer(send: &Send, result: Result<Sent, Refusal>) -> Answer {
 }
 
 /// How many of these, at least one, may go as one run.
-fn run_length(claims: &Claims, sends: &[(usize, Send)]) -> usize {
+fn run_length(handlers: &Handlers, claims: &Claims, sends: &[(usize, Send)]) -> usize {
     let Some((_, first)) = sends.first() else { return 0 };
-    if first.send_no == 0 || claims.device.is_none() {
+    if first.send_no == 0 {
+        let mut ids = BTreeSet::new();
+        let sends = sends.iter().take(handlers.pipeline_depth(claims)).map(|(_, send)| send);
+        return sends
+            .take_while(|it| it.send_no == 0 && (it.client_id.is_empty() || ids.insert(&it.client_id)))
+            .count();
+    }
+    if claims.device.is_none() {
         return 1;
     }
     let mut bytes = 0;

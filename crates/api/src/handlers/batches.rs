@@ -1,17 +1,13 @@
 //! Batches of sends, deletions and participant changes. Each item is an ordinary keyed command, and many are in flight at
 //! once, so that they share log entries and fsyncs.
-//!
-//! Concurrent proposals can overtake each other. A send therefore names its predecessor in the conversation, and `apply`
-//! refuses it with `OUT_OF_ORDER` until that one is accepted.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use futures_util::{StreamExt, future::join_all, stream};
+use futures_util::{StreamExt, stream};
 use stentor_engine::rules::LEVEL_5;
 use stentor_proto::{
-    Bytes,
     ids::{ClientId, UserId},
-    internal::{Predecessor, change_participant::Change},
+    internal::change_participant::Change,
     reason::Reason,
     text::quoted,
     v1::{
@@ -21,7 +17,7 @@ use stentor_proto::{
 };
 use stentor_transport::token::Claims;
 
-use super::{Handlers, conversation_id, fresh_id};
+use super::{Handlers, conversation_id, fresh_id, pipeline::Pending};
 
 /// Items of one batch.
 const MAX_ITEMS: usize = 500;
@@ -32,20 +28,6 @@ const IN_FLIGHT: usize = 128;
 
 /// An item's index in the request, and its seq or refusal.
 type Placed = (usize, Result<u64, Refusal>);
-
-/// A send of a batch with its sender and its key.
-struct Pending {
-    index: usize,
-    claims: Claims,
-    send: Send,
-}
-
-impl Pending {
-    fn as_predecessor(&self) -> Box<Predecessor> {
-        let bytes = |text: &str| Bytes::copy_from_slice(text.as_bytes());
-        Box::new(Predecessor { user: bytes(self.claims.user.as_str()), client_id: bytes(&self.send.client_id) })
-    }
-}
 
 impl Handlers {
     /// Sends many messages.
@@ -62,49 +44,19 @@ impl Handlers {
             match sender_and_send(claims, item).and_then(allowed) {
                 Ok((claims, send)) => {
                     let send = Send { client_id: format!("{key}/{index}"), first_try_ms: request.first_try_ms, ..send };
-                    queues.entry(send.conversation.clone()).or_default().push_back(Pending { index, claims, send });
+                    let queue = queues.entry(send.conversation.clone()).or_default();
+                    match self.prepare_send(&claims, send, None).await {
+                        Ok(send) => queue.push_back(Pending { index, send, is_repeat: false }),
+                        Err(refusal) => results.push((index, Err(refusal))),
+                    }
                 }
                 Err(refusal) => results.push((index, Err(refusal))),
             }
         }
-        let sends: Vec<_> = queues.into_values().map(|queue| self.send_in_order(queue)).collect();
-        results.extend(run_all(sends).await.into_iter().flatten());
+        let sends: Vec<_> =
+            queues.into_values().map(|queue| self.send_in_order(&claims.app, queue, IN_FLIGHT)).collect();
+        results.extend(run_all(sends).await.into_iter().flatten().map(|(index, sent)| (index, sent.map(|it| it.seq))));
         Ok(response(results))
-    }
-
-    /// Each round settles at least its first send, which has no predecessor. Rounds shrink while sends overtake each other.
-    async fn send_in_order(&self, mut queue: VecDeque<Pending>) -> Vec<Placed> {
-        let (mut results, mut window) = (Vec::with_capacity(queue.len()), IN_FLIGHT);
-        while !queue.is_empty() {
-            let round: Vec<Pending> = queue.drain(..window.min(queue.len())).collect();
-            let mut sends = Vec::with_capacity(round.len());
-            let mut after = None;
-            for pending in &round {
-                sends.push(self.send_after(&pending.claims, pending.send.clone(), (after, None)));
-                after = Some(pending.as_predecessor());
-            }
-            let outcomes = join_all(sends).await;
-            let (mut again, mut failure, settled) = (VecDeque::new(), None, results.len());
-            for (place, (pending, outcome)) in round.into_iter().zip(outcomes).enumerate() {
-                match outcome {
-                    Err(refusal) if place > 0 && refusal.reason == Reason::OutOfOrder.code() => {
-                        again.push_back(pending)
-                    }
-                    outcome => {
-                        failure = failure.or(outcome.as_ref().err().filter(|refusal| refusal.retryable).cloned());
-                        results.push((pending.index, outcome.map(|sent| sent.seq)));
-                    }
-                }
-            }
-            again.append(&mut queue);
-            if let Some(failure) = failure {
-                // The caller retries the failed send, and no later one may get ahead of it.
-                results.extend(again.into_iter().map(|pending| (pending.index, Err(failure.clone()))));
-                break;
-            }
-            (queue, window) = (again, (2 * (results.len() - settled) + 2).min(IN_FLIGHT));
-        }
-        results
     }
 
     /// Deletes many messages.

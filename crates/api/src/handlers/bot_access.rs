@@ -84,6 +84,7 @@ impl Handlers {
                 biased;
                 refusal = self.cluster.disowned(caller) => return Err(refusal),
                 result = served => result?,
+                refusal = self.cluster.services().drained() => return Err(refusal),
             }
         } else {
             served.await?

@@ -8,8 +8,8 @@ use stentor_engine::{
     rules::{LEVEL_4, LEVEL_5},
 };
 use stentor_proto::{
-    ids::ConversationId,
-    internal::{Audience, ClientKey, Command, Predecessor, Read, ReadThread, RunItem, SendRun},
+    ids::{AppId, ConversationId},
+    internal::{Audience, ClientKey, Predecessor, Read, ReadThread, RunItem, SendRun},
     method::messages::{self, CountReceipts},
     reason::Reason,
     v1::{
@@ -27,19 +27,29 @@ use crate::screening::Checks;
 /// Refusals of single sends, with their places in a run.
 type Refusals = Vec<(usize, Refusal)>;
 
+/// A send that has passed this node's checks, or only consumes its number.
+#[derive(Clone)]
+pub(super) struct Prepared {
+    conversation: ConversationId,
+    pub(super) run: SendRun,
+    /// The details of the refusal that `apply` will store.
+    invalid: Option<Refusal>,
+}
+
 impl Handlers {
     /// Sends one message.
     pub async fn send(&self, claims: &Claims, send: Send) -> Result<Sent, Refusal> {
-        self.send_after(claims, send, (None, self.checks(claims).as_deref())).await
+        let send = self.prepare_send(claims, send, self.checks(claims).as_deref()).await?;
+        self.commit_send(&claims.app, send, None).await
     }
 
-    /// Sends a message, which is refused with `OUT_OF_ORDER` unless its predecessor was accepted.
-    pub(super) async fn send_after(
+    /// Validates a send, and passes it through word filters and the hook.
+    pub(super) async fn prepare_send(
         &self,
         claims: &Claims,
         send: Send,
-        (after, checks): (Option<Box<Predecessor>>, Option<&Checks>),
-    ) -> Result<Sent, Refusal> {
+        checks: Option<&Checks>,
+    ) -> Result<Prepared, Refusal> {
         let (conversation, send_no, done_no) = (conversation_id(&send.conversation)?, send.send_no, send.done_no);
         // A number is a key already.
         let keyed = send_no == 0 || !send.client_id.is_empty();
@@ -48,13 +58,24 @@ impl Handlers {
             (_, Some(invalid)) if send_no == 0 => return Err(invalid),
             checked => checked,
         };
-        let item = RunItem { after, ..item };
-        let (made, mut refused) = self.run(claims, &conversation, (send_no, done_no), (vec![item], checks)).await;
-        let (invalid, began) = (invalid.or(refused.pop().map(|(_, refusal)| refusal)), Instant::now());
-        match self.propose(&claims.app, &conversation, &made).await.map_err(|refusal| explained(refusal, invalid))? {
+        let (run, mut refused) = self.run(claims, &conversation, (send_no, done_no), (vec![item], checks)).await;
+        Ok(Prepared { conversation, run, invalid: invalid.or(refused.pop().map(|(_, refusal)| refusal)) })
+    }
+
+    /// Proposes a send, which is refused with `OUT_OF_ORDER` unless its predecessor was accepted.
+    pub(super) async fn commit_send(
+        &self,
+        app: &AppId,
+        Prepared { conversation, mut run, invalid }: Prepared,
+        mut after: Option<Box<Predecessor>>,
+    ) -> Result<Sent, Refusal> {
+        run.items.iter_mut().for_each(|item| item.after = after.take());
+        let (send_no, began) = (run.send_no, Instant::now());
+        let made = command::send_run(app, &conversation, run, self.cluster.level());
+        match self.propose(app, &conversation, &made).await.map_err(|refusal| explained(refusal, invalid))? {
             Outcome::Accepted { seq, stamp, repeat, .. } => {
                 if !repeat {
-                    self.cluster.sent(&claims.app, conversation.as_str(), seq.0..=seq.0, began);
+                    self.cluster.sent(app, conversation.as_str(), seq.0..=seq.0, began);
                 }
                 let conversation = conversation.to_string();
                 Ok(Sent { conversation, send_no, seq: seq.0, stamp_ms: stamp.0, repeat, more: 0 })
@@ -76,8 +97,8 @@ impl Handlers {
         let Some(first) = sends.first() else { return Ok(Default::default()) };
         let numbers = (first.send_no, sends.iter().map(|send| send.done_no).max().unwrap_or(0));
         let items = sends.into_iter().map(|send| self.item(claims, send, None).0).collect();
-        let (command, refused) =
-            self.run(claims, &conversation, numbers, (items, self.checks(claims).as_deref())).await;
+        let (run, refused) = self.run(claims, &conversation, numbers, (items, self.checks(claims).as_deref())).await;
+        let command = command::send_run(&claims.app, &conversation, run, self.cluster.level());
         command::validate(&command)?;
         let began = Instant::now();
         let outcomes = self.cluster.propose(shard, command::encode(&command)).await?;
@@ -114,7 +135,7 @@ impl Handlers {
         conversation: &ConversationId,
         (send_no, done_no): (u64, u64),
         (mut items, checks): (Vec<RunItem>, Option<&Checks>),
-    ) -> (Command, Refusals) {
+    ) -> (SendRun, Refusals) {
         items.iter_mut().for_each(|item| item.needs_role = self.needed_role(claims, &item.entities));
         // A device of this API has no sessions; its numbers alone keep its order.
         let mut run = SendRun { actor: Some(actor(claims)), send_no, done_no, session_no: 0, items };
@@ -122,7 +143,7 @@ impl Handlers {
             Some(checks) => Box::pin(checks.screen_run(conversation.as_str(), &mut run)).await,
             None => Vec::new(),
         };
-        (command::send_run(&claims.app, conversation, run, self.cluster.level()), refused)
+        (run, refused)
     }
 
     /// A page of a conversation with at most so many bytes of events.

@@ -24,6 +24,7 @@ mod messages;
 mod mini_apps;
 mod passwords;
 mod payments;
+mod pipeline;
 mod presence;
 mod profile_watch;
 mod profiles;

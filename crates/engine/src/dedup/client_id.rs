@@ -59,7 +59,8 @@ impl Lookup {
     }
 }
 
-fn key_of(entity: &Entity, user: &str, client_id: &[u8]) -> RowKey {
+/// The row of a user's client id in a conversation.
+pub fn key_of(entity: &Entity, user: &str, client_id: &[u8]) -> RowKey {
     entity.key(Kind::ClientKey, &[&[user.len() as u8], user.as_bytes(), client_id])
 }
 

@@ -112,6 +112,15 @@ impl Account {
     }
 }
 
+fn longest_wait([node, user, app]: [&mut Account; 3], terms: &Terms, cost: Cost, now_ms: u64) -> Option<Limited> {
+    let waits = [
+        node.wait(Layer::Node, &terms.node, cost.at_node(), now_ms),
+        user.wait(Layer::User, &terms.user, cost, now_ms),
+        app.wait(Layer::App, &terms.app, cost, now_ms),
+    ];
+    waits.into_iter().flatten().max_by_key(|limited| limited.wait_ms)
+}
+
 #[derive(Debug, Default)]
 struct Caller {
     node: Account,
@@ -171,12 +180,7 @@ impl Limiter {
             let (node, user) = caller.accounts(payer.device);
             let mut admitted = 0;
             for cost in costs {
-                let waits = [
-                    node.wait(Layer::Node, &terms.node, cost.at_node(), now_ms),
-                    user.wait(Layer::User, &terms.user, cost, now_ms),
-                    app.wait(Layer::App, &terms.app, cost, now_ms),
-                ];
-                if let Some(limited) = waits.into_iter().flatten().max_by_key(|limited| limited.wait_ms) {
+                if let Some(limited) = longest_wait([node, user, app], terms, cost, now_ms) {
                     return (admitted, Some(limited));
                 }
                 node.spend(&terms.node, cost.at_node(), now_ms);
@@ -185,6 +189,14 @@ impl Limiter {
                 admitted += 1;
             }
             (admitted, None)
+        })
+    }
+
+    /// Why a request of this cost would not be admitted now. Nothing is charged.
+    pub fn check(&mut self, payer: Payer<'_>, terms: &Terms, cost: Cost, now_ms: u64) -> Option<Limited> {
+        self.with_accounts(payer, now_ms, |app, caller| {
+            let (node, user) = caller.accounts(payer.device);
+            longest_wait([node, user, app], terms, cost, now_ms)
         })
     }
 

@@ -1,7 +1,13 @@
 //! The accept loop of all TCP servers, with a connection limit and a graceful shutdown that has a deadline. A failed
 //! connection never ends the loop.
 
-use std::{future::Future, io, pin::Pin, sync::Arc, time::Duration};
+use std::{
+    future::Future,
+    io,
+    pin::Pin,
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use tokio::{
     net::TcpStream,
@@ -11,16 +17,52 @@ use tokio::{
 };
 use tokio_util::{either::Either, sync::CancellationToken};
 
-use crate::{Listener, host::server::Inner, sim};
+use crate::{
+    Listener,
+    host::server::Inner,
+    idle::{IdleConnections, Tracked},
+    memory::MemoryBudget,
+    sim,
+};
 
 /// How long connections may take to end their calls after a shutdown began; then they are cut.
 pub(crate) const GRACE: Duration = Duration::from_secs(2);
+
+/// How much longer a shutdown waits for open writes: their timeout.
+const WRITE_GRACE: Duration = Duration::from_secs(10);
+/// How often it checks them, and the time that the last response has to leave.
+const WRITE_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// A port with too many idle connections evicts a few per interval, so that a new one has time for its handshake.
+const EVICTION_INTERVAL: Duration = Duration::from_millis(1);
+const EVICTIONS: usize = 4;
+/// The memory for streams that wait for their client without a token: refusals, pages and downloads.
+const WAITING_STREAMS_BYTES: usize = 64 * 1024 * 1024;
 
 /// Out of file descriptors or the like: others must end first, and a tight loop would not help them.
 const AFTER_A_FAILURE: Duration = Duration::from_millis(50);
 
 /// A real or a simulated connection.
 pub(crate) type ByteStream = Either<TcpStream, sim::Stream>;
+
+/// What a connection gets from its port.
+pub(crate) struct Slot {
+    /// Cancelled when the port shuts down.
+    pub(crate) stop: CancellationToken,
+    pub(crate) tracked: Arc<Tracked>,
+    pub(crate) writes: OpenWrites,
+    pub(crate) waiting_streams: MemoryBudget,
+}
+
+/// Counts the writes that a shutdown waits for. It is among a request's extensions.
+#[derive(Clone, Default)]
+pub(crate) struct OpenWrites(Weak<()>);
+
+impl OpenWrites {
+    /// Counts one until the result is dropped.
+    pub(crate) fn begin(&self) -> Option<Arc<()>> {
+        self.0.upgrade()
+    }
+}
 
 enum Accepting {
     Tcp(tokio::net::TcpListener),
@@ -51,9 +93,9 @@ impl Accepting {
     }
 }
 
-/// Accepts until `shutdown`, at most `max_connections` at a time (further ones wait in the kernel). `serve` runs once
-/// for each; it should end soon after its token is cancelled and is dropped [`GRACE`] later. Dropping the returned
-/// future cuts everything at once.
+/// Accepts until `shutdown`, at most `max_connections` at a time (further ones wait in the kernel). A quarter of them
+/// may be idle. `serve` runs once for each; it should end soon after its slot's `stop`, and is dropped [`GRACE`] later.
+/// Dropping the returned future cuts everything at once.
 pub(crate) async fn run<S, F>(
     listener: Listener,
     max_connections: usize,
@@ -61,7 +103,7 @@ pub(crate) async fn run<S, F>(
     serve: S,
 ) -> io::Result<()>
 where
-    S: Fn(ByteStream, CancellationToken) -> F,
+    S: Fn(ByteStream, Slot) -> F,
     F: Future<Output = ()> + Send + 'static,
 {
     let listener = Accepting::of(listener)?;
@@ -69,7 +111,13 @@ where
     let stop = CancellationToken::new();
     let mut connections = JoinSet::new();
     let mut shutdown = std::pin::pin!(shutdown);
+    let (idle, max_idle) = (IdleConnections::default(), max_connections / 4);
+    let (writes, waiting_streams) = (Arc::new(()), MemoryBudget::new(WAITING_STREAMS_BYTES));
     loop {
+        if idle.count() >= max_idle || permits.available_permits() == 0 {
+            sleep(EVICTION_INTERVAL).await;
+            idle.evict_beyond(idle.count().min(max_idle).saturating_sub(EVICTIONS));
+        }
         let accepted = async {
             let permit = permits.clone().acquire_owned().await;
             (listener.accept().await, permit)
@@ -81,9 +129,16 @@ where
         };
         match accepted {
             Ok(stream) => {
-                let connection = serve(stream, stop.clone());
+                let (tracked, writes) = (idle.add(), OpenWrites(Arc::downgrade(&writes)));
+                let (stop, waiting_streams) = (stop.clone(), waiting_streams.clone());
+                let connection =
+                    Box::pin(serve(stream, Slot { stop, tracked: tracked.clone(), writes, waiting_streams }));
                 connections.spawn(async move {
-                    connection.await;
+                    tokio::select! {
+                        biased;
+                        () = connection => {}
+                        () = tracked.evicted() => tracing::debug!("evicted an idle connection"),
+                    }
                     drop(permit);
                 });
             }
@@ -99,10 +154,19 @@ where
     stop.cancel();
     let ended = timeout(GRACE, async { while connections.join_next().await.is_some() {} }).await;
     if ended.is_err() {
+        let _ = timeout(WRITE_GRACE, until_written(&writes)).await;
         tracing::debug!(connections = connections.len(), "cutting connections that did not end in time");
     }
     connections.shutdown().await;
     Ok(())
+}
+
+async fn until_written(writes: &Arc<()>) {
+    let mut was_open = Arc::strong_count(writes) > 1;
+    while was_open {
+        was_open = Arc::strong_count(writes) > 1;
+        sleep(WRITE_POLL_INTERVAL).await;
+    }
 }
 
 /// Runs an HTTP connection to its end. Once `stop` is cancelled, `wind_down` tells it to take no further requests.

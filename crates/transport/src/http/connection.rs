@@ -1,53 +1,53 @@
 //! Serves HTTP/1.1 and HTTP/2 on one accepted connection, and closes it when the client stalls at any stage.
 
+mod http2;
+mod metered;
+
 use std::{
-    convert::Infallible,
     io,
     pin::{Pin, pin},
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
     task::{Context, Poll},
     time::Duration,
 };
 
+use axum::body::Body;
+use http::{HeaderValue, Request, Response, Version, header};
 use http_body_util::BodyExt;
-use hyper::{Request, body::Incoming, header::RETRY_AFTER, service::service_fn};
-use hyper_util::{
-    rt::{TokioExecutor, TokioIo, TokioTimer},
-    server::conn::auto,
-};
+pub(crate) use http2::Backlog;
+use hyper::{body::Incoming, server::conn::http1, service::service_fn};
+use hyper_util::rt::{TokioIo, TokioTimer};
 use parking_lot::Mutex;
 use tokio::{
-    io::{AsyncRead, AsyncWrite, ReadBuf},
-    time::{Instant, Sleep, sleep},
+    io::{AsyncBufReadExt, AsyncRead, AsyncWrite, BufReader, ReadBuf},
+    time::{Instant, Sleep, sleep, sleep_until},
 };
 use tokio_util::sync::CancellationToken;
 use tonic::{
     service::Routes,
     transport::server::{TcpConnectInfo, TlsConnectInfo},
 };
+use tower::ServiceExt;
 
 use super::{
-    accept,
-    grpc::{CONNECTION_WINDOW_BYTES, MAX_FRAME_BYTES, STREAM_WINDOW_BYTES},
+    accept::{self, Slot},
     request_body,
 };
-use crate::admission::Permit;
+use crate::{admission::Permit, idle::Busy, memory::Reservation};
 
-/// What a server holds for one stream whose reader is slow, before writing waits.
-const MAX_SEND_BYTES: usize = 512 * 1024;
-/// What a port with uploads receives of one request before it is read. Every upload fills this while its store is slow. Ten
-/// of them leave room for other calls in their connection's window.
+/// What a client can send of one request before it is read. Every upload fills this while its store is slow.
 const UPLOAD_WINDOW_BYTES: u32 = 256 * 1024;
+/// How HTTP/2's preface begins. No method of HTTP/1 does.
+const PREFACE: &[u8] = b"PRI";
+/// The estimated memory of a stream that waits for its client.
+const STREAM_BYTES: usize = 4 * 1024;
+/// A client's connection takes calls for this long, and up to a fifth longer. Its next one can go to a new node.
+const MAX_AGE: Duration = Duration::from_secs(300);
 /// Calls at a time on one connection; the next waits at the caller.
 const MAX_STREAMS: u32 = 1_024;
-/// HTTP/2 pings find clients that have vanished.
-const PING_INTERVAL: Duration = Duration::from_secs(20);
-/// A ping waits behind the responses that a slow link still has to carry.
-const CLIENT_PING_TIMEOUT: Duration = Duration::from_secs(40);
-const NODE_PING_TIMEOUT: Duration = Duration::from_secs(10);
 /// From the end of TLS to the first request. hyper allows HTTP/1.1 the same for the head of each later request.
 const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// A connection without a call is closed after one to two such periods.
@@ -65,64 +65,88 @@ pub(super) struct Caller {
     pub(super) tls: Option<TlsConnectInfo<TcpConnectInfo>>,
     /// False for a node of the cluster.
     pub(super) is_client: bool,
-    /// Whether its port takes uploads.
-    pub(super) may_upload: bool,
 }
 
-/// Serves a connection to its end. Only those of clients have an idle timeout: nodes keep theirs.
-pub(super) async fn serve<S>(stream: S, caller: Caller, routes: Routes, stop: CancellationToken)
+/// Marks the response to a call with a valid token, which has paid for its memory.
+#[derive(Clone)]
+pub(crate) struct Authenticated;
+
+/// Marks a response with `Retry-After` that is no refusal for a rate.
+#[derive(Clone)]
+pub(crate) struct Unpaced;
+
+/// What the calls of a connection share.
+struct Connection {
+    caller: Caller,
+    routes: Routes,
+    slot: Slot,
+    calls: Calls,
+    expires: Instant,
+    /// An HTTP/2 connection that has shown a token is never evicted.
+    trusted: OnceLock<Busy>,
+}
+
+/// Serves a connection to its end. Only those of clients have an idle timeout and a maximum age: nodes keep theirs.
+pub(super) async fn serve<S>(stream: S, caller: Caller, routes: Routes, slot: Slot)
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
-    let Caller { address, tls, is_client, may_upload } = caller;
-    let calls = Arc::new(Calls::default());
-    let counted = calls.clone();
-    let service = service_fn(move |mut request: Request<Incoming>| {
-        request.extensions_mut().insert(address.clone());
-        if let Some(tls) = &tls {
-            request.extensions_mut().insert(tls.clone());
+    let (stop, is_client) = (slot.stop.child_token(), caller.is_client);
+    // Connections that began together must not end together.
+    let jitter = caller.address.remote_addr.map_or(0, |address| u32::from(address.port()) % 101);
+    let expires = Instant::now() + MAX_AGE + MAX_AGE * jitter / 500;
+    let shared =
+        Arc::new(Connection { caller, routes, slot, calls: Calls::default(), expires, trusted: OnceLock::new() });
+    let serving = async {
+        let mut stream = BufReader::with_capacity(PREFACE.len(), stream);
+        let Some(Ok(first)) = stop.run_until_cancelled(stream.fill_buf()).await else { return };
+        if first != PREFACE {
+            return Box::pin(serve_http1(stream, shared.clone(), stop.clone())).await;
         }
-        let (call, response) = (Call::begin(&counted), request_body::route(routes.clone(), request));
-        let calls = counted.clone();
+        let mut serving = Box::pin(http2::serve(stream, shared.clone(), stop.clone()));
+        let result = tokio::select! {
+            biased;
+            result = &mut serving => result,
+            () = sleep_until(expires), if is_client => {
+                stop.cancel();
+                serving.await
+            }
+        };
+        result.unwrap_or_else(|error| tracing::debug!(%error, "connection ended"));
+    };
+    tokio::select! {
+        biased;
+        () = serving => {}
+        () = shared.calls.close_when_idle(&stop), if is_client => {}
+    }
+}
+
+async fn serve_http1<S>(stream: S, shared: Arc<Connection>, stop: CancellationToken)
+where
+    S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
+{
+    let service = service_fn(move |request: Request<Incoming>| {
+        let mut call = shared.begin_call();
         async move {
+            let (request, unread) = request_body::of_http1(request).await;
+            let mut response = call.respond(request).await.ok_or("too many refusals wait")?;
+            unread.note(&mut response);
+            if Instant::now() >= call.connection.expires {
+                response.headers_mut().entry(header::CONNECTION).or_insert(HeaderValue::from_static("close"));
+            }
             // The call lasts as long as its response body. `map_err` keeps the body's length known.
             let hold = move |error| {
                 let _ = &call;
                 error
             };
-            let response = response.await?;
-            if response.headers().contains_key(RETRY_AFTER) {
-                sleep(calls.pace_refusal()).await;
-            }
-            Ok::<_, Infallible>(response.map(|body| body.map_err(hold)))
+            Ok::<_, &'static str>(response.map(|body| body.map_err(hold)))
         }
     });
-    let mut builder = auto::Builder::new(TokioExecutor::new());
-    // Nobody reads the date, and it would bring the real clock into a simulation.
-    builder.http1().timer(TokioTimer::new()).auto_date_header(false);
-    builder
-        .http2()
-        .timer(TokioTimer::new())
-        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-        .initial_stream_window_size(STREAM_WINDOW_BYTES)
-        .max_frame_size(MAX_FRAME_BYTES)
-        .max_send_buf_size(MAX_SEND_BYTES)
-        .max_concurrent_streams(MAX_STREAMS)
-        .keep_alive_interval(PING_INTERVAL)
-        .keep_alive_timeout(if is_client { CLIENT_PING_TIMEOUT } else { NODE_PING_TIMEOUT })
-        .auto_date_header(false);
-    if may_upload {
-        builder.http2().initial_stream_window_size(UPLOAD_WINDOW_BYTES);
-        // HTTP/1 holds one buffer while it fills the next.
-        builder.http1().max_buf_size(UPLOAD_WINDOW_BYTES as usize / 2);
-    }
-    let connection = pin!(builder.serve_connection_with_upgrades(TokioIo::new(stream), service));
-    let stop = stop.child_token();
-    tokio::select! {
-        biased;
-        () = accept::drive(connection, stop.clone(), |connection| connection.graceful_shutdown()) => {}
-        () = calls.close_when_idle(&stop), if is_client => {}
-    }
+    let mut builder = http1::Builder::new();
+    // Nobody reads the date. HTTP/1 holds one buffer while it fills the next.
+    builder.timer(TokioTimer::new()).auto_date_header(false).max_buf_size(UPLOAD_WINDOW_BYTES as usize / 2);
+    let connection = pin!(builder.serve_connection(TokioIo::new(stream), service).with_upgrades());
+    accept::drive(connection, stop, |connection| connection.graceful_shutdown()).await;
 }
 
 /// The calls of one connection.
@@ -135,18 +159,57 @@ struct Calls {
 }
 
 /// Counts one call while it lives.
-struct Call(Arc<Calls>);
+struct Call {
+    connection: Arc<Connection>,
+    busy: Option<Busy>,
+    has_token: bool,
+    memory: Option<Reservation>,
+}
+
+impl Connection {
+    fn begin_call(self: &Arc<Self>) -> Call {
+        self.calls.begun.fetch_add(1, Relaxed);
+        Call { connection: self.clone(), busy: None, has_token: !self.caller.is_client, memory: None }
+    }
+}
 
 impl Call {
-    fn begin(calls: &Arc<Calls>) -> Self {
-        calls.begun.fetch_add(1, Relaxed);
-        Self(calls.clone())
+    /// `None` if the call must be dropped, since too many refusals wait.
+    async fn respond(&mut self, mut request: Request<Body>) -> Option<Response<tonic::body::Body>> {
+        let Connection { caller, routes, slot, calls, trusted, .. } = &*self.connection;
+        self.busy = trusted.get().is_none().then(|| slot.tracked.busy());
+        let is_http2 = request.version() == Version::HTTP_2;
+        request.extensions_mut().insert(caller.address.clone());
+        request.extensions_mut().insert(slot.writes.clone());
+        if let Some(tls) = &caller.tls {
+            request.extensions_mut().insert(tls.clone());
+        }
+        let Ok(response) = routes.clone().oneshot(request).await;
+        if response.extensions().get::<Authenticated>().is_some() && is_http2 {
+            self.has_token = true;
+            trusted.get_or_init(|| slot.tracked.busy());
+        }
+        if response.headers().contains_key(header::RETRY_AFTER) && response.extensions().get::<Unpaced>().is_none() {
+            let delay = calls.pace_refusal();
+            if !delay.is_zero() {
+                self.may_wait().then(|| sleep(delay))?.await;
+            }
+        }
+        Some(response)
+    }
+
+    /// Whether the stream may stay open after its handler has returned. Without a token, it is charged to its connection.
+    fn may_wait(&mut self) -> bool {
+        let Connection { caller, slot, .. } = &*self.connection;
+        let from = caller.address.remote_addr;
+        let account = || slot.waiting_streams.account(from.map(|it| it.ip()), from);
+        self.has_token || self.memory.get_or_insert_with(account).grow_to(STREAM_BYTES).is_ok()
     }
 }
 
 impl Drop for Call {
     fn drop(&mut self) {
-        self.0.ended.fetch_add(1, Relaxed);
+        self.connection.calls.ended.fetch_add(1, Relaxed);
     }
 }
 

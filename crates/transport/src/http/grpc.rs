@@ -13,7 +13,6 @@ use tokio::{
     time::{Instant, timeout, timeout_at},
 };
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
-use tokio_util::sync::CancellationToken;
 use tonic::{
     Status,
     transport::{
@@ -26,7 +25,7 @@ pub use tonic::{service::Routes, transport::Channel};
 use crate::{
     Address, Listener,
     admission::{Admission, Permit, Refused, log_refusal},
-    http::accept::{self, ByteStream},
+    http::accept::{self, ByteStream, Slot},
     http::connection::{self, Caller, Guarded},
     http::dial::{CLIENT_CONNECT_TIMEOUT, NODE_CONNECT_TIMEOUT, dial, memory_dial},
     http::proxy_header,
@@ -128,19 +127,18 @@ fn serve_port<F: Future<Output = ()> + Send + 'static>(
     let acceptor = TlsAcceptor::from(Arc::new(config));
     let port = Port { routes: port.routes.prepare(), ..port };
     async move {
-        let serve = |stream, stop| serve_connection(stream, acceptor.clone(), port.clone(), stop);
+        let serve = |stream, slot| serve_connection(stream, acceptor.clone(), port.clone(), slot);
         Ok(accept::run(listener, MAX_CONNECTIONS, shutdown, serve).await?)
     }
 }
 
-async fn serve_connection(stream: ByteStream, acceptor: TlsAcceptor, port: Port, stop: CancellationToken) {
+async fn serve_connection(stream: ByteStream, acceptor: TlsAcceptor, port: Port, slot: Slot) {
     let Port { routes, lines, plain, admission } = port;
     let mut stream = match stream {
         ByteStream::Left(stream) => stream,
-        ByteStream::Right(stream) => return serve_memory(stream, (routes, lines), stop).await,
+        ByteStream::Right(stream) => return serve_memory(stream, (routes, lines), slot).await,
     };
-    // Only a gateway's port is one for browsers.
-    let may_upload = plain.is_some();
+    let stop = &slot.stop;
     let deadline = Instant::now() + HANDSHAKE_TIMEOUT;
     let opening = async {
         let (address, permit) = admit_client(&mut stream, &admission).await?;
@@ -151,7 +149,7 @@ async fn serve_connection(stream: ByteStream, acceptor: TlsAcceptor, port: Port,
         return;
     };
     if let Some(plain) = plain {
-        return Box::pin(plain::serve(Guarded::new(stream, permit), address, plain, routes, stop)).await;
+        return Box::pin(plain::serve(Guarded::new(stream, permit), address, plain, routes, slot)).await;
     }
     let stream = match stop.run_until_cancelled(timeout_at(deadline, acceptor.accept(stream))).await {
         Some(Ok(Ok(stream))) => stream,
@@ -160,6 +158,8 @@ async fn serve_connection(stream: ByteStream, acceptor: TlsAcceptor, port: Port,
         None => return,
     };
     let tls = stream.get_ref().1;
+    let is_client = tls.peer_certificates().is_none();
+    let _busy = (!is_client).then(|| slot.tracked.busy());
     if let Some(server) = lines.server(tls.alpn_protocol()) {
         if !server.admits(tls.peer_certificates()) {
             let (code, text) = (Reason::WrongRole.code(), Reason::WrongRole.text());
@@ -167,9 +167,8 @@ async fn serve_connection(stream: ByteStream, acceptor: TlsAcceptor, port: Port,
         }
         return server.serve(line::Io::Left(Box::new(TlsStream::Server(stream)))).await;
     }
-    let caller =
-        Caller { address, is_client: tls.peer_certificates().is_none(), tls: Some(stream.connect_info()), may_upload };
-    connection::serve(Guarded::new(stream, permit), caller, routes, stop).await
+    let caller = Caller { address, is_client, tls: Some(stream.connect_info()) };
+    connection::serve(Guarded::new(stream, permit), caller, routes, slot).await
 }
 
 /// Finds the client's address, behind a trusted proxy in its PROXY header, and counts the connection.
@@ -185,13 +184,14 @@ pub(crate) async fn admit_client(stream: &mut TcpStream, admission: &Admission) 
 }
 
 /// A simulated caller says first which protocol he wants, as a real one does within TLS.
-async fn serve_memory(mut stream: sim::Stream, (routes, lines): (Routes, Lines), stop: CancellationToken) {
+async fn serve_memory(mut stream: sim::Stream, (routes, lines): (Routes, Lines), slot: Slot) {
+    let _busy = slot.tracked.busy();
     let named = async {
         let mut name = vec![0; stream.read_u8().await?.into()];
         stream.read_exact(&mut name).await.map(|_| name)
     };
     let name = tokio::select! {
-        () = stop.cancelled() => return,
+        () = slot.stop.cancelled() => return,
         name = timeout(HANDSHAKE_TIMEOUT, named) => name,
     };
     let Ok(Ok(name)) = name else { return };
@@ -200,7 +200,7 @@ async fn serve_memory(mut stream: sim::Stream, (routes, lines): (Routes, Lines),
     }
     let (local, remote) = (stream.local_addr(), stream.remote_addr());
     let address = TcpConnectInfo { local_addr: Some(local), remote_addr: Some(remote) };
-    connection::serve(stream, Caller { address, tls: None, is_client: false, may_upload: false }, routes, stop).await
+    connection::serve(stream, Caller { address, tls: None, is_client: false }, routes, slot).await
 }
 
 /// Lets a call pass whose caller's certificate allows it: an interceptor for a service of nodes.
@@ -254,6 +254,8 @@ fn endpoint(to: &Address) -> Result<Endpoint, TlsError> {
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .max_frame_size(MAX_FRAME_BYTES)
+        // A late response to a cancelled call counts towards this guard, over the connection's whole life.
+        .http2_max_local_error_reset_streams(None)
         .http2_keep_alive_interval(CLIENT_PING_EVERY)
         .keep_alive_timeout(CLIENT_PING_TIMEOUT)
         .keep_alive_while_idle(true);

@@ -9,8 +9,8 @@ use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use stentor_proto::reason::Reason;
 use tokio::net::TcpStream;
-use tokio_util::sync::CancellationToken;
 use tonic::{service::Routes, transport::server::TcpConnectInfo};
+use tower::ServiceExt;
 
 use super::{accept, connection::Guarded, request_body};
 use crate::{connect::Refused, origins};
@@ -55,9 +55,10 @@ pub(super) async fn serve(
     caller: TcpConnectInfo,
     plain: Plain,
     routes: Routes,
-    stop: CancellationToken,
+    slot: accept::Slot,
 ) {
     let objection = plain.objection([caller.local_addr, caller.remote_addr]);
+    let _busy = objection.is_none().then(|| slot.tracked.busy());
     let service = service_fn(move |mut request: Request<Incoming>| {
         let is_foreign = !origins::host(request.uri(), request.headers()).is_some_and(origins::is_loopback);
         let foreign = is_foreign.then_some("plain HTTP is served for the hosts 127.0.0.1, [::1] and localhost only");
@@ -66,7 +67,13 @@ pub(super) async fn serve(
             return Either::Left(ready(Ok(refused.into_response().map(tonic::body::Body::new))));
         }
         request.extensions_mut().insert(caller.clone());
-        Either::Right(request_body::route(routes.clone(), request))
+        let routes = routes.clone();
+        Either::Right(async move {
+            let (request, unread) = request_body::of_http1(request).await;
+            let Ok(mut response) = routes.oneshot(request).await;
+            unread.note(&mut response);
+            Ok::<_, std::convert::Infallible>(response)
+        })
     });
     let mut builder = http1::Builder::new();
     builder.timer(TokioTimer::new()).max_buf_size(MAX_HEAD_BYTES);
@@ -74,7 +81,7 @@ pub(super) async fn serve(
         builder.keep_alive(false).header_read_timeout(REFUSED_WITHIN);
     }
     let connection = builder.serve_connection(TokioIo::new(stream), service).with_upgrades();
-    accept::drive(pin!(connection), stop, |connection| connection.graceful_shutdown()).await;
+    accept::drive(pin!(connection), slot.stop, |connection| connection.graceful_shutdown()).await;
 }
 
 #[cfg(test)]

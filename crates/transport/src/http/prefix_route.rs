@@ -1,26 +1,23 @@
 //! Routes that own all paths with a prefix and speak a protocol of their own. Their bodies are streamed, so a handler can
 //! refuse a request before it reads it. Their paths can hold secrets, and are never logged.
 
-use std::{io, time::Duration};
+use std::io;
 
 use axum::{
     body::{Body, BodyDataStream},
-    http::{HeaderValue, Request, Response, StatusCode, Version, header},
+    http::{HeaderValue, Request, Response, StatusCode, header},
     routing::any,
 };
 use bytes::Bytes;
-use futures_util::{Stream, StreamExt, TryStreamExt};
+use futures_util::{Stream, TryStreamExt};
 use stentor_proto::{reason::Reason, v1::Refusal};
-use tokio::{runtime::Handle, time::timeout};
 use tonic::service::Routes;
 
-use super::request_body;
+use super::{connection::Backlog, request_body};
+use crate::memory::Reservation;
 
 /// Where uploads are created. Files are below it.
 pub const FILES: &str = "/files";
-/// How long the rest of a refused HTTP/1 request is discarded. Closing at once would reset the connection, and the client
-/// could lose the response.
-const LINGER: Duration = Duration::from_secs(5);
 
 /// The beginning of a route's paths.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -71,7 +68,8 @@ pub(crate) fn may_hold_secret(path: &str) -> bool {
 pub struct RequestBody {
     /// `None` after its end.
     chunks: Option<BodyDataStream>,
-    lingers: bool,
+    declared_bytes: usize,
+    backlog: Option<Backlog>,
 }
 
 impl RequestBody {
@@ -88,33 +86,31 @@ impl RequestBody {
         next.map_err(|_| Reason::Unavailable.with("the request's body was cut short or did not arrive in time"))
     }
 
-    /// Reads the rest.
+    /// Charges the bytes that arrive before they are read.
+    pub fn charge_to(&self, memory: Reservation) {
+        if let Some(backlog) = &self.backlog {
+            backlog.charge_to(memory);
+        }
+    }
+
+    /// Reads the rest, which is charged to `memory` until it is dropped.
     ///
     /// # Errors
-    /// `BODY_TOO_LARGE` above `max_bytes`, or as [`Self::chunk`].
-    pub async fn whole(mut self, max_bytes: usize) -> Result<Bytes, Refusal> {
+    /// `BODY_TOO_LARGE` above `max_bytes`, `OVERLOADED` above the caller's share, or as [`Self::chunk`].
+    pub async fn whole(mut self, max_bytes: usize, mut memory: Reservation) -> Result<Bytes, Refusal> {
         let mut whole = Vec::new();
-        while let Some(chunk) = self.chunk().await? {
-            if whole.len() + chunk.len() > max_bytes {
-                return Err(Reason::BodyTooLarge.with(format!("this request has at most {max_bytes} bytes")));
-            }
+        while whole.len().max(self.declared_bytes) <= max_bytes {
+            let Some(chunk) = self.chunk().await? else { return Ok(memory.attach(whole.into())) };
+            memory.grow(chunk.len() * request_body::COPIES)?;
             whole.extend_from_slice(&chunk);
         }
-        Ok(whole.into())
+        Err(Reason::BodyTooLarge.with(format!("this request has at most {max_bytes} bytes")))
     }
 }
 
 impl From<Bytes> for RequestBody {
     fn from(bytes: Bytes) -> Self {
-        Self { chunks: Some(Body::from(bytes).into_data_stream()), lingers: false }
-    }
-}
-
-impl Drop for RequestBody {
-    fn drop(&mut self) {
-        if let (Some(chunks), Ok(runtime)) = (self.chunks.take().filter(|_| self.lingers), Handle::try_current()) {
-            runtime.spawn(timeout(LINGER, chunks.for_each(|_| async {})));
-        }
+        Self { chunks: Some(Body::from(bytes).into_data_stream()), declared_bytes: 0, backlog: None }
     }
 }
 
@@ -153,11 +149,10 @@ where
     S: Future<Output = Response<ResponseBody>> + Send + 'static,
 {
     let respond = any(move |request: Request<Body>| {
-        let headers = request.headers();
-        let has_body = headers.contains_key(header::CONTENT_LENGTH) || headers.contains_key(header::TRANSFER_ENCODING);
-        // Reading would tell a client with `Expect: 100-continue` to send its body.
-        let lingers = has_body && request.version() < Version::HTTP_2 && !headers.contains_key(header::EXPECT);
-        let streamed = |body| RequestBody { chunks: Some(request_body::timed(body).into_data_stream()), lingers };
+        let declared = request.headers().get(header::CONTENT_LENGTH).and_then(|it| it.to_str().ok()?.parse().ok());
+        let (declared_bytes, backlog) = (declared.unwrap_or(0), request.extensions().get().cloned());
+        let streamed =
+            |body| RequestBody { chunks: Some(request_body::timed(body).into_data_stream()), declared_bytes, backlog };
         let response = serve(request.map(streamed));
         async move { response.await.map(|body| body.0) }
     });
@@ -181,7 +176,9 @@ mod tests {
         let routes = Prefix::ALL.into_iter().fold(Routes::default(), |routes, prefix| {
             beside(routes, prefix, move |request: Request<RequestBody>| async move {
                 let (head, body) = request.into_parts();
-                let body = body.whole(4).await.map_or_else(|refusal| refusal.reason, |body| body.len().to_string());
+                let memory = crate::memory::MemoryBudget::new(100).account(0, 0);
+                let body =
+                    body.whole(4, memory).await.map_or_else(|refusal| refusal.reason, |body| body.len().to_string());
                 response(StatusCode::OK, "text/plain", format!("{prefix:?} {} {body}", prefix.rest(head.uri.path())))
             })
         });

@@ -29,8 +29,8 @@ use crate::{
     http::accept::{self, ByteStream},
 };
 
-/// An orchestrator, a scraper, a person with curl; nobody needs more.
-const MAX_CONNECTIONS: usize = 64;
+/// All count as idle, so a quarter of them can be open, and a further one evicts the oldest.
+const MAX_CONNECTIONS: usize = 1_024;
 /// A connection that sends nothing, or its request in drops, must not keep its place.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 /// A GET without a body.
@@ -84,7 +84,7 @@ pub async fn serve_probes(
     shutdown: impl Future<Output = ()> + Send + 'static,
 ) -> Result<(), ServeError> {
     let router = router(probes);
-    let serve = |stream, stop| serve_connection(stream, router.clone(), stop);
+    let serve = |stream, slot: accept::Slot| serve_connection(stream, router.clone(), slot.stop);
     Ok(accept::run(listener.into(), MAX_CONNECTIONS, shutdown, serve).await?)
 }
 
@@ -148,6 +148,19 @@ mod tests {
         let answer = timeout(Duration::from_secs(20), exchange).await.expect("in time");
         let (head, body) = answer.split_once("\r\n\r\n").unwrap();
         (head[9..12].parse().unwrap(), body.to_owned())
+    }
+
+    #[tokio::test]
+    async fn silent_connections_do_not_delay_a_probe() {
+        let listener = bind::tcp(SocketAddr::new(Ipv4Addr::LOCALHOST.into(), 0)).unwrap();
+        let addr = listener.local_addr().unwrap();
+        tokio::spawn(serve_probes(listener, Probes::new(String::new), std::future::pending()));
+        let mut silent = Vec::new();
+        for _ in 0..400 {
+            silent.push(TcpStream::connect(addr).await.unwrap());
+        }
+        assert_eq!(get(addr, "/livez").await.0, 200);
+        assert_eq!(timeout(HEADER_TIMEOUT / 2, silent[0].read(&mut [0])).await.unwrap().unwrap(), 0, "it is evicted");
     }
 
     #[tokio::test]

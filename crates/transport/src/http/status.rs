@@ -10,6 +10,9 @@ use tonic::{Code, Status};
 /// `ErrorInfo.domain` of everything that Stentor refuses.
 pub const DOMAIN: &str = "stentor";
 
+/// The header with the ms that a gRPC retry policy waits. A negative value forbids the retry.
+pub const RETRY_PUSHBACK: &str = "grpc-retry-pushback-ms";
+
 const ERROR_INFO: &str = "type.googleapis.com/google.rpc.ErrorInfo";
 
 /// `google.rpc.Status`.

@@ -12,7 +12,10 @@ use super::{
     QuicError,
     driver::{ReceiveHalf, SendHalf, Unreadable, Unwritable},
 };
-use crate::sim::{self, Stopped};
+use crate::{
+    memory::Reservation,
+    sim::{self, Stopped},
+};
 
 /// Packets of about 1.4 kB come as a chunk each; taking several at once costs one lock for all. Not more: the places for
 /// them are part of every idle reader.
@@ -24,9 +27,9 @@ const COALESCE_BELOW_BYTES: usize = 2 * 1024;
 const COALESCED_BYTES: usize = 16 * 1024;
 
 /// `ClientFrame::Resume`; a test keeps it so.
-const RESUME_KIND: u8 = 2;
+pub(crate) const RESUME_KIND: u8 = 2;
 /// The kind of a `Request`.
-const REQUEST_KIND: u8 = 9;
+pub(crate) const REQUEST_KIND: u8 = 9;
 
 /// How long [`FrameWriter::finish`] waits for the other side to have everything.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(3);
@@ -37,6 +40,9 @@ pub enum ReadError {
     /// Bytes that are no frame, or too long a one: the other side's fault. Every later call says the same.
     #[error(transparent)]
     BadFrame(#[from] BadFrame),
+    /// A long frame exceeds its sender's share of the memory for requests.
+    #[error("the user's open requests hold its share of this gateway's memory")]
+    Overloaded,
     /// The stream ended within a frame.
     #[error("the stream ended within a frame")]
     CutShort,
@@ -106,6 +112,8 @@ pub struct FrameReader {
     max_resume_bytes: usize,
     /// A `Request` may have this many bytes, if that is more than `max_frame_bytes`.
     max_request_bytes: u32,
+    /// Pays for frames above `max_frame_bytes`.
+    memory: Option<Reservation>,
     ended: bool,
 }
 
@@ -117,6 +125,7 @@ impl FrameReader {
             max_frame_bytes: frame::DEFAULT_MAX_BYTES,
             max_resume_bytes: frame::MAX_RESUME_BYTES,
             max_request_bytes: 0,
+            memory: None,
             ended: false,
         }
     }
@@ -137,6 +146,11 @@ impl FrameReader {
         self.max_request_bytes = stentor_proto::encryption::MAX_FRAME_BYTES as u32;
     }
 
+    /// Charges the frames that exceed the ordinary limit while they arrive.
+    pub fn charge_to(&mut self, memory: Reservation) {
+        self.memory = Some(memory);
+    }
+
     /// The next frame: kind and message. `None` when the other side finished the stream between two frames.
     /// Cancel-safe: no byte is lost when the future is dropped.
     pub async fn next(&mut self) -> Result<Option<(u8, Bytes)>, ReadError> {
@@ -144,9 +158,10 @@ impl FrameReader {
             self.check_resume()?;
             let own_limit = if self.buffer.get(4) == Some(&REQUEST_KIND) { self.max_request_bytes as usize } else { 0 };
             if let Some(frame) = frame::split(&mut self.buffer, self.max_frame_bytes.max(own_limit))? {
-                if self.buffer.is_empty() {
-                    // An idle connection holds no buffer.
-                    self.buffer = BytesMut::new();
+                if self.buffer.is_empty() || frame.1.len() + frame::PREFIX_BYTES > self.max_frame_bytes {
+                    // An idle connection holds no buffer, and none keeps that of a long frame.
+                    self.buffer = BytesMut::from(&self.buffer[..]);
+                    self.memory.iter_mut().for_each(Reservation::release);
                 }
                 if let Receive::Wire(receive) = &self.receive {
                     receive.set_busy(self.holds_frame());
@@ -155,6 +170,9 @@ impl FrameReader {
             }
             if self.ended {
                 return if self.buffer.is_empty() { Ok(None) } else { Err(ReadError::CutShort) };
+            }
+            if let Some(memory) = self.memory.as_mut().filter(|_| self.buffer.len() > self.max_frame_bytes) {
+                memory.grow_to(self.buffer.len()).map_err(|_| ReadError::Overloaded)?;
             }
             self.receive_more().await?;
         }

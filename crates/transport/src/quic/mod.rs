@@ -16,6 +16,7 @@ pub(crate) use connection::simulated_connect;
 pub use connection::{QuicConnection, QuicError};
 pub use detour::Neighbours;
 pub use frames::{FrameReader, FrameWriter, ReadError, WriteError, piped};
+pub(crate) use frames::{REQUEST_KIND, RESUME_KIND};
 pub use ids::gateway_number;
 
 pub use crate::bind::BindError;

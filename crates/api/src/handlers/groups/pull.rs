@@ -215,7 +215,7 @@ impl<'a> Pull<'a> {
     fn must_end(&self) -> bool {
         let group = self.handlers.group(self.app, &self.request.group);
         let group = group.ok_or_else(|| consumer_groups::unknown(&self.request.group));
-        let is_draining = self.handlers.cluster.gossip().nodes().first().is_some_and(|own| own.card.draining);
+        let is_draining = *self.handlers.cluster.services().draining.borrow();
         is_draining || self.is_split() || group.and_then(|group| position::check_epoch(&self.position, &group)).is_err()
     }
 

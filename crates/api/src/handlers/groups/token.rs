@@ -39,15 +39,20 @@ fn names(token: &str) -> Option<(AppId, String)> {
 }
 
 impl Handlers {
+    /// The app and the group of a token that this node knows now.
+    pub(crate) fn group_of_token(&self, token: &str) -> Option<(AppId, String)> {
+        names(token).filter(|(app, group)| self.group(app, group).is_some_and(|it| it.token_hash == hash(token)))
+    }
+
     /// Verifies the token for a call about `group`, and returns its app.
     pub(crate) async fn verify_group_token(&self, token: &str, group: &str) -> Result<AppId, Refusal> {
         let invalid =
             || Reason::Unauthenticated.with("the group's token is wrong or replaced, or the group is deleted");
-        let ((app, own), hash) = (names(token).ok_or_else(invalid)?, hash(token));
+        names(token).ok_or_else(invalid)?;
         // A node that does not know the placement yet knows no token either.
         self.feed_shards()?;
         self.feed_instance()?;
-        once_heard(|| self.group(&app, &own).filter(|it| it.token_hash == hash)).await.ok_or_else(invalid)?;
+        let (app, own) = once_heard(|| self.group_of_token(token)).await.ok_or_else(invalid)?;
         match own == group {
             true => Ok(app),
             false => Err(Reason::PermissionDenied.with(format!("`group` must be \"{own}\" for this token"))),

@@ -3,18 +3,16 @@
 
 use axum::{body::Body, http::Response};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use futures_util::{StreamExt, stream};
 use http_body_util::BodyExt;
 use stentor_proto::reason::Reason;
-use tonic::{Code, Status};
+use tonic::Status;
 
-use super::because;
-use crate::http::request_body::{MAX_REQUEST_BYTES, failure, gunzip, too_large};
+use super::{because, response::error_in};
 
 /// Connect's flag of the last envelope of a stream, which says how it ended.
 pub(super) const END: u8 = 2;
 const COMPRESSED: u8 = 1;
-const PREFIX_BYTES: usize = 5;
+pub(super) const PREFIX_BYTES: usize = 5;
 
 pub(super) fn envelope(flags: u8, message: &[u8]) -> Bytes {
     let mut out = BytesMut::with_capacity(PREFIX_BYTES + message.len());
@@ -24,52 +22,37 @@ pub(super) fn envelope(flags: u8, message: &[u8]) -> Bytes {
     out.freeze()
 }
 
-/// Takes one envelope off the front, if all of it is there.
-fn take(buffer: &mut BytesMut) -> Option<(u8, Bytes)> {
-    let (&[flags, a, b, c, d], rest) = buffer.split_first_chunk()?;
-    let len = u32::from_be_bytes([a, b, c, d]) as usize;
-    if rest.len() < len {
-        return None;
-    }
-    buffer.advance(PREFIX_BYTES);
-    Some((flags, buffer.split_to(len).freeze()))
+/// The length of the first message, once its prefix is there.
+pub(super) fn declared_length(buffer: &[u8]) -> Option<usize> {
+    buffer.first_chunk().map(|&[_, a, b, c, d]| u32::from_be_bytes([a, b, c, d]) as usize)
 }
 
-/// The message of a request that has just one.
-pub(super) fn only(request: Bytes, is_gzip: bool) -> Result<Bytes, Status> {
+/// Takes one envelope off the front, if all of it is there.
+pub(super) fn take(buffer: &mut BytesMut) -> Option<(u8, Bytes)> {
+    let (length, flags) = (declared_length(buffer).filter(|length| PREFIX_BYTES + length <= buffer.len())?, buffer[0]);
+    buffer.advance(PREFIX_BYTES);
+    Some((flags, buffer.split_to(length).freeze()))
+}
+
+/// The message of a request that has just one, and whether it is compressed.
+pub(super) fn only(request: Bytes, is_gzip: bool) -> Result<(Bytes, bool), Status> {
     let mut buffer = BytesMut::from(request);
     match take(&mut buffer) {
-        Some((0, message)) if buffer.is_empty() => Ok(message),
-        Some((COMPRESSED, message)) if is_gzip && buffer.is_empty() => gunzip(&message),
-        Some((COMPRESSED, _)) if !is_gzip => {
-            Err(because(Reason::NotBuilt.with("a compressed message needs `connect-content-encoding: gzip`")))
-        }
+        Some((flags, message)) if buffer.is_empty() => Ok((message, is_compressed(flags, is_gzip)?)),
         _ => Err(because(Reason::Malformed.with("the request is not one message in its envelope"))),
     }
 }
 
-/// The body of a gRPC request with its messages decompressed, one at a time.
-pub(super) fn decompressed(body: Body) -> Body {
-    Body::from_stream(stream::try_unfold(
-        (body.into_data_stream(), BytesMut::new()),
-        |(mut chunks, mut buffer)| async move {
-            loop {
-                match take(&mut buffer) {
-                    Some((COMPRESSED, message)) => {
-                        return Ok(Some((envelope(0, &gunzip(&message)?), (chunks, buffer))));
-                    }
-                    Some((flags, message)) => return Ok(Some((envelope(flags, &message), (chunks, buffer)))),
-                    None if buffer.len() > PREFIX_BYTES + MAX_REQUEST_BYTES => return Err(too_large()),
-                    None => {}
-                }
-                match chunks.next().await {
-                    Some(chunk) => buffer.put(chunk.map_err(|error| failure(error.into()))?),
-                    None if buffer.is_empty() => return Ok(None),
-                    None => return Err(because(Reason::Malformed.with("the request was cut short"))),
-                }
-            }
-        },
-    ))
+pub(super) fn is_compressed(flags: u8, is_gzip: bool) -> Result<bool, Status> {
+    match flags {
+        0 => Ok(false),
+        COMPRESSED if is_gzip => Ok(true),
+        COMPRESSED => Err(because(
+            Reason::NotBuilt
+                .with("a compressed message needs `connect-content-encoding: gzip` or `grpc-encoding: gzip`"),
+        )),
+        _ => Err(because(Reason::Malformed.with(format!("a message has the unknown flags {flags}")))),
+    }
 }
 
 /// The messages of a gRPC answer.
@@ -82,10 +65,7 @@ impl Answers {
     /// An error is one that the call had before its first message.
     pub(super) fn of(response: Response<Body>) -> Result<Self, Status> {
         let (parts, body) = response.into_parts();
-        match Status::from_header_map(&parts.headers) {
-            Some(status) if status.code() != Code::Ok => Err(told(status)),
-            _ => Ok(Self { body, buffer: BytesMut::new() }),
-        }
+        error_in(&parts.headers).map_or(Ok(Self { body, buffer: BytesMut::new() }), Err)
     }
 
     /// The next message; `None` behind the last one of a call that went well.
@@ -100,27 +80,8 @@ impl Answers {
             };
             match frame.into_data() {
                 Ok(data) => self.buffer.put(data),
-                Err(frame) => match frame.into_trailers().ok().and_then(|t| Status::from_header_map(&t)) {
-                    Some(status) if status.code() != Code::Ok => return Err(told(status)),
-                    _ => return Ok(None),
-                },
+                Err(frame) => return frame.trailers_ref().and_then(error_in).map_or(Ok(None), Err),
             }
         }
     }
-}
-
-/// Libraries refuse without a reason: callers shall find one where there is one that says the same.
-fn told(status: Status) -> Status {
-    if !status.details().is_empty() {
-        return status;
-    }
-    let reason = match status.code() {
-        Code::Unimplemented => return because(Reason::NotBuilt.with("this node does not serve that call")),
-        Code::InvalidArgument | Code::OutOfRange => Reason::Malformed,
-        Code::ResourceExhausted => Reason::Overloaded,
-        Code::Unavailable => Reason::Unavailable,
-        Code::Internal | Code::Unknown => Reason::Internal,
-        _ => return status,
-    };
-    because(reason.with(status.message()))
 }

@@ -40,6 +40,8 @@ impl From<&Status> for Refused {
         response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
         if let Some(seconds) = retry_after_s(status) {
             response.headers_mut().insert(header::RETRY_AFTER, seconds.into());
+        } else if status::to_refusal(status).is_some_and(|refusal| refusal.retryable) {
+            super::response::add_retry_time(&mut response);
         }
         Self(Box::new(response))
     }

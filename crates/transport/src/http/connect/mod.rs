@@ -1,10 +1,12 @@
 //! HTTP with JSON for every gRPC service, using the Connect protocol. Requests and responses are translated by the services'
-//! descriptors. Request size is bounded, and a request that cannot be parsed is refused.
+//! descriptors. Calls of both protocols pass the [`Gate`] before their body is read.
 
 mod codec;
 mod envelope;
 mod error;
+mod gate;
 mod openapi;
+mod response;
 
 use std::{
     collections::HashMap,
@@ -31,12 +33,18 @@ use tokio::time::{Instant, sleep, timeout_at};
 use tonic::{Status, service::Routes};
 use tower::{Service, ServiceExt};
 
-use super::request_body::{gunzip, timed, whole};
+use super::{
+    accept::OpenWrites,
+    connection::{Authenticated, Backlog},
+};
 use crate::status;
 use codec::Codec;
-use envelope::{Answers, END, decompressed, envelope, only};
+use envelope::{Answers, END, envelope, only};
 pub(crate) use error::Refused;
 use error::end_of_stream;
+use gate::Decoder;
+pub use gate::{Admitted, CallKind, Gate, Job};
+use response::OpenCall;
 
 /// A quiet stream of lines gets a space this often, since proxies cut silent responses. JSON parsers skip it.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
@@ -59,6 +67,7 @@ pub fn in_front_of(
     routes: Routes,
     descriptors: &[&[u8]],
     pages: &[(&str, &'static str)],
+    gate: Arc<dyn Gate>,
 ) -> Result<Routes, BadDescriptors> {
     let mut pool = DescriptorPool::new();
     for &set in descriptors {
@@ -66,7 +75,7 @@ pub fn in_front_of(
     }
     let methods = pool.services().flat_map(|service| service.methods().collect::<Vec<_>>());
     let methods = Arc::new(methods.map(|method| (path(&method), method)).collect());
-    let connect = Connect { grpc: routes.prepare().into_axum_router(), methods };
+    let connect = Connect { grpc: routes.prepare().into_axum_router(), methods, gate };
     let made = Arc::new(OnceLock::new());
     let document = get(move || async move {
         let document: &Bytes = made.get_or_init(|| openapi::document(&pool).to_string().into());
@@ -87,6 +96,7 @@ fn as_call(page: Request<Body>, call: &'static str) -> Request<Body> {
     let mut request = Request::new(Body::from(serde_json::json!(fields).to_string()));
     (*request.method_mut(), *request.uri_mut()) = (Verb::POST, Uri::from_static(call));
     request.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    *request.extensions_mut() = page.into_parts().0.extensions;
     request
 }
 
@@ -99,6 +109,7 @@ struct Connect {
     grpc: Router,
     /// By path.
     methods: Arc<HashMap<String, MethodDescriptor>>,
+    gate: Arc<dyn Gate>,
 }
 
 impl Service<Request<Body>> for Connect {
@@ -112,42 +123,86 @@ impl Service<Request<Body>> for Connect {
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let grpc = self.grpc.clone();
+        let connect = self.clone();
+        Box::pin(async move { Ok(connect.serve(request).await) })
+    }
+}
+
+impl Connect {
+    async fn serve(self, request: Request<Body>) -> Response<Body> {
         let form = content_type(request.headers());
         // Not `application/grpc-web`: its callers could not read an answer of gRPC's own.
-        if form == "application/grpc" || form.starts_with("application/grpc+") {
-            let is_stream = self.methods.get(request.uri().path()).is_none_or(MethodDescriptor::is_client_streaming);
-            return Box::pin(grpc.oneshot(of_grpc(request, is_stream)));
+        let is_grpc = form == "application/grpc" || form.starts_with("application/grpc+");
+        let wanted = match (!is_grpc).then(|| Wanted::of(&self.methods, &request)).transpose() {
+            Ok(wanted) => wanted,
+            Err(refused) => return refused.into_response(),
+        };
+        let refused = |status| match &wanted {
+            Some(wanted) => wanted.refused(&status),
+            None => response::refused(status),
+        };
+        let (mut head, body) = request.into_parts();
+        let Admitted { memory, kind, max_list_items, anonymous } = match self.gate.admit(&mut head) {
+            Ok(admitted) => admitted,
+            Err(status) => return refused(status),
+        };
+        let (method, has_token) = (self.methods.get(head.uri.path()), anonymous.is_none());
+        let codec = wanted.as_ref().map_or(Codec::Proto, |wanted| wanted.codec);
+        let input = method.map(MethodDescriptor::input);
+        let decoder = Decoder { input, codec, max_list_items, anonymous, gate: self.gate };
+        let exchange = Exchange { grpc: self.grpc, head, decoder, call: OpenCall { memory, kind, write: None } };
+        let served = match &wanted {
+            Some(wanted) => wanted.call(exchange, body).await,
+            None => exchange.of_grpc(body, method.is_none_or(MethodDescriptor::is_client_streaming)).await,
+        };
+        let mut response = served.unwrap_or_else(refused);
+        if has_token {
+            response.extensions_mut().insert(Authenticated);
         }
-        let wanted = Wanted::of(&self.methods, &request);
-        Box::pin(async move {
-            let answer = match wanted {
-                Ok(wanted) => wanted.answer(grpc, request).await,
-                Err(refused) => Err(refused),
-            };
-            Ok(answer.unwrap_or_else(Refused::into_response))
-        })
+        response
     }
 }
 
-/// Decompresses a gRPC request, and bounds its time unless it is a stream.
-fn of_grpc(mut request: Request<Body>, is_stream: bool) -> Request<Body> {
-    let is_gzip = request.headers().get("grpc-encoding").is_some_and(|encoding| encoding == "gzip");
-    if is_gzip {
-        request.headers_mut().remove("grpc-encoding");
-    }
-    match (is_stream, is_gzip) {
-        (true, true) => request.map(decompressed),
-        (true, false) => request,
-        (false, true) => request.map(|body| Body::from_stream(stream::once(only_decompressed(body)))),
-        (false, false) => request.map(timed),
-    }
+/// An admitted call on its way to its service.
+struct Exchange {
+    grpc: Router,
+    head: Parts,
+    decoder: Decoder,
+    call: OpenCall,
 }
 
-/// Decompresses a request's one message when the request is complete. The token is checked only then, so a stranger could
-/// otherwise hold megabytes with each few kilobytes sent.
-async fn only_decompressed(body: Body) -> Result<Bytes, Status> {
-    Ok(envelope(0, &only(whole(body).await?, true)?))
+impl Exchange {
+    async fn of_grpc(mut self, body: Body, is_stream: bool) -> Result<Response<Body>, Status> {
+        let is_gzip = is_gzip(self.head.headers.remove("grpc-encoding").as_ref()).map_err(because)?;
+        let body = if is_stream {
+            let (memory, extensions) = (&self.call.memory, &self.head.extensions);
+            extensions.get::<Backlog>().inspect(|backlog| backlog.charge_to(memory.sibling()));
+            self.decoder.clone().stream(extensions.clone(), (body, is_gzip), memory.sibling())
+        } else {
+            self.read_message(body, true, is_gzip).await?
+        };
+        let (response, call) = self.forward(body).await;
+        call.finish(response)
+    }
+
+    /// Reads a request with one message, and returns it as the body of a gRPC request.
+    async fn read_message(&mut self, body: Body, has_envelope: bool, is_gzip: bool) -> Result<Body, Status> {
+        let whole = self.decoder.read((&self.head, body), has_envelope, &mut self.call.memory).await?;
+        let message = if has_envelope { only(whole, is_gzip)? } else { (whole, is_gzip) };
+        let (message, bytes) = self.decoder.decode(&self.head.extensions, message).await?;
+        self.call.memory.grow(bytes).map_err(because)?;
+        Ok(envelope(0, &message).into())
+    }
+
+    async fn forward(self, body: Body) -> (Response<Body>, OpenCall) {
+        let Self { grpc, mut head, mut call, .. } = self;
+        head.headers.remove(header::CONTENT_LENGTH);
+        if call.kind == CallKind::Write {
+            call.write = head.extensions.get::<OpenWrites>().and_then(OpenWrites::begin);
+        }
+        let Ok(response) = grpc.oneshot(Request::from_parts(head, body)).await;
+        (response, call)
+    }
 }
 
 /// A media type without its parameters.
@@ -194,7 +249,8 @@ impl Wanted {
             return Err(Refused::new(StatusCode::NOT_IMPLEMENTED, Reason::NotBuilt.with(what)));
         }
         let (codec, form) = form(content_type(headers), method.is_server_streaming())?;
-        let is_gzip = is_gzip(headers, form)?;
+        let encoding = if form == Form::Envelopes { "connect-content-encoding" } else { "content-encoding" };
+        let is_gzip = is_gzip(headers.get(encoding)).map_err(|it| Refused::new(StatusCode::NOT_IMPLEMENTED, it))?;
         let version = headers.get("connect-protocol-version");
         if let Some(version) = version.filter(|version| version.as_bytes() != b"1") {
             let what = format!("unknown version of the Connect protocol: {version:?}");
@@ -203,40 +259,29 @@ impl Wanted {
         Ok(Self { method, codec, form, is_gzip, deadline: deadline(headers)? })
     }
 
-    async fn answer(self, grpc: Router, request: Request<Body>) -> Result<Response<Body>, Refused> {
-        let form = self.form;
-        match self.call(grpc, request).await {
+    fn refused(&self, status: &Status) -> Response<Body> {
+        match self.form {
             // A stream tells its errors where it ends.
-            Err(status) if form == Form::Envelopes => {
-                let (codec, end) = (self.codec, envelope(END, &end_of_stream(Some(&status))));
-                Ok(answer(codec.enveloped_type(), end.into()))
-            }
-            answered => answered.map_err(|status| Refused::from(&status)),
+            Form::Envelopes => answer(self.codec.enveloped_type(), envelope(END, &end_of_stream(Some(status))).into()),
+            Form::Unary | Form::Lines => Refused::from(status).into_response(),
         }
     }
 
-    async fn call(&self, grpc: Router, request: Request<Body>) -> Result<Response<Body>, Status> {
-        let (mut parts, body) = request.into_parts();
-        let message = match self.form {
-            Form::Envelopes => only(whole(body).await?, self.is_gzip)?,
-            Form::Unary | Form::Lines if self.is_gzip => gunzip(&whole(body).await?)?,
-            Form::Unary | Form::Lines => whole(body).await?,
-        };
-        let message = self.codec.read(&self.method.input(), message)?;
-        as_grpc(&mut parts, self.codec);
-        let called = grpc.oneshot(Request::from_parts(parts, Body::from(envelope(0, &message))));
-        // A router never fails by itself.
-        let response = within(self.deadline, async { called.await.map_err(|never| match never {}) }).await?;
-        let mut answers = Answers::of(response)?;
+    async fn call(&self, mut exchange: Exchange, body: Body) -> Result<Response<Body>, Status> {
+        let body = exchange.read_message(body, self.form == Form::Envelopes, self.is_gzip).await?;
+        as_grpc(&mut exchange.head, self.codec);
+        let (response, call) = within(self.deadline, Box::pin(async { Ok(exchange.forward(body).await) })).await?;
         if self.form != Form::Unary {
-            return Ok(self.stream(answers));
+            return Ok(self.stream(Answers::of(call.finish(response)?)?));
         }
+        let mut answers = Answers::of(response)?;
         let nothing = || because(Reason::Internal.with("the call was answered without a message"));
         let message = within(self.deadline, answers.next()).await?.ok_or_else(nothing)?;
         // What comes behind it says whether the call went well.
         while within(self.deadline, answers.next()).await?.is_some() {}
         let written = self.codec.write(&self.method.output(), message)?;
-        Ok(answer(self.codec.plain_type(), written.into()))
+        let written = call.charge(written)?;
+        Ok(answer(self.codec.plain_type(), call.memory.attach(written).into()))
     }
 
     /// The answers as they come.
@@ -294,14 +339,13 @@ fn form(media_type: &str, streams: bool) -> Result<(Codec, Form), Refused> {
 }
 
 /// Whether the request is compressed. Responses never are.
-fn is_gzip(headers: &HeaderMap, form: Form) -> Result<bool, Refused> {
-    let name = if form == Form::Envelopes { "connect-content-encoding" } else { "content-encoding" };
-    match headers.get(name).filter(|encoding| encoding.as_bytes() != b"identity") {
+fn is_gzip(encoding: Option<&HeaderValue>) -> Result<bool, Refusal> {
+    match encoding.filter(|encoding| encoding.as_bytes() != b"identity") {
         None => Ok(false),
         Some(encoding) if encoding.as_bytes().eq_ignore_ascii_case(b"gzip") => Ok(true),
         Some(encoding) => {
             let what = format!("the encoding {encoding:?} is not supported; use `gzip` or `identity`");
-            Err(Refused::new(StatusCode::NOT_IMPLEMENTED, Reason::NotBuilt.with(what)))
+            Err(Reason::NotBuilt.with(what))
         }
     }
 }
@@ -322,13 +366,7 @@ async fn within<T>(deadline: Option<Instant>, work: impl Future<Output = Result<
 
 /// Makes the request one of gRPC. What else the caller sent goes with it, his token above all.
 fn as_grpc(parts: &mut Parts, codec: Codec) {
-    for name in [
-        header::CONTENT_LENGTH,
-        header::TRANSFER_ENCODING,
-        header::CONNECTION,
-        header::ACCEPT_ENCODING,
-        header::CONTENT_ENCODING,
-    ] {
+    for name in [header::TRANSFER_ENCODING, header::CONNECTION, header::ACCEPT_ENCODING, header::CONTENT_ENCODING] {
         parts.headers.remove(name);
     }
     parts.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/grpc"));

@@ -20,6 +20,7 @@ use super::*;
 use crate::{
     bind, grpc,
     http::request_body::MAX_REQUEST_BYTES,
+    memory::MemoryBudget,
     pki::Pki,
     tls::{ClientTls, ServerTls},
 };
@@ -28,9 +29,31 @@ const CHECK: &str = "/grpc.health.v1.Health/Check";
 const WATCH: &str = "/grpc.health.v1.Health/Watch";
 const JSON: &[(&str, &str)] = &[("content-type", "application/json")];
 
+/// Admits every call without the header `refuse`, for one user.
+impl Gate for MemoryBudget {
+    fn admit(&self, head: &mut Parts) -> Result<Admitted, Status> {
+        if head.headers.contains_key("refuse") {
+            return Err(because(Reason::Unauthenticated.refusal()));
+        }
+        Ok(Admitted { memory: self.account(0, 0), kind: CallKind::Read, max_list_items: 10, anonymous: None })
+    }
+
+    fn run(&self, _: &http::Extensions, job: Job) -> futures_util::future::BoxFuture<'_, Result<(), Refusal>> {
+        job();
+        Box::pin(async { Ok(()) })
+    }
+}
+
 fn health() -> (HealthReporter, Routes) {
+    health_within(MemoryBudget::new(1 << 27))
+}
+
+fn health_within(budget: MemoryBudget) -> (HealthReporter, Routes) {
     let (reporter, health) = health_reporter();
-    (reporter, in_front_of(Routes::new(health), &[FILE_DESCRIPTOR_SET], &[("/health", CHECK)]).unwrap())
+    (
+        reporter,
+        in_front_of(Routes::new(health), &[FILE_DESCRIPTOR_SET], &[("/health", CHECK)], Arc::new(budget)).unwrap(),
+    )
 }
 
 fn post(path: &str, headers: &[(&str, &str)], body: impl Into<Body>) -> Request<Body> {
@@ -189,6 +212,67 @@ async fn a_grpc_request_that_never_arrives_is_refused() {
     let body = Body::from_stream(stream::pending::<Result<Bytes, Infallible>>());
     let (_, headers, _) = ask(&routes, post(CHECK, &[("content-type", "application/grpc")], body)).await;
     assert_eq!(headers["grpc-status"], "14");
+}
+
+const GRPC: (&str, &str) = ("content-type", "application/grpc");
+
+/// A body that never ends.
+fn unfinished(first: impl Into<Bytes>) -> Body {
+    use futures_util::StreamExt;
+    Body::from_stream(stream::iter([Ok::<_, Infallible>(first.into())]).chain(stream::pending()))
+}
+
+fn reason_in(headers: &HeaderMap) -> String {
+    status::to_refusal(&Status::from_header_map(headers).unwrap()).expect("an ErrorInfo").reason
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_token_and_the_declared_size_are_refused_without_waiting_for_the_body() {
+    let (_reporter, routes) = health();
+    for (header, reason) in [(("refuse", ""), "UNAUTHENTICATED"), (("content-length", "5000000"), "BODY_TOO_LARGE")] {
+        assert_eq!(refused(&routes, post(CHECK, &[JSON[0], header], unfinished("{"))).await.2, reason);
+        assert_eq!(reason_in(&ask(&routes, post(CHECK, &[GRPC, header], unfinished(""))).await.1), reason);
+    }
+    let (_, headers, _) = ask(&routes, post(CHECK, &[GRPC], unfinished(vec![0, 1, 0, 0, 0]))).await;
+    assert!(reason_in(&headers) == "BODY_TOO_LARGE" && headers[status::RETRY_PUSHBACK] == "-1", "{headers:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn unfinished_requests_hold_a_share_of_memory_until_they_end() {
+    let budget = MemoryBudget::new(1_000_000);
+    let (_reporter, routes) = health_within(budget.clone());
+    let begin = || Box::pin(ask(&routes, post(CHECK, JSON, unfinished(vec![b' '; 100_000]))));
+    let mut first = begin();
+    assert!(futures_util::poll!(&mut first).is_pending() && budget.usage().used >= 100_000);
+    let (status, headers, _) = begin().await;
+    assert!(status == StatusCode::TOO_MANY_REQUESTS && headers["retry-after"] == "1");
+    drop(first);
+    assert_eq!(budget.usage().used, 0);
+}
+
+#[test]
+fn the_response_of_a_read_is_charged_until_it_is_written() {
+    let call = OpenCall { memory: MemoryBudget::new(40_000).account(0, 0), kind: CallKind::Read, write: None };
+    let respond = || call.charge(vec![0; 10_000].into());
+    let unwritten = respond().unwrap().slice(9_000..);
+    assert!(respond().is_err());
+    drop(unwritten);
+    assert!(respond().is_ok());
+}
+
+#[tokio::test]
+async fn the_refusals_of_libraries_have_a_reason() {
+    let (_reporter, routes) = health();
+    for (path, encoding, body, reason) in [
+        ("/no.Service/Method", "identity", envelope(0, b""), "NOT_BUILT"),
+        (CHECK, "zstd", envelope(1, b""), "NOT_BUILT"),
+        (CHECK, "identity", envelope(0, b"\xff"), "MALFORMED"),
+        (CHECK, "identity", envelope(7, b""), "MALFORMED"),
+        (CHECK, "identity", Bytes::new(), "MALFORMED"),
+    ] {
+        let (_, headers, _) = ask(&routes, post(path, &[GRPC, ("grpc-encoding", encoding)], body)).await;
+        assert_eq!(reason_in(&headers), reason, "{headers:?}");
+    }
 }
 
 async fn http1(addr: std::net::SocketAddr, dir: &Path, request: &str) -> String {

@@ -1,7 +1,11 @@
 //! Tests that a client cannot hold a connection by stalling, and that a quiet stream keeps its own.
 
-use axum::{Router, body::Body, routing::get};
+use std::convert::Infallible;
+
+use axum::{Router, routing::get};
+use bytes::Bytes;
 use futures_util::stream;
+use http::header::RETRY_AFTER;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex},
     task::JoinHandle,
@@ -9,6 +13,7 @@ use tokio::{
 };
 
 use super::*;
+use crate::{idle::IdleConnections, memory::MemoryBudget};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
@@ -17,17 +22,21 @@ fn connect(is_client: bool) -> (DuplexStream, JoinHandle<()>) {
     let router = Router::new()
         .route("/", get(async || "served"))
         .route("/limited", get(async || [(RETRY_AFTER, "1")]))
+        .route(
+            "/slow",
+            get(async |body: Body| {
+                sleep(Duration::from_secs(5)).await;
+                body.collect().await.unwrap().to_bytes().len().to_string()
+            }),
+        )
         .route("/quiet", get(async || Body::from_stream(stream::pending::<Chunk>())))
         .route("/endless", get(async || Body::from_stream(stream::repeat::<Chunk>(Ok("more")))));
-    let (client, server) = duplex(4_096);
-    let caller = Caller {
-        address: TcpConnectInfo { local_addr: None, remote_addr: None },
-        tls: None,
-        is_client,
-        may_upload: false,
-    };
+    let (client, server) = duplex(1 << 20);
+    let caller = Caller { address: TcpConnectInfo { local_addr: None, remote_addr: None }, tls: None, is_client };
     let server = Guarded::new(server, Permit::default());
-    (client, tokio::spawn(serve(server, caller, Routes::from(router), CancellationToken::new())))
+    let (stop, tracked) = (CancellationToken::new(), IdleConnections::default().add());
+    let slot = Slot { stop, tracked, writes: Default::default(), waiting_streams: MemoryBudget::new(1 << 20) };
+    (client, tokio::spawn(serve(server, caller, Routes::from(router), slot)))
 }
 
 #[tokio::test(start_paused = true)]
@@ -88,4 +97,81 @@ async fn a_flood_of_refused_calls_is_slowed_down_and_other_calls_are_not() {
     assert_eq!([timed("/").await, timed("/limited").await], [Duration::ZERO, REFUSAL_INTERVAL]);
     sleep(REFUSAL_INTERVAL).await;
     assert_eq!(timed("/limited").await, Duration::ZERO, "after a pause");
+}
+
+fn request(path: &str) -> Request<()> {
+    Request::get(format!("https://localhost{path}")).body(()).unwrap()
+}
+
+async fn http2_client() -> h2::client::SendRequest<Bytes> {
+    let (calls, connection) = h2::client::handshake(connect(true).0).await.unwrap();
+    tokio::spawn(connection);
+    calls
+}
+
+fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
+    [&(payload.len() as u32).to_be_bytes()[1..], &[kind, flags], &stream.to_be_bytes(), payload].concat()
+}
+
+/// The preface, and then for each stream a GET of `/` that is cancelled, and data that crosses the reset.
+fn cancelled_calls(count: u32) -> Vec<u8> {
+    let call = |id| [frame(1, 4, id, b"\x82\x87\x84"), frame(3, 0, id, &[0, 0, 0, 8])].concat();
+    let ids = || (0..count).map(|index| 2 * index + 1);
+    let frames = [frame(4, 0, 0, b"")].into_iter().chain(ids().map(call)).chain(ids().map(|id| frame(0, 0, id, b"x")));
+    b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".iter().copied().chain(frames.flatten()).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn any_number_of_cancelled_calls_leaves_the_connection_open() {
+    let (mut client, _served) = connect(true);
+    client.write_all(&[cancelled_calls(20_000), frame(1, 5, 50_001, b"\x82\x87\x84")].concat()).await.unwrap();
+    let mut received = Vec::new();
+    client.read_to_end(&mut received).await.unwrap();
+    assert_eq!(received.windows(6).filter(|it| it == b"served").count(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_reads_no_resets_is_not_read_either() {
+    let (mut client, _served) = connect(true);
+    client.write_all(&cancelled_calls(20_000)).await.unwrap();
+    let late_data: Vec<u8> = (0..400_000).flat_map(|index| frame(0, 0, index % 20_000 * 2 + 1, b"x")).collect();
+    assert!(timeout(Duration::from_secs(10), client.write_all(&late_data)).await.is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn small_frames_for_a_slow_handler_meet_back_pressure() {
+    let (mut calls, began) = (http2_client().await, Instant::now());
+    let (response, mut body) = calls.send_request(request("/slow"), false).unwrap();
+    for _ in 0..80_000 {
+        body.reserve_capacity(4);
+        while body.capacity() < 4 {
+            std::future::poll_fn(|context| body.poll_capacity(context)).await.unwrap().unwrap();
+        }
+        body.send_data(Bytes::from_static(b"tiny"), false).unwrap();
+    }
+    assert!(began.elapsed() >= Duration::from_secs(5), "the window stays closed until the handler reads");
+    body.send_data(Bytes::new(), true).unwrap();
+    assert_eq!(response.await.unwrap().body_mut().data().await.unwrap().unwrap(), "320000");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_old_connection_takes_no_new_call_and_keeps_its_streams() {
+    let mut calls = http2_client().await;
+    let (response, mut body) = calls.send_request(request("/slow"), false).unwrap();
+    sleep(MAX_AGE - Duration::from_secs(1)).await;
+    assert!(calls.send_request(request("/"), true).unwrap().0.await.is_ok());
+    sleep(HOUR).await;
+    assert!(calls.send_request(request("/"), true).is_err_and(|error| error.is_go_away()));
+    body.send_data(Bytes::from_static(b"late"), true).unwrap();
+    assert_eq!(response.await.unwrap().body_mut().data().await.unwrap().unwrap(), "4");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_large_body_is_refused_unread_and_its_sender_can_finish() {
+    let (mut client, _served) = connect(true);
+    client.write_all(b"POST /unknown HTTP/1.1\r\ncontent-length: 4000000\r\n\r\n").await.unwrap();
+    let mut response = Vec::with_capacity(1_024);
+    timeout(Duration::from_secs(1), client.read_buf(&mut response)).await.unwrap().unwrap();
+    assert!(String::from_utf8(response).unwrap().contains("connection: close"));
+    client.write_all(&vec![0; 4_000_000]).await.unwrap();
 }

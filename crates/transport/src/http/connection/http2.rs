@@ -1,0 +1,280 @@
+//! Serves HTTP/2 on the `h2` crate. hyper's server cannot take a stream's frames without opening its window, so a client that
+//! sends small messages faster than they are handled would trip h2's flood guard instead of meeting back-pressure.
+
+use std::{
+    future::poll_fn,
+    pin::{Pin, pin},
+    sync::Arc,
+    task::{Context, Poll, Waker},
+    time::Duration,
+};
+
+use axum::body::Body;
+use bytes::{Bytes, BytesMut};
+use h2::{
+    FlowControl, Ping, PingPong, RecvStream, SendStream,
+    server::{Builder, SendResponse},
+};
+use http::{Method, Request, Response, header};
+use http_body_util::BodyExt;
+use hyper::body::{Body as _, Frame};
+use parking_lot::Mutex;
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    time::{sleep, timeout},
+};
+use tokio_util::sync::CancellationToken;
+use tonic::Status;
+
+use super::{Connection, MAX_STREAMS, UPLOAD_WINDOW_BYTES, metered::Metered};
+use crate::{
+    http::{
+        grpc::{CONNECTION_WINDOW_BYTES, MAX_FRAME_BYTES, STREAM_WINDOW_BYTES},
+        request_body::{LINGER, cut_short},
+    },
+    memory::Reservation,
+    status::from_refusal,
+};
+
+/// What a server holds for one stream whose reader is slow, before writing waits.
+const MAX_SEND_BYTES: usize = 512 * 1024;
+const MAX_HEADER_BYTES: u32 = 16 * 1024;
+/// The window of a client's connection. Its other calls continue beside 63 streams that wait with full windows.
+const CLIENT_WINDOW_BYTES: u32 = 64 * UPLOAD_WINDOW_BYTES;
+/// More cancelled calls than fit into what [`Metered`] reads before they are accepted.
+const MAX_PENDING_RESETS: usize = 8_192;
+/// Pings find clients that have vanished.
+const PING_INTERVAL: Duration = Duration::from_secs(20);
+/// A ping waits behind the responses that a slow link still has to carry.
+const CLIENT_PING_TIMEOUT: Duration = Duration::from_secs(40);
+const NODE_PING_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Serves a connection to its end. After `stop` it sends `GOAWAY`, and running streams continue.
+pub(super) async fn serve<S>(io: S, shared: Arc<Connection>, stop: CancellationToken) -> Result<(), h2::Error>
+where
+    S: AsyncRead + AsyncWrite + Unpin,
+{
+    let mut builder = Builder::new();
+    builder
+        .max_header_list_size(MAX_HEADER_BYTES)
+        .max_send_buffer_size(MAX_SEND_BYTES)
+        .max_concurrent_streams(MAX_STREAMS)
+        .max_pending_accept_reset_streams(MAX_PENDING_RESETS)
+        // This guard counts over a connection's whole life. `Metered` bounds the resets that wait to be written.
+        .max_local_error_reset_streams(None);
+    let ping_timeout = if shared.caller.is_client {
+        builder.initial_connection_window_size(CLIENT_WINDOW_BYTES).initial_window_size(UPLOAD_WINDOW_BYTES);
+        CLIENT_PING_TIMEOUT
+    } else {
+        builder.initial_connection_window_size(CONNECTION_WINDOW_BYTES).initial_window_size(STREAM_WINDOW_BYTES);
+        builder.max_frame_size(MAX_FRAME_BYTES);
+        NODE_PING_TIMEOUT
+    };
+    let (io, turns) = Metered::new(io);
+    let mut connection = builder.handshake::<_, Bytes>(io).await?;
+    let mut silent = pin!(until_silent(connection.ping_pong(), ping_timeout));
+    let (mut stopped, mut is_stopping) = (pin!(stop.cancelled()), false);
+    poll_fn(|context| {
+        if !is_stopping && stopped.as_mut().poll(context).is_ready() {
+            is_stopping = true;
+            connection.graceful_shutdown();
+        }
+        turns.begin();
+        while let Poll::Ready(accepted) = connection.poll_accept(context)? {
+            let Some((request, mut respond)) = accepted else { return Poll::Ready(Ok(())) };
+            // A call that was cancelled while it waited costs no work.
+            if respond.poll_reset(&mut Context::from_waker(Waker::noop())).is_pending() {
+                tokio::spawn(serve_stream(shared.clone(), request, respond));
+            }
+        }
+        silent.as_mut().poll(context).map(Ok)
+    })
+    .await
+}
+
+async fn until_silent(pings: Option<PingPong>, ping_timeout: Duration) {
+    let Some(mut pings) = pings else { return };
+    loop {
+        sleep(PING_INTERVAL).await;
+        if !matches!(timeout(ping_timeout, pings.ping(Ping::opaque())).await, Ok(Ok(_))) {
+            return;
+        }
+    }
+}
+
+async fn serve_stream(shared: Arc<Connection>, request: Request<RecvStream>, mut respond: SendResponse<Bytes>) {
+    let (mut head, mut frames) = request.into_parts();
+    let (is_head, backlog) = (head.method == Method::HEAD, Backlog::default());
+    head.extensions.insert(backlog.clone());
+    let body = Body::new(RequestBody { backlog: backlog.clone(), window: frames.flow_control().clone() });
+    let mut call = shared.begin_call();
+    {
+        let mut responding = pin!(async {
+            let response = tokio::select! {
+                biased;
+                response = call.respond(Request::from_parts(head, body)) => response?,
+                _ = poll_fn(|context| respond.poll_reset(context)) => return None,
+            };
+            send_response(&mut respond, response, is_head, || call.may_wait()).await
+        });
+        poll_fn(|context| {
+            backlog.fill(&mut frames, context);
+            responding.as_mut().poll(context)
+        })
+        .await;
+    }
+    // Some clients lose an early response if the stream is reset while they still send.
+    if backlog.close(frames.flow_control()) && call.may_wait() {
+        let discard = async {
+            while let Some(Ok(data)) = frames.data().await {
+                let _ = frames.flow_control().release_capacity(data.len());
+            }
+        };
+        let _ = timeout(LINGER, discard).await;
+    }
+}
+
+/// `None` if the stream was reset.
+async fn send_response(
+    respond: &mut SendResponse<Bytes>,
+    response: Response<tonic::body::Body>,
+    is_head: bool,
+    mut may_wait: impl FnMut() -> bool,
+) -> Option<()> {
+    let (mut head, mut body) = response.into_parts();
+    head.headers.remove(header::CONNECTION);
+    if let Some(length) = body.size_hint().exact().filter(|_| !body.is_end_stream()) {
+        head.headers.entry(header::CONTENT_LENGTH).or_insert(length.into());
+    }
+    let mut is_end = is_head || body.is_end_stream();
+    let mut stream = respond.send_response(Response::from_parts(head, ()), is_end).ok()?;
+    while !is_end {
+        let frame = tokio::select! {
+            biased;
+            frame = body.frame() => frame,
+            _ = poll_fn(|context| stream.poll_reset(context)) => return None,
+        };
+        let Some(frame) = frame else { return stream.send_data(Bytes::new(), true).ok() };
+        match frame.inspect_err(|_| stream.send_reset(h2::Reason::INTERNAL_ERROR)).ok()?.into_data() {
+            Ok(data) if data.is_empty() => {}
+            Ok(data) => {
+                is_end = body.is_end_stream();
+                send_data(&mut stream, data, is_end, &mut may_wait).await?;
+            }
+            Err(trailers) => return stream.send_trailers(trailers.into_trailers().ok()?).ok(),
+        }
+    }
+    Some(())
+}
+
+/// Gives h2 no more than the client's window takes, so that a response which nobody reads stays charged to its call.
+async fn send_data(
+    stream: &mut SendStream<Bytes>,
+    mut data: Bytes,
+    is_end: bool,
+    mut may_wait: impl FnMut() -> bool,
+) -> Option<()> {
+    while !data.is_empty() {
+        stream.reserve_capacity(data.len().min(MAX_SEND_BYTES));
+        while stream.capacity() == 0 {
+            if !may_wait() {
+                stream.send_reset(h2::Reason::ENHANCE_YOUR_CALM);
+                return None;
+            }
+            poll_fn(|context| stream.poll_capacity(context)).await?.ok()?;
+        }
+        let part = data.split_to(stream.capacity().min(data.len()));
+        stream.send_data(part, is_end && data.is_empty()).ok()?;
+    }
+    Some(())
+}
+
+/// The received bytes of a request that its handler has not read: at most a stream's window. It is among the request's
+/// extensions.
+#[derive(Clone, Default)]
+pub(crate) struct Backlog(Arc<Mutex<Unread>>);
+
+#[derive(Default)]
+struct Unread {
+    bytes: BytesMut,
+    end: Option<Result<(), Status>>,
+    reader: Option<Waker>,
+    memory: Option<Reservation>,
+}
+
+impl Backlog {
+    /// Charges the bytes from now on. The body fails when they exceed the owner's share.
+    pub(crate) fn charge_to(&self, mut memory: Reservation) {
+        let mut unread = self.0.lock();
+        if let Err(refusal) = memory.grow(unread.bytes.len()) {
+            (unread.bytes, unread.end) = (BytesMut::new(), Some(Err(from_refusal(&refusal))));
+        }
+        unread.memory = Some(memory);
+    }
+
+    /// Takes the stream's frames from h2. The caller polls the handler afterwards.
+    fn fill(&self, frames: &mut RecvStream, context: &mut Context<'_>) {
+        let unread = &mut *self.0.lock();
+        while let Poll::Ready(Some(data)) = frames.poll_data(context).map(|next| unread.note_end(next)) {
+            if let Some(Err(refusal)) = unread.memory.as_mut().map(|memory| memory.grow(data.len())) {
+                unread.end.get_or_insert(Err(from_refusal(&refusal)));
+            }
+            if unread.end.is_none() {
+                unread.bytes.extend_from_slice(&data);
+            }
+        }
+        let is_ready = unread.end.is_some() || !unread.bytes.is_empty();
+        if let Some(reader) = unread.reader.take_if(|_| is_ready).filter(|it| !it.will_wake(context.waker())) {
+            reader.wake();
+        }
+    }
+
+    /// Ends the body for a reader that outlives the response. Returns whether the client is still sending.
+    fn close(&self, window: &mut FlowControl) -> bool {
+        let mut unread = self.0.lock();
+        let is_open = unread.end.is_none();
+        if is_open {
+            let _ = window.release_capacity(std::mem::take(&mut unread.bytes).len());
+            unread.end = Some(Err(cut_short()));
+            unread.reader.take().into_iter().for_each(Waker::wake);
+        }
+        is_open
+    }
+}
+
+impl Unread {
+    fn note_end(&mut self, next: Option<Result<Bytes, h2::Error>>) -> Option<Bytes> {
+        match next {
+            Some(Ok(data)) => return Some(data),
+            Some(Err(_)) => self.end.get_or_insert_with(|| Err(cut_short())),
+            None => self.end.get_or_insert(Ok(())),
+        };
+        None
+    }
+}
+
+struct RequestBody {
+    backlog: Backlog,
+    window: FlowControl,
+}
+
+impl hyper::body::Body for RequestBody {
+    type Data = Bytes;
+    type Error = Status;
+
+    fn poll_frame(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        let Self { backlog, window } = self.get_mut();
+        let mut unread = backlog.0.lock();
+        if !unread.bytes.is_empty() {
+            let data = std::mem::take(&mut unread.bytes).freeze();
+            unread.memory.iter_mut().for_each(Reservation::release);
+            let _ = window.release_capacity(data.len());
+            return Poll::Ready(Some(Ok(Frame::data(data))));
+        }
+        let Some(end) = unread.end.clone() else {
+            unread.reader = Some(context.waker().clone());
+            return Poll::Pending;
+        };
+        Poll::Ready(end.err().map(Err))
+    }
+}
