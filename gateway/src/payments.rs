@@ -38,8 +38,12 @@ async fn settle(handlers: &Handlers, request: Request<RequestBody>) -> Result<bo
     if head.method != Method::POST {
         return Err(Reason::Malformed.with("a callback is a POST"));
     }
-    let body = body.whole(MAX_BODY_BYTES, handlers.cluster().services().memory.of_anonymous(&head.extensions)).await?;
     let header = |name: &str| head.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    // The signature covers the body. An early refusal that depends on the app would reveal which apps have a provider.
+    if header("webhook-signature").is_empty() {
+        return Err(Reason::Unauthenticated.with("the header `webhook-signature` is missing"));
+    }
+    let body = body.whole(MAX_BODY_BYTES, handlers.cluster().services().memory.of_anonymous(&head.extensions)).await?;
     let callback = Callback {
         id: header("webhook-id"),
         timestamp: header("webhook-timestamp"),

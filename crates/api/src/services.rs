@@ -8,7 +8,7 @@ use stentor_transport::{Host, outbound::Outbound, rtc::MediaServers};
 use tokio::sync::watch;
 
 use crate::{
-    AuditQueue, PushChecks, PushTester, RateLimiter, Receipts, RequestMemory, RtcCounters, SearchRoute,
+    AuditQueue, PushChecks, PushTester, Queues, RateLimiter, Receipts, RequestMemory, RtcCounters, SearchRoute,
     handlers::groups::Acks,
     screening::{self, Screener},
 };
@@ -44,6 +44,8 @@ pub struct Services {
     pub receipts: Receipts,
     /// The word filters and hooks of all apps.
     pub screener: Screener,
+    /// The queues of shared work.
+    pub queues: Queues,
     /// The way to the search index.
     pub search: SearchRoute,
     /// Set at the start by the push extension.
@@ -73,6 +75,7 @@ impl Services {
             draining: watch::Sender::new(false),
             max_body_bytes,
             receipts: Receipts::default(),
+            queues: Queues::default(),
             search: SearchRoute::default(),
             push_checks: OnceLock::new(),
             push_tester: OnceLock::new(),

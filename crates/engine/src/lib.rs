@@ -28,6 +28,7 @@ cfg_if::cfg_if! {
         pub mod dedup;
         pub mod delivery;
         pub mod effect;
+        pub mod fair;
         pub mod feed;
         pub mod gossip;
         pub mod health;

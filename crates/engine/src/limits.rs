@@ -59,7 +59,7 @@ pub const SESSION_PULLS: usize = 4;
 pub const SIGNAL_BYTES: usize = 16 * 1024;
 /// Signals queued per session, at the device or the gateway; further ones are dropped.
 pub const SIGNALS_WAITING: usize = 64;
-/// Signal bytes per shard that a gateway relays in one tick (50 ms); further ones are dropped.
+/// Signal bytes per shard that a gateway relays in one tick (50 ms), beside the reserve of `fair::Quota`.
 pub const SIGNALS_BYTES: usize = 64 * 1024;
 /// The same for addressed signals. So many bytes of them can also wait for one device, beside its events.
 pub const ADDRESSED_SIGNALS_BYTES: usize = 192 * 1024;
@@ -291,8 +291,8 @@ pub const RETRY_MS: u64 = 500;
 
 // How far participants have come, on its way to their conversations.
 
-/// The limit for buffered positions at one node, and for conversations updated within the last second; further ones are
-/// dropped. 30 MB with typical ids.
+/// The buffered positions of one app at one node; further ones are dropped. 30 MB with typical ids. All apps together
+/// have a third more.
 pub const RECEIPTS: usize = 100_000;
 /// How long a conversation's first position waits for others at most, since the receivers of a message report it together.
 pub const RECEIPT_GATHER_MS: u64 = 50;

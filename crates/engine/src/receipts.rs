@@ -12,7 +12,17 @@ use stentor_proto::{
     internal::Position,
 };
 
-use crate::{command::bytes, conversation::receive::POSITIONS, limits};
+use crate::{
+    command::bytes,
+    conversation::receive::POSITIONS,
+    fair::{Quota, RoundRobin},
+    limits,
+};
+
+/// With its half of the reserve, an app has [`limits::RECEIPTS`] positions.
+const SHARED_POSITIONS: usize = (limits::RECEIPTS * 2).div_ceil(3);
+/// Includes the conversations that were updated within the last second.
+const MAX_CONVERSATIONS: usize = 2 * limits::RECEIPTS;
 
 /// A conversation of an app.
 pub type Key = (AppId, ConversationId);
@@ -27,7 +37,9 @@ pub struct Receipts {
     /// The times in `due`.
     rounds: BTreeSet<u64>,
     /// How many wait, of all conversations.
-    positions: usize,
+    positions: Quota<SHARED_POSITIONS>,
+    /// The conversations that have left `due`, with their times. Each counts for one of its users.
+    ready: RoundRobin<(u64, Key)>,
 }
 
 #[derive(Debug, Default)]
@@ -39,7 +51,7 @@ struct Waiting {
 }
 
 impl Waiting {
-    fn take(&mut self) -> Vec<Position> {
+    fn take(&mut self, app: &AppId, quota: &mut Quota<SHARED_POSITIONS>) -> Vec<Position> {
         let behind = self.first.take().map(|first| self.positions.split_off(first.as_str())).unwrap_or_default();
         let mut all = behind.into_iter().chain(take(&mut self.positions));
         let position = |(user, (delivered, read)): (UserId, (Seq, Seq))| Position {
@@ -47,7 +59,8 @@ impl Waiting {
             delivered: delivered.0,
             read: read.0,
         };
-        let taken = all.by_ref().take(POSITIONS).map(position).collect();
+        let release = |(user, _): &(UserId, _)| quota.release(app.as_str(), user.as_str(), 1);
+        let taken = all.by_ref().take(POSITIONS).inspect(release).map(position).collect();
         let mut left = all.peekable();
         self.first = left.peek().map(|(user, _)| user.clone());
         self.positions = left.collect();
@@ -58,27 +71,28 @@ impl Waiting {
 impl Receipts {
     /// A user's cursors in a conversation have moved; 0 for one that has not.
     pub fn moved(&mut self, key: Key, user: &UserId, (delivered, read): (Seq, Seq), now_ms: u64) {
-        let is_full = self.positions.max(self.conversations.len()) >= limits::RECEIPTS;
-        let waiting = match self.conversations.entry(key) {
-            Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(_) if is_full => return,
+        let (app, is_full) = (key.0.clone(), self.conversations.len() >= MAX_CONVERSATIONS);
+        match self.conversations.entry(key) {
+            Entry::Occupied(known) => {
+                let positions = &mut known.into_mut().positions;
+                // Large conversations leave half of the room to small ones.
+                let is_large = positions.len() >= POSITIONS && self.positions.used() >= limits::RECEIPTS / 2;
+                if let Some(known) = positions.get_mut(user.as_str()) {
+                    *known = (known.0.max(delivered), known.1.max(read));
+                } else if !is_large && self.positions.take(app.as_str(), user.as_str(), 1) {
+                    positions.insert(user.clone(), (delivered, read));
+                }
+            }
             Entry::Vacant(new) => {
+                if is_full || !self.positions.take(app.as_str(), user.as_str(), 1) {
+                    return;
+                }
                 let (earliest_ms, latest_ms) =
                     (now_ms + limits::RECEIPT_GATHER_MS / 2, now_ms + limits::RECEIPT_GATHER_MS);
                 let due_ms = self.rounds.range(earliest_ms..=latest_ms).next_back().copied().unwrap_or(latest_ms);
                 self.rounds.insert(due_ms);
                 self.due.insert((due_ms, new.key().clone()));
-                new.insert(Waiting::default())
-            }
-        };
-        // Large conversations leave half of the room to small ones.
-        let is_full = is_full || waiting.positions.len() >= POSITIONS && self.positions >= limits::RECEIPTS / 2;
-        match waiting.positions.get_mut(user.as_str()) {
-            Some(known) => *known = (known.0.max(delivered), known.1.max(read)),
-            None if is_full => {}
-            None => {
-                waiting.positions.insert(user.clone(), (delivered, read));
-                self.positions += 1;
+                new.insert(Waiting::default()).positions.insert(user.clone(), (delivered, read));
             }
         }
     }
@@ -88,25 +102,23 @@ impl Receipts {
         while self.due.first().is_some_and(|(due_ms, _)| *due_ms <= now_ms) {
             let (due_ms, key) = self.due.pop_first()?;
             self.rounds.remove(&due_ms);
-            let Some(waiting) = self.conversations.get_mut(&key) else { continue };
-            let positions = waiting.take();
-            if positions.is_empty() {
-                self.conversations.remove(&key);
-                continue;
+            match self.conversations.get(&key).and_then(|waiting| waiting.positions.keys().next()) {
+                Some(user) => self.ready.push(key.0.clone(), user.clone(), (due_ms, key)),
+                None => drop(self.conversations.remove(&key)),
             }
-            self.positions -= positions.len();
-            // A timer that fires a little late must not scatter the round.
-            let sent_ms = if now_ms - due_ms < limits::RECEIPT_GATHER_MS { due_ms } else { now_ms };
-            self.rounds.insert(sent_ms + limits::RECEIPT_EVERY_MS);
-            self.due.insert((sent_ms + limits::RECEIPT_EVERY_MS, key.clone()));
-            return Some((key, positions));
         }
-        None
+        let (due_ms, key) = self.ready.pop()?;
+        let positions = self.conversations.get_mut(&key)?.take(&key.0, &mut self.positions);
+        // A timer that fires a little late must not scatter the round.
+        let sent_ms = if now_ms - due_ms < limits::RECEIPT_GATHER_MS { due_ms } else { now_ms };
+        self.rounds.insert(sent_ms + limits::RECEIPT_EVERY_MS);
+        self.due.insert((sent_ms + limits::RECEIPT_EVERY_MS, key.clone()));
+        Some((key, positions))
     }
 
     /// When [`Self::next`] has something to do.
     pub fn due_ms(&self) -> Option<u64> {
-        self.due.first().map(|(due_ms, _)| *due_ms)
+        if self.ready.is_empty() { self.due.first().map(|(due_ms, _)| *due_ms) } else { Some(0) }
     }
 }
 
@@ -143,7 +155,7 @@ mod tests {
         assert_eq!(told(&mut receipts, GATHER + EVERY - 1), None);
         assert_eq!(told(&mut receipts, GATHER + EVERY), Some(vec![("bob".into(), 89, 89)]));
         assert_eq!((told(&mut receipts, 9 * EVERY), receipts.due_ms()), (None, None));
-        assert!(receipts.conversations.is_empty() && receipts.positions == 0, "nothing is left of it");
+        assert!(receipts.conversations.is_empty() && receipts.positions.used() == 0, "nothing is left of it");
         assert!(receipts.rounds.is_empty());
     }
 
@@ -186,12 +198,14 @@ mod tests {
     }
 
     #[test]
-    fn what_has_no_room_is_left_out() {
+    fn one_user_neither_fills_the_buffer_nor_delays_others() {
         let mut receipts = Receipts::default();
-        (0..=limits::RECEIPTS).for_each(|n| moved(&mut receipts, n, "bob", 1, 0, 0));
-        moved(&mut receipts, 0, "ann", 1, 0, 0);
-        moved(&mut receipts, 0, "bob", 2, 0, 0);
-        assert_eq!((receipts.positions, receipts.conversations.len()), (limits::RECEIPTS, limits::RECEIPTS));
+        (1..=limits::RECEIPTS).for_each(|n| moved(&mut receipts, n, "bob", 1, 0, 0));
+        moved(&mut receipts, 999_999, "ann", 1, 0, 0);
+        moved(&mut receipts, 1, "bob", 2, 0, 0);
+        assert_eq!([receipts.positions.used(), receipts.conversations.len()], [SHARED_POSITIONS + 1; 2]);
         assert_eq!(told(&mut receipts, GATHER), Some(vec![("bob".into(), 2, 0)]), "who is known has room");
+        assert_eq!(told(&mut receipts, GATHER), Some(vec![("ann".into(), 1, 0)]));
+        assert_eq!(receipts.due_ms(), Some(0));
     }
 }

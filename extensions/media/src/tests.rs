@@ -13,7 +13,7 @@ use tokio::{
 };
 
 use stentor_files::inspect::{
-    BY_CONTENT, Content, Inspected, Inspector, InspectorConfig, ScannerConfig, thumbnail_type,
+    BY_CONTENT, Content, Inspected, Inspector, InspectorConfig, Owner, ScannerConfig, thumbnail_type,
 };
 
 const FORMATS: [ImageFormat; 4] = [ImageFormat::Jpeg, ImageFormat::Png, ImageFormat::Gif, ImageFormat::WebP];
@@ -61,7 +61,7 @@ async fn inspect(config: &InspectorConfig, bytes: &[u8], kind: FileKind) -> Resu
     let size = bytes.len() as u64;
     let claimed =
         File { name, size, kind: kind.into(), width: 7, height: 7, duration_ms: 9, waveform, ..File::default() };
-    inspector(config).inspect(claimed, &InMemory(Bytes::copy_from_slice(bytes))).await
+    inspector(config).inspect(&Owner::default(), claimed, &InMemory(Bytes::copy_from_slice(bytes))).await
 }
 
 async fn by_content(bytes: &[u8]) -> Inspected {
@@ -127,7 +127,7 @@ async fn a_damaged_picture_or_one_with_too_many_pixels_is_a_plain_file() {
     let mut huge = encoded(&marked(2, 2), ImageFormat::Gif);
     huge[6..10].fill(0xff);
     assert!(is_plain(by_content(&huge).await));
-    let refusal = inspector(&InspectorConfig::default()).preview(huge.into()).await.unwrap_err();
+    let refusal = inspector(&InspectorConfig::default()).preview(&Owner::default(), huge.into()).await.unwrap_err();
     assert_eq!(refusal.reason, "MALFORMED");
 }
 
@@ -182,4 +182,26 @@ proptest! {
             prop_assert!(image::load_from_memory(&preview.thumbnail).is_ok());
         }
     }
+}
+
+#[tokio::test]
+async fn a_small_picture_does_not_wait_for_large_ones() {
+    static GATE: tokio::sync::RwLock<()> = tokio::sync::RwLock::const_new(());
+    let (inspector, closed) = (Inspector::new(&InspectorConfig::default()).unwrap(), GATE.write().await);
+    inspector.set_decoder(|bytes, max_pixels| {
+        if bytes == b"large" && max_pixels > 50_000_000 {
+            drop(GATE.blocking_read());
+        }
+        crate::preview(bytes, max_pixels)
+    });
+    let [ann, bob, cat] = ["ann", "bob", "cat"].map(|user| Owner::new("app", user));
+    let small = async {
+        let preview = inspector.preview(&cat, encoded(&marked(8, 8), ImageFormat::Png).into());
+        let preview = tokio::time::timeout(std::time::Duration::from_secs(30), preview).await;
+        drop(closed);
+        preview
+    };
+    let (.., small) =
+        tokio::join!(inspector.preview(&ann, "large".into()), inspector.preview(&bob, "large".into()), small);
+    assert_eq!(small.unwrap().unwrap().width, 8);
 }

@@ -11,6 +11,7 @@ mod keys;
 mod node;
 mod opensearch;
 mod query;
+mod queues;
 #[cfg(test)]
 mod tests;
 mod types;

@@ -3,6 +3,7 @@
 use std::{ops::RangeInclusive, path::PathBuf, time::Duration};
 
 use stentor_proto::ids::{AppId, ConversationId, UserId};
+use stentor_queue::Owner;
 use thiserror::Error;
 
 use crate::Query;
@@ -109,6 +110,8 @@ pub enum Order {
 /// A request for one page.
 #[derive(Debug, Clone)]
 pub struct Search {
+    /// Who is charged for the work.
+    pub owner: Owner,
     /// The app.
     pub app: AppId,
     /// Its conversations.
@@ -133,7 +136,8 @@ impl Search {
     /// The first 20 hits by relevance, without filters.
     pub fn new(app: AppId, scope: Scope, query: Query) -> Self {
         let (time_ms, order) = (0..=u64::MAX, Order::Relevance);
-        Self { app, scope, query, sender: None, time_ms, has_file: None, order, after: None, limit: 20 }
+        let owner = Owner::new(app.as_str(), "");
+        Self { owner, app, scope, query, sender: None, time_ms, has_file: None, order, after: None, limit: 20 }
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use prometheus_client::metrics::counter::Counter;
-use stentor_api::Handlers;
+use stentor_api::{Handlers, queue_owner};
 use stentor_gateway::{
     StartError,
     extension::{Core, Extension, Setup},
@@ -26,8 +26,6 @@ use crate::{
 pub const EXTENSION: Extension = Extension { name: "slack", start };
 
 const TEXT: &str = "text/plain; charset=utf-8";
-/// Larger payloads are converted on another thread, so that they hold up no other request.
-const INLINE_BYTES: usize = 16 * 1024;
 
 /// Slack's error, and Stentor's refusal if there is one behind it.
 struct Failure(Error, Option<Refusal>);
@@ -97,14 +95,13 @@ async fn post(core: &Arc<Core>, request: Request<RequestBody>) -> Result<(), Fai
     }
     let (handlers, address) = (Handlers::new(core.clone()), Prefix::Slack.rest(head.uri.path()));
     let (caller, _) = handlers.open_slack_address(address)?;
-    let (body, max_bytes) =
-        (body.whole(MAX_REQUEST_BYTES, core.services().memory.of_user(&caller)).await?, core.services().max_body_bytes);
-    let message = if body.len() <= INLINE_BYTES {
-        payload::message(&body, max_bytes)?
-    } else {
-        let converting = tokio::task::spawn_blocking(move || payload::message(&body, max_bytes));
-        converting.await.map_err(|_| Reason::Internal.refusal())??
-    };
+    let declared_bytes =
+        head.headers.get(header::CONTENT_LENGTH).and_then(|it| it.to_str().ok()?.parse::<usize>().ok());
+    handlers.admit_conversion(&caller, declared_bytes, MAX_REQUEST_BYTES)?;
+    let body = body.whole(MAX_REQUEST_BYTES, core.services().memory.of_user(&caller)).await?;
+    let max_bytes = core.services().max_body_bytes;
+    let (queue, owner) = (&core.services().queues.conversions, queue_owner(&caller));
+    let message = queue.run_sized(&owner, body.len(), move || payload::message(&body, max_bytes)).await??;
     // The address can have been revoked while the body arrived.
     let (caller, conversation) = handlers.open_slack_address(address)?;
     let mut send = Send { conversation, ..message };

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 use serde_json::Value;
-use stentor_api::{Budget, Handlers};
+use stentor_api::{Budget, Handlers, queue_owner};
 use stentor_engine::{
     bot::{audience, numbers::other_user, scope},
     limits,
@@ -190,8 +190,11 @@ impl<'a> Call<'a> {
     /// The parameter `text` or `caption` with its formatting.
     pub(crate) async fn text(&self, params: &Params, name: &str) -> Result<Text, Error> {
         let entities = params.json(if name == "caption" { "caption_entities" } else { "entities" })?;
-        let mode = params.text("parse_mode");
-        let parsed = markup::parse(&params.text(name), Some(&mode), Some(&entities))?;
+        let (source, mode) = (params.text(name), params.text("parse_mode"));
+        let bytes = source.len() + entities.as_array().map_or(0, |list| size_of_val(&list[..]));
+        let parse = move || markup::parse(&source, Some(&mode), Some(&entities));
+        let queue = &self.handlers.cluster().services().queues.conversions;
+        let parsed = queue.run_sized(&queue_owner(self.caller), bytes, parse).await??;
         let mut users = BTreeMap::new();
         for number in parsed.user_numbers() {
             users.extend(self.user_of(number).await?.map(|user| (number, user)));

@@ -1,19 +1,23 @@
 //! The routes of Telegram's Bot API: `/botTOKEN/METHOD` and `/file/botTOKEN/PATH`. Their paths hold a token, so no log,
 //! metric or error has them.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use http::{HeaderValue, Method, Request, StatusCode, header, request::Parts};
 use percent_encoding::percent_decode_str;
 use prometheus_client::metrics::counter::Counter;
 use serde_json::{Value, json};
-use stentor_api::Handlers;
+use stentor_api::{Handlers, queue_owner};
 use stentor_gateway::{
     StartError,
     extension::{BotBuffers, BotFiles, Core, Extension, Setup},
 };
 use stentor_proto::reason::Reason;
-use stentor_transport::prefix_route::{self, Prefix, RequestBody, ResponseBody};
+use stentor_queue::{INLINE_BYTES, Permit, QueueLimits, WorkQueue};
+use stentor_transport::{
+    prefix_route::{self, Prefix, RequestBody, ResponseBody},
+    token::Caller,
+};
 
 use crate::{
     call::{Call, authenticate},
@@ -28,11 +32,21 @@ pub const EXTENSION: Extension = Extension { name: "telegram", start };
 type Response = http::Response<ResponseBody>;
 
 const JSON: &str = "application/json";
+/// The bytes of large parameters whose calls are running. Parsed JSON takes many times its size.
+const PARAMETERS: QueueLimits = QueueLimits {
+    capacity: 4 * MAX_PARAMETER_BYTES,
+    per_app: 3 * MAX_PARAMETER_BYTES,
+    per_user: MAX_PARAMETER_BYTES,
+    waiting: 512,
+    waiting_per_user: 128,
+};
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 
 struct Route {
     core: Arc<Core>,
     handlers: Handlers,
     buffers: BotBuffers,
+    parameters: WorkQueue,
     requests: Counter,
     failures: Counter,
 }
@@ -47,7 +61,8 @@ fn start(setup: &mut Setup<'_>) -> Result<(), StartError> {
         registry.register("telegram_errors", "Requests to Telegram's Bot API that have failed", failures.clone());
     });
     let (core, handlers) = (setup.node.clone(), Handlers::new(setup.node.clone()));
-    let route = Arc::new(Route { core, handlers, buffers: BotBuffers::default(), requests, failures });
+    let parameters = WorkQueue::new("large requests", PARAMETERS);
+    let route = Arc::new(Route { core, handlers, parameters, buffers: BotBuffers::default(), requests, failures });
     for prefix in [Prefix::Bot, Prefix::BotFile] {
         let route = route.clone();
         setup.add_routes(move |routes| {
@@ -78,13 +93,7 @@ impl Route {
         if head.method != Method::GET && head.method != Method::POST {
             return Err(Reason::Malformed.with("a method is called by GET or POST").into());
         }
-        let content_type = head.headers.get(header::CONTENT_TYPE).and_then(|it| it.to_str().ok()).unwrap_or_default();
-        let body = match is_multipart(content_type) {
-            true => self.buffers.read(&caller.claims, body).await?,
-            false => body.whole(MAX_PARAMETER_BYTES, self.core.services().memory.of_user(&caller)).await?,
-        };
-        let params = Params::parse(head.uri.query().unwrap_or_default(), content_type, &body)?;
-        drop(body);
+        let (params, _permit) = self.read_params(&caller, head, body).await?;
         let call = Call::new(&self.handlers, &caller, Some(files), params)?;
         let method = method.trim_end_matches('/');
         if !method.eq_ignore_ascii_case("getUpdates") {
@@ -95,6 +104,37 @@ impl Route {
             result = call.run(method) => result,
             () = self.core.drained() => Err(Reason::Draining.refusal().into()),
         }
+    }
+
+    /// Reads and parses a request. The permit covers the memory of large parameters.
+    async fn read_params(
+        &self,
+        caller: &Caller,
+        head: &Parts,
+        body: RequestBody,
+    ) -> Result<(Params, Option<Permit>), Error> {
+        let content_type = head.headers.get(header::CONTENT_TYPE).and_then(|it| it.to_str().ok()).unwrap_or_default();
+        let declared = head.headers.get(header::CONTENT_LENGTH).and_then(|it| it.to_str().ok()?.parse::<usize>().ok());
+        let has_files = is_multipart(content_type);
+        // Files are not parsed.
+        let parsed = declared.map(|bytes| if has_files { bytes.min(MAX_PARAMETER_BYTES) } else { bytes });
+        if declared.is_some() || !content_type.is_empty() {
+            self.handlers.admit_conversion(caller, parsed, MAX_PARAMETER_BYTES)?;
+        }
+        let memory = self.core.services().memory.of_user(caller);
+        body.charge_to(memory.sibling());
+        let body = match has_files {
+            true => self.buffers.read(&caller.claims, declared.unwrap_or(0), body).await?,
+            false => body.whole(MAX_PARAMETER_BYTES, memory).await?,
+        };
+        let (query, content_type) = (head.uri.query().unwrap_or_default().to_owned(), content_type.to_owned());
+        let (owner, bytes) = (queue_owner(caller), query.len() + body.len());
+        let permit = match has_files || bytes <= INLINE_BYTES {
+            true => None,
+            false => Some(self.parameters.acquire_within(&owner, bytes, QUEUE_TIMEOUT).await?),
+        };
+        let parse = move || Params::parse(&query, &content_type, &body);
+        Ok((self.core.services().queues.conversions.run_sized(&owner, bytes, parse).await??, permit))
     }
 
     async fn download(&self, files: &BotFiles<'_>, path: &str, head: Parts) -> Result<Response, Error> {

@@ -54,7 +54,8 @@ impl Default for BotBuffers {
 
 impl BotBuffers {
     /// Reads a request with files. It does not wait for memory while it holds some, since two requests could block each other.
-    pub async fn read(&self, claims: &Claims, mut body: RequestBody) -> Result<Bytes, Refusal> {
+    pub async fn read(&self, claims: &Claims, declared_bytes: usize, mut body: RequestBody) -> Result<Bytes, Refusal> {
+        Reason::FileTooLarge.at_most("request", declared_bytes, MAX_REQUEST_BYTES, "bytes")?;
         let (user, mut whole, mut leases) = (User::from(claims), Vec::new(), Vec::new());
         while let Some(chunk) = body.chunk().await? {
             let length = whole.len() + chunk.len();

@@ -12,11 +12,8 @@ use std::{
 use bytes::Bytes;
 use parking_lot::Mutex;
 use stentor_files::PIECE_BYTES;
-use stentor_proto::{
-    ids::{AppId, UserId},
-    reason::Reason,
-    v1::Refusal,
-};
+use stentor_proto::{reason::Reason, v1::Refusal};
+use stentor_queue::{Owner, Permit, QueueLimits, WorkQueue};
 use stentor_transport::token::Claims;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, oneshot},
@@ -27,14 +24,24 @@ use tokio::{
 const UNIT: usize = 1024;
 /// Users without a transfer are forgotten when a pool knows this many.
 const MIN_USERS: usize = 64;
+/// Transfers that are within their users' shares and wait for a pool.
+const MAX_WAITING: usize = 4_096;
 
 /// Whose share a transfer uses.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) struct User(AppId, UserId);
+pub(super) struct User(Owner);
+
+impl User {
+    /// A separate share for inspections, so that the user's paused downloads cannot hold up the inspector's queues.
+    pub(super) fn inspecting(claims: &Claims) -> Self {
+        // No id has a line break.
+        Self(Owner::new(claims.app.as_str(), &format!("{}\n", claims.user)))
+    }
+}
 
 impl From<&Claims> for User {
     fn from(claims: &Claims) -> Self {
-        Self(claims.app.clone(), claims.user.clone())
+        Self(stentor_api::queue_owner(claims))
     }
 }
 
@@ -56,10 +63,10 @@ impl Buffers {
     }
 }
 
-/// Memory of which each user gets at most a share.
+/// Memory of which each user gets at most a share. One app can use all of it, so other apps have an eighth more.
 pub(super) struct Pool {
     bytes: usize,
-    free: Arc<Semaphore>,
+    queue: WorkQueue,
     share_bytes: usize,
     shares: Mutex<HashMap<User, Weak<Semaphore>>>,
 }
@@ -67,48 +74,54 @@ pub(super) struct Pool {
 /// Memory that returns to its pool when this is dropped.
 #[derive(Debug)]
 pub(super) struct Lease {
-    /// Of the user's share and of the pool.
-    permits: [OwnedSemaphorePermit; 2],
+    share: OwnedSemaphorePermit,
+    pooled: Permit,
 }
 
 impl Lease {
     /// A guard that counts against the pool for at most `time`, and against the user's share until it is dropped. Bytes
     /// cannot be taken back from a connection, and an HTTP/2 client can pause a response for good, as video players do.
     pub(super) fn pooled_for(self, time: Duration) -> impl Send + 'static {
-        let [own, pooled] = self.permits;
+        let Self { share, pooled } = self;
         let (held, dropped) = oneshot::channel::<()>();
         tokio::spawn(async move {
             let _ = timeout(time, dropped).await;
             drop(pooled);
         });
-        (own, held)
+        (share, held)
     }
 }
 
 impl Pool {
     pub(super) fn new(bytes: usize, share_bytes: usize) -> Self {
-        Self { bytes, free: Arc::new(Semaphore::new(bytes / UNIT)), share_bytes, shares: Mutex::default() }
+        let units = bytes / UNIT;
+        let limits = QueueLimits {
+            capacity: units + units / 8,
+            per_app: units,
+            per_user: units,
+            waiting: MAX_WAITING,
+            waiting_per_user: MAX_WAITING,
+        };
+        Self { bytes, queue: WorkQueue::new("transfers", limits), share_bytes, shares: Mutex::default() }
     }
 
     /// The bytes that are leased, and the pool's size.
     pub(super) fn usage(&self) -> (usize, usize) {
-        ((self.bytes / UNIT - self.free.available_permits()) * UNIT, self.bytes)
+        (self.queue.held() * UNIT, self.bytes)
     }
 
-    /// Waits for memory, in the order of arrival.
+    /// Waits for memory. Apps and users who hold the least get it first.
     pub(super) async fn lease(&self, user: &User, bytes: usize, patience: Duration) -> Result<Lease, Refusal> {
         let (share, units) = (self.share(user), units(bytes));
         let own = timeout(patience, share.acquire_many_owned(units)).await.ok().and_then(Result::ok);
         let own = own.ok_or_else(|| Reason::Overloaded.with("the user has too many transfers at this gateway"))?;
-        let pooled = timeout(patience, self.free.clone().acquire_many_owned(units)).await.ok().and_then(Result::ok);
-        let pooled = pooled.ok_or_else(|| Reason::Overloaded.with("this gateway has too many transfers"))?;
-        Ok(Lease { permits: [own, pooled] })
+        Ok(Lease { share: own, pooled: self.queue.acquire_within(&user.0, units as usize, patience).await? })
     }
 
     /// Takes memory if it is free now.
     pub(super) fn try_lease(&self, user: &User, bytes: usize) -> Option<Lease> {
         let own = self.share(user).try_acquire_many_owned(units(bytes)).ok()?;
-        Some(Lease { permits: [own, self.free.clone().try_acquire_many_owned(units(bytes)).ok()?] })
+        Some(Lease { share: own, pooled: self.queue.try_acquire(&user.0, units(bytes) as usize)? })
     }
 
     fn share(&self, user: &User) -> Arc<Semaphore> {
@@ -148,7 +161,7 @@ mod tests {
     use super::*;
 
     fn user(number: usize) -> User {
-        User(AppId::new("app").unwrap(), UserId::new(number.to_string()).unwrap())
+        User(Owner::new("app", &number.to_string()))
     }
 
     #[tokio::test]
@@ -175,6 +188,14 @@ mod tests {
         assert!(pool.try_lease(&user(1), UNIT).is_none());
         drop(paused);
         assert!(pool.try_lease(&user(1), UNIT).is_some());
+    }
+
+    #[test]
+    fn the_users_of_one_app_leave_room_for_another_app() {
+        let pool = Pool::new(8 * UNIT, UNIT);
+        let held: Vec<_> = (0..99).filter_map(|number| pool.try_lease(&user(number), UNIT)).collect();
+        assert_eq!(held.len(), 8);
+        assert!(pool.try_lease(&User(Owner::new("other", "ann")), UNIT).is_some());
     }
 
     #[test]

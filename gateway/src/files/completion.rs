@@ -9,7 +9,7 @@ use futures_util::{
     stream::BoxStream,
 };
 use parking_lot::Mutex;
-use stentor_api::Handlers;
+use stentor_api::{Handlers, queue_owner};
 use stentor_files::inspect::Content;
 use stentor_files::{FileName, Reader, StoreError};
 use stentor_proto::{
@@ -96,8 +96,8 @@ impl Files {
             return Ok(());
         }
         let reader = self.store.reader(name, key, file.size).await.map_err(failed)?;
-        let content = Stored { files: self.clone(), user: claims.into(), reader };
-        let inspected = self.inspector.inspect(file.clone(), &content).await?;
+        let content = Stored { files: self.clone(), user: User::inspecting(claims), reader };
+        let inspected = self.inspector.inspect(&queue_owner(claims), file.clone(), &content).await?;
         if let Some(thumbnail) = &inspected.thumbnail {
             self.store.put_thumbnail(name, key, thumbnail).await.map_err(failed)?;
         }
@@ -134,6 +134,7 @@ impl Files {
         let CopyFileRequest { conversation, id, to_conversation: to, client_id } = request;
         let failed = |error: StoreError| self.refusal(error);
         ConversationId::check_field("to_conversation", to.as_bytes())?;
+        let _permit = self.copies.acquire(&queue_owner(claims), 1).await?;
         let source = Record::new(claims, &conversation, &handlers.open_file(claims, &conversation, &id).await?)?;
         self.check_size("size", source.file.size)?;
         let reader = self.store.reader(&source.name, &source.key, source.file.size).await.map_err(failed)?;

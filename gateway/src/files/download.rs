@@ -12,8 +12,8 @@ use stentor_proto::{
     reason::Reason,
     v1::{File, FileKind, Refusal},
 };
+use stentor_queue::Permit;
 use stentor_transport::{file_route::ResponseBody, token::grant::SignedGrant};
-use tokio::time::timeout;
 
 use super::{
     Record,
@@ -63,10 +63,16 @@ async fn authorize(context: &Context, target: &Target) -> Result<(User, Record),
         return Ok(((&claims).into(), Record::new(&claims, conversation, &row)?));
     };
     let signed = SignedGrant::parse(grant).ok_or(Reason::UnknownFile)?;
-    let _turn = timeout(PATIENCE, context.files.grant_checks.acquire()).await.map_err(|_| Reason::Overloaded)?;
+    let _permit = queue_grant_check(context, &signed).await?;
     let (_, row) = context.handlers.open_granted_file(conversation, id, grant).await?;
     charge(context, &signed)?;
     Ok((signed.claims().into(), Record::new(signed.claims(), conversation, &row)?))
+}
+
+/// Waits until a grant may be verified.
+pub(super) async fn queue_grant_check(context: &Context, signed: &SignedGrant) -> Result<Permit, Refusal> {
+    let owner = context.handlers.claimed_owner(&signed.claims().app, &signed.claims().user);
+    context.files.grant_checks.acquire_within(&owner, 1, PATIENCE).await
 }
 
 /// Charges a request to the rates of a verified grant's user.

@@ -12,10 +12,9 @@ use stentor_transport::{
         grant::{self, SignedGrant},
     },
 };
-use tokio::time::timeout;
 
 use super::{
-    Record, chunks, download, headers,
+    Record, download, headers,
     route::{Context, Response, Target, empty, refused_as},
     tus,
 };
@@ -72,8 +71,7 @@ async fn authorize(context: &Context, link: &Link<'_>) -> Result<(SignedGrant, F
     if claims.expires_s <= context.core.wall_ms() / 1_000 {
         return Err(Reason::TokenExpired.with("the URL has expired"));
     }
-    let _turn =
-        timeout(chunks::PATIENCE, context.files.grant_checks.acquire()).await.map_err(|_| Reason::Overloaded)?;
+    let _permit = download::queue_grant_check(context, &signed).await?;
     let found = match staging::is_own(claims.app.as_str(), claims.user.as_str(), conversation) {
         true => handlers.staged_file(claims, conversation, id).await,
         false => handlers.open_file(claims, conversation, id).await,
@@ -107,6 +105,7 @@ pub(super) async fn get(context: &Context, link: &Link<'_>) -> Result<Response, 
 /// `PUT`. A slot takes one body: a second one with other bytes would reuse the nonces of the file's key.
 pub(super) async fn put(context: &Context, link: &Link<'_>, body: RequestBody) -> Result<Response, Refusal> {
     let (signed, row) = authorize(context, link).await?;
+    context.charge(signed.claims(), &body);
     let used = || refused_as(StatusCode::CONFLICT, &Reason::AlreadyExists.with("the slot was used; request a new one"));
     if row.complete || row.sent_as.is_some() {
         return Ok(used());

@@ -27,9 +27,10 @@ use stentor_proto::{
     reason::Reason,
     v1::{File, Refusal},
 };
+use stentor_queue::{QueueLimits, WorkQueue};
 use stentor_telemetry::Figures;
 use stentor_transport::token::Claims;
-use tokio::{sync::Semaphore, time::Instant};
+use tokio::time::Instant;
 
 pub(crate) use self::route::beside;
 pub use self::{
@@ -44,7 +45,11 @@ use crate::{ConfigError, core::Core, metrics::Metrics};
 /// Each kind of store error is logged at most this often.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// Grants that are being verified at a time. Each costs a broker a read before its sender is known.
-const GRANT_CHECKS: usize = 64;
+const GRANT_CHECKS: QueueLimits =
+    QueueLimits { capacity: 80, per_app: 64, per_user: 16, waiting: 4_096, waiting_per_user: 1_024 };
+/// Copies that run at a time. Each has several requests to the store in flight.
+const COPIES: QueueLimits =
+    QueueLimits { capacity: 20, per_app: 16, per_user: 4, waiting: 1_024, waiting_per_user: 128 };
 
 /// What a gateway with a store has.
 pub(crate) struct Files {
@@ -53,7 +58,8 @@ pub(crate) struct Files {
     max_bytes: u64,
     buffers: Buffers,
     completions: Completions,
-    grant_checks: Semaphore,
+    grant_checks: WorkQueue,
+    copies: WorkQueue,
     metrics: Arc<Metrics>,
     /// When a failure and when damage were last logged.
     logged: Mutex<[Option<Instant>; 2]>,
@@ -70,7 +76,8 @@ impl Files {
             max_bytes: config.max_bytes,
             buffers: Buffers::new(config.buffer_bytes),
             completions: Completions::default(),
-            grant_checks: Semaphore::new(GRANT_CHECKS),
+            grant_checks: WorkQueue::new("downloads", GRANT_CHECKS),
+            copies: WorkQueue::new("copies", COPIES),
             metrics,
             logged: Mutex::default(),
         };

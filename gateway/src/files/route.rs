@@ -71,6 +71,11 @@ impl Context {
         Ok(caller.claims.clone())
     }
 
+    /// Charges the bytes that arrive while an upload waits to its user's share of memory.
+    pub(super) fn charge(&self, claims: &Claims, body: &RequestBody) {
+        body.charge_to(self.core.services.memory.of_user(claims));
+    }
+
     /// The caller's unsent file.
     pub(super) async fn own_upload(&self, claims: &Claims, target: &Target) -> Result<Record, Refusal> {
         let row = self.handlers.own_upload(claims, &target.conversation, &target.id).await?;

@@ -77,6 +77,7 @@ fn progress(status: StatusCode, record: &Record, offset: u64) -> Response {
 pub(super) async fn create(context: &Context, body: RequestBody) -> Result<Response, Refusal> {
     let Context { files, handlers, head, .. } = context;
     let claims = context.admit(write_cost())?;
+    context.charge(&claims, &body);
     let size = number(context, "Upload-Length")?;
     files.check_size("Upload-Length", size)?;
     check_length(context, size)?;
@@ -149,6 +150,7 @@ pub(super) async fn status(context: &Context, target: &Target) -> Result<Respons
 /// `PATCH`.
 pub(super) async fn append(context: &Context, target: &Target, body: RequestBody) -> Result<Response, Refusal> {
     let claims = context.admit(read_cost())?;
+    context.charge(&claims, &body);
     if !has_content(context) {
         let refusal = Reason::BadContentType.with(format!("`Content-Type` must be {CONTENT_TYPE}"));
         return Ok(refused_as(StatusCode::UNSUPPORTED_MEDIA_TYPE, &refusal));
@@ -183,6 +185,7 @@ pub(super) async fn terminate(context: &Context, target: &Target) -> Result<Resp
 /// `PUT …/thumbnail`.
 pub(super) async fn set_poster(context: &Context, target: &Target, mut body: RequestBody) -> Result<Response, Refusal> {
     let (files, claims) = (&context.files, context.admit(write_cost())?);
+    context.charge(&claims, &body);
     let record = context.own_upload(&claims, target).await?;
     if !record.is_complete {
         return Err(Reason::FileIncomplete.refusal());
@@ -199,7 +202,7 @@ pub(super) async fn set_poster(context: &Context, target: &Target, mut body: Req
         check(picture.len() + chunk.len())?;
         picture.extend_from_slice(&chunk);
     }
-    let preview = files.inspector.preview(picture.into()).await?;
+    let preview = files.inspector.preview(&stentor_api::queue_owner(&claims), picture.into()).await?;
     // A slow body must not change a file that was sent meanwhile.
     context.own_upload(&claims, target).await?;
     files.store.put_thumbnail(&record.name, &record.key, &preview.thumbnail).await.map_err(|it| files.refusal(it))?;

@@ -1,7 +1,7 @@
 //! Passes signals to the sessions at this gateway, and through the shard's leader to other gateways. The address of a signal is
 //! enforced here, by the token of each session.
 
-use stentor_engine::limits;
+use stentor_engine::{fair::Quota, limits};
 use stentor_proto::{
     Message,
     frame::ServerFrame,
@@ -17,8 +17,8 @@ use crate::{fanout::Topic, inbox::Inbox, sessions::SessionPlace};
 /// Bytes of the signals that went to other gateways since the last tick. Typing does not use up the room of calls.
 #[derive(Debug, Default)]
 pub(super) struct Relayed {
-    to_all: usize,
-    addressed: usize,
+    to_all: Quota<{ limits::SIGNALS_BYTES }>,
+    addressed: Quota<{ limits::ADDRESSED_SIGNALS_BYTES }>,
 }
 
 impl Shard {
@@ -54,15 +54,13 @@ impl Shard {
 
     fn relay(&mut self, app: &AppId, signaled: &v1::Signaled, around: &Around<'_>) -> Result<(), Reason> {
         self.attached.ok_or(Reason::Unavailable)?;
-        let (used, room) = match signaled.to_user.is_empty() {
-            true => (&mut self.relayed.to_all, limits::SIGNALS_BYTES),
-            false => (&mut self.relayed.addressed, limits::ADDRESSED_SIGNALS_BYTES),
+        let fits = match signaled.to_user.is_empty() {
+            true => self.relayed.to_all.take(app.as_str(), &signaled.user, signaled.encoded_len()),
+            false => self.relayed.addressed.take(app.as_str(), &signaled.user, signaled.encoded_len()),
         };
-        let bytes = signaled.encoded_len();
-        if *used + bytes > room {
+        if !fits {
             return Err(Reason::Overloaded);
         }
-        *used += bytes;
         let signal = internal::Signal { shard: self.id.0, app: app.as_str().into(), signaled: Some(signaled.clone()) };
         self.out(&mut vec![frame(Frame::Signal(signal))], around);
         // The line may have broken just now.

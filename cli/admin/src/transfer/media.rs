@@ -238,11 +238,12 @@ impl Media {
             return Ok(file.clone());
         }
         let content = Stored(store.reader(name, &key, file.size).await?);
-        let inspected = inspector.inspect(file.clone(), &content).await.map_err(|refusal| refusal.message)?;
+        let owner = stentor_files::inspect::Owner::new(name.app().as_str(), name.id());
+        let inspected = inspector.inspect(&owner, file.clone(), &content).await.map_err(|refusal| refusal.message)?;
         let (mut file, mut thumbnail) = (inspected.file, inspected.thumbnail);
         if file.kind() == FileKind::Video
             && let Some(poster) = self.poster(entry)
-            && let Ok(preview) = inspector.preview(poster).await
+            && let Ok(preview) = inspector.preview(&owner, poster).await
         {
             (file.has_thumbnail, file.thumbhash, thumbnail) = (true, preview.thumbhash, Some(preview.thumbnail));
         }

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 use tonic::{Extensions, Request, Status, codegen::http::request::Parts, metadata::MetadataMap};
 
 use super::{SEND_STREAM, SUBSCRIBE, WATCH, bearer, caller_or_guest, group_token, rates, read_only};
-use crate::{Handlers, cost, table};
+use crate::{Handlers, cost, queue_owner, table};
 
 /// The estimated memory of a call without its headers and messages.
 const CALL_BYTES: usize = 8 * 1024;
@@ -64,8 +64,9 @@ impl Gate for Handlers {
         Ok(admitted)
     }
 
-    fn run(&self, _call: &Extensions, job: Job) -> BoxFuture<'_, Result<(), Refusal>> {
-        Box::pin(async move { tokio::task::spawn_blocking(job).await.map_err(|_| Reason::Internal.refusal()) })
+    fn run(&self, call: &Extensions, job: Job) -> BoxFuture<'_, Result<(), Refusal>> {
+        let owner = call.get().map(|Verified(caller, _)| queue_owner(caller.owner())).unwrap_or_default();
+        Box::pin(async move { self.cluster.services().queues.conversions.run(&owner, |_| job()).await })
     }
 }
 

@@ -16,6 +16,7 @@ use stentor_proto::{
 use stentor_transport::token::{Caller, Claims, password};
 
 use super::{Handlers, push::remove_revoked};
+use crate::queues::SIGN_IN_TIMEOUT;
 
 impl Handlers {
     /// Serves `Users/CreateDevicePassword`.
@@ -59,6 +60,8 @@ impl Handlers {
         user: &UserId,
         secret: &str,
     ) -> Result<Option<(u64, DevicePassword)>, Refusal> {
+        let queue = &self.cluster.services().queues.passwords;
+        let _permit = queue.acquire_within(&self.claimed_owner(app, user), 1, SIGN_IN_TIMEOUT).await?;
         let hash = password::hash(app, user, secret);
         let found = self.passwords(&owner(app, user)).await?.into_iter().find(|it| password::matches(it, &hash));
         Ok(found.map(|stored| (self.password_expires_s(app, &stored), stored)))

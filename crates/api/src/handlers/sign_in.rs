@@ -18,17 +18,14 @@ use stentor_transport::{
     sign_in_code, sign_out,
     token::{Caller, Claims},
 };
-use tokio::{sync::Semaphore, time::sleep};
+use tokio::time::sleep;
 
 use super::{Handlers, fresh_id};
+use crate::{queue_owner, queues::SIGN_IN_TIMEOUT};
 
 const DEFAULT_LIFETIME_S: u32 = 600;
 
-/// Redemptions under way in this process. They need no token, so no user's rate bounds them.
-static REDEMPTIONS: Semaphore = Semaphore::const_new(32);
-
-/// Sign-outs in this process whose push tokens wait for the user's shard; how often each is tried, and the wait before that.
-static LATE_REMOVALS: Semaphore = Semaphore::const_new(1_024);
+/// How often the removal of a sign-out's push tokens is retried, and the delay before each attempt.
 const LATE_ATTEMPTS: usize = 360;
 const LATE_PAUSE: Duration = Duration::from_secs(10);
 
@@ -56,7 +53,8 @@ impl Handlers {
 
     /// Goes on trying to remove the push tokens and keys of a sign-out, which its caller can no longer do.
     fn revoke_devices_later(&self, owner: Caller, device: Option<DeviceId>) {
-        let Ok(permit) = LATE_REMOVALS.try_acquire() else { return };
+        let queue = &self.cluster.services().queues.late_removals;
+        let Some(permit) = queue.try_acquire(&queue_owner(&owner), 1) else { return };
         let handlers = self.clone();
         tokio::spawn(async move {
             for _ in 0..LATE_ATTEMPTS {
@@ -96,7 +94,8 @@ impl Handlers {
         RedeemSignInCodeRequest { code, client_id }: RedeemSignInCodeRequest,
     ) -> Result<RedeemSignInCodeResponse, Refusal> {
         let (app, user) = sign_in_code::owner(&code).ok_or(Reason::UnknownCode)?;
-        let _permit = REDEMPTIONS.try_acquire().map_err(|_| Reason::Overloaded)?;
+        let queue = &self.cluster.services().queues.redemptions;
+        let _permit = queue.acquire_within(&self.claimed_owner(&app, &user), 1, SIGN_IN_TIMEOUT).await?;
         let owner = Claims { app, user, device: None, admin: false, expires_s: 0 };
         let used = UseSignInCode { hash: hash(&code), redeemer: hash(&self.or_fresh(client_id)) };
         let asked = RedeemSignInCodeRequest {

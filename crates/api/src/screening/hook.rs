@@ -13,6 +13,7 @@ use stentor_proto::{
     reason::Reason,
     v1::{EntityKind, Refusal, TextEntity},
 };
+use stentor_queue::Owner;
 use stentor_transport::{outbound::Request, webhook};
 
 use super::{
@@ -69,7 +70,7 @@ pub(super) async fn call(
     let (node, Some(hook)) = (&checks.node, &stored.hook) else { return Ok(Ok(None)) };
     let timeout = Duration::from_millis(hook.timeout_ms.clamp(1, MAX_TIMEOUT_MS).into());
     let sent = async {
-        let _turn = checks.hook_calls.acquire().await;
+        let _permit = checks.hook_calls.acquire(&Owner::new(checks.app.as_str(), subject.user), 1).await;
         let now_ms = node.host.wall_ms();
         let body = request(checks.app.as_str(), subject, content, now_ms).to_string();
         let previous = Some(&stored.previous_secret[..]).filter(|_| now_ms < stored.previous_until_ms);

@@ -19,8 +19,8 @@ use stentor_proto::{
     reason::Reason,
     v1::{HookFailure, Refusal},
 };
+use stentor_queue::{INLINE_BYTES, Owner, QueueLimits, WorkQueue};
 use stentor_transport::{Host, outbound::Outbound};
-use tokio::sync::Semaphore;
 
 use self::{content::Content, hook::Subject, words::WordFilters};
 pub use self::{
@@ -29,7 +29,13 @@ pub use self::{
 };
 
 /// Calls of one app's hook that a node makes at a time. The wait for a turn counts towards the timeout.
-const HOOK_CALLS: usize = 512;
+const HOOK_CALLS: QueueLimits =
+    QueueLimits { capacity: 512, per_app: 512, per_user: 128, waiting: ALL, waiting_per_user: ALL };
+/// Threads that filter large texts.
+const FILTER_THREADS: QueueLimits =
+    QueueLimits { capacity: 2, per_app: 2, per_user: 1, waiting: ALL, waiting_per_user: ALL };
+/// No check is shed, since its refusal would be final. The sends in flight bound how many wait.
+const ALL: usize = usize::MAX;
 /// Apps whose checks a node keeps. Removed apps stay until this is reached.
 const CACHED_APPS: usize = 4_096;
 /// A node logs the failures of an app's hook at most this often.
@@ -58,6 +64,7 @@ struct Node {
     outbound: Outbound,
     max_body_bytes: usize,
     counters: Counters,
+    threads: WorkQueue,
 }
 
 /// The checks of one app.
@@ -66,15 +73,16 @@ pub struct Checks {
     app: AppId,
     /// What they were compiled from.
     source: Arc<Integrations>,
-    filters: WordFilters,
-    hook_calls: Semaphore,
+    filters: Arc<WordFilters>,
+    hook_calls: WorkQueue,
     logged_ms: Mutex<u64>,
 }
 
 impl Screener {
     /// A rewritten body may have up to `max_body_bytes`.
     pub fn new(host: Host, outbound: Outbound, max_body_bytes: usize, counters: Counters) -> Self {
-        Self { node: Node { host, outbound, max_body_bytes, counters }, apps: Mutex::default() }
+        let threads = WorkQueue::new("texts", FILTER_THREADS);
+        Self { node: Node { host, outbound, max_body_bytes, counters, threads }, apps: Mutex::default() }
     }
 
     /// The checks that an app's integrations ask for; `None` if there are none.
@@ -86,9 +94,10 @@ impl Screener {
         let filters = match known {
             Some(known) if Arc::ptr_eq(&known.source, &integrations) => return Some(known),
             Some(known) if known.source.word_filters == integrations.word_filters => known.filters.clone(),
-            _ => WordFilters::new(&integrations.word_filters),
+            _ => Arc::new(WordFilters::new(&integrations.word_filters)),
         };
-        let (node, hook_calls, logged_ms) = (self.node.clone(), Semaphore::new(HOOK_CALLS), Mutex::new(0));
+        let (node, hook_calls, logged_ms) =
+            (self.node.clone(), WorkQueue::new("hook calls", HOOK_CALLS), Mutex::new(0));
         let checks = Arc::new(Checks { node, app: app.clone(), source: integrations, filters, hook_calls, logged_ms });
         let mut apps = self.apps.lock();
         if apps.len() >= CACHED_APPS {
@@ -109,10 +118,30 @@ impl Checks {
         Err(words::blocked(field))
     }
 
+    /// Like [`Self::check_label`], for a text that can be long.
+    pub(crate) async fn check_text(self: Arc<Self>, owner: &Owner, text: String) -> Result<(), Refusal> {
+        let threads = self.node.threads.clone();
+        threads.run_sized(owner, text.len(), move || self.check_label("text", &text)).await?
+    }
+
+    /// Applies the word filters, to a large content on another thread.
+    async fn filter(&self, user: &str, content: &Content) -> Result<Option<Content>, Refusal> {
+        let values = content.fields.values().chain(content.entities.iter().map(|entity| &entity.value));
+        let (bytes, max_bytes) =
+            (content.body.len() + values.map(String::len).sum::<usize>(), self.node.max_body_bytes);
+        if bytes <= INLINE_BYTES || self.filters.is_empty() || self.node.host.is_simulated() {
+            return content.filtered(&self.filters, max_bytes);
+        }
+        let (owner, filters, content) = (Owner::new(self.app.as_str(), user), self.filters.clone(), content.clone());
+        let filtered = Box::pin(self.node.threads.run(&owner, move |_| content.filtered(&filters, max_bytes))).await;
+        // `apply` takes only a final reason.
+        filtered.map_err(|_| Reason::HookFailed.with("the word filters could not check the message"))?
+    }
+
     /// The content that takes the place of `original`; `None` if it passes as it is.
     async fn run(&self, subject: &Subject<'_>, original: &Content) -> Result<Option<Content>, Refusal> {
         let verdict = async {
-            let masked = original.filtered(&self.filters, self.node.max_body_bytes)?;
+            let masked = self.filter(subject.user, original).await?;
             let Some(hook) = &self.source.send_hook else { return Ok(masked) };
             Ok(self.ask(hook, subject, masked.as_ref().unwrap_or(original)).await?.or(masked))
         };

@@ -4,10 +4,7 @@ mod config;
 mod media_type;
 mod scanner;
 
-use std::{
-    ops::Range,
-    sync::{Arc, OnceLock},
-};
+use std::{ops::Range, sync::OnceLock};
 
 use bytes::Bytes;
 use futures_util::{TryStreamExt, stream::BoxStream};
@@ -15,7 +12,8 @@ use stentor_proto::{
     reason::Reason,
     v1::{File, FileKind, Refusal},
 };
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+pub use stentor_queue::Owner;
+use stentor_queue::{QueueLimits, WorkQueue};
 
 pub use self::config::{BadInspectorConfig, InspectorConfig, ScannerConfig};
 use self::{
@@ -28,6 +26,12 @@ pub const BY_CONTENT: FileKind = FileKind::Picture;
 
 /// A larger picture is a plain file, since a picture is decoded from memory.
 const MAX_PICTURE_BYTES: u64 = 32 * 1024 * 1024;
+/// A decoder cannot be interrupted, so pictures up to a phone's usual photo do not queue behind larger ones.
+const SMALL_PICTURE_PIXELS: u64 = 13_000_000;
+const SMALL_PICTURE_BYTES: u64 = 8 * 1024 * 1024;
+const SMALL_PICTURES: QueueLimits =
+    QueueLimits { capacity: 2, per_app: 2, per_user: 1, waiting: 1_024, waiting_per_user: 128 };
+const LARGE_PICTURES: QueueLimits = QueueLimits { capacity: 1, per_app: 1, ..SMALL_PICTURES };
 
 /// The bytes of a file.
 pub trait Content: Send + Sync {
@@ -69,8 +73,8 @@ pub struct Inspected {
 pub struct Inspector {
     max_pixels: u64,
     scanner: Option<Scanner>,
-    /// One picture is in memory at a time, which also leaves the other cores to messages.
-    turns: Arc<Semaphore>,
+    small_pictures: WorkQueue,
+    large_pictures: WorkQueue,
     decoder: OnceLock<Decoder>,
 }
 
@@ -81,7 +85,8 @@ impl Inspector {
         Ok(Self {
             max_pixels: config.max_pixels,
             scanner,
-            turns: Arc::new(Semaphore::new(1)),
+            small_pictures: WorkQueue::new("pictures", SMALL_PICTURES),
+            large_pictures: WorkQueue::new("large pictures", LARGE_PICTURES),
             decoder: OnceLock::new(),
         })
     }
@@ -94,18 +99,17 @@ impl Inspector {
     /// Checks the sender's description against the content. The kind `Unspecified` stays a plain file.
     ///
     /// # Errors
-    /// `FILE_REJECTED` for the scanner's verdict, `UNAVAILABLE` without one, and the refusals of `content`.
-    pub async fn inspect(&self, claimed: File, content: &dyn Content) -> Result<Inspected, Refusal> {
+    /// `FILE_REJECTED` for the scanner's verdict, `UNAVAILABLE` without one, `OVERLOADED`, and the refusals of `content`.
+    pub async fn inspect(&self, owner: &Owner, claimed: File, content: &dyn Content) -> Result<Inspected, Refusal> {
         if let Some(scanner) = &self.scanner {
-            scanner.scan(&claimed, content).await?;
+            scanner.scan(owner, &claimed, content).await?;
         }
         let head = read_start(content, claimed.size.min(HEAD_BYTES)).await?;
         let (content_type, mut kind) = classify(&head, &claimed.content_type, claimed.kind());
         let mut preview = None;
         if matches!(kind, FileKind::Picture | FileKind::Sticker) {
-            if claimed.size <= MAX_PICTURE_BYTES && self.decoder.get().is_some() {
-                let turn = self.turn().await?;
-                preview = self.decode(read_start(content, claimed.size).await?, turn).await;
+            if claimed.size <= MAX_PICTURE_BYTES {
+                preview = self.decode(owner, claimed.size, || read_start(content, claimed.size)).await?;
             }
             if preview.is_none() {
                 kind = FileKind::Unspecified;
@@ -135,26 +139,40 @@ impl Inspector {
     ///
     /// # Errors
     /// `MALFORMED` for anything but a whole JPEG, PNG, WebP or GIF within the pixel limit.
-    pub async fn preview(&self, picture: Bytes) -> Result<Preview, Refusal> {
-        let turn = self.turn().await?;
-        self.decode(picture, turn).await.ok_or_else(|| {
+    pub async fn preview(&self, owner: &Owner, picture: Bytes) -> Result<Preview, Refusal> {
+        let read = || std::future::ready(Ok(picture.clone()));
+        self.decode(owner, picture.len() as u64, read).await?.ok_or_else(|| {
             Reason::Malformed
                 .with(format!("a thumbnail is a JPEG, PNG, WebP or GIF of at most {} pixels", self.max_pixels))
         })
     }
 
-    async fn turn(&self) -> Result<OwnedSemaphorePermit, Refusal> {
-        self.turns.clone().acquire_owned().await.map_err(|_| Reason::Internal.refusal())
-    }
-
-    /// The thread keeps the turn, also if the caller is cancelled. A decoder that panics has met a damaged picture.
-    async fn decode(&self, bytes: Bytes, turn: OwnedSemaphorePermit) -> Option<Preview> {
-        let (decoder, max_pixels) = (*self.decoder.get()?, self.max_pixels);
-        let decoding = tokio::task::spawn_blocking(move || {
-            let _turn = turn;
-            decoder(&bytes, max_pixels)
-        });
-        decoding.await.ok().flatten()
+    /// Tries a picture as a small one first: the decoder refuses a larger one by its header. A waiting picture is not in
+    /// memory. A decoder that panics has met a damaged picture.
+    async fn decode<F: Future<Output = Result<Bytes, Refusal>>>(
+        &self,
+        owner: &Owner,
+        size: u64,
+        read: impl Fn() -> F,
+    ) -> Result<Option<Preview>, Refusal> {
+        let Some(&decoder) = self.decoder.get() else { return Ok(None) };
+        let queues = [
+            (&self.small_pictures, self.max_pixels.min(SMALL_PICTURE_PIXELS)),
+            (&self.large_pictures, self.max_pixels),
+        ];
+        for (queue, max_pixels) in queues.into_iter().skip(usize::from(size > SMALL_PICTURE_BYTES)) {
+            let permit = queue.acquire(owner, 1).await?;
+            let bytes = read().await?;
+            let decoding = tokio::task::spawn_blocking(move || {
+                // The thread keeps the permit, also if the caller is cancelled.
+                let _permit = permit;
+                decoder(&bytes, max_pixels)
+            });
+            if let Ok(Some(preview)) = decoding.await {
+                return Ok(Some(preview));
+            }
+        }
+        Ok(None)
     }
 }
 

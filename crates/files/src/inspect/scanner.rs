@@ -8,17 +8,17 @@ use stentor_proto::{
     reason::Reason,
     v1::{File, Refusal},
 };
+use stentor_queue::{Owner, QueueLimits, WorkQueue};
 use stentor_transport::hook::Hook;
-use tokio::sync::Semaphore;
 
 use super::{BadInspectorConfig, Content, ScannerConfig};
 
 /// Each scan holds buffers of the store.
-const MAX_SCANS: usize = 4;
+const SCANS: QueueLimits = QueueLimits { capacity: 5, per_app: 4, per_user: 2, waiting: 1_024, waiting_per_user: 128 };
 
 pub(crate) struct Scanner {
     hook: Hook,
-    scans: Semaphore,
+    scans: WorkQueue,
 }
 
 impl Scanner {
@@ -27,12 +27,12 @@ impl Scanner {
             return Err(BadInspectorConfig::ZeroTimeout);
         }
         let hook = Hook::new(&config.url, config.ca.as_deref(), Duration::from_millis(config.timeout_ms))?;
-        Ok(Self { hook, scans: Semaphore::new(MAX_SCANS) })
+        Ok(Self { hook, scans: WorkQueue::new("scans", SCANS) })
     }
 
     /// `FILE_REJECTED` is the scanner's verdict. Any other failure is retryable.
-    pub(crate) async fn scan(&self, file: &File, content: &dyn Content) -> Result<(), Refusal> {
-        let _turn = self.scans.acquire().await;
+    pub(crate) async fn scan(&self, owner: &Owner, file: &File, content: &dyn Content) -> Result<(), Refusal> {
+        let _permit = self.scans.acquire(owner, 1).await?;
         let name = utf8_percent_encode(&file.name, NON_ALPHANUMERIC).to_string();
         let headers = [
             ("content-type", "application/octet-stream"),

@@ -211,6 +211,11 @@ impl Keys {
         self.apps.iter().filter_map(|app| AppId::new(&app.app).ok()).collect()
     }
 
+    /// Whether an app exists.
+    pub fn has_app(&self, app: &AppId) -> bool {
+        self.apps.iter().any(|known| known.app == app.as_str())
+    }
+
     /// The integrations of an app.
     pub fn integrations(&self, app: &AppId) -> Arc<Integrations> {
         self.integrations.get(app.as_str()).unwrap_or(&self.no_integrations).clone()

@@ -8,6 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use stentor_queue::Job;
 use tantivy::{
     DocId, DocSet, TERMINATED, Term,
     postings::{Postings, SegmentPostings},
@@ -27,8 +28,10 @@ use crate::{
 /// Up to this many conversations are looked up in each segment. With more, each match is checked against the set.
 const MAX_LOOKUPS: usize = 1_000;
 const TIME_LIMIT: Duration = Duration::from_secs(5);
+/// The work between two checkpoints, in documents and in their terms.
+const CHECKPOINT_WORK: u64 = 4_096;
 
-pub(super) fn find(snapshot: &Snapshot, search: &Search) -> tantivy::Result<Page> {
+pub(super) fn find(snapshot: &Snapshot, search: &Search, job: &mut Job) -> tantivy::Result<Page> {
     let mut finder = Finder {
         search,
         visible: match &search.scope {
@@ -39,8 +42,11 @@ pub(super) fn find(snapshot: &Snapshot, search: &Search) -> tantivy::Result<Page
         preferred: if search.order == Order::Relevance { search.query.preferred() } else { Vec::new() },
         best: BinaryHeap::new(),
         started: Instant::now(),
+        job,
+        work: 0,
     };
     for (number, segment) in snapshot.segments.iter().enumerate() {
+        finder.charge(CHECKPOINT_WORK)?;
         finder.scan(number, segment)?;
     }
     let mut page = Page { hits: Vec::new(), has_more: finder.best.len() > search.limit };
@@ -59,9 +65,26 @@ struct Finder<'a> {
     /// One hit more than the page holds, with its segment and document; the worst is on top.
     best: BinaryHeap<Reverse<(Cursor, usize, DocId)>>,
     started: Instant,
+    job: &'a mut Job,
+    /// Since the last checkpoint.
+    work: u64,
 }
 
 impl Finder<'_> {
+    /// Lets other searches run from time to time, and ends this one if it is cancelled or too slow.
+    fn charge(&mut self, work: u64) -> io::Result<()> {
+        self.work += work;
+        if self.work < CHECKPOINT_WORK {
+            return Ok(());
+        }
+        self.work = 0;
+        // Another kind of error would count as damage of the index.
+        if self.started.elapsed() > TIME_LIMIT {
+            return Err(io::Error::new(io::ErrorKind::TimedOut, "the search took more than 5 s"));
+        }
+        self.job.checkpoint().map_err(|refusal| io::Error::new(io::ErrorKind::TimedOut, refusal.message))
+    }
+
     fn scan(&mut self, number: usize, segment: &Segment) -> tantivy::Result<()> {
         let search = self.search;
         let mut required = Matcher::open_all(segment, &search.query.required)?;
@@ -73,10 +96,8 @@ impl Finder<'_> {
         let mut preferred = Matcher::open_all(segment, &self.preferred)?;
         let lengths = segment.reader.get_fieldnorms_reader(TEXT)?;
         let mut next = 0;
-        for step in 1_u64.. {
-            if step.is_multiple_of(1024) && self.started.elapsed() > TIME_LIMIT {
-                return Err(io::Error::new(io::ErrorKind::TimedOut, "the search took more than 5 s").into());
-            }
+        loop {
+            self.charge(1)?;
             let doc = scope.seek(next);
             next = required.iter_mut().fold(doc, |target, phrase| phrase.seek(target));
             if next == TERMINATED {
@@ -88,6 +109,7 @@ impl Finder<'_> {
             next += 1;
             let Some(mut cursor) = self.admit(segment, doc) else { continue };
             let length = lengths.fieldnorm(doc) as f32;
+            self.charge(length as u64)?;
             let Some(score) = required.iter_mut().map(|phrase| phrase.score(doc, length)).sum::<Option<f32>>() else {
                 continue;
             };
@@ -217,7 +239,14 @@ impl Matcher {
         first.positions(&mut self.starts);
         for (offset, postings) in (1_u32..).zip(rest) {
             postings.positions(&mut self.positions);
-            self.starts.retain(|start| self.positions.binary_search(&(start + offset)).is_ok());
+            // Both lists ascend, so one pass intersects them.
+            let mut at = 0;
+            self.starts.retain(|start| {
+                while at < self.positions.len() && self.positions[at] < start + offset {
+                    at += 1;
+                }
+                self.positions.get(at) == Some(&(start + offset))
+            });
             if self.starts.is_empty() {
                 break;
             }

@@ -15,25 +15,22 @@ use std::{sync::Arc, thread, time::Instant};
 
 use parking_lot::{Condvar, Mutex};
 use stentor_proto::ids::AppId;
-use tokio::sync::{Notify, Semaphore, oneshot};
+use tokio::sync::{Notify, oneshot};
 
 use self::{
     snapshot::Snapshot,
     store::{States, classify},
     writer::{Writer, guarded},
 };
-use crate::{Change, EmbeddedConfig, Epoch, IndexError, Page, Search, Stats};
+use crate::{Change, EmbeddedConfig, Epoch, IndexError, Page, Search, Stats, queues::THREADS};
 
 /// Writers wait at this weight of the queue: about 10,000 short messages, or 4 MiB of text.
 const MAX_WEIGHT: usize = 4 * 1024 * 1024;
 /// The weight of a change besides its text.
 const CHANGE_WEIGHT: usize = 350;
-/// Further searches wait.
-const MAX_SEARCHES: usize = 4;
 
 pub(crate) struct Embedded {
     shared: Arc<Shared>,
-    searches: Arc<Semaphore>,
 }
 
 #[derive(Default)]
@@ -160,7 +157,7 @@ impl Shared {
 impl Embedded {
     pub(crate) async fn open(config: EmbeddedConfig) -> Result<Self, IndexError> {
         // Exists before the thread, so that a cancelled call stops it.
-        let engine = Self { shared: Arc::default(), searches: Arc::new(Semaphore::new(MAX_SEARCHES)) };
+        let engine = Self { shared: Arc::default() };
         let (shared, (opened, result)) = (engine.shared.clone(), oneshot::channel::<Result<(), IndexError>>());
         let thread = thread::Builder::new().name("search-index".to_owned()).spawn(move || {
             let _ = guarded(|| {
@@ -222,13 +219,11 @@ impl Embedded {
     }
 
     pub(crate) async fn search(&self, search: Search) -> Result<Page, IndexError> {
-        let permit = self.searches.clone().acquire_owned().await;
+        let owner = search.owner.clone();
         let (epoch, snapshot) = self.read(|inner| (inner.epoch, inner.snapshot.clone()))?;
-        let found = tokio::task::spawn_blocking(move || {
-            let _permit = permit;
-            guarded(|| find::find(&snapshot, &search).map_err(|error| classify(&error)))
-        });
-        let result = found.await.map_err(|error| IndexError::Unavailable(error.to_string()))?;
+        let found = THREADS
+            .run(&owner, move |job| guarded(|| find::find(&snapshot, &search, job).map_err(|error| classify(&error))));
+        let result = found.await.map_err(|refusal| IndexError::Unavailable(refusal.message))?;
         if let Err(IndexError::Damaged(why)) = &result {
             self.shared.damage(epoch, why.clone());
         }

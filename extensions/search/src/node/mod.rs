@@ -22,11 +22,11 @@ use std::{
     time::Duration,
 };
 
-use crate::{Change, EmbeddedConfig, Index, IndexError};
+use crate::{Change, EmbeddedConfig, Index, IndexError, queues::SEARCHES};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
-use stentor_api::{Cluster, Handlers, LocalSearch, SEARCH_CONSUMER};
+use stentor_api::{Cluster, Handlers, LocalSearch, SEARCH_CONSUMER, queue_owner};
 use stentor_engine::health::NEWS;
 use stentor_gateway::config::SearchConfig;
 use stentor_proto::{
@@ -35,9 +35,10 @@ use stentor_proto::{
     reason::Reason,
     v1::{Refusal, SearchStatus},
 };
+use stentor_queue::WorkQueue;
 use stentor_transport::token::Claims;
 use tokio::{
-    sync::{Semaphore, watch},
+    sync::watch,
     time::{Instant, sleep},
 };
 
@@ -46,8 +47,6 @@ use stentor_worker::{Consumer, ShardFeed};
 
 /// The pause between two checks of the embedded index, and of OpenSearch.
 const CHECK_EVERY: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(2));
-/// Searches that run at the same time. Further ones wait, within the time limit of their call.
-const SEARCHES: usize = 32;
 /// As on brokers, an index of at most this size is purged within this time.
 const SMALL_INDEX: (i64, Duration) = (64 << 20, Duration::from_secs(120));
 
@@ -60,7 +59,7 @@ pub(crate) struct SearchNode {
     problem: Mutex<Option<String>>,
     apps: Mutex<BTreeMap<AppId, Arc<AppIndex>>>,
     pace: Pace,
-    searches: Semaphore,
+    searches: WorkQueue,
     /// When an operator last asked for a purge, in ms since the Unix epoch.
     purge_asked_ms: AtomicU64,
     metrics: Metrics,
@@ -82,7 +81,7 @@ impl SearchNode {
             problem: Mutex::default(),
             apps: Mutex::default(),
             pace: Pace::new(config.rebuild_events_per_s),
-            searches: Semaphore::new(SEARCHES),
+            searches: WorkQueue::new("searches", SEARCHES),
             purge_asked_ms: AtomicU64::new(0),
             metrics: Metrics::register(registry),
             config,
@@ -165,7 +164,7 @@ impl SearchNode {
         let mut reply = SearchReply::default();
         match call.what.ok_or(Reason::NotBuilt)? {
             What::Search(request) => {
-                let (began, _turn) = (Instant::now(), self.searches.acquire().await);
+                let (began, _permit) = (Instant::now(), self.searches.acquire(&queue_owner(&claims), 1).await?);
                 reply.page = Some(query::run(self, handlers, &claims, &request, call.max_bytes as usize).await?);
                 self.metrics.query_seconds.observe(began.elapsed().as_secs_f64());
             }

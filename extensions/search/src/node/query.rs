@@ -6,9 +6,9 @@ use std::{
     sync::atomic::Ordering,
 };
 
-use crate::{Cursor, Hit, Index, MAX_HITS, Order, Query, Scope, Search, Visible};
+use crate::{Cursor, Hit, Index, MAX_HITS, Order, Query, Scope, Search, Visible, queues::THREADS};
 use futures_util::{StreamExt, stream};
-use stentor_api::{Handlers, Searchable};
+use stentor_api::{Handlers, Searchable, queue_owner};
 use stentor_engine::limits;
 use stentor_proto::{
     Message,
@@ -26,6 +26,8 @@ const DEFAULT_LIMIT: usize = 20;
 const INDEX_PAGES: usize = 16;
 /// Hits that one search reads from the brokers at most.
 const READS: usize = 1_000;
+/// Hits whose messages are in memory at a time. It is more than a page has.
+const ROUND_READS: usize = 128;
 const READS_AT_ONCE: usize = 32;
 /// The room for the cursor and the flag of a response, and for the tag and length of a hit.
 const TRAILER_BYTES: usize = 256;
@@ -47,6 +49,7 @@ pub(super) async fn run(
     let is_built = node.apps.lock().get(&claims.app).is_some_and(|known| known.is_built.load(Ordering::Relaxed));
     let (scope, hidden) = scope_of(handlers, claims, &request.conversation).await?;
     let search = Search {
+        owner: queue_owner(claims),
         sender: UserId::new(&request.sender).ok(),
         time_ms: request.from_ms..=request.before_ms.checked_sub(1).unwrap_or(u64::MAX),
         has_file: request.has_file.then_some(true),
@@ -115,12 +118,10 @@ impl Finder<'_> {
             }
             // After stale hits, more are read than are missing, so that the rounds stay few.
             let count = (limit + 1 - hits.len()).max(reads - hits.len()).min(READS - reads).min(self.queue.len());
-            let candidates: Vec<Hit> = self.queue.drain(..count).collect();
-            let mut messages = self.read(&candidates).await?;
-            reads += count;
-            for candidate in candidates {
-                let message = messages.remove(&(candidate.conversation.clone(), candidate.seq));
-                if let Some(hit) = message.and_then(|message| self.hit(&candidate.conversation, message)) {
+            let candidates: Vec<Hit> = self.queue.drain(..count.min(ROUND_READS)).collect();
+            reads += candidates.len();
+            for (cursor, hit) in self.verify(candidates, max_bytes).await? {
+                if let Some(hit) = hit {
                     bytes += hit.encoded_len() + HIT_OVERHEAD_BYTES;
                     if hits.len() == limit || (bytes > max_bytes && !hits.is_empty()) {
                         return Ok((hits, last));
@@ -129,7 +130,7 @@ impl Finder<'_> {
                 } else {
                     self.node.metrics.dropped_hits.inc();
                 }
-                last = Some(candidate.cursor);
+                last = Some(cursor);
             }
         }
     }
@@ -174,26 +175,45 @@ impl Finder<'_> {
         Ok(messages)
     }
 
-    /// `None` unless the message, as it is now, matches the words and the filters.
-    fn hit(&self, conversation: &ConversationId, message: Searchable) -> Option<SearchHit> {
-        let Search { query, sender, time_ms, has_file, .. } = &self.search;
-        let matches = query.matches(&message.text()?)
-            && sender.as_ref().is_none_or(|sender| sender.as_str() == message.event.sender)
-            && time_ms.contains(&message.event.time_ms)
-            && has_file.is_none_or(|wanted| wanted == message.has_file());
-        if !matches {
-            return None;
-        }
-        let (highlights, label_highlights) = (highlights(query, message.body()), highlights(query, &message.label));
-        let Searchable { event, label } = message;
-        Some(SearchHit {
-            conversation: conversation.to_string(),
-            event: Some(event),
-            highlights,
-            label,
-            label_highlights,
-        })
+    /// Reads the candidates, and matches them on another thread. It stops once the hits overflow a page of `max_bytes`.
+    async fn verify(
+        &self,
+        candidates: Vec<Hit>,
+        max_bytes: usize,
+    ) -> Result<Vec<(Cursor, Option<SearchHit>)>, Refusal> {
+        let (mut messages, search) = (self.read(&candidates).await?, self.search.clone());
+        let verified = THREADS.run(&self.search.owner, move |job| {
+            let (mut verified, mut bytes) = (Vec::new(), 0);
+            for Hit { conversation, seq, cursor } in candidates {
+                job.checkpoint()?;
+                let message = messages.remove(&(conversation.clone(), seq));
+                let hit = message.and_then(|message| hit(&search, &conversation, message));
+                let overflows = hit.as_ref().is_some_and(|hit| bytes > 0 && bytes + hit.encoded_len() > max_bytes);
+                bytes += hit.as_ref().map_or(0, Message::encoded_len);
+                verified.push((cursor, hit));
+                if overflows {
+                    break;
+                }
+            }
+            Ok(verified)
+        });
+        verified.await?
     }
+}
+
+/// `None` unless the message, as it is now, matches the words and the filters.
+fn hit(search: &Search, conversation: &ConversationId, message: Searchable) -> Option<SearchHit> {
+    let Search { query, sender, time_ms, has_file, .. } = search;
+    let matches = query.matches(&message.text()?)
+        && sender.as_ref().is_none_or(|sender| sender.as_str() == message.event.sender)
+        && time_ms.contains(&message.event.time_ms)
+        && has_file.is_none_or(|wanted| wanted == message.has_file());
+    if !matches {
+        return None;
+    }
+    let (highlights, label_highlights) = (highlights(query, message.body()), highlights(query, &message.label));
+    let Searchable { event, label } = message;
+    Some(SearchHit { conversation: conversation.to_string(), event: Some(event), highlights, label, label_highlights })
 }
 
 fn highlights(query: &Query, text: &str) -> Vec<Highlight> {

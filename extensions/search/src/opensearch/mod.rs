@@ -15,7 +15,9 @@ use serde_json::{Value, json};
 use stentor_proto::ids::{AppId, ConversationId};
 use stentor_transport::outbound::{Method, Outbound, OutboundConfig, Request, Url};
 
-use crate::{Change, Cursor, Epoch, Hit, IndexError, OpenSearchConfig, Page, Search, Stats, keys::FORMAT};
+use crate::{
+    Change, Cursor, Epoch, Hit, IndexError, OpenSearchConfig, Page, Search, Stats, keys::FORMAT, queues::THREADS,
+};
 
 const MAX_BULK_BYTES: usize = 2 * 1024 * 1024;
 const MAX_RESPONSE_BYTES: usize = 16 * 1024 * 1024;
@@ -218,10 +220,10 @@ impl OpenSearch {
     }
 
     pub(crate) async fn search(&self, search: Search) -> Result<Page, IndexError> {
-        let limit = search.limit;
+        let (limit, owner) = (search.limit, search.owner.clone());
         // Hashing 100,000 conversations takes too long for an async thread.
-        let built = tokio::task::spawn_blocking(move || requests::search(&search)).await;
-        let (body, routing) = built.map_err(|error| IndexError::Unavailable(error.to_string()))?;
+        let built = THREADS.run(&owner, move |_| requests::search(&search)).await;
+        let (body, routing) = built.map_err(|refusal| IndexError::Unavailable(refusal.message))?;
         let body = self.query(body, routing).await?;
         let hits = body["hits"]["hits"].as_array().ok_or_else(unexpected)?;
         let page = hits.iter().take(limit).map(hit).collect::<Option<Vec<Hit>>>().ok_or_else(unexpected)?;

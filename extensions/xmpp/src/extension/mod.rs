@@ -1,6 +1,7 @@
 //! Adds XMPP to a gateway: accepts the connections of clients, and gives each an ordinary device session.
 
 mod login;
+mod pending;
 
 use std::{
     collections::VecDeque,
@@ -27,7 +28,10 @@ use stentor_transport::{
 };
 use tokio_util::sync::CancellationToken;
 
-use self::login::{Metrics, Services};
+use self::{
+    login::{Metrics, Services},
+    pending::{PendingLogin, PendingLogins},
+};
 use crate::{
     jid::Domain,
     stream::server::{Server, Settings, Socket},
@@ -45,6 +49,7 @@ struct Xmpp {
     core: Arc<Core>,
     server: Arc<Server>,
     admission: Admission,
+    logins: PendingLogins,
     connections: Gauge,
     /// Cancelled with the gateway's tasks.
     cut: CancellationToken,
@@ -60,7 +65,8 @@ fn start(setup: &mut Setup<'_>) -> Result<(), StartError> {
     let services = || Services::new(core, files_url(core.config(), edge.port), metrics.clone());
     let server = Server::new(settings(config), Box::new(services()), Arc::new(services()));
     let (admission, connections) = (edge.admission.clone(), metrics.connections.clone());
-    let service = Xmpp { core: core.clone(), server, admission, connections, cut: CancellationToken::new() };
+    let logins = PendingLogins::new();
+    let service = Xmpp { core: core.clone(), server, admission, logins, connections, cut: CancellationToken::new() };
     let guard = service.cut.clone().drop_guard();
     setup.tasks.spawn(async move {
         let _guard = guard;
@@ -102,11 +108,24 @@ impl Xmpp {
         let (is_full, connections) = (admitted.is_over_limit, self.connections.clone());
         connections.inc();
         let client = self.admission.client(socket.address());
-        let mut socket =
-            Box::new(Connection { socket, client, is_unreadable: false, connections, _admitted: admitted });
-        let server = self.server.clone();
+        // A WebSocket buffers a whole message before the parser sees it.
+        let message_bytes = if socket.is_websocket() { self.core.config().xmpp.max_stanza_bytes } else { 0 };
+        let mut socket = Box::new(Connection {
+            socket,
+            client,
+            login: None,
+            is_unreadable: false,
+            connections,
+            _admitted: admitted,
+        });
+        let (server, logins) = (self.server.clone(), self.logins.clone());
         // A token of its own, so that connections share no lock when they are polled.
-        tokio::spawn(self.cut.child_token().run_until_cancelled_owned(async move {
+        let close = self.cut.child_token();
+        tokio::spawn(close.clone().run_until_cancelled_owned(async move {
+            if !is_full {
+                socket.login = Box::pin(logins.admit(client, message_bytes, close)).await.ok();
+            }
+            let is_full = socket.login.is_none();
             if is_direct_tls && (is_full || socket.start_tls().await.is_err()) {
                 return;
             }
@@ -136,6 +155,7 @@ fn files_url(config: &GatewayConfig, port: u16) -> String {
 struct Connection {
     socket: XmppSocket,
     client: Option<IpAddr>,
+    login: Option<PendingLogin>,
     /// A WebSocket takes no input after a bad message.
     is_unreadable: bool,
     connections: Gauge,
@@ -151,6 +171,10 @@ impl Drop for Connection {
 impl Socket for Connection {
     fn client(&self) -> Option<IpAddr> {
         self.client
+    }
+
+    fn signed_in(&mut self) {
+        self.login = None;
     }
 
     fn is_websocket(&self) -> bool {

@@ -64,6 +64,7 @@ async fn negotiate(server: &Arc<Server>, stream: &mut Stream) -> Result<Box<Driv
     let (domain, app) = served;
     stream.send_prefixed("features", [sasl::mechanisms()]);
     let login = sasl::authenticate(server, stream, (domain, app)).await?;
+    stream.socket.signed_in();
     stream.restart(Limits::after_login(server.settings.max_stanza_bytes));
     open(server, stream, std::slice::from_ref(served)).await?;
     stream.send_prefixed("features", features(server));

@@ -26,6 +26,8 @@ const ENDED_SESSIONS: usize = 10_000;
 pub(crate) trait Socket: Send {
     /// What failed logins are counted against.
     fn client(&self) -> Option<IpAddr>;
+    /// Notes that the client has authenticated.
+    fn signed_in(&mut self) {}
     /// Whether each read and each written chunk is one message.
     fn is_websocket(&self) -> bool;
     /// Whether it is still unencrypted.

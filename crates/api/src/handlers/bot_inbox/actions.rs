@@ -199,7 +199,9 @@ impl Handlers {
     /// Sends a bot's signal, whose text users will read.
     async fn signal_text(&self, claims: &Claims, signal: Signal, text: &str, body: Value) -> Result<(), Refusal> {
         self.reachable_bot(claims, (&signal.conversation, claims.user.as_str()), BotCheck::Send).await?;
-        self.checks(claims).map_or(Ok(()), |checks| checks.check_label("text", text))?;
+        if let Some(checks) = self.checks(claims) {
+            checks.check_text(&crate::queue_owner(claims), text.to_owned()).await?;
+        }
         self.signal(claims, Signal { body: body.to_string().into(), ..signal }).await.map(drop)
     }
 }

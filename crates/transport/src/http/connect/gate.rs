@@ -24,7 +24,7 @@ use crate::{
     memory::Reservation,
 };
 
-/// A larger message is inflated and decoded off the serving threads.
+/// A larger message is inflated and translated off the serving threads.
 const INLINE_BYTES: usize = 64 * 1024;
 /// A message of this size is too small for a long list.
 const SMALL_BYTES: usize = 1024;
@@ -120,6 +120,10 @@ impl Decoder {
         call: &Extensions,
         (message, is_gzip): (Bytes, bool),
     ) -> Result<(Bytes, usize), Status> {
+        // Counting protobuf costs no more than the handler's own decoding.
+        if self.codec == Codec::Proto && !is_gzip {
+            return self.translate(message, false);
+        }
         if message.len() <= INLINE_BYTES {
             let plain = if is_gzip { gunzip(&message, INLINE_BYTES.min(self.max_bytes()))? } else { message.clone() };
             if plain.len() <= INLINE_BYTES {

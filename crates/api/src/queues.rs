@@ -1,0 +1,79 @@
+//! The work queues that the handlers of one node share (docs/internals/architecture.md, "Queues").
+
+use std::time::Duration;
+
+use stentor_engine::rate::{Cost, Meter};
+use stentor_proto::{
+    ids::{AppId, UserId},
+    reason::Reason,
+    v1::Refusal,
+};
+use stentor_queue::{INLINE_BYTES, Owner, QueueLimits, WorkQueue};
+use stentor_transport::token::{Caller, Claims};
+
+use crate::{Budget, Handlers};
+
+/// How long the check of a sign-in code or a password waits.
+pub(crate) const SIGN_IN_TIMEOUT: Duration = Duration::from_secs(5);
+/// So much of a body in another protocol costs one call.
+const BYTES_PER_CALL: usize = 16 * 1024;
+
+const CONVERSIONS: QueueLimits =
+    QueueLimits { capacity: 2, per_app: 2, per_user: 1, waiting: 256, waiting_per_user: 64 };
+const REDEMPTIONS: QueueLimits =
+    QueueLimits { capacity: 40, per_app: 32, per_user: 4, waiting: 1_024, waiting_per_user: 32 };
+const PASSWORDS: QueueLimits =
+    QueueLimits { capacity: 80, per_app: 64, per_user: 4, waiting: 1_024, waiting_per_user: 128 };
+const LATE_REMOVALS: QueueLimits =
+    QueueLimits { capacity: 1_280, per_app: 1_024, per_user: 64, waiting: 0, waiting_per_user: 0 };
+
+/// A node's queues.
+pub struct Queues {
+    /// Threads that inflate and parse large requests.
+    pub conversions: WorkQueue,
+    /// Sign-in codes. They come without a token, so no user's rate bounds them.
+    pub(crate) redemptions: WorkQueue,
+    /// The same for device passwords.
+    pub(crate) passwords: WorkQueue,
+    /// Sign-outs whose push tokens wait for the user's shard.
+    pub(crate) late_removals: WorkQueue,
+}
+
+impl Default for Queues {
+    fn default() -> Self {
+        Self {
+            conversions: WorkQueue::new("large requests", CONVERSIONS),
+            redemptions: WorkQueue::new("sign-in codes", REDEMPTIONS),
+            passwords: WorkQueue::new("password checks", PASSWORDS),
+            late_removals: WorkQueue::new("sign-outs", LATE_REMOVALS),
+        }
+    }
+}
+
+/// Who is charged for the work of a verified caller.
+pub fn queue_owner(claims: &Claims) -> Owner {
+    Owner::new(claims.app.as_str(), claims.user.as_str())
+}
+
+impl Handlers {
+    /// Checks the declared size of a body in another protocol before it is read, and charges its conversion to the caller's
+    /// rates. A small body is free, and one of unknown size costs one call.
+    pub fn admit_conversion(
+        &self,
+        caller: &Caller,
+        declared_bytes: Option<usize>,
+        max_bytes: usize,
+    ) -> Result<(), Refusal> {
+        let bytes = declared_bytes.unwrap_or(BYTES_PER_CALL);
+        Reason::BodyTooLarge.at_most("request", bytes, max_bytes, "bytes")?;
+        if bytes <= INLINE_BYTES {
+            return Ok(());
+        }
+        Budget::of_caller(&*self.cluster, caller).admit(Cost::of(Meter::Calls, bytes.div_ceil(BYTES_PER_CALL)))
+    }
+
+    /// Who is charged for checking a credential that names this user. All unknown apps share one user's part.
+    pub fn claimed_owner(&self, app: &AppId, user: &UserId) -> Owner {
+        if self.cluster.keys().has_app(app) { Owner::new(app.as_str(), user.as_str()) } else { Owner::default() }
+    }
+}
