@@ -58,6 +58,7 @@ mod push;
 mod relations;
 mod released;
 mod reports;
+mod retries;
 pub mod rpc;
 mod rtc;
 mod search;

@@ -100,22 +100,36 @@ impl Client {
         let until = Instant::now() + self.request_timeout;
         let mut draws = Draws::new(self.shared.host.random());
         let (once, mut in_doubt) = (class == RetryClass::Unspecified, false);
+        let retries = &self.shared.retries;
+        retries.first_attempt();
         for attempt in 0.. {
+            let began = Instant::now();
             let Ok(reply) = timeout_at(until, self.once(Box::new(call.clone()))).await else { break };
             in_doubt |= class != RetryClass::Read && matches!(reply, Ok(Reply::Lost { maybe_done: true }));
             let wait = Duration::from_millis(RETRY_BACKOFF.wait_ms(attempt, &mut draws));
-            let is_last = once || Instant::now() + wait >= until;
             match reply {
                 Err(_) | Ok(Reply::Lost { .. }) if in_doubt && self.shared.is_closed() => {
                     return Err(ClientError::Unknown("the session ended before the answer came".into()));
                 }
                 Ok(Reply::Lost { .. }) if self.shared.is_closed() => return Err(self.over()),
                 Err(error) => return Err(error),
-                Ok(Reply::Answer(Ok(result))) => return Ok(result),
+                Ok(Reply::Answer(Ok(result))) => {
+                    retries.record(None, began.elapsed());
+                    return Ok(result);
+                }
                 Ok(Reply::Answer(Err(refusal))) => {
                     in_doubt |= refusal.reason == crate::Reason::OutcomeUnknown.code();
+                    let wait = wait + retries.record(Some(&refusal), began.elapsed());
+                    let is_retried = refusal.retryable
+                        && !once
+                        && tokio::select! {
+                            biased;
+                            is_admitted = retries.wait(wait, Some(until), &mut draws) => is_admitted,
+                            // The next attempt reports the end of the session.
+                            () = self.commands.closed() => true,
+                        };
                     // A refusal says nothing about an earlier attempt, which may even be its cause.
-                    match (refusal.retryable && !is_last, in_doubt) {
+                    match (is_retried, in_doubt) {
                         (true, _) => {}
                         (false, true) => return Err(ClientError::Unknown(refusal.message)),
                         (false, false) => return Err(ClientError::Refused(refusal.into())),
@@ -125,9 +139,8 @@ impl Client {
                 Ok(Reply::Lost { .. }) if in_doubt && once => {
                     return Err(ClientError::Unknown("the connection ended before the answer came".into()));
                 }
-                Ok(Reply::Lost { .. }) => {}
+                Ok(Reply::Lost { .. }) => sleep(wait).await,
             }
-            sleep(wait).await;
         }
         Err(ClientError::Unknown(format!("no answer within {} ms", self.request_timeout.as_millis())))
     }

@@ -23,7 +23,7 @@ use tokio::{
     time::Instant,
 };
 
-use crate::{ClientError, From, Identity, Incoming, Refusal, Sent, connection::ConnectionState};
+use crate::{ClientError, From, Identity, Incoming, Refusal, Sent, connection::ConnectionState, retries::Retries};
 
 /// Above this inbox length, items that cost no credit are dropped or reduced to one of each kind.
 const HINTS_BELOW: usize = 4_096;
@@ -119,6 +119,7 @@ pub(crate) struct Shared {
     pub(crate) identity: OnceLock<Identity>,
     pub(crate) ended: OnceLock<Refusal>,
     pub(crate) retry_reason: Mutex<Option<Refusal>>,
+    pub(crate) retries: Retries,
     /// As in the latest `Welcome`.
     pub(crate) encryption_mode: Mutex<i32>,
     /// The size of the items that the device store has not passed to the inbox yet.
@@ -148,6 +149,7 @@ impl Shared {
             identity: OnceLock::new(),
             ended: OnceLock::new(),
             retry_reason: Mutex::default(),
+            retries: Retries::new(),
             encryption_mode: Mutex::default(),
             backlog_bytes: AtomicU64::new(0),
             credit_step: (credit_bytes / 4).max(1),

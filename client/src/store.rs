@@ -211,6 +211,14 @@ impl Store {
         tokio::time::sleep(Duration::from_millis(wait_ms)).await;
     }
 
+    /// Waits for a refusal's retry time, the backoff and the retry budget.
+    async fn back_off_after(&self, refusal: &v1::Refusal, attempt: &mut u32) {
+        let shared = &self.wire.shared;
+        let retry_after = shared.retries.record(Some(refusal), Duration::ZERO);
+        self.back_off(attempt).await;
+        shared.retries.wait(retry_after, None, &mut Draws::new(shared.host.random())).await;
+    }
+
     /// One attempt of a request, past the cache.
     async fn call(&self, call: Call) -> Reply {
         match &self.layer {
@@ -228,8 +236,12 @@ impl Store {
         loop {
             self.until_online(true).await;
             match self.call(M::into_call(request.clone())).await {
-                Reply::Answer(Ok(result)) => return M::from_result(result).ok_or_else(|| Reason::Malformed.refusal()),
+                Reply::Answer(Ok(result)) => {
+                    self.wire.shared.retries.record(None, Duration::ZERO);
+                    return M::from_result(result).ok_or_else(|| Reason::Malformed.refusal());
+                }
                 Reply::Answer(Err(refusal)) if !refusal.retryable => return Err(refusal),
+                Reply::Answer(Err(refusal)) => self.back_off_after(&refusal, &mut attempt).await,
                 _ => self.back_off(&mut attempt).await,
             }
         }

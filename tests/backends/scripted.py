@@ -1,4 +1,4 @@
-"""A gateway that plays given subscriptions, for states that a cluster reaches only slowly."""
+"""A gateway that plays given subscriptions and refusals, for states that a cluster reaches only slowly."""
 
 import base64
 import json
@@ -16,7 +16,10 @@ SILENCE = "silence"
 
 
 class ScriptedGateway:
-    """Each stream is a list of responses, and ends with a refusal's reason or `SILENCE`. `requests` has what came."""
+    """Each stream is a list of responses, and ends with a refusal's reason or `SILENCE`. `requests` has what came.
+
+    A call of `Messages/History` takes a stream without responses.
+    """
 
     def __init__(self, language, *streams):
         self.requests, self._streams, self._closed = [], list(streams), threading.Event()
@@ -35,7 +38,7 @@ class ScriptedGateway:
         if end == SILENCE:
             self._closed.wait()
         else:
-            metadata = {"retryable": json.dumps(end == "UNAVAILABLE")}
+            metadata = {"retryable": json.dumps(end in ("UNAVAILABLE", "OVERLOADED"))}
             refuse(error_details_pb2.ErrorInfo(reason=end, domain="stentor", metadata=metadata))
 
     def _serve_grpc(self):
@@ -48,7 +51,7 @@ class ScriptedGateway:
 
             return self._play(request, refuse)
 
-        methods = {"Subscribe": grpc.unary_stream_rpc_method_handler(subscribe)}
+        methods = dict.fromkeys(["Subscribe", "History"], grpc.unary_stream_rpc_method_handler(subscribe))
         handler = grpc.method_handlers_generic_handler("stentor.v1.Messages", methods)
         server = grpc.server(ThreadPoolExecutor(4), [handler])
         port = server.add_insecure_port("127.0.0.1:0")
@@ -62,8 +65,9 @@ class ScriptedGateway:
         class Handler(BaseHTTPRequestHandler):
             def do_POST(self):
                 request = self.rfile.read(int(self.headers["content-length"]))[5:]
-                self.send_response_only(200)
-                self.send_header("content-type", "application/connect+proto")
+                self.is_unary = self.path.endswith("/History")
+                self.send_response_only(409 if self.is_unary else 200)
+                self.send_header("content-type", "application/json" if self.is_unary else "application/connect+proto")
                 self.end_headers()
                 for response in play(request, self.refuse):
                     self.write(0, response)
@@ -72,7 +76,11 @@ class ScriptedGateway:
                 debug = {"reason": info.reason, "domain": info.domain, "metadata": dict(info.metadata)}
                 value = base64.b64encode(info.SerializeToString()).decode()
                 details = [{"type": "google.rpc.ErrorInfo", "value": value, "debug": debug}]
-                self.write(2, json.dumps({"error": {"code": "aborted", "details": details}}).encode())
+                error = {"code": "aborted", "details": details}
+                if self.is_unary:
+                    self.wfile.write(json.dumps(error).encode())
+                else:
+                    self.write(2, json.dumps({"error": error}).encode())
 
             def write(self, flags, message):
                 self.wfile.write(struct.pack(">BI", flags, len(message)) + message)

@@ -1,4 +1,6 @@
-"""Subscriptions against a scripted gateway."""
+"""Subscriptions and retries against a scripted gateway."""
+
+import time
 
 import pytest
 from drivers import Failure
@@ -55,3 +57,12 @@ def test_the_oldest_refused_conversations_lose_their_cursors(play):
 def test_refused_conversations_make_room_in_a_full_request(play):
     _, _, cursors = play([refused(0), refused(1), started(10_000), "UNAVAILABLE"], request=cursors_of(range(10_000)))
     assert cursors[1] == {str(name): 7 for name in range(1, 10_001)}
+
+
+def test_retries_after_overload_wait_for_the_budget(sdk, closing):
+    calls, began = 13, time.monotonic()
+    gateway = closing(ScriptedGateway(sdk.language, *[["OVERLOADED"], ["BAD_ID"]] * calls))
+    for _ in range(calls):
+        with pytest.raises(Failure, match="BAD_ID"):
+            sdk.call("Messages/History", {}, url=[gateway.url])
+    assert len(gateway.requests) - calls <= 10 + calls / 10 + (time.monotonic() - began)

@@ -1,9 +1,11 @@
 //! Calls the public gRPC API, trying all brokers in turn until a deadline. A final refusal is not retried, and a call
 //! whose outcome is unknown is repeated only if the method's retry class allows it.
 
-use std::{io, time::Duration};
+use std::{io, sync::Arc, time::Duration};
 
 use futures_util::{TryFutureExt, future::BoxFuture};
+use parking_lot::Mutex;
+use stentor_engine::session::client::{Backoff, Draws, RetryBudget, retry_after_ms};
 use stentor_proto::{
     Bytes, Message,
     ids::ConversationId,
@@ -28,7 +30,9 @@ use crate::{
 /// How long a call is tried: an election and a bit.
 const TRY_FOR: Duration = Duration::from_secs(20);
 /// Between two rounds over all brokers.
-const ROUND_PAUSE: Duration = Duration::from_millis(200);
+const ROUND_PAUSE_MS: std::ops::Range<u64> = 100..300;
+/// After `OVERLOADED`, before the next broker is tried.
+const OVERLOAD_BACKOFF: Backoff = Backoff { first_ms: 100, max_ms: 2_000 };
 
 /// Channels to all brokers, and the token that goes with every call.
 #[derive(Debug, Clone)]
@@ -38,6 +42,9 @@ pub struct Api {
     bearer: AsciiMetadataValue,
     device: Option<AsciiMetadataValue>,
     output: Output,
+    /// Shared by the concurrent calls of a command. Its clock counts from `created`.
+    budget: Arc<Mutex<RetryBudget>>,
+    created: Instant,
 }
 
 fn bearer(credential: &Credential) -> Result<AsciiMetadataValue, Failure> {
@@ -63,7 +70,15 @@ impl Api {
         }
         let (credential, bearer) = (context.credential.clone(), bearer(&context.credential)?);
         let device = context.device.as_ref().and_then(|device| device_header(device).parse().ok());
-        Ok(Self { channels, credential, bearer, device, output: context.output })
+        Ok(Self {
+            channels,
+            credential,
+            bearer,
+            device,
+            output: context.output,
+            budget: Arc::default(),
+            created: Instant::now(),
+        })
     }
 
     /// The brokers, for calls that concern one of them.
@@ -135,12 +150,24 @@ impl Api {
     {
         let (mut doubt, mut last) = (false, None::<Refusal>);
         let (deadline, mut notice) = (Instant::now() + TRY_FOR, WaitNotice::new(self.output));
+        let (mut pause, mut overloads, mut draws) = (Duration::ZERO, 0, Draws::new(rand::random()));
+        self.budget.lock().first_attempt();
         loop {
-            let mut unreachable = Unreachable::default();
+            let (mut unreachable, mut round_wait) = (Unreachable::default(), None::<Duration>);
             for channel in &self.channels {
+                if let Some(last) = &last {
+                    let waiting = Box::pin(self.wait_for_retry(std::mem::take(&mut pause), deadline, &mut draws));
+                    if !notice.over(waiting, || waits_for(Some(last))).await {
+                        return Err(if doubt { in_doubt(last) } else { Failure::failed(waits_for(Some(last))) });
+                    }
+                }
+                let began = Instant::now();
                 let calling = Box::pin(tokio::time::timeout_at(deadline, call(channel.clone())));
                 let status = match notice.over(calling, || waits_for(last.as_ref())).await {
-                    Ok(Ok(response)) => return Ok(response.into_inner()),
+                    Ok(Ok(response)) => {
+                        self.record(None, began);
+                        return Ok(response.into_inner());
+                    }
                     Ok(Err(status)) => status,
                     Err(_) => {
                         let before = last.map(|last| format!("; before that: {} ({})", last.message, last.reason));
@@ -149,6 +176,7 @@ impl Api {
                     }
                 };
                 let refusal = refusal(&status);
+                self.record(Some(&refusal), began);
                 doubt |= refusal.reason == Reason::OutcomeUnknown.code();
                 // A final refusal says nothing about an earlier attempt, which may even be its cause.
                 if doubt && (class == Retry::Unspecified || class != Retry::Read && !refusal.retryable) {
@@ -156,6 +184,14 @@ impl Api {
                 }
                 if !refusal.retryable {
                     return Err(Failure::Refused(refusal));
+                }
+                if refusal.reason == Reason::Overloaded.code() {
+                    pause = retry_after(&status, &refusal)
+                        + Duration::from_millis(OVERLOAD_BACKOFF.wait_ms(overloads, &mut draws));
+                    overloads += 1;
+                } else if refusal.reason == Reason::RateLimited.code() {
+                    // Each broker counts the rates on its own, so the next one is tried at once.
+                    round_wait = Some(retry_after(&status, &refusal).min(round_wait.unwrap_or(Duration::MAX)));
                 }
                 // Who is there knows more than who is not.
                 let is_there = !unreachable.note(&status);
@@ -166,18 +202,40 @@ impl Api {
                     notice.learned(|| waits_for(last.as_ref()));
                 }
             }
-            let nobody = unreachable.count == self.channels.len() && (unreachable.strangers > 0 || notice.is_due());
-            if nobody || Instant::now() + ROUND_PAUSE >= deadline {
-                let last = last.unwrap_or_else(|| Reason::Unavailable.refusal());
-                let told = match nobody {
-                    true => Failure::failed(format_args!("no broker can be reached: {}", unreachable.why)),
-                    false => Failure::failed(format_args!("{} ({})", last.message, last.reason)),
-                };
-                return Err(if doubt { in_doubt(&last) } else { told });
+            if unreachable.count == self.channels.len() && (unreachable.strangers > 0 || notice.is_due()) {
+                let nobody = Failure::failed(format_args!("no broker can be reached: {}", unreachable.why));
+                return Err(last.filter(|_| doubt).map_or(nobody, |last| in_doubt(&last)));
             }
-            tokio::time::sleep(ROUND_PAUSE).await;
+            pause =
+                pause.max(round_wait.unwrap_or_default() + Duration::from_millis(rand::random_range(ROUND_PAUSE_MS)));
         }
     }
+
+    fn record(&self, refusal: Option<&Refusal>, began: Instant) {
+        self.budget.lock().record(elapsed_ms(self.created), refusal, elapsed_ms(began));
+    }
+
+    /// Waits for `delay`, and then until the retry budget admits a retry. False if that would pass the deadline.
+    async fn wait_for_retry(&self, mut delay: Duration, deadline: Instant, draws: &mut Draws) -> bool {
+        while Instant::now() + delay < deadline {
+            tokio::time::sleep(delay).await;
+            let Some(delay_ms) = self.budget.lock().delay_ms(elapsed_ms(self.created), draws) else { return true };
+            delay = Duration::from_millis(delay_ms);
+        }
+        false
+    }
+}
+
+fn elapsed_ms(since: Instant) -> u64 {
+    since.elapsed().as_millis() as u64
+}
+
+/// The wait that the server asks for. `until_ms` is exact but depends on this machine's clock, so `retry-after` bounds it.
+fn retry_after(status: &Status, refusal: &Refusal) -> Duration {
+    let exact = Duration::from_millis(retry_after_ms(refusal, unix_time().as_millis() as u64));
+    let seconds = status.metadata().get("retry-after").and_then(|it| it.to_str().ok()?.parse::<u32>().ok());
+    let most = Duration::from_secs(seconds.unwrap_or(1).into());
+    exact.clamp(most.saturating_sub(Duration::from_secs(1)), most)
 }
 
 /// The brokers of one round to which there was no connection.
@@ -293,9 +351,41 @@ mod tests {
         assert!(told.contains("no broker can be reached: 127.0.0.1:1: "), "{told}");
     }
 
+    /// The attempts and the successes of 200 concurrent calls, while the brokers refuse for `seconds`.
+    async fn refused_for(seconds: u64, status: Status) -> (usize, usize) {
+        let (api, attempts) = (of(vec![nowhere(), nowhere()]), std::cell::Cell::new(0));
+        let call = |_| {
+            attempts.set(attempts.get() + 1);
+            let is_over = api.created.elapsed().as_secs() >= seconds;
+            std::future::ready(if is_over { Ok(Response::new(())) } else { Err(status.clone()) })
+        };
+        let results = futures_util::future::join_all((0..200).map(|_| api.retry(Retry::Keyed, call))).await;
+        (attempts.get(), results.iter().flatten().count())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn retries_have_a_budget_and_follow_the_retry_time() {
+        let [overloaded, unavailable, mut limited] = [Reason::Overloaded, Reason::Unavailable, Reason::RateLimited]
+            .map(|it| status::from_refusal(&it.refusal()));
+        let (attempts, _) = refused_for(60, overloaded.clone()).await;
+        assert!((210..=250).contains(&attempts), "{attempts}");
+        assert_eq!(refused_for(10, overloaded).await.1, 200);
+        assert_eq!(refused_for(3, unavailable).await.1, 200);
+        limited.metadata_mut().insert("retry-after", 6.into());
+        assert_eq!(refused_for(5, limited).await, (600, 200));
+    }
+
     fn of(channels: Vec<Channel>) -> Api {
         let (credential, bearer) = (Credential::Token("x".into()), AsciiMetadataValue::from_static("x"));
-        Api { channels, credential, bearer, device: None, output: Output::new(true) }
+        Api {
+            channels,
+            credential,
+            bearer,
+            device: None,
+            output: Output::new(true),
+            budget: Arc::default(),
+            created: Instant::now(),
+        }
     }
 
     fn nowhere() -> Channel {

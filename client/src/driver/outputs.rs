@@ -48,6 +48,7 @@ impl Driver {
                 Output::Final(refusal) if self.needs_new_token(&refusal) => end = Some(End::Lost(refusal.reason)),
                 Output::Final(refusal) => end = Some(End::Final(refusal.into())),
                 Output::Welcome(welcome) => {
+                    self.shared.retries.set_server_time(welcome.server_ms);
                     self.notify(Incoming::Connected { gateway: welcome.gateway.clone() });
                     self.welcomed = Some(welcome);
                 }

@@ -108,10 +108,15 @@ impl Store {
 
     async fn pause(&self, failure: Failure, attempt: &mut u32) {
         match failure {
-            Failure::Refused(refusal) => *self.wire.shared.retry_reason.lock() = Some(refusal.into()),
-            Failure::Lost(why) => tracing::debug!(why, "a send is repeated"),
+            Failure::Refused(refusal) => {
+                *self.wire.shared.retry_reason.lock() = Some(refusal.clone().into());
+                self.back_off_after(&refusal, attempt).await;
+            }
+            Failure::Lost(why) => {
+                tracing::debug!(why, "a send is repeated");
+                self.back_off(attempt).await;
+            }
         }
-        self.back_off(attempt).await;
     }
 
     /// Marks the next sends as started. Returns `None` if that could not be stored.
@@ -170,7 +175,10 @@ impl Store {
             let mut attempt = 0;
             let result = loop {
                 match layer.send(started.send.clone()).await {
-                    Ok(sent) => break Ok(sent),
+                    Ok(sent) => {
+                        self.wire.shared.retries.record(None, std::time::Duration::ZERO);
+                        break Ok(sent);
+                    }
                     Err(Failure::Refused(refusal)) if !refusal.retryable => break Err(refusal),
                     Err(failure) => {
                         started.in_doubt |= match &failure {

@@ -169,3 +169,25 @@ async fn a_method_without_a_frame_field_is_called_by_its_path() {
         }
     }
 }
+
+#[tokio::test]
+async fn the_calls_of_a_client_share_a_retry_budget() {
+    let gateway = Gateway::new();
+    let (client, mut peer) = gateway.connected(gateway.client().request_timeout(Duration::from_secs(1))).await;
+    let (mut calls, mut attempts, began) = (tokio::task::JoinSet::new(), 0, std::time::Instant::now());
+    for client in vec![client.clone(); 50] {
+        calls.spawn(async move { client.history(&id("c"), History::after(Seq(0))).await.is_err() });
+    }
+    let server = async {
+        loop {
+            let (asked, _) = peer.request().await;
+            attempts += 1;
+            peer.respond(asked, response::Result::Refusal(Reason::Overloaded.refusal())).await;
+        }
+    };
+    tokio::select! {
+        failed = calls.join_all() => assert_eq!(failed, [true; 50]),
+        () = server => {}
+    }
+    assert!(attempts <= 50 + 15 + began.elapsed().as_secs(), "{attempts}");
+}

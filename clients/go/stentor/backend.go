@@ -35,7 +35,8 @@ type Config struct {
 type Backend struct {
 	config  Config
 	http    *http.Client
-	current atomic.Int32 // the gateway that gets the next attempt
+	current atomic.Int32  // the gateway that gets the next attempt
+	budgets []retryBudget // by gateway, so that a silent one does not delay the retries at another
 }
 
 // New checks the configuration. It does not connect.
@@ -63,7 +64,8 @@ func New(config Config) (*Backend, error) {
 		return nil, err
 	}
 	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	return &Backend{config: config, http: &http.Client{Transport: transport, CheckRedirect: noRedirects}}, nil
+	client := &http.Client{Transport: transport, CheckRedirect: noRedirects}
+	return &Backend{config: config, http: client, budgets: make([]retryBudget, len(gateways))}, nil
 }
 
 func transportOf(config Config) (http.RoundTripper, error) {

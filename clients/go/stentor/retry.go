@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	mathrand "math/rand/v2"
 	"net/http/httptrace"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -113,25 +112,27 @@ func (c *Client) call(ctx context.Context, path string, class stentorv1.Retry, r
 		deadline = time.Now().Add(c.backend.config.Timeout + wait)
 	}
 	timeout, failures, isUnknown := time.Until(deadline)-wait, failures{client: c}, false
+	c.backend.budgets[c.backend.current.Load()].firstAttempt()
 	for {
-		gateway := c.backend.current.Load()
+		gateway, began := c.backend.current.Load(), time.Now()
 		limit := min(max(timeout/3, minAttempt)+wait, time.Until(deadline))
 		failure := attempt(ctx, &failures, c.backend.config.Gateways[gateway]+path, limit, request, response)
 		if failure == nil {
-			pause := failures.backoff()
-			if !hasRetryableItem(response) || pause >= time.Until(deadline)-timeout/2 {
+			refused := retryableItem(response)
+			c.backend.budgets[gateway].record(refused, time.Since(began)-wait)
+			if refused == nil || !c.backend.waitForRetry(ctx, failures.backoff(), deadline.Add(-timeout/2)) {
 				return nil
 			}
 			isUnknown = true
-			sleep(ctx, pause)
 			continue
 		}
 		isUnknown = isUnknown || (failure.OutcomeUnknown && class != stentorv1.Retry_RETRY_READ)
 		if ctx.Err() == context.Canceled {
 			failure = &Error{Reason: "CANCELLED", Message: "the call was cancelled", cause: ctx.Err()}
 		}
+		c.backend.budgets[gateway].record(failure, time.Since(began)-wait)
 		pause, again := failures.add(failure, gateway)
-		if !again || pause >= time.Until(deadline) || (isUnknown && class == stentorv1.Retry_RETRY_UNSPECIFIED) {
+		if !again || (isUnknown && class == stentorv1.Retry_RETRY_UNSPECIFIED) || !c.backend.waitForRetry(ctx, pause, deadline) {
 			failure.OutcomeUnknown = isUnknown
 			failure.ClientID, failure.FirstTryMs = get[string](message, "client_id"), get[uint64](message, "first_try_ms")
 			return failure
@@ -139,7 +140,6 @@ func (c *Client) call(ctx context.Context, path string, class stentorv1.Retry, r
 		if isUnknown {
 			set(message, "allow_missing", true)
 		}
-		sleep(ctx, pause)
 	}
 }
 
@@ -175,9 +175,15 @@ func decode(from *encoded, into proto.Message) *Error {
 	return nil
 }
 
-func hasRetryableItem(response any) bool {
+// retryableItem returns the first retryable refusal in a batch, or nil.
+func retryableItem(response any) *Error {
 	batch, _ := response.(*stentorv1.BatchResponse)
-	return slices.ContainsFunc(batch.GetResults(), func(item *stentorv1.BatchResult) bool { return item.GetRefusal().GetRetryable() })
+	for _, item := range batch.GetResults() {
+		if refusal := item.GetRefusal(); refusal.GetRetryable() {
+			return &Error{Reason: refusal.Reason, Retryable: true}
+		}
+	}
+	return nil
 }
 
 // copyOf keeps the caller's request unchanged: with a client id in it, its next use would count as a repeat.

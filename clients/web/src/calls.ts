@@ -14,6 +14,7 @@ import { describe, failure, refusal, StentorError } from "./error.js";
 import { Retry } from "./gen/stentor/v1/api_pb.js";
 import type { Refusal } from "./gen/stentor/v1/event_pb.js";
 import { randomId } from "./numbers.js";
+import { RetryBudget, retryAfterMs } from "./session/retry-budget.js";
 import type { Call, Result } from "./session/types.js";
 
 const MAX_ID_BYTES = 264;
@@ -41,6 +42,8 @@ interface Open {
   resolve(result: Result): void;
   reject(error: StentorError): void;
   attempts: number;
+  /** When the last attempt began. */
+  postedAt: number;
   /** A device has it now. */
   isPosted?: boolean;
   /** An attempt has had no answer. */
@@ -54,6 +57,9 @@ interface Open {
 const LOST = refusal("OUTCOME_UNKNOWN", "the connection ended before the answer came", true);
 
 export class Calls {
+  /** The gateway's clock minus this device's. */
+  clockOffsetMs = 0;
+  readonly #budget = new RetryBudget();
   readonly #open = new Map<string, Open>();
 
   /** The tickets of changes, by conversation; only the first of each is tried. */
@@ -77,9 +83,11 @@ export class Calls {
         resolve,
         reject,
         attempts: 0,
+        postedAt: 0,
         timeout: setTimeout(late, this.timeoutMs),
       };
       this.#open.set(ticket, open);
+      this.#budget.firstAttempt();
       if (retryClass !== Retry.READ) this.#lines.set(line, (this.#lines.get(line) ?? new Set<string>()).add(ticket));
       this.#attempt(ticket, open);
     });
@@ -89,6 +97,10 @@ export class Calls {
     const open = this.#open.get(ticket);
     if (!open?.isPosted) return;
     open.isPosted = false;
+    const now = performance.now();
+    // A lost connection says nothing about the server's load.
+    if (result.value !== LOST)
+      this.#budget.record(now, result.case === "refusal" ? result.value : undefined, now - open.postedAt);
     if (result.case !== "refusal") {
       this.#end(ticket, open);
       open.resolve(result);
@@ -98,11 +110,18 @@ export class Calls {
     open.isInDoubt ||= result.value.reason === LOST.reason;
     if (!result.value.retryable || result.value.reason === "NOT_STORED" || open.retryClass === Retry.UNSPECIFIED)
       this.#fail(ticket, open, result.value);
-    else
-      open.retry = setTimeout(
-        () => this.#attempt(ticket, open),
-        Math.random() * Math.min(50 * 2 ** open.attempts++, 2_000),
-      );
+    else {
+      const backoffMs = Math.random() * Math.min(50 * 2 ** open.attempts++, 2_000);
+      this.#retry(ticket, open, retryAfterMs(result.value, Date.now() + this.clockOffsetMs) + backoffMs);
+    }
+  }
+
+  #retry(ticket: string, open: Open, afterMs: number): void {
+    open.retry = setTimeout(() => {
+      const delayMs = this.#budget.delayMs(performance.now());
+      if (delayMs) this.#retry(ticket, open, delayMs);
+      else this.#attempt(ticket, open);
+    }, afterMs);
   }
 
   lost(ticket: string): void {
@@ -124,7 +143,9 @@ export class Calls {
   #attempt(ticket: string, open: Open): void {
     clearTimeout(open.retry);
     const [first] = open.retryClass === Retry.READ ? [ticket] : (this.#lines.get(open.line) ?? []);
-    if (first === ticket) open.isPosted ||= this.post({ type: "request", ticket, call: open.call });
+    if (first !== ticket || open.isPosted) return;
+    open.postedAt = performance.now();
+    open.isPosted = this.post({ type: "request", ticket, call: open.call });
   }
 
   #fail(ticket: string, open: Open, refusal: Refusal): void {

@@ -305,6 +305,7 @@ export class Core extends Emitter<Told> {
     if (this.#status.state === "closed") return;
     if (status.state !== "closed" && JSON.stringify(status) === JSON.stringify(this.#status)) return;
     if (status.state === "online") this.#identity = status.identity ?? this.#identity;
+    if (status.state === "online") this.#calls.clockOffsetMs = status.clockOffsetMs ?? 0;
     this.#status = status;
     this.emit("status", status);
   }

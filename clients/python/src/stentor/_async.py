@@ -113,11 +113,13 @@ class AsyncClient(AsyncServices):
                 channel, prefix, metadata = await self._begin(call.failures, call.attempt_timeout)
                 rpc: Any = channel.unary_unary(prefix + method.path, None, method.response.FromString)
                 response: Response = await rpc(call.request, timeout=call.attempt_timeout, metadata=metadata)
-                if (pause := call.answered(response)) is None:
-                    return response
+                pauses = call.answered(response)
             except (grpc.RpcError, StentorError) as error:
-                pause = call.failed(error_of(error))
-            await asyncio.sleep(pause)
+                pauses = call.failed(error_of(error))
+            for pause in pauses:
+                await asyncio.sleep(pause)
+            if call.is_over:
+                return response
 
     async def _pages(
         self, method: Method[Request, Response], request: Request | None, timeout: float | None

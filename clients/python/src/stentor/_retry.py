@@ -4,7 +4,7 @@ import random
 import re
 import time
 import uuid
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, Generic, NamedTuple, TypeVar, cast
 from urllib.parse import urlsplit
@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 from google.protobuf.message import Message
 
 from . import v1
+from ._budget import RetryBudget
 from ._errors import StentorError
 
 Request = TypeVar("Request", bound=Message)
@@ -78,6 +79,8 @@ class Gateways:
             for url in parsed
         ]
         self.current = 0
+        # By gateway, so that a silent one does not delay the retries at another.
+        self.budgets = [RetryBudget() for _ in self.all]
 
     def leave(self, index: int) -> None:
         """Concurrent calls that fail at one gateway move on by one, not by one each."""
@@ -92,6 +95,7 @@ class Failures:
         self._gateways = gateways
         self._index = gateways.current
         self._must_renew = False
+        self._began = time.monotonic()
         self.reset()
 
     def reset(self) -> None:
@@ -104,9 +108,13 @@ class Failures:
 
     def begin(self) -> tuple[Gateway, bool]:
         """The gateway of the next attempt, and whether that needs a new token."""
-        self._index = self._gateways.current
+        self._index, self._began = self._gateways.current, time.monotonic()
         renew, self._must_renew = self._must_renew, False
         return self._gateways.all[self._index], renew
+
+    def record(self, error: "StentorError | v1.Refusal | None", wait: float) -> None:
+        """Gives the retry budget the result of an attempt, which had asked the server to wait `wait` seconds."""
+        self._gateways.budgets[self._index].record(error, time.monotonic() - self._began - wait)
 
     def add(self, error: StentorError) -> float | None:
         """The seconds before the next attempt; `None` if the error is final."""
@@ -133,6 +141,9 @@ class Call(Generic[Request, Response]):
         self, gateways: Gateways, method: Method[Request, Response], request: Request | None, timeout: float
     ) -> None:
         self.failures = Failures(gateways)
+        self.is_over = False
+        self._gateways = gateways
+        gateways.budgets[gateways.current].first_attempt()
         self._request: Any = cast(Any, method.copy(request))
         self._retry = method.retry
         self._timeout = timeout
@@ -159,23 +170,38 @@ class Call(Generic[Request, Response]):
     def _left(self) -> float:
         return self._deadline - time.monotonic()
 
-    def answered(self, response: Response) -> float | None:
-        """The seconds before a batch with retryable items is repeated; `None` if the response is the result."""
-        if not isinstance(response, v1.BatchResponse) or not any(item.refusal.retryable for item in response.results):
-            return None
-        self._is_unknown = True
-        pause = self.failures.backoff()
-        return pause if pause < self._left() - self._timeout / 2 else None
+    def answered(self, response: Response) -> Iterator[float]:
+        """Yields the pauses before a batch with retryable items is repeated. Sets `is_over` if it is the result."""
+        results = response.results if isinstance(response, v1.BatchResponse) else []
+        refusal = next((item.refusal for item in results if item.refusal.retryable), None)
+        self.failures.record(refusal, self._wait)
+        if refusal is None:
+            self.is_over = True
+        else:
+            self._is_unknown = True
+            yield from self._pauses(self.failures.backoff(), reserve=self._timeout / 2)
 
-    def failed(self, error: StentorError) -> float:
-        """Returns the seconds before the next attempt, or raises the error."""
+    def failed(self, error: StentorError) -> Iterator[float]:
+        """Yields the pauses before the next attempt, or raises the error."""
         self._is_unknown |= error.outcome_unknown and self._retry != v1.RETRY_READ
+        self.failures.record(error, self._wait)
         pause = self.failures.add(error)
-        if pause is None or pause >= self._left() or (self._is_unknown and self._retry == v1.RETRY_UNSPECIFIED):
+        if pause is None or (self._is_unknown and self._retry == v1.RETRY_UNSPECIFIED):
+            self.is_over = True
+        else:
+            yield from self._pauses(pause, reserve=0)
+        if self.is_over:
             error.outcome_unknown = self._is_unknown
             error.client_id = getattr(self._request, "client_id", "")
             error.first_try_ms = getattr(self._request, "first_try_ms", 0)
             raise error
         if self._is_unknown and hasattr(self._request, "allow_missing"):
             self._request.allow_missing = True
-        return pause
+
+    def _pauses(self, pause: float, reserve: float) -> Iterator[float]:
+        """Yields `pause`, and more until the retry budget admits a retry or only `reserve` seconds would be left."""
+        while pause < self._left() - reserve:
+            yield pause
+            if not (pause := self._gateways.budgets[self._gateways.current].delay()):
+                return
+        self.is_over = True

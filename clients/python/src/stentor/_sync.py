@@ -132,11 +132,14 @@ class Client(Services):
                     if stop
                     else rpc(call.request, call.attempt_timeout, metadata)
                 )
-                if (pause := call.answered(response)) is None:
-                    return response
+                pauses = call.answered(response)
             except (grpc.RpcError, StentorError) as error:
-                pause = call.failed(error_of(error))
-            (stop.wait if stop else time.sleep)(pause)
+                pauses = call.failed(error_of(error))
+            for pause in pauses:
+                if (stop.wait if stop else time.sleep)(pause):
+                    break
+            if call.is_over:
+                return response
         raise StentorError("CANCELLED", "the call was cancelled")
 
     def _pages(

@@ -15,6 +15,7 @@ import {
 import { checked } from "../calls.js";
 import { describe, refusal } from "../error.js";
 import { BatchResponseSchema, Retry, retry } from "../gen/stentor/v1/api_pb.js";
+import type { Refusal } from "../gen/stentor/v1/event_pb.js";
 import { CallError } from "./errors.js";
 import { damaged, type Transport } from "./transport.js";
 
@@ -108,30 +109,51 @@ export async function call<Input extends DescMessage, Output extends DescMessage
   const leftMs = (): number => deadline - performance.now();
   const failures = new Failures(caller);
   let maybeDone = false;
+  const { transport } = caller;
+  transport.budget().firstAttempt();
   for (;;) {
-    const gateway = caller.transport.current;
-    let pauseMs: number | undefined;
+    const [gateway, beganAt] = [transport.current, performance.now()];
+    const record = (refused?: Refusal | CallError): void =>
+      transport.budget(gateway).record(performance.now(), refused, performance.now() - beganAt - waitMs);
     try {
       const token = await within(failures.token(), leftMs(), signal);
       const attemptMs = Math.ceil(Math.min(Math.max(timeoutMs / 3, MIN_ATTEMPT_MS) + waitMs, leftMs()));
       const request = toBinary(method.input, message);
-      const bytes = await caller.transport.unary({ gateway, method, token, request, timeoutMs: attemptMs, signal });
+      const bytes = await transport.unary({ gateway, method, token, request, timeoutMs: attemptMs, signal });
       const response = decode(method.output, bytes);
-      if (!hasRetryableItem(response)) return response;
-      pauseMs = failures.backoffMs();
-      if (pauseMs >= leftMs() - timeoutMs / 2) return response;
+      const refused = retryableItem(response);
+      record(refused);
+      if (!refused || !(await waitForRetry(transport, failures.backoffMs(), deadline - timeoutMs / 2, signal)))
+        return response;
       maybeDone = true;
     } catch (caught) {
       if (!(caught instanceof CallError)) throw caught;
       maybeDone ||= caught.maybeDone && retryClass !== Retry.READ;
       const error = signal?.aborted ? cancelled(signal) : caught;
-      pauseMs = failures.add(error, gateway);
-      if (pauseMs === undefined || pauseMs >= leftMs() || (maybeDone && retryClass === Retry.UNSPECIFIED))
+      record(error);
+      const pauseMs = failures.add(error, gateway);
+      const isFinal = pauseMs === undefined || (maybeDone && retryClass === Retry.UNSPECIFIED);
+      if (isFinal || !(await waitForRetry(transport, pauseMs, deadline, signal)))
         throw Object.assign(error, { maybeDone, clientId: common.clientId ?? "", firstTryMs: common.firstTryMs ?? 0n });
       if (maybeDone && common.allowMissing === false) common.allowMissing = true;
     }
-    await pause(pauseMs, signal);
   }
+}
+
+/** Waits for `pauseMs`, and then until the retry budget admits a retry. False if that would pass the deadline. */
+async function waitForRetry(
+  transport: Transport,
+  pauseMs: number,
+  deadline: number,
+  signal?: AbortSignal,
+): Promise<boolean> {
+  for (let delayMs = pauseMs; performance.now() + delayMs < deadline; ) {
+    await pause(delayMs, signal);
+    // The next attempt reports a cancellation.
+    delayMs = signal?.aborted ? 0 : transport.budget().delayMs(performance.now());
+    if (!delayMs) return true;
+  }
+  return false;
 }
 
 export function decode<Schema extends DescMessage>(schema: Schema, bytes: Uint8Array): MessageShape<Schema> {
@@ -168,6 +190,8 @@ function cancelled(signal: AbortSignal): CallError {
   return new CallError(refusal("CANCELLED", "the call was cancelled"), false, signal.reason);
 }
 
-function hasRetryableItem(response: unknown): boolean {
-  return isMessage(response, BatchResponseSchema) && response.results.some((result) => result.refusal?.retryable);
+/** The first retryable refusal in a batch. */
+function retryableItem(response: unknown): Refusal | undefined {
+  const results = isMessage(response, BatchResponseSchema) ? response.results : [];
+  return results.find((result) => result.refusal?.retryable)?.refusal;
 }

@@ -4,6 +4,7 @@ import { type IncomingMessage, Agent as PlainAgent, request as plain } from "nod
 import { Agent as SecureAgent, request as secure } from "node:https";
 import type { DescMethod } from "@bufbuild/protobuf";
 import { failure, refusal } from "../error.js";
+import { RetryBudget } from "../session/retry-budget.js";
 import { CallError, type ConnectError, disconnected, refused } from "./errors.js";
 
 const MAX_RESPONSE_BYTES = 64 << 20;
@@ -24,6 +25,7 @@ export class Transport {
   readonly urls: string[];
   /** The gateway that gets the next attempt. */
   current = 0;
+  readonly #budgets: RetryBudget[] = [];
   readonly #plain = new PlainAgent({ keepAlive: true, timeout: 5_000 });
   readonly #secure: SecureAgent;
 
@@ -32,6 +34,12 @@ export class Transport {
     if (urls.length === 0 || bad !== undefined) throw failure("MALFORMED", "a gateway's URL is https://HOST:PORT");
     this.urls = urls.map((url) => url.replace(/\/+$/, ""));
     this.#secure = new SecureAgent({ keepAlive: true, timeout: 5_000, ca });
+  }
+
+  /** Each gateway has its own, so that a silent one does not delay the retries at another. */
+  budget(gateway: number = this.current): RetryBudget {
+    this.#budgets[gateway] ??= new RetryBudget();
+    return this.#budgets[gateway];
   }
 
   /** Concurrent calls that fail at one gateway move on by one, not by one each. */

@@ -151,9 +151,10 @@ export class OfflineLayer implements Layer {
       case "welcome": {
         const { app, user, device, serverMs, retentionMs } = notice.welcome;
         sync.identity = { app, user, device };
+        this.#calls.clockOffsetMs = Number(serverMs) - Date.now();
         cache.keepSession({
           identity: sync.identity,
-          clockOffsetMs: Number(serverMs) - Date.now(),
+          clockOffsetMs: this.#calls.clockOffsetMs,
           retentionMs: Number(retentionMs),
         });
         break;

@@ -9,9 +9,12 @@ import type { Send, Sent } from "../gen/stentor/v1/client_pb.js";
 import type { Refusal } from "../gen/stentor/v1/event_pb.js";
 import { max } from "../numbers.js";
 import type { Draws } from "./backoff.js";
+import type { RetryBudget } from "./retry-budget.js";
 import type { SendAnswer } from "./types.js";
 
 export const MAX_OPEN_SENDS = 1024;
+/** The send window after `OVERLOADED`. Each refusal retransmits a whole window, so it grows by one for ten accepted sends. */
+const [OVERLOAD_WINDOW, SENDS_PER_WINDOW_STEP] = [8, 10];
 /** Retryable refusals after which the send is certainly no event. */
 const NOT_TAKEN = [
   "OUT_OF_ORDER",
@@ -72,6 +75,10 @@ export class Outbox {
   /** One at a time, until one is accepted. */
   #probing = true;
   #stoppedUntil: number | undefined;
+  /** The retry after this stop has not passed the retry budget yet. */
+  #needsBudget = false;
+  /** Sends accepted since `OVERLOADED`; infinite once the backlog is gone. */
+  #sinceOverload = Infinity;
   #attempt = 0;
   /** The highest number that is known to be another's. */
   #takenUpto = 0n;
@@ -84,17 +91,19 @@ export class Outbox {
   ) {}
 
   push(send: Send, ticket: string): void {
+    if (!this.#pending.length) this.#sinceOverload = Infinity;
     this.#pending.push({ send, ticket, number: 0n });
   }
 
   want(now: number): Want {
     const stopped = this.#stoppedUntil;
     if (!this.#pending.length || (this.inFlight && stopped !== undefined)) return "nothing";
-    if (stopped !== undefined && stopped > now) return stopped;
+    if (stopped !== undefined && (stopped > now || this.#needsBudget)) return stopped;
     if (!this.#knowsCount) return "ask";
     const next = this.#pending[this.#round];
     if (!next || (this.#probing && this.inFlight)) return "nothing";
-    return (next.number || this.#last + 1n) - this.#done() <= MAX_OPEN_SENDS ? "send" : "nothing";
+    const window = Math.min(OVERLOAD_WINDOW + Math.floor(this.#sinceOverload / SENDS_PER_WINDOW_STEP), MAX_OPEN_SENDS);
+    return (next.number || this.#last + 1n) - this.#done() <= window ? "send" : "nothing";
   }
 
   /** The next send with its numbers. One that `objection` refuses gets no number, and so holds up nothing. */
@@ -119,10 +128,12 @@ export class Outbox {
     if (!entry) return;
     this.#finish(entry, { sent });
     this.#probing = false;
+    this.#sinceOverload++;
     this.#attempt = 0;
   }
 
-  refused(now: number, number: bigint, refusal: Refusal): void {
+  /** A retry comes no sooner than `earliest`. */
+  refused(earliest: number, number: bigint, refusal: Refusal): void {
     const entry = this.#find(number);
     if (!entry?.flying) return;
     const { reason } = refusal;
@@ -145,12 +156,22 @@ export class Outbox {
     } else if (reason === "OUT_OF_ORDER" && entry === this.#pending[0] && this.inFlight === 1) {
       // Everything before it is answered, so the server has forgotten the count.
       if (refusal.last + 1n < number) this.#knowsCount = false;
+    } else if (reason === "OVERLOADED") {
+      this.#sinceOverload = 0;
     } else if (!NOT_TAKEN.includes(reason)) {
       entry.uncertain = true;
     }
     entry.flying = false;
     this.inFlight--;
-    this.#stop(now);
+    this.#stop(earliest);
+  }
+
+  /** Charges a retry that is due to the budget, or postpones it. */
+  chargeRetry(now: number, budget: RetryBudget): void {
+    if (!this.#needsBudget || this.inFlight || (this.#stoppedUntil ?? Infinity) > now) return;
+    const delayMs = budget.delayMs(now);
+    if (delayMs) this.#stoppedUntil = now + delayMs;
+    else this.#needsBudget = false;
   }
 
   /** Goes back to the first send, once nothing is in flight after a stop. */
@@ -189,9 +210,9 @@ export class Outbox {
       this.answer(entry.ticket, { refusal, maybeDone: isInDoubt(entry) });
   }
 
-  askLater(now: number): void {
+  askLater(earliest: number): void {
     this.#stoppedUntil = undefined;
-    this.#stop(now);
+    this.#stop(earliest);
   }
 
   /** What was in flight goes again on the next connection, under the same numbers. */
@@ -222,8 +243,9 @@ export class Outbox {
     this.answer(entry.ticket, answer);
   }
 
-  #stop(now: number): void {
-    this.#stoppedUntil ??= now + this.draws.backoff(this.#attempt++);
+  #stop(earliest: number): void {
+    this.#needsBudget ||= this.#stoppedUntil === undefined;
+    this.#stoppedUntil ??= earliest + this.draws.backoff(this.#attempt++);
     this.#probing = true;
   }
 

@@ -7,6 +7,7 @@ import { type Refusal, RefusalSchema } from "../gen/stentor/v1/event_pb.js";
 import { encode } from "../wire/frames.js";
 import type { Draws } from "./backoff.js";
 import { MAX_OPEN_SENDS, Outbox } from "./outbox.js";
+import { RetryBudget, retryAfterMs } from "./retry-budget.js";
 import type { Output, Result } from "./types.js";
 
 /** A conversation without answers for so long leaves the window to the others: its shard may be dead. */
@@ -42,6 +43,9 @@ export class Sends {
   #answeredAt = 0;
   /** The window is full until then, unless an answer comes. */
   #capacityAt = Infinity;
+  readonly #retries = new RetryBudget((bound) => this.draws.below(bound));
+  /** The gateway's wall clock minus the session's clock. */
+  #serverOffset = 0;
 
   constructor(
     private readonly draws: Draws,
@@ -70,12 +74,19 @@ export class Sends {
       this.#lanes.set(conversation, { conversation, outbox, answeredAt: 0 });
     }
     this.#lanes.get(conversation)?.outbox.push(send, ticket);
+    this.#retries.firstAttempt();
     this.settle(now, conversation);
   }
 
   opened(now: number, limits: Welcome): void {
     this.#limits = limits;
+    this.#serverOffset = Number(limits.serverMs) - now;
     for (const conversation of [...this.#lanes.keys()].sort()) this.settle(now, conversation);
+  }
+
+  /** The retry time of a refusal, on the session's clock. */
+  earliestRetry(now: number, refusal: Refusal | undefined): number {
+    return now + retryAfterMs(refusal, now + this.#serverOffset);
   }
 
   disconnected(): void {
@@ -95,6 +106,7 @@ export class Sends {
   settle(now: number, conversation: string): void {
     const lane = this.#lanes.get(conversation);
     lane?.outbox.goBack();
+    lane?.outbox.chargeRetry(now, this.#retries);
     if (!lane || !this.#limits) return;
     const want = lane.outbox.want(now);
     if (want === "send") {
@@ -127,9 +139,11 @@ export class Sends {
     if (!lane) return;
     this.#asked.delete(id);
     lane.question = undefined;
+    const refused = result.case === "refusal" ? result.value : undefined;
+    this.#retries.record(now, refused);
     if (result.case === "sendState") lane.outbox.adopt(result.value.last);
-    else if (result.case === "refusal" && !result.value.retryable) lane.outbox.noCount(result.value);
-    else lane.outbox.askLater(now);
+    else if (refused && !refused.retryable) lane.outbox.noCount(refused);
+    else lane.outbox.askLater(this.earliestRetry(now, refused));
     this.settle(now, lane.conversation);
   }
 
@@ -146,11 +160,16 @@ export class Sends {
 
   answered(now: number, answer: Sent | SendRefused): void {
     this.#answeredAt = now;
+    this.#retries.record(now, "refusal" in answer ? answer.refusal : undefined);
     const lane = this.#lanes.get(answer.conversation);
     if (!lane) return;
     const before = lane.outbox.inFlight;
     if (answer.$typeName === "stentor.v1.SendRefused") {
-      lane.outbox.refused(now, answer.sendNo, answer.refusal ?? create(RefusalSchema));
+      lane.outbox.refused(
+        this.earliestRetry(now, answer.refusal),
+        answer.sendNo,
+        answer.refusal ?? create(RefusalSchema),
+      );
     } else {
       for (let further = 0n; further <= Math.min(answer.more, MAX_OPEN_SENDS); further++) {
         lane.outbox.sent({ ...answer, sendNo: answer.sendNo + further, seq: answer.seq + further, more: 0 });

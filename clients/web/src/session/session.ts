@@ -20,6 +20,7 @@ import { keyCrc, readItem } from "../wire/record.js";
 import { Draws } from "./backoff.js";
 import { Cursors } from "./cursors.js";
 import { Requests } from "./requests.js";
+import { RetryBudget } from "./retry-budget.js";
 import { Sends } from "./sends.js";
 import { Stream } from "./stream.js";
 import type { Output, Patience, Watched } from "./types.js";
@@ -70,6 +71,8 @@ export class Session {
   readonly requests: Requests;
   patience: Patience = BACKGROUND;
   readonly #draws: Draws;
+  /** Refused subscriptions must not use up the budget of sends. */
+  readonly #streamRetries = new RetryBudget((bound) => this.#draws.below(bound));
   readonly #sends: Sends;
   readonly #cursors = new Cursors();
   readonly #streams = new Map<string, Stream>();
@@ -257,8 +260,10 @@ export class Session {
       this.#sends.settle(now, conversation);
       const stream = this.#streams.get(conversation);
       if (!stream || stream.retryAt > now) continue;
-      stream.retryAt = Infinity;
-      connection.control.push(subscription(conversation, stream.cursor));
+      const delayMs = this.#streamRetries.delayMs(now);
+      stream.retryAt = delayMs ? now + delayMs : Infinity;
+      if (delayMs) connection.wakes.push([stream.retryAt, conversation]);
+      else connection.control.push(subscription(conversation, stream.cursor));
     }
   }
 
@@ -287,6 +292,7 @@ export class Session {
         this.#events(connection, frame);
         break;
       case "stentor.v1.ConversationState":
+        this.#streamRetries.record(now, frame.refusal);
         if (frame.refusal) this.#streamRefused(now, connection, frame.conversation, frame.refusal);
         else this.#state(now, connection, frame);
         break;
@@ -393,7 +399,7 @@ export class Session {
       return;
     }
     if (refusal.retryable) {
-      stream.retryAt = now + Math.max(this.#draws.backoff(stream.attempt++), 1);
+      stream.retryAt = this.#sends.earliestRetry(now, refusal) + Math.max(this.#draws.backoff(stream.attempt++), 1);
       connection.wakes.push([stream.retryAt, conversation]);
       return;
     }

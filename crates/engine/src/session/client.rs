@@ -12,6 +12,7 @@ mod outbox;
 mod output;
 mod presence;
 mod receive;
+mod retry_budget;
 mod stream;
 mod transmit;
 mod vigil;
@@ -31,6 +32,7 @@ pub use self::{
     backoff::{Backoff, Draws},
     outbox::SendAnswer,
     output::{Full, Output, Violation},
+    retry_budget::{RetryBudget, retry_after_ms},
     stream::{BadStream, Start, Step},
     vigil::Vigil,
 };
@@ -171,6 +173,9 @@ pub struct DeviceSession<S, R> {
     presence: Presence,
     /// See [`DeviceSession::take_retry_reason`].
     retry_reason: Option<Box<v1::Refusal>>,
+    send_retries: RetryBudget,
+    /// Refused subscriptions must not use up the budget of sends.
+    stream_retries: RetryBudget,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -205,6 +210,8 @@ struct Times {
     leaving: bool,
     /// The window is full until then, unless an answer comes: stuck conversations are looked for.
     room: Option<u64>,
+    /// The gateway's wall clock minus the caller's clock, wrapping.
+    server_offset: u64,
 }
 
 impl<S, R> DeviceSession<S, R> {
@@ -234,6 +241,8 @@ impl<S, R> DeviceSession<S, R> {
             times: Times::default(),
             presence: Presence::default(),
             retry_reason: None,
+            send_retries: RetryBudget::default(),
+            stream_retries: RetryBudget::default(),
         }
     }
 
@@ -252,6 +261,7 @@ impl<S, R> DeviceSession<S, R> {
         let Some(conversation) = self.conversation(id) else { return Err((Full::Conversations, ticket)) };
         let send = v1::Send { conversation: id.as_str().into(), send_no: 0, done_no: 0, ..send };
         conversation.outbox.get_or_insert_default().push(now, send, ticket);
+        self.send_retries.first_attempt();
         self.settle(now, id.as_str());
         Ok(())
     }

@@ -13,8 +13,13 @@ use stentor_proto::{
     v1,
 };
 
-use super::backoff::{Backoff, Draws};
+use super::{Backoff, Draws, RetryBudget};
 use crate::limits;
+
+/// The send window after `OVERLOADED`. Each refusal retransmits a whole window, so it grows by only one send for
+/// [`SENDS_PER_WINDOW_STEP`] accepted ones.
+const OVERLOAD_WINDOW: u64 = 8;
+const SENDS_PER_WINDOW_STEP: u64 = 10;
 
 /// What became of a send.
 #[derive(Debug, Clone, PartialEq)]
@@ -87,6 +92,10 @@ pub(super) struct Outbox<S> {
     probing: bool,
     /// A retryable refusal came: nothing goes out until all in flight are answered and this time is reached.
     stopped: Option<u64>,
+    /// The retry after this stop has not passed the retry budget yet.
+    needs_budget: bool,
+    /// Sends accepted since `OVERLOADED`; `None` once the backlog is gone.
+    since_overload: Option<u64>,
     /// Refusals in a row.
     attempt: u32,
     /// The highest `last` that came with a proof that a number is another's.
@@ -108,6 +117,8 @@ impl<S> Default for Outbox<S> {
             in_flight: 0,
             probing: true,
             stopped: None,
+            needs_budget: false,
+            since_overload: None,
             attempt: 0,
             taken_upto: 0,
             ready_since: 0,
@@ -118,6 +129,9 @@ impl<S> Default for Outbox<S> {
 
 impl<S> Outbox<S> {
     pub(super) fn push(&mut self, now: u64, send: v1::Send, ticket: S) {
+        if self.pending.is_empty() {
+            self.since_overload = None;
+        }
         if self.pending.len() == self.round {
             self.ready_since = now;
         }
@@ -139,7 +153,7 @@ impl<S> Outbox<S> {
     pub(super) fn want(&self, now: u64, run_sends: usize) -> Want {
         match self.stopped {
             _ if self.pending.is_empty() || self.in_flight > 0 && self.stopped.is_some() => Want::Nothing,
-            Some(at) if at > now => Want::WakeAt(at),
+            Some(at) if at > now || self.needs_budget => Want::WakeAt(at),
             _ if self.count == Count::Unknown => Want::Ask,
             _ if self.may_transmit() && self.gathers(run_sends) && now < self.ready_since + limits::RUN_LINGER_MS => {
                 Want::WakeAt(self.ready_since + limits::RUN_LINGER_MS)
@@ -165,13 +179,18 @@ impl<S> Outbox<S> {
         self.ready_since = now;
     }
 
+    fn window(&self) -> u64 {
+        let reduced = self.since_overload.map_or(u64::MAX, |sent| OVERLOAD_WINDOW + sent / SENDS_PER_WINDOW_STEP);
+        reduced.min(limits::MAX_OPEN_SENDS)
+    }
+
     fn may_transmit(&self) -> bool {
         if self.probing && self.in_flight > 0 {
             return false;
         }
         self.pending.get(self.round).is_some_and(|entry| {
             let number = if entry.send.send_no > 0 { entry.send.send_no } else { self.last + 1 };
-            number - self.position().1.0 <= limits::MAX_OPEN_SENDS
+            number - self.position().1.0 <= self.window()
         })
     }
 
@@ -231,7 +250,7 @@ impl<S> Outbox<S> {
         let Some(first) = self.pending.get(self.round).filter(|_| !self.probing) else { return 0 };
         let first = if first.send.send_no > 0 { first.send.send_no } else { self.last + 1 };
         let open = (first - 1).saturating_sub(self.position().1.0);
-        let count = count.min(limits::MAX_OPEN_SENDS.saturating_sub(open) as usize);
+        let count = count.min(self.window().saturating_sub(open) as usize);
         let (mut bytes, mut next) = (0, first);
         let of_run = |entry: &&Entry<S>| {
             let send = &entry.send;
@@ -272,16 +291,17 @@ impl<S> Outbox<S> {
     pub(super) fn sent(&mut self, send_no: u64) -> Option<S> {
         let ticket = self.finish(self.find(send_no)?)?;
         self.probing = false;
+        self.since_overload = self.since_overload.map(|sent| sent + 1);
         self.attempt = 0;
         Some(ticket)
     }
 
-    /// It was refused. `None` for what is answered already, and for what will go again.
+    /// It was refused. `None` for what is answered already, and for what will go again, not before `earliest`.
     pub(super) fn refused(
         &mut self,
         refusal: v1::Refusal,
         send_no: u64,
-        now: u64,
+        earliest: u64,
         backoff: &Backoff,
         draws: &mut Draws,
     ) -> Option<(S, SendAnswer)> {
@@ -319,10 +339,10 @@ impl<S> Outbox<S> {
             // What is before the first is answered, so the server must know it: it forgot (removed and added again,
             // or the device was), or this answer is of an earlier attempt. The send state tells.
             Some(Reason::OutOfOrder) if first && refusal.last + 1 < send_no => self.count = Count::Unknown,
+            Some(Reason::Overloaded) => self.since_overload = Some(0),
             Some(
                 Reason::OutOfOrder
                 | Reason::Unavailable
-                | Reason::Overloaded
                 | Reason::DiskFull
                 | Reason::StorageQuota
                 | Reason::RateLimited
@@ -333,16 +353,27 @@ impl<S> Outbox<S> {
         let entry = &mut self.pending[at];
         entry.flying = false;
         self.in_flight -= 1;
-        self.stop(now, backoff, draws);
+        self.stop(earliest, backoff, draws);
         None
     }
 
-    fn stop(&mut self, now: u64, backoff: &Backoff, draws: &mut Draws) {
+    fn stop(&mut self, earliest: u64, backoff: &Backoff, draws: &mut Draws) {
         if self.stopped.is_none() {
-            self.stopped = Some(now + backoff.wait_ms(self.attempt, draws));
+            self.stopped = Some(earliest + backoff.wait_ms(self.attempt, draws));
+            self.needs_budget = true;
             self.attempt = self.attempt.saturating_add(1);
         }
         self.probing = true;
+    }
+
+    /// Charges a retry that is due to the budget, or postpones it.
+    pub(super) fn charge_retry(&mut self, now: u64, budget: &mut RetryBudget, draws: &mut Draws) {
+        if self.needs_budget && self.in_flight == 0 && self.stopped.is_some_and(|at| at <= now) {
+            match budget.delay_ms(now, draws) {
+                Some(delay_ms) => self.stopped = Some(now + delay_ms),
+                None => self.needs_budget = false,
+            }
+        }
     }
 
     /// Call when nothing is in flight after a stop: goes back to the first. What lost its number gets a new one, and
@@ -424,9 +455,9 @@ impl<S> Outbox<S> {
     }
 
     /// The server's count can't be had right now.
-    pub(super) fn ask_later(&mut self, now: u64, backoff: &Backoff, draws: &mut Draws) {
+    pub(super) fn ask_later(&mut self, earliest: u64, backoff: &Backoff, draws: &mut Draws) {
         self.stopped = None;
-        self.stop(now, backoff, draws);
+        self.stop(earliest, backoff, draws);
     }
 
     /// The connection is gone: what was in flight goes again on the next one, under the same numbers.

@@ -13,8 +13,8 @@ use stentor_proto::{
 use crate::limits;
 
 use super::{
-    Conversation, DeviceSession, Limits, Output, Phase, Question, SendAnswer, Violation, credit_cost, stream::Stream,
-    subscription,
+    Conversation, DeviceSession, Limits, Output, Phase, Question, SendAnswer, Violation, credit_cost, retry_after_ms,
+    stream::Stream, subscription,
 };
 
 impl<S, R> DeviceSession<S, R> {
@@ -77,6 +77,7 @@ impl<S, R> DeviceSession<S, R> {
         }
         self.phase = Phase::Open;
         self.app.clone_from(&welcome.app);
+        self.times.server_offset = welcome.server_ms.wrapping_sub(now);
         self.limits = Limits {
             body_bytes: welcome.max_body_bytes as usize,
             frame_bytes: welcome.max_frame_bytes as usize,
@@ -160,6 +161,7 @@ impl<S, R> DeviceSession<S, R> {
 
     fn state(&mut self, now: u64, state: v1::ConversationState) {
         let Ok(id) = ConversationId::new(&state.conversation) else { return };
+        self.stream_retries.record(now, state.refusal.as_ref(), 0);
         if let Some(refusal) = state.refusal {
             return self.stream_refused(now, &id, refusal);
         }
@@ -187,7 +189,13 @@ impl<S, R> DeviceSession<S, R> {
         self.outputs.push_back(Output::State { conversation: id, head: Seq(state.head), delivered, read });
     }
 
+    /// The retry time of a refusal, on the caller's clock.
+    fn earliest_retry(&self, now: u64, refusal: &v1::Refusal) -> u64 {
+        now + retry_after_ms(refusal, now.wrapping_add(self.times.server_offset))
+    }
+
     fn stream_refused(&mut self, now: u64, id: &ConversationId, refusal: v1::Refusal) {
+        let earliest = self.earliest_retry(now, &refusal);
         let has_stream = self.conversations.get(id.as_str()).is_some_and(|it| it.stream.is_some());
         let is_crowded_out = refusal.reason == stentor_proto::reason::Reason::TooManySubscriptions.code();
         if is_crowded_out && !has_stream && !self.config.only_listed {
@@ -198,8 +206,8 @@ impl<S, R> DeviceSession<S, R> {
         if refusal.retryable {
             let wait = self.config.retry.wait_ms(stream.attempt, &mut self.draws).max(1);
             stream.attempt = stream.attempt.saturating_add(1);
-            stream.retry_at = Some(now + wait);
-            self.wakes.insert((now + wait, id.clone()));
+            stream.retry_at = Some(earliest + wait);
+            self.wakes.insert((earliest + wait, id.clone()));
             return;
         }
         conversation.passed = stream.cursor().unwrap_or_default();
@@ -234,6 +242,7 @@ impl<S, R> DeviceSession<S, R> {
 
     fn sent(&mut self, now: u64, sent: &v1::Sent) {
         self.times.answered = now;
+        self.send_retries.record(now, None, 0);
         let Self { conversations, outputs, .. } = self;
         let found = conversations.get_mut(sent.conversation.as_str());
         let Some(outbox) = found.and_then(|c: &mut Conversation<S>| c.outbox.as_deref_mut()) else { return };
@@ -254,15 +263,17 @@ impl<S, R> DeviceSession<S, R> {
 
     fn send_refused(&mut self, now: u64, refused: v1::SendRefused) {
         self.times.answered = now;
+        let refusal = refused.refusal.unwrap_or_default();
+        self.send_retries.record(now, Some(&refusal), 0);
+        let earliest = self.earliest_retry(now, &refusal);
         let Self { conversations, config, draws, .. } = self;
         let found = conversations.get_mut(refused.conversation.as_str());
         let Some(outbox) = found.and_then(|c: &mut Conversation<S>| c.outbox.as_deref_mut()) else { return };
         let before = outbox.in_flight();
-        let refusal = refused.refusal.unwrap_or_default();
         // `OUT_OF_ORDER` only follows from the refusal of an earlier send.
         let is_cause = refusal.retryable && refusal.reason != stentor_proto::reason::Reason::OutOfOrder.code();
         let cause = is_cause.then(|| Box::new(refusal.clone()));
-        let answer = outbox.refused(refusal, refused.send_no, now, &config.retry, draws);
+        let answer = outbox.refused(refusal, refused.send_no, earliest, &config.retry, draws);
         self.landed(now, &refused.conversation, before);
         if let Some((ticket, answer)) = answer {
             self.retry_reason = None;
@@ -302,6 +313,8 @@ impl<S, R> DeviceSession<S, R> {
     }
 
     fn send_state(&mut self, now: u64, id: &ConversationId, result: Result<response::Result, v1::Refusal>) {
+        self.send_retries.record(now, result.as_ref().err(), 0);
+        let earliest = result.as_ref().err().map_or(now, |refusal| self.earliest_retry(now, refusal));
         let Some(conversation) = self.conversations.get_mut(id.as_str()) else { return };
         conversation.question = Question::None;
         let Some(outbox) = &mut conversation.outbox else { return };
@@ -314,7 +327,7 @@ impl<S, R> DeviceSession<S, R> {
                 self.outputs.extend(answers);
             }
             // A success of another kind is the gateway's mistake; asking again is all that can be done.
-            _ => outbox.ask_later(now, &self.config.retry, &mut self.draws),
+            _ => outbox.ask_later(earliest, &self.config.retry, &mut self.draws),
         }
         self.settle(now, id.as_str());
     }

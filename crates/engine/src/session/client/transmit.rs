@@ -216,6 +216,7 @@ impl<S, R> DeviceSession<S, R> {
         let Some(outbox) = &mut conversation.outbox else { return };
         let mut unknown = Vec::new();
         outbox.go_back(&mut unknown);
+        outbox.charge_retry(now, &mut self.send_retries, &mut self.draws);
         let want = outbox.want(now, self.limits.run_sends);
         let id = conversation.id.clone();
         if self.phase == Phase::Open {
@@ -313,8 +314,11 @@ impl<S, R> DeviceSession<S, R> {
         self.settle(now, id.as_str());
         let Some(stream) = self.conversations.get_mut(id.as_str()).and_then(|c| c.stream.as_mut()) else { return };
         if stream.retry_at.is_some_and(|at| at <= now) && self.phase == Phase::Open {
-            stream.retry_at = None;
-            self.control.push_back(subscription(id, stream.cursor()).into());
+            stream.retry_at = self.stream_retries.delay_ms(now, &mut self.draws).map(|delay_ms| now + delay_ms);
+            match stream.retry_at {
+                Some(at) => _ = self.wakes.insert((at, id.clone())),
+                None => self.control.push_back(subscription(id, stream.cursor()).into()),
+            }
         }
     }
 

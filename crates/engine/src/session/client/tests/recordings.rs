@@ -16,7 +16,7 @@ use self::gateway::{CONVERSATIONS, Gateway};
 use super::super::{Config, DeviceSession, Draws, Output, SendAnswer, Start, Step};
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../clients/recordings.txt");
-const SESSIONS: u64 = 10;
+const SESSIONS: u64 = 11;
 const INPUTS: u64 = 400;
 const CREDIT_BYTES: u64 = 200;
 
@@ -24,6 +24,7 @@ struct Recording {
     session: DeviceSession<u64, u64>,
     /// Of the connection.
     gateway: Option<Gateway>,
+    is_overloaded: bool,
     draws: Draws,
     now: u64,
     deadline: Option<u64>,
@@ -39,7 +40,15 @@ impl Recording {
         let only_listed = seed.is_multiple_of(2);
         let session = DeviceSession::new(Config { only_listed, credit_bytes: CREDIT_BYTES, ..Config::default() }, seed);
         let lines = vec![format!("session {seed} {only_listed} {CREDIT_BYTES}")];
-        let mut recording = Self { session, gateway: None, draws: Draws::new(!seed), now: 0, deadline: None, lines };
+        let mut recording = Self {
+            session,
+            gateway: None,
+            is_overloaded: seed % 11 == 10,
+            draws: Draws::new(!seed),
+            now: 0,
+            deadline: None,
+            lines,
+        };
         (0..INPUTS).for_each(|ticket| recording.step(ticket));
         recording.lines
     }
@@ -48,7 +57,7 @@ impl Recording {
         let mut is_sound = true;
         let input = match (self.draws.below(200), &mut self.gateway) {
             (0..100, None) => {
-                self.gateway = Some(Gateway::new(self.draws.draw()));
+                self.gateway = Some(Gateway::new(self.draws.draw(), self.is_overloaded));
                 self.session.connected(self.now, "t", &[7]);
                 "connected".into()
             }
@@ -63,7 +72,13 @@ impl Recording {
                 format!("frame {}", hex(&frame.to_bytes()))
             }
             (125..150, _) => {
-                let longest = if self.draws.below(4) == 0 { 40_000 } else { 700 };
+                let longest = if self.is_overloaded {
+                    150
+                } else if self.draws.below(4) == 0 {
+                    40_000
+                } else {
+                    700
+                };
                 self.now = self.deadline.unwrap_or_default().clamp(self.now + 1, self.now + longest);
                 "wait".into()
             }

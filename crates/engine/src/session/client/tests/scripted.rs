@@ -699,3 +699,64 @@ fn what_is_no_more_than_what_is_in_flight_waits_for_its_answers_but_not_for_long
     device.tick(11 + limits::RUN_LINGER_MS).unwrap();
     assert_eq!(frames(&mut device, 11 + limits::RUN_LINGER_MS).len(), 1, "no answer came, and it goes");
 }
+
+/// Queues 300 messages per second for 20 s at a gateway that accepts 100, and then lets it recover.
+#[test]
+fn under_overload_few_sends_are_repeated_and_all_arrive_in_order() {
+    for conversations in [1, 200] {
+        let mut device = device();
+        device.connected(0, "token", &[1; 16]);
+        give(&mut device, 0, v1::Welcome { max_in_flight: 1_024, ..welcome() }).unwrap();
+        let (mut accepted, mut attempts, mut capacity) = (vec![0; conversations], 0, 0);
+        for tick in 0..2_600 {
+            let now = tick as u64 * 10;
+            capacity = if tick < 2_000 { (capacity + 1).min(10) } else { 10_000 };
+            for n in (3 * tick..3 * tick + 3).filter(|&n| n < 6_000) {
+                let send = v1::Send { body: (n / conversations).to_string().into(), ..Default::default() };
+                device.send(now, &id(&(n % conversations).to_string()), send, "").unwrap();
+            }
+            device.tick(now).unwrap();
+            for frame in written(&mut device, now) {
+                let response: ServerFrame = match frame {
+                    ClientFrame::Request(request) => state(request.id, 0).into(),
+                    ClientFrame::Send(send) => {
+                        attempts += 1;
+                        let last = &mut accepted[send.conversation.parse::<usize>().unwrap()];
+                        if capacity == 0 {
+                            refused(&send, Reason::Overloaded, *last).into()
+                        } else {
+                            assert_eq!((send.send_no, &send.body[..]), (*last + 1, last.to_string().as_bytes()));
+                            (*last, capacity) = (*last + 1, capacity - 1);
+                            v1::Sent { conversation: send.conversation, ..sent(*last, *last) }.into()
+                        }
+                    }
+                    _ => continue,
+                };
+                give(&mut device, now, response).unwrap();
+            }
+            assert!(tick != 1_999 || accepted.iter().sum::<u64>() > 1_400, "capacity is left unused: {accepted:?}");
+        }
+        assert_eq!(accepted.iter().sum::<u64>(), 6_000);
+        println!("{attempts} attempts in {conversations} conversations");
+        assert!(attempts < 7_500, "{attempts} attempts in {conversations} conversations");
+    }
+}
+
+#[test]
+fn a_send_waits_for_the_retry_time_on_the_gateways_clock() {
+    for (until_ms, expected) in [(1_003_000, 3_100), (u64::MAX, 10_100), (5, 100)] {
+        let mut device = device();
+        device.connected(100, "token", &[1; 16]);
+        give(&mut device, 100, v1::Welcome { server_ms: 1_000_000, ..welcome() }).unwrap();
+        device.send(100, &id("c"), text("a"), "a").unwrap();
+        let asked = question(&written(&mut device, 100)).unwrap();
+        give(&mut device, 100, state(asked, 0)).unwrap();
+        written(&mut device, 100);
+        let refusal = Some(v1::Refusal { until_ms, ..Reason::RateLimited.refusal() });
+        let send = v1::Send { conversation: "c".into(), send_no: 1, ..Default::default() };
+        give(&mut device, 100, v1::SendRefused { refusal, ..refused(&send, Reason::RateLimited, 0) }).unwrap();
+        let retried =
+            (100..20_000).find(|&now| device.tick(now).is_ok() && !numbers(&written(&mut device, now)).is_empty());
+        assert!((expected..=expected + 50).contains(&retried.unwrap()), "{retried:?}");
+    }
+}

@@ -20,6 +20,8 @@ const OF_SENDS: [Reason; 8] =
 /// One connection.
 pub(super) struct Gateway {
     draws: Draws,
+    /// It refuses most requests, so that the retry budget runs out.
+    is_overloaded: bool,
     answers: VecDeque<ServerFrame>,
     /// The last seq of each stream.
     streams: BTreeMap<String, u64>,
@@ -31,12 +33,18 @@ fn short(reason: Reason) -> v1::Refusal {
 }
 
 impl Gateway {
-    pub(super) fn new(seed: u64) -> Self {
-        Self { draws: Draws::new(seed), answers: VecDeque::new(), streams: BTreeMap::new() }
+    pub(super) fn new(seed: u64, is_overloaded: bool) -> Self {
+        Self { draws: Draws::new(seed), is_overloaded, answers: VecDeque::new(), streams: BTreeMap::new() }
+    }
+
+    fn overload(&mut self) -> Option<v1::Refusal> {
+        (self.is_overloaded && self.draws.below(4) > 0)
+            .then(|| v1::Refusal { until_ms: self.draws.below(200), ..short(Overloaded) })
     }
 
     fn refusal(&mut self) -> Option<v1::Refusal> {
-        [Unavailable, NotAParticipant].get(self.draws.below(12) as usize).copied().map(short)
+        self.overload()
+            .or_else(|| [Unavailable, NotAParticipant].get(self.draws.below(12) as usize).copied().map(short))
     }
 
     pub(super) fn hear(&mut self, frame: ClientFrame) {
@@ -75,6 +83,9 @@ impl Gateway {
     }
 
     fn judge(&mut self, send: v1::Send) -> ServerFrame {
+        if let refusal @ Some(_) = self.overload() {
+            return v1::SendRefused { refusal, ..refused(&send, Overloaded, 0) }.into();
+        }
         if let Some(&reason) = OF_SENDS.get(self.draws.below(20) as usize) {
             let refusal = Some(v1::Refusal { last: self.draws.below(send.send_no + 2), ..short(reason) });
             return v1::SendRefused { refusal, ..refused(&send, reason, 0) }.into();
