@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# tests/fuzz.sh [SECONDS]: fuzzes every target of chaos/fuzz with libFuzzer for SECONDS each (default 60), and fails if
-# one crashes, hangs or runs out of memory. Needs stable Rust and a C++ compiler; cargo fetches and builds libFuzzer.
+# tests/fuzz.sh [SECONDS]: fuzzes every target of fuzz/ with libFuzzer for SECONDS each (default 60), and fails if
+# one crashes or its time or memory outgrow its input. Needs stable Rust and a C++ compiler; cargo builds libFuzzer.
 set -euo pipefail
 
 # Cargo calls this script in place of rustc for the workspace's crates. Only those get coverage instrumentation, so all

@@ -27,7 +27,7 @@ const LAYERS: &[&[&str]] = &[
     &["broker", "gateway", "bench", "clients"],
     &["chaos", "extensions"],
     &["cli"],
-    &["scripts"],
+    &["fuzz", "scripts"],
 ];
 
 /// Crates that may import fewer than their layer allows: those that devices link, and the bench, which is a plain client.

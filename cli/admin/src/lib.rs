@@ -51,6 +51,8 @@ use stentor_proto::{
     },
 };
 
+#[doc(hidden)]
+pub use self::transfer::fuzz;
 pub use self::{
     args::{AdminArgs, AdminVerb},
     backup::{Drill, RunDrill},

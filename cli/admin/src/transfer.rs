@@ -12,6 +12,7 @@ mod existing;
 mod export;
 mod export_files;
 mod file_entry;
+pub mod fuzz;
 mod import;
 mod input;
 mod line;

@@ -179,6 +179,11 @@ pub fn kind_from_name(name: &str) -> Result<EventKind, Failure> {
         .ok_or_else(|| Failure::misuse(format_args!("there is no kind {name:?} of events")))
 }
 
+/// A number that a sender has declared, within the integers that every JSON parser reads exactly.
+pub fn json_number(number: u64) -> u64 {
+    number.min(stentor_engine::rows::MOST - 1)
+}
+
 /// An enum's value without its enum's name, in lower case.
 pub fn short(name: &str, prefix: &str) -> String {
     name.strip_prefix(prefix).unwrap_or(name).to_ascii_lowercase()
@@ -236,7 +241,7 @@ pub fn print_of_app(
         content_type: &event.content_type,
         body,
         body_base64: body.is_none().then(|| STANDARD.encode(&event.body)),
-        sent_at_ms: event.sent_at_ms,
+        sent_at_ms: json_number(event.sent_at_ms),
         time_ms: event.stamp_ms.0,
         stamp_ms: event.stamp_ms.0,
         subject: some(&event.subject),

@@ -100,10 +100,10 @@ impl<'a> FileLine<'a> {
             kind: kind_name(file.kind()),
             name: Some(&file.name),
             content_type: Some(&file.content_type),
-            size: Some(file.size),
+            size: Some(crate::event_line::json_number(file.size)),
             width: file.width,
             height: file.height,
-            duration_ms: file.duration_ms,
+            duration_ms: crate::event_line::json_number(file.duration_ms),
         }
     }
 }

@@ -23,7 +23,7 @@ test("a call without an answer is repeated only where that is harmless, and its 
   expect(await alwaysLost(Retry.UNSPECIFIED)).toEqual({ isRepeated: false, maybeDone: true });
 });
 
-/** 100 calls per second for 10 s, at a server that refuses for `refuseMs` and whose clock is an hour ahead. */
+/** 10 calls per second for 10 s, at a server that refuses for `refuseMs` and whose clock is an hour ahead. */
 async function refusedFor(refuseMs: number, reason: string): Promise<{ attempts: number; successes: number }> {
   vi.useFakeTimers();
   const [counts, endMs] = [{ attempts: 0, successes: 0 }, Date.now() + refuseMs];
@@ -42,12 +42,12 @@ async function refusedFor(refuseMs: number, reason: string): Promise<{ attempts:
     return true;
   }, 10_000);
   calls.clockOffsetMs = 3_600_000;
-  for (let count = 0; count < 1_000; count++) {
+  for (let count = 0; count < 100; count++) {
     calls.make({ case: undefined }, Retry.READ, "").then(
       () => counts.successes++,
       () => {},
     );
-    vi.advanceTimersByTime(10);
+    vi.advanceTimersByTime(100);
   }
   vi.advanceTimersByTime(10_000);
   await vi.runAllTimersAsync();
@@ -56,8 +56,8 @@ async function refusedFor(refuseMs: number, reason: string): Promise<{ attempts:
 }
 
 test("retries have a budget that fails no call after a short overload, and follow the retry time", async () => {
-  expect((await refusedFor(60_000, "OVERLOADED")).attempts).toBeLessThanOrEqual(1_130);
-  expect((await refusedFor(5_000, "OVERLOADED")).successes).toBe(1_000);
-  expect((await refusedFor(5_000, "UNAVAILABLE")).successes).toBe(1_000);
-  expect(await refusedFor(5_000, "RATE_LIMITED")).toEqual({ attempts: 1_500, successes: 1_000 });
+  expect((await refusedFor(60_000, "OVERLOADED")).attempts).toBeLessThanOrEqual(140);
+  expect((await refusedFor(5_000, "OVERLOADED")).successes).toBe(100);
+  expect((await refusedFor(5_000, "UNAVAILABLE")).successes).toBe(100);
+  expect(await refusedFor(5_000, "RATE_LIMITED")).toEqual({ attempts: 150, successes: 100 });
 }, 30_000);

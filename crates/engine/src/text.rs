@@ -89,7 +89,8 @@ impl Text {
     pub fn fit(&mut self, reserved: usize) {
         let mut all = std::mem::take(&mut self.entities);
         all.retain(|entity| entities::check_one(0, entity, &self.body).is_ok());
-        all.sort_by_key(|entity| (self.rank(entity), entity.start, entity.length, entity.kind));
+        // A rank compares a link with its label, which takes too long for each comparison.
+        all.sort_by_cached_key(|entity| (self.rank(entity), entity.start, entity.length, entity.kind));
         all.dedup();
         let (mut room, mut addresses) = (entities::BYTES.saturating_sub(reserved), Vec::new());
         for entity in all {

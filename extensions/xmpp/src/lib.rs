@@ -8,6 +8,8 @@ mod disco;
 mod dispatch;
 mod error;
 mod extension;
+#[doc(hidden)]
+pub mod fuzz;
 mod jid;
 mod messages;
 mod ns;

@@ -95,10 +95,9 @@ impl Content {
             return Ok(());
         }
         // Each masked character shrinks to one byte.
-        let moved = |at: u32| {
-            let before = ranges.iter().filter_map(|range| original.get(range.start..range.end.min(at as usize)));
-            at - before.map(|part| part.len() - part.chars().count()).sum::<usize>() as u32
-        };
+        let is_dropped = |at: &usize| !original.is_char_boundary(*at);
+        let dropped: Vec<usize> = ranges.into_iter().flatten().filter(is_dropped).collect();
+        let moved = |at: u32| at - dropped.partition_point(|&byte| byte < at as usize) as u32;
         for entity in &mut self.entities {
             let (start, end) = (moved(entity.start), moved(entity.start.saturating_add(entity.length)));
             (entity.start, entity.length) = (start, end.saturating_sub(start));

@@ -11,9 +11,8 @@ const MAX_EXPANSION: usize = 6;
 
 /// A text without case, accents, width and invisible characters, with one space for each run of white space.
 pub(super) struct Folded {
-    pub(super) text: String,
-    /// For each byte of `text`, the bytes of the original character and of what was dropped after it.
-    sources: Vec<(u32, u32)>,
+    /// Each with the bytes of the original character and of what was dropped after it.
+    chars: Vec<(char, u32, u32)>,
 }
 
 impl Folded {
@@ -36,23 +35,26 @@ impl Folded {
                 word.iter_mut().for_each(|(c, ..)| *c = latin_twin(*c));
             }
         }
-        let sources = chars.iter().flat_map(|&(c, from, to)| std::iter::repeat_n((from, to), c.len_utf8())).collect();
-        Self { text: chars.iter().map(|(c, ..)| c).collect(), sources }
+        Self { chars }
     }
 
-    /// The original bytes of a range of `text`; `None` if it has only a part of a character, such as of a Korean syllable.
-    pub(super) fn source(&self, range: Range<usize>) -> Option<Range<usize>> {
-        let (first, last) = (self.sources.get(range.start)?, self.sources.get(range.end.checked_sub(1)?)?);
-        let is_same = |at: usize, source: &(u32, u32)| self.sources.get(at).is_some_and(|other| other.0 == source.0);
-        let is_part = is_same(range.start.wrapping_sub(1), first) || is_same(range.end, last);
-        (!is_part).then_some(first.0 as usize..last.1 as usize)
+    pub(super) fn chars(&self) -> impl Iterator<Item = char> {
+        self.chars.iter().map(|&(c, ..)| c)
     }
 
-    /// Whether a word goes on across this position of `text`. Letters and digits are separate words.
+    /// The original bytes of one or more folded characters.
+    pub(super) fn source(&self, range: Range<usize>) -> Range<usize> {
+        self.chars[range.start].1 as usize..self.chars[range.end - 1].2 as usize
+    }
+
+    /// Whether this position is between two parts of one original character, such as a Korean syllable.
+    pub(super) fn is_within_char(&self, at: usize) -> bool {
+        matches!(self.chars.get(at.wrapping_sub(1)..=at), Some([before, after]) if before.1 == after.1)
+    }
+
+    /// Whether a word goes on across this position. Letters and digits are separate words.
     pub(super) fn is_within_word(&self, at: usize) -> bool {
-        let (Some(before), Some(after)) = (self.text[..at].chars().next_back(), self.text[at..].chars().next()) else {
-            return false;
-        };
+        let Some(&[(before, ..), (after, ..)]) = self.chars.get(at.wrapping_sub(1)..=at) else { return false };
         let is_letter = |c: char| (c.is_alphabetic() || is_virama(c)) && !is_unspaced(c);
         (is_letter(before) && is_letter(after)) || (before.is_numeric() && after.is_numeric())
     }

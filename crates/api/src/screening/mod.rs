@@ -1,8 +1,11 @@
 //! Content checks before a message is proposed: the app's word filters, then its hook (docs/features/filters.md). They
 //! apply to sends, edits and scheduled messages of users, and cost one lookup for an app that has neither.
 
+mod automaton;
 mod content;
 mod fold;
+#[doc(hidden)]
+pub mod fuzz;
 mod hook;
 mod requests;
 #[cfg(test)]

@@ -1,18 +1,21 @@
-//! Finds the words of an app's filters in a text.
+//! Finds the words of an app's filters in a text, in time that is linear in the text for any list.
 
 use std::{ops::Range, sync::Arc};
 
-use aho_corasick::{AhoCorasick, AhoCorasickKind};
 use stentor_proto::{
     reason::Reason,
     text::quoted,
     v1::{FilterAction, Refusal, WordFilter},
 };
 
-use super::fold::Folded;
+use super::{
+    automaton::{Automaton, Lengths, MAX_CHARS},
+    fold::Folded,
+};
 
 const MAX_NAME_BYTES: usize = 64;
-const MAX_WORD_BYTES: usize = 128;
+/// Folding gives at most two characters for each byte.
+const MAX_WORD_BYTES: usize = MAX_CHARS / 2;
 
 /// Validates a filter before it is stored.
 pub fn check_filter(filter: &WordFilter) -> Result<(), Refusal> {
@@ -39,21 +42,25 @@ pub(super) fn blocked(field: &str) -> Refusal {
 }
 
 /// How a word matches.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Rule {
     /// It may begin within a word, or end within one.
     is_open: (bool, bool),
     blocks: bool,
 }
 
-fn parse(word: &str, blocks: bool) -> Option<(String, Rule)> {
+fn parse(word: &str, blocks: bool) -> Option<(Vec<char>, Rule)> {
     let word = word.trim();
-    let folded = Folded::new(word.trim_matches('*')).text.trim().to_owned();
-    (!folded.is_empty()).then(|| (folded, Rule { is_open: (word.starts_with('*'), word.ends_with('*')), blocks }))
+    let folded: String = Folded::new(word.trim_matches('*')).chars().collect();
+    let folded: Vec<char> = folded.trim().chars().collect();
+    (1..=MAX_CHARS)
+        .contains(&folded.len())
+        .then(|| (folded, Rule { is_open: (word.starts_with('*'), word.ends_with('*')), blocks }))
 }
 
 /// The filters of one app; cheap to clone.
 #[derive(Clone)]
-pub(super) struct WordFilters(Option<Arc<(AhoCorasick, Vec<Rule>)>>);
+pub(super) struct WordFilters(Option<Arc<Automaton<Rule>>>);
 
 /// The words in one text.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -74,14 +81,8 @@ impl WordFilters {
         let parsed = filters.iter().flat_map(|filter| {
             filter.words.iter().filter_map(|word| parse(word, filter.action() != FilterAction::Mask))
         });
-        let mut parsed: Vec<_> = parsed.collect();
-        // Equal words would multiply the matches. Of those, a blocking one stays.
-        parsed.sort_by(|(a, x), (b, y)| (a, x.is_open, !x.blocks).cmp(&(b, y.is_open, !y.blocks)));
-        parsed.dedup_by(|(a, x), (b, y)| a == b && x.is_open == y.is_open);
-        let (words, rules): (Vec<_>, Vec<_>) = parsed.into_iter().unzip();
-        // The build fails only beyond billions of states, and integrations have 96 KiB.
-        let automaton = AhoCorasick::builder().kind(Some(AhoCorasickKind::NoncontiguousNFA)).build(&words).ok();
-        Self(automaton.filter(|_| !words.is_empty()).map(|automaton| Arc::new((automaton, rules))))
+        let words: Vec<_> = parsed.collect();
+        Self((!words.is_empty()).then(|| Arc::new(Automaton::new(words))))
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -89,23 +90,77 @@ impl WordFilters {
     }
 
     pub(super) fn find(&self, text: &str) -> Found {
-        let Some((automaton, rules)) = self.0.as_deref() else { return Found::default() };
+        let Some(automaton) = self.0.as_deref() else { return Found::default() };
         let (folded, mut masked) = (Folded::new(text), Vec::<Range<usize>>::new());
-        // Matches come in the order of their ends.
-        for found in automaton.find_overlapping_iter(&folded.text) {
-            let Rule { is_open: (open_start, open_end), blocks } = rules[found.pattern().as_usize()];
-            let is_cut = |is_open: bool, at: usize| !is_open && folded.is_within_word(at);
-            let source = folded.source(found.range());
-            let is_word = !is_cut(open_start, found.start()) && !is_cut(open_end, found.end());
-            let Some(mut range) = source.filter(|_| is_word) else { continue };
-            if blocks {
-                return Found { is_blocked: true, masked: Vec::new() };
+        // How far back original characters and words begin.
+        let (mut state, mut char_starts, mut word_starts) = (0, Lengths::default(), Lengths::default());
+        for (at, c) in folded.chars().enumerate() {
+            let (is_start, end) = (!folded.is_within_char(at), at + 1);
+            char_starts.advance(is_start);
+            word_starts.advance(is_start && !folded.is_within_word(at));
+            state = automaton.next(state, c);
+            for (Rule { is_open: (open_start, open_end), blocks }, lengths) in automaton.matches(state) {
+                // The longest match covers the shorter ones.
+                let longest = lengths.longest_common(if *open_start { &char_starts } else { &word_starts });
+                let may_end = || !folded.is_within_char(end) && (*open_end || !folded.is_within_word(end));
+                let Some(length) = longest.filter(|_| may_end()) else { continue };
+                if *blocks {
+                    return Found { is_blocked: true, masked: Vec::new() };
+                }
+                let mut range = folded.source(end - length..end);
+                while let Some(earlier) = masked.pop_if(|earlier| earlier.end >= range.start) {
+                    range.start = range.start.min(earlier.start);
+                }
+                masked.push(range);
             }
-            while let Some(earlier) = masked.pop_if(|earlier| earlier.end >= range.start) {
-                range.start = range.start.min(earlier.start);
-            }
-            masked.push(range);
         }
         Found { is_blocked: false, masked }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use stentor_engine::session::client::Draws;
+
+    use super::*;
+
+    fn masking(words: &[String]) -> WordFilters {
+        WordFilters::new(&[WordFilter {
+            name: "list".into(),
+            action: FilterAction::Mask.into(),
+            words: words.to_vec(),
+        }])
+    }
+
+    #[test]
+    fn the_masked_bytes_are_those_of_every_word_at_every_position() {
+        let alphabet: Vec<char> = "aasß *1가각\u{301}".chars().collect();
+        for seed in 0..2_000 {
+            let mut draws = Draws::new(seed);
+            let mut draw = |most| -> String {
+                (0..=draws.below(most)).map(|_| alphabet[draws.below(alphabet.len() as u64) as usize]).collect()
+            };
+            let (words, text) = ([2, 3, 3, 4, 4, 5, 6].map(&mut draw), draw(40));
+            let (folded, mut expected) = (Folded::new(&text), std::collections::BTreeSet::new());
+            let chars: Vec<char> = folded.chars().collect();
+            let is_edge = |at, is_open| !folded.is_within_char(at) && (is_open || !folded.is_within_word(at));
+            for (word, Rule { is_open, .. }) in words.iter().filter_map(|word| parse(word, false)) {
+                let found = (0..chars.len()).filter(|&at| chars[at..].starts_with(&word)).map(|at| at..at + word.len());
+                let whole = found.filter(|it| is_edge(it.start, is_open.0) && is_edge(it.end, is_open.1));
+                expected.extend(whole.flat_map(|it| folded.source(it)));
+            }
+            assert!(masking(&words).find(&text).masked.into_iter().flatten().eq(expected), "{words:?} in {text:?}");
+        }
+    }
+
+    #[test]
+    fn the_longest_words_match() {
+        for word in ["z".repeat(128), "㌖".repeat(42) + "½"] {
+            let masked = masking(std::slice::from_ref(&word)).find(&format!("a {word} b")).masked;
+            assert!(masked.into_iter().flatten().eq(2..130));
+        }
+        for c in '\0'..'\u{800}' {
+            assert!(Folded::new(&c.to_string()).chars().count() <= 2 * c.len_utf8());
+        }
     }
 }

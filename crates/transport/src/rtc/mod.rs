@@ -1,6 +1,8 @@
 //! The servers that carry the media of calls: their configuration, credentials for TURN, and LiveKit's API and tokens.
 
 mod config;
+#[doc(hidden)]
+pub mod fuzz;
 mod livekit;
 mod probe;
 mod stun;

@@ -1,9 +1,13 @@
-//! Fuzz targets: one for each decoder of bytes from the network or the disk, and one for `apply`. A target takes any
-//! bytes. It must not panic, hang or allocate beyond the decoder's limits, and what it accepts must survive a round trip.
+//! Fuzz targets: one for each decoder of bytes from the network or the disk, one for `apply`, and those of [`parsers`]. A
+//! target takes any bytes. It must not panic, its time and memory must be linear in the input ([`cost`]), and what a decoder
+//! accepts must survive a round trip.
 
+pub mod cost;
+pub mod parsers;
 pub mod seeds;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use stentor_api::screening::fuzz::word_filter;
 use stentor_engine::{
     apply::{Context, LEVEL, apply_command},
     command,
@@ -20,6 +24,11 @@ use stentor_proto::{
     record,
 };
 use stentor_raft_store::wire;
+use stentor_transport::rtc::fuzz::stun;
+
+use self::parsers::{
+    import, search_query, slack, telegram_markup, telegram_request, telegram_update, xmpp_event, xmpp_stanzas,
+};
 
 /// Small, so that limits are reached.
 const MAX_FRAME_BYTES: usize = 4 * 1024;
@@ -33,14 +42,22 @@ pub struct Target {
     pub run: fn(&[u8]),
     /// Valid inputs.
     pub seeds: fn() -> Vec<Vec<u8>>,
+    /// The most CPU time for a byte of input, in the unoptimized build.
+    pub micros_per_byte: u64,
 }
 
 macro_rules! targets {
-    ($($name:ident)*) => { &[$(Target { name: stringify!($name), run: $name, seeds: seeds::$name },)*] };
+    ($($name:ident: $micros:literal)*) => {
+        &[$(Target { name: stringify!($name), run: $name, seeds: seeds::$name, micros_per_byte: $micros },)*]
+    };
 }
 
 /// All targets.
-pub const TARGETS: &[Target] = targets!(client_frames server_frames event_record bundle row log_entry command);
+pub const TARGETS: &[Target] = targets! {
+    client_frames: 10 server_frames: 10 event_record: 10 bundle: 10 row: 10 log_entry: 10 command: 50
+    slack: 30 telegram_markup: 50 telegram_request: 30 telegram_update: 30 xmpp_stanzas: 100 xmpp_event: 30
+    search_query: 100 word_filter: 10 stun: 10 import: 200
+};
 
 /// What a gateway reads from a device, however the network cut it. The first byte says how.
 pub fn client_frames(data: &[u8]) {

@@ -22,4 +22,4 @@ fn write_seeds(target: &Target) {
     }
 }
 
-libfuzzer_sys::fuzz_target!(init: write_seeds(&TARGET), |data: &[u8]| (TARGET.run)(data));
+libfuzzer_sys::fuzz_target!(init: write_seeds(&TARGET), |data: &[u8]| TARGET.check(data));

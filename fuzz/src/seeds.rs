@@ -29,6 +29,9 @@ macro_rules! op {
 }
 
 mod cards;
+mod parsers;
+
+pub use self::parsers::*;
 
 /// For each field of `M` that holds a message: an `M` in which that one is present and empty.
 pub fn each_field<M: Message + Default + PartialEq>() -> impl Iterator<Item = M> {
