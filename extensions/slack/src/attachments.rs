@@ -58,12 +58,13 @@ fn content(out: &mut Layout, attachment: &Value) -> Result<(), Error> {
         });
     });
     out.line(|out| out.markup(&get("text"), level(attachment, "text")));
+    let fields_level = level(attachment, "fields");
     for pair in items(&attachment["fields"]) {
         let (title, value) = (field(pair, "title"), field(pair, "value"));
         out.line(|out| {
             out.marked(EntityKind::Bold, |out| out.plain(title.trim_end_matches(':')));
             let separator = if value.trim_end().contains('\n') { ":\n" } else { ": " };
-            let write = |out: &mut Layout| out.markup(&value, level(attachment, "fields"));
+            let write = |out: &mut Layout| out.markup(&value, fields_level);
             out.after(if title.trim().is_empty() { "" } else { separator }, write);
         });
     }

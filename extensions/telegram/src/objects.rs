@@ -50,6 +50,11 @@ pub(crate) fn string(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
+/// A number that a user has declared, within Telegram's 32 bits. A typed library fails on a whole page of updates otherwise.
+fn int32(number: impl Into<i128>) -> Value {
+    (number.into().clamp(0, i32::MAX.into()) as i32).into()
+}
+
 impl Scene<'_> {
     pub(crate) fn user(&self, user: &str) -> Value {
         let name = self.names.get(user).filter(|name| !name.is_empty()).map_or(user, String::as_str);
@@ -149,7 +154,7 @@ impl Scene<'_> {
         }
         let contents = [
             ("poll", self.poll(event)),
-            ("invoice", invoice(event)),
+            ("invoice", invoice(event, event.sender == self.bot.user)),
             ("location", location(event)),
             ("contact", contact(event)),
         ];
@@ -173,11 +178,11 @@ impl Scene<'_> {
             }
         }
         if matches!(kind, FileKind::Picture | FileKind::Video | FileKind::Sticker) {
-            file["width"] = attachment.width.into();
-            file["height"] = attachment.height.into();
+            file["width"] = int32(attachment.width);
+            file["height"] = int32(attachment.height);
         }
         if matches!(kind, FileKind::Video | FileKind::Audio | FileKind::Voice) {
-            file["duration"] = details.map_or(0, |details| details.duration_ms.div_ceil(1_000)).into();
+            file["duration"] = int32(details.map_or(0, |details| details.duration_ms.div_ceil(1_000)));
         }
         match kind {
             FileKind::Picture => message["photo"] = json!([file]),
@@ -219,21 +224,24 @@ impl Scene<'_> {
     }
 }
 
-fn invoice(event: &Event) -> Option<Value> {
+/// The amount of the bot's own invoice stays exact.
+fn invoice(event: &Event, is_own: bool) -> Option<Value> {
     let body = body_of(event, INVOICE);
     let amounts = body["prices"].as_array()?.iter().filter_map(|price| price["amount"].as_i64());
+    let total = amounts.fold(0, i64::saturating_add);
     Some(json!({
         "title": string(&body["title"]),
         "description": string(&body["description"]),
         "start_parameter": "",
         "currency": string(&body["currency"]),
-        "total_amount": amounts.fold(0, i64::saturating_add),
+        "total_amount": if is_own { total.into() } else { int32(total) },
     }))
 }
 
 fn location(event: &Event) -> Option<Value> {
     let body = body_of(event, LOCATION);
-    Some(json!({"latitude": body["latitude"].as_f64()?, "longitude": body["longitude"].as_f64()?}))
+    let degrees = |key: &str, most: f64| body[key].as_f64().filter(|degrees| degrees.abs() <= most);
+    Some(json!({"latitude": degrees("latitude", 90.0)?, "longitude": degrees("longitude", 180.0)?}))
 }
 
 fn contact(event: &Event) -> Option<Value> {

@@ -239,7 +239,6 @@ impl Conversation {
             header.send_no,
             header.stamp_ms,
             header.time_ms,
-            header.sent_at_ms,
             self.head.created_ms,
         ];
         if let Some(number) = numbers.into_iter().find(|&number| number >= MOST) {

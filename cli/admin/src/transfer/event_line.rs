@@ -1,11 +1,12 @@
-//! An event as a line of an export. It is lossless: parsing the line gives the same event again.
+//! An event as a line of an export. It is lossless: parsing the line gives the same event again. Only a sender's clock
+//! beyond 2^53 is cut.
 
 use std::collections::BTreeMap;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use serde::{Deserialize, Serialize};
 use stentor_cli_core::event_line::{
-    kind_name,
+    json_number, kind_name,
     parts::{DetailsLine, EntityLine},
     short,
 };
@@ -144,7 +145,7 @@ impl EventLine {
             content_type: shown.content_type.to_string(),
             body: text.map(str::to_owned),
             body_base64: (text.is_none() && details.is_none()).then(|| STANDARD.encode(&event.body)),
-            sent_at_ms: header.sent_at_ms,
+            sent_at_ms: json_number(header.sent_at_ms),
             time_ms: header.shown_ms(),
             stamp_ms: header.stamp_ms,
             subject: shown.subject.to_string(),
@@ -226,7 +227,7 @@ impl EventLine {
             send_no: self.send_no,
             client_id: client_id.into(),
             content_type: content_type.into(),
-            sent_at_ms: self.sent_at_ms,
+            sent_at_ms: json_number(self.sent_at_ms),
             stamp_ms,
             subject: self.subject.into(),
             role: role(&self.role)?.into(),

@@ -1,6 +1,6 @@
 //! Converts Telegram's `MessageEntity` objects, whose offsets count UTF-16 units, in both directions.
 
-use std::{cmp::Reverse, iter};
+use std::{cmp::Reverse, collections::BTreeMap, iter};
 
 use serde_json::{Value, json};
 use stentor_engine::text::{Text, end_of};
@@ -90,12 +90,17 @@ pub fn entities_json(text: &str, entities: &[TextEntity], user_json: impl Fn(&st
     });
     let mut all: Vec<_> = detected.chain(stored).collect();
     all.sort_by_key(|(range, _)| (range.start, Reverse(range.end)));
-    let (mut byte, mut offset) = (0, 0);
+    // Entities can overlap, so one pass converts all their starts and ends.
+    let mut units: BTreeMap<usize, usize> =
+        all.iter().flat_map(|(range, _)| [(range.start, 0), (range.end, 0)]).collect();
+    let (mut previous, mut count) = (0, 0);
+    for (&byte, unit) in &mut units {
+        count += utf16_len(&text[previous..byte]);
+        (previous, *unit) = (byte, count);
+    }
     let placed = all.into_iter().map(|(range, mut entity)| {
-        offset += utf16_len(&text[byte..range.start]);
-        byte = range.start;
-        entity["offset"] = offset.into();
-        entity["length"] = utf16_len(&text[range]).into();
+        entity["offset"] = units[&range.start].into();
+        entity["length"] = (units[&range.end] - units[&range.start]).into();
         entity
     });
     placed.collect()

@@ -23,7 +23,7 @@ pub(super) fn parse(source: &str) -> Result<Text, Error> {
         if let Some(tag) = tag.strip_prefix('/') {
             let closed = open.pop().ok_or_else(|| Error::at("Unexpected end tag", offset))?;
             rest = end_tag(tag, &closed.name, offset)?;
-            close(&mut text, closed, open.last_mut());
+            close(&mut text, closed, &mut open);
         } else if !tag.starts_with(|c: char| c.is_ascii_alphabetic()) {
             // Telegram refuses this, and so loses every alert with `< 10%`.
             text.push("<");
@@ -45,9 +45,10 @@ pub(super) fn parse(source: &str) -> Result<Text, Error> {
     }
 }
 
-fn close(text: &mut Text, closed: Open, outer: Option<&mut Open>) {
-    match (closed.kind, outer) {
-        (Some(EntityKind::Link), _) => mark_link(text, closed.start, closed.value.as_deref()),
+fn close(text: &mut Text, closed: Open, open: &mut [Open]) {
+    let is_in_link = open.iter().any(|outer| outer.kind == Some(EntityKind::Link));
+    match (closed.kind, open.last_mut()) {
+        (Some(EntityKind::Link), _) => mark_link(text, closed.start, closed.value.as_deref(), is_in_link),
         // `<pre><code class="language-x">` is one entity.
         (Some(EntityKind::Code), Some(outer)) if outer.name == "pre" => outer.value = closed.value,
         (Some(kind), _) => text.mark(closed.start, kind, language(closed.value.as_deref().unwrap_or_default())),

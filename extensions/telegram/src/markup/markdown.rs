@@ -139,7 +139,8 @@ impl Parser<'_> {
             Style::CustomEmoji => return self.address().map(drop),
             Style::TextUrl => {
                 let address = self.address()?;
-                mark_link(&mut self.text, open.start, address.as_deref());
+                let is_nested = self.open.iter().any(|outer| outer.style == Style::TextUrl);
+                mark_link(&mut self.text, open.start, address.as_deref(), is_nested);
                 return Ok(());
             }
         };
@@ -219,7 +220,7 @@ pub(super) fn parse_legacy(source: &str) -> Result<Text, Error> {
         rest = after;
         if kind == EntityKind::Link {
             let address = after.strip_prefix('(').map(|address| address.split_once(')').unwrap_or((address, "")));
-            mark_link(&mut text, start, address.map(|(address, _)| address));
+            mark_link(&mut text, start, address.map(|(address, _)| address), false);
             rest = address.map_or(after, |(_, rest)| rest);
         } else {
             text.mark(start, kind, name);

@@ -124,9 +124,10 @@ fn link_value(address: &str) -> Option<String> {
     Some(format!("{scheme}{}", address.replace(' ', "%20"))).filter(|address| is_link(address))
 }
 
-/// Makes the text from `start` on a link. Without an address, the text is its own.
-fn mark_link(text: &mut Text, start: usize, address: Option<&str>) {
-    if let Some(value) = link_value(address.unwrap_or(&text.body[start..])) {
+/// Makes the text from `start` on a link. Without an address, the text is its own, but not within another link:
+/// each level would copy it again.
+fn mark_link(text: &mut Text, start: usize, address: Option<&str>, is_nested: bool) {
+    if let Some(value) = address.or((!is_nested).then(|| &text.body[start..])).and_then(link_value) {
         text.mark(start, EntityKind::Link, &value);
     }
 }

@@ -49,7 +49,8 @@ fn structured(content_type: &[u8], body: &[u8]) -> Option<String> {
         "invoice" => ("Invoice", "title", vec![text("description")]),
         "contact" => ("Contact", "name", vec![text("phone"), text("email")]),
         "location" => {
-            ("Location", "name", vec![format!("geo:{},{}", json["latitude"].as_f64()?, json["longitude"].as_f64()?)])
+            let degrees = |key: &str, most: f64| json[key].as_f64().filter(|degrees| degrees.abs() <= most);
+            ("Location", "name", vec![format!("geo:{},{}", degrees("latitude", 90.0)?, degrees("longitude", 180.0)?)])
         }
         "sticker" => ("Sticker", "emoji", Vec::new()),
         "invitation" => ("Invitation", "title", Vec::new()),
@@ -109,6 +110,14 @@ mod tests {
         let body = br#"{"title": "Tea", "start_ms": 60000, "end_ms": 3600000, "location": "Garden"}"#;
         let expected = "[Event] Tea\n1970-01-01 00:01 UTC to 1970-01-01 01:00 UTC\nGarden";
         assert_eq!(text("Application/vnd.stentor.event+json; v=1", body), expected);
+    }
+
+    #[test]
+    fn coordinates_and_times_stay_within_their_formats() {
+        let location = |body: &[u8]| text("application/vnd.stentor.location+json", body);
+        assert_eq!(location(br#"{"latitude": -90, "longitude": 13.4}"#), "[Location]\ngeo:-90,13.4");
+        assert_eq!(location(br#"{"latitude": 1e300, "longitude": 13.4}"#), UNSUPPORTED);
+        assert_eq!(crate::messages::render::delay(1 << 52).attribute("stamp"), Some("9999-12-31T23:59:59.999Z"));
     }
 
     proptest! {

@@ -1,7 +1,7 @@
 //! Bookmarks (XEP-0402, and XEP-0048 by PEP or XEP-0049) are the user's groups and channels. One is joined automatically
 //! unless the user has archived it. No change of a bookmark ends a participation.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use stentor_proto::{
     ids::ConversationId,
@@ -223,8 +223,13 @@ async fn replace(session: &Session, list: &Element) -> Result<(), StanzaError> {
     let bookmarks: Vec<_> = bookmarks.take(MAX_ROOMS + MAX_OTHERS).collect::<Result<_, _>>()?;
     let omitted: Vec<_> = with_state(session, |state| {
         state.others.clear();
-        let is_omitted = |id: &ConversationId| !bookmarks.iter().any(|it| it.id.as_ref() == Some(id));
-        state.known.iter().filter(|(id, autojoin)| **autojoin && is_omitted(id)).map(|(id, _)| id.clone()).collect()
+        let listed: BTreeSet<_> = bookmarks.iter().filter_map(|it| it.id.as_ref()).collect();
+        state
+            .known
+            .iter()
+            .filter(|(id, autojoin)| **autojoin && !listed.contains(id))
+            .map(|(id, _)| id.clone())
+            .collect()
     });
     for id in omitted {
         set_autojoin(session, &id, false).await?;

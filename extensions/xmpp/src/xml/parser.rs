@@ -1,6 +1,8 @@
 //! Turns a client's bytes into elements, within limits. rxml accepts no DTD, entity, comment or processing instruction.
 //! The result does not depend on how the bytes are split.
 
+use std::collections::BTreeMap;
+
 use rxml::{Parse, RawEvent, RawParser, RawQName, XMLNS_XML, error::EndOrError};
 
 use super::{Element, Name, Node};
@@ -48,6 +50,8 @@ struct Binding {
     depth: Option<usize>,
     prefix: String,
     ns: Name,
+    /// The index of the outer binding of the same prefix.
+    shadowed: Option<usize>,
 }
 
 /// The parser of one XML document.
@@ -57,6 +61,8 @@ pub(crate) struct Parser {
     awaits_header: bool,
     open: Vec<Element>,
     bindings: Vec<Binding>,
+    /// The index of the innermost binding of each prefix. Thousands can be in scope.
+    innermost: BTreeMap<String, usize>,
     /// The prefix of the start tag that is being read, and the prefixed names of its attributes.
     prefix: String,
     prefixed: Vec<RawQName>,
@@ -73,6 +79,7 @@ impl Parser {
             awaits_header: true,
             open: Vec::new(),
             bindings: Vec::new(),
+            innermost: BTreeMap::new(),
             prefix: String::new(),
             prefixed: Vec::new(),
             bytes: 0,
@@ -86,7 +93,7 @@ impl Parser {
             return Ok(None);
         }
         let mut parser = Self { awaits_header: false, ..Self::new(self.limits) };
-        parser.bindings.push(Binding { depth: None, prefix: String::new(), ns: ns::CLIENT.into() });
+        parser.bind(None, "", ns::CLIENT);
         match parser.next(&mut input)?.filter(|_| input.trim_ascii().is_empty()) {
             Some(Event::Element(element, _)) if element.is("open", ns::FRAMING) => Ok(Some(Event::Open(element))),
             Some(Event::Element(element, _)) if element.is("close", ns::FRAMING) => Ok(Some(Event::Close)),
@@ -161,7 +168,12 @@ impl Parser {
             },
             RawEvent::ElementFoot(_) => {
                 let Some(element) = self.open.pop() else { return Ok(Some(Event::Close)) };
-                while self.bindings.pop_if(|binding| binding.depth == Some(self.open.len())).is_some() {}
+                while let Some(ended) = self.bindings.pop_if(|binding| binding.depth == Some(self.open.len())) {
+                    match ended.shadowed {
+                        Some(outer) => self.innermost.insert(ended.prefix, outer),
+                        None => self.innermost.remove(&ended.prefix),
+                    };
+                }
                 match self.open.last_mut() {
                     Some(parent) => parent.push(element),
                     None => return Ok(Some(Event::Element(element, self.bytes))),
@@ -196,8 +208,8 @@ impl Parser {
             return Ok(());
         }
         match prefix.as_ref().map(|prefix| prefix.as_str()) {
-            None => self.bindings.push(Binding { depth, prefix: String::new(), ns: intern(&value) }),
-            Some("xmlns") => self.bindings.push(Binding { depth, prefix: name.as_str().into(), ns: intern(&value) }),
+            None => self.bind(depth, "", &value),
+            Some("xmlns") => self.bind(depth, &name, &value),
             Some("xml") if name == "lang" => element.set("xml:lang", value),
             Some(_) => {}
         }
@@ -209,11 +221,16 @@ impl Parser {
         Ok(())
     }
 
-    fn resolve(&self, prefix: &str) -> Result<Name, StreamError> {
-        match self.bindings.iter().rfind(|binding| binding.prefix == prefix) {
-            Some(binding) => Ok(binding.ns.clone()),
-            None if prefix.is_empty() => Ok("".into()),
-            None if prefix == "xml" => Ok(XMLNS_XML.into()),
+    fn bind(&mut self, depth: Option<usize>, prefix: &str, ns: &str) {
+        let shadowed = self.innermost.insert(prefix.into(), self.bindings.len());
+        self.bindings.push(Binding { depth, prefix: prefix.into(), ns: intern(ns), shadowed });
+    }
+
+    fn resolve(&self, prefix: &str) -> Result<&str, StreamError> {
+        match self.innermost.get(prefix) {
+            Some(&index) => Ok(&self.bindings[index].ns),
+            None if prefix.is_empty() => Ok(""),
+            None if prefix == "xml" => Ok(XMLNS_XML),
             None => Err(Condition::BadNamespacePrefix.with("undeclared namespace prefix")),
         }
     }
@@ -222,7 +239,7 @@ impl Parser {
         for prefix in self.prefixed.iter().filter_map(|(prefix, _)| prefix.as_ref()).filter(|it| *it != "xmlns") {
             self.resolve(prefix)?;
         }
-        let ns = self.resolve(&self.prefix)?;
+        let ns = intern(self.resolve(&self.prefix)?);
         // Each element gets a copy, so a long namespace that many inherit would multiply a stanza's memory.
         self.nodes += ns.len() / 128;
         if let Some(element) = self.open.last_mut() {

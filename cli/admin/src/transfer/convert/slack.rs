@@ -12,12 +12,14 @@ use chrono::NaiveDate;
 use serde::Deserialize;
 use serde_json::Value;
 use stentor_proto::{ids::UserId, v1::ConversationKind};
+use unicode_normalization::UnicodeNormalization;
 
 use self::message::Channel;
 use super::{
     json::{self, Json},
     text::{field, first_field, items},
-    writer::{Chat, Writer},
+    users::shortened,
+    writer::{Chat, MAX_TITLE_BYTES, Writer},
 };
 use crate::transfer::input::{SLACK_LISTS as LISTS, file_name};
 use crate::transfer::{archive::Archive, source::invalid, warnings::Caveat};
@@ -28,14 +30,22 @@ const SORTED_BYTES: usize = 32 * 1024 * 1024;
 
 /// Lists may be in any folder: an archive may have been packed again, and Enterprise Grid has one per workspace.
 pub(in crate::transfer) fn convert(archive: &Archive, writer: &mut Writer<'_>) -> io::Result<()> {
-    let mut export = Export { archive, writer, unread: archive.names("").collect(), names: HashMap::new() };
+    let mut export = Export {
+        archive,
+        writer,
+        unread: archive.names("").collect(),
+        folders: BTreeSet::new(),
+        names: HashMap::new(),
+    };
     let lists = |names: &'static [&str]| archive.names("").filter(move |name| names.contains(&file_name(name)));
     for list in lists(&USER_LISTS) {
         export.each(list, |export, user| export.writer.user(Some(field(user, "id")), field(user, "name")).map(drop))?;
     }
     for list in lists(&LISTS) {
         export.each(list, |export, channel| {
-            export.names.insert(field(channel, "id").to_owned(), field(channel, "name").to_owned());
+            // Each mention of a channel copies its name.
+            let name = shortened(field(channel, "name"), MAX_TITLE_BYTES);
+            export.names.insert(field(channel, "id").to_owned(), name.to_owned());
             Ok(())
         })?;
     }
@@ -85,6 +95,8 @@ struct Export<'a, 'w> {
     archive: &'a Archive,
     writer: &'a mut Writer<'w>,
     unread: BTreeSet<&'a str>,
+    /// Those that a conversation has claimed. Each is read once, however often the lists name it.
+    folders: BTreeSet<String>,
     /// The names of channels, by id.
     names: HashMap<String, String>,
 }
@@ -110,8 +122,11 @@ impl Export<'_, '_> {
         let (root, is_direct) = (&list[..list.len() - file_name(list).len()], file_name(list) == "dms.json");
         let (id, name) = (field(about, "id"), first_field(about, &["name", "id"]).unwrap_or_default());
         let archive = self.archive;
-        let days_in = |folder: &str| -> Vec<&str> {
-            let prefix = format!("{root}{folder}/");
+        let mut days_in = |folder: &str| -> Vec<&str> {
+            let prefix: String = format!("{root}{folder}/").nfc().collect();
+            if !self.folders.insert(prefix.clone()) {
+                return Vec::new();
+            }
             // Nested folders belong to other conversations, as in `teams/WORKSPACE/CHANNEL/`.
             let depth = prefix.matches('/').count();
             archive

@@ -5,6 +5,7 @@ mod content;
 use std::{
     collections::{HashMap, HashSet},
     io,
+    rc::Rc,
     sync::Arc,
 };
 
@@ -233,7 +234,7 @@ impl History {
 }
 
 /// An export names only the most recent users of each reaction.
-fn reactions(writer: &mut Writer<'_>, source: &Value) -> io::Result<Vec<(String, UserId)>> {
+fn reactions(writer: &mut Writer<'_>, source: &Value) -> io::Result<Vec<(Rc<str>, UserId)>> {
     let mut reactions = Vec::new();
     for reaction in items(&source["reactions"]) {
         let Some(emoji) = first_field(reaction, &["emoji"]) else {
@@ -241,9 +242,10 @@ fn reactions(writer: &mut Writer<'_>, source: &Value) -> io::Result<Vec<(String,
             continue;
         };
         // Telegram omits the variation selector that keyboards add, so the same heart would count twice.
-        let (emoji, before) = (emojis::get(emoji).map_or(emoji, |known| known.as_str()), reactions.len());
+        let (emoji, before) =
+            (Rc::<str>::from(emojis::get(emoji).map_or(emoji, |known| known.as_str())), reactions.len());
         for recent in items(&reaction["recent"]) {
-            reactions.extend(person(writer, recent, "from")?.map(|user| (emoji.to_owned(), user)));
+            reactions.extend(person(writer, recent, "from")?.map(|user| (emoji.clone(), user)));
         }
         if number(&reaction["count"]).is_some_and(|count| count > (reactions.len() - before) as i64) {
             writer.warn(Caveat::LeftOut, "reactions whose users the export does not name are left out");

@@ -5,12 +5,13 @@ use std::{
     collections::{HashMap, HashSet, VecDeque},
     fs::File,
     io::{self, BufWriter, Seek, Write},
+    rc::Rc,
     sync::Arc,
 };
 
 use serde::Serialize;
 use stentor_cli_core::event_line::short;
-use stentor_engine::{apply::LEVEL, entities, rules::Rules};
+use stentor_engine::{apply::LEVEL, entities, rules::Rules, text::end_of};
 use stentor_proto::{
     Bytes, Message as _,
     ids::{ConversationId, DIRECT_PREFIX, MAX_CONVERSATION_BYTES, UserId},
@@ -36,7 +37,7 @@ const MAX_REACTION_KINDS: usize = 50;
 const MAX_REACTION_BYTES: usize = 64;
 const MAX_ENTITIES: usize = 100;
 const MAX_FILE_NAME_BYTES: usize = 255;
-const MAX_TITLE_BYTES: usize = 256;
+pub(super) const MAX_TITLE_BYTES: usize = 256;
 const MAX_DESCRIPTION_BYTES: usize = 4 * 1024;
 /// Threads whose replies are counted; beyond it, short ones are forgotten.
 const COUNTED_THREADS: usize = 100_000;
@@ -52,7 +53,8 @@ pub(super) struct Message {
     /// Only its place in a thread is left.
     pub(super) is_deleted: bool,
     pub(super) reply_to: Option<u64>,
-    pub(super) reactions: Vec<(String, UserId)>,
+    /// The users of a reaction share its name, which can have any length.
+    pub(super) reactions: Vec<(Rc<str>, UserId)>,
 }
 
 /// What is known of a conversation after its last message.
@@ -202,8 +204,12 @@ impl<'a> Writer<'a> {
     fn fit_entities(&mut self, Message { entities, body, .. }: &mut Message) {
         let count = entities.len();
         entities.sort_by_key(|entity| entity.start);
-        entities.retain(|entity| entities::check(std::slice::from_ref(entity), body).is_ok());
-        entities.truncate(MAX_ENTITIES);
+        // A check validates all the text that it is given, so each entity gets only its own.
+        let is_valid = |entity: &TextEntity| {
+            let covered = body.get(entity.start as usize..end_of(entity)).unwrap_or_default();
+            entities::check(&[TextEntity { start: 0, ..entity.clone() }], covered).is_ok()
+        };
+        *entities = entities.drain(..).filter(is_valid).take(MAX_ENTITIES).collect();
         while entities::check(entities, body).is_err() {
             entities.pop();
         }
@@ -229,7 +235,7 @@ impl<'a> Writer<'a> {
         fits
     }
 
-    fn react(&mut self, seq: u64, reactions: Vec<(String, UserId)>) -> io::Result<()> {
+    fn react(&mut self, seq: u64, reactions: Vec<(Rc<str>, UserId)>) -> io::Result<()> {
         let mut kinds = HashSet::new();
         for (place, (reaction, user)) in reactions.into_iter().enumerate() {
             let is_valid = (1..=MAX_REACTION_BYTES).contains(&reaction.len()) && !reaction.contains(char::is_control);
@@ -238,7 +244,10 @@ impl<'a> Writer<'a> {
                 continue;
             }
             kinds.insert(reaction.clone());
-            let header = EventHeader { reaction: reaction.into(), ..self.about(&user, Relation::ReactionAdded, seq) };
+            let header = EventHeader {
+                reaction: reaction.to_string().into(),
+                ..self.about(&user, Relation::ReactionAdded, seq)
+            };
             self.event(header, Bytes::new())?;
         }
         Ok(())

@@ -92,10 +92,11 @@ impl Entries {
     }
 
     fn continue_text(&mut self, first: &[u8], text: &mut Vec<u8>, warnings: &mut Warnings) -> io::Result<()> {
+        let was_dated = time::after_time(&with_plain_spaces(first)).is_some_and(|(_, is_dated)| is_dated);
         // Blank lines belong to the message only if more text follows.
         let mut pending = Vec::new();
         while let Some((number, line)) = self.next_line(warnings)? {
-            if self.ends_message(first, &line) {
+            if self.ends_message(first, was_dated, &line) {
                 self.ahead.push_front((number, line));
                 break;
             }
@@ -115,15 +116,14 @@ impl Entries {
     }
 
     /// Whether a line ends the message that began with `first`. People begin lines with times too, but in other forms.
-    fn ends_message(&self, first: &[u8], line: &[u8]) -> bool {
+    fn ends_message(&self, first: &[u8], was_dated: bool, line: &[u8]) -> bool {
         if let Some(shape) = self.whatsapp {
             return whatsapp::parse(line, shape).is_some();
         }
-        let (first, line) = (with_plain_spaces(first), with_plain_spaces(line));
+        let line = with_plain_spaces(line);
         let Some((rest, is_dated)) = time::after_time(&line) else { return moment::day(&line).is_some() };
         let is_bracketed = |line: &[u8]| matches!(line.first(), Some(b'[' | b'('));
-        let was_dated = time::after_time(&first).is_some_and(|(_, is_dated)| is_dated);
-        is_bracketed(&line) || rest.starts_with(b"<") || !is_bracketed(&first) && (is_dated || !was_dated)
+        is_bracketed(&line) || rest.starts_with(b"<") || !is_bracketed(first) && (is_dated || !was_dated)
     }
 
     /// A carriage return within a line ends it, if another entry follows.

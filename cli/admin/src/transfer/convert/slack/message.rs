@@ -1,6 +1,6 @@
 //! Converts one message of Slack, with its thread, files, reactions and pin.
 
-use std::{collections::HashMap, io};
+use std::{collections::HashMap, io, rc::Rc};
 
 use serde_json::Value;
 use stentor_proto::ids::UserId;
@@ -133,11 +133,11 @@ fn sender(writer: &mut Writer<'_>, source: &Value) -> io::Result<UserId> {
     writer.user(Some(&name), &name)
 }
 
-fn reactions(writer: &mut Writer<'_>, source: &Value) -> io::Result<Vec<(String, UserId)>> {
+fn reactions(writer: &mut Writer<'_>, source: &Value) -> io::Result<Vec<(Rc<str>, UserId)>> {
     let mut reactions = Vec::new();
     for reaction in items(&source["reactions"]) {
         let (name, users) = (field(reaction, "name"), items(&reaction["users"]));
-        let emoji = markup::emoji(name).map_or_else(|| format!(":{name}:"), str::to_owned);
+        let emoji = markup::emoji(name).map_or_else(|| format!(":{name}:").into(), Rc::<str>::from);
         if emoji.starts_with(':') {
             writer.warn(Caveat::Changed, "a reaction with a custom emoji keeps its name, such as :party:");
         }
