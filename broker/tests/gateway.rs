@@ -307,3 +307,24 @@ async fn a_new_device_takes_the_place_of_the_one_that_was_not_used_for_longest()
     assert!(devices.contains(&"run-900".into()) && !devices.contains(&"run-0".into()), "{devices:?}");
     cluster.stop().await;
 }
+
+#[tokio::test]
+async fn a_read_overtakes_the_backlog_of_another_user() {
+    const BACKLOG: u64 = 3_000;
+    let cluster = Cluster::start(1, 1).await;
+    cluster.caller(0, "ann").create("general", &["bob"]).await.unwrap();
+    let mut gateway = Gateway::attach(cluster.dialler(0)).await.unwrap();
+    let read = |id, user: &str| {
+        let request = Some(HistoryRequest { conversation: "general".into(), linearizable: true, ..Default::default() });
+        Out::Read(Read { id, shard: SHARD, app: APP.into(), user: user.into(), request, ..Default::default() })
+    };
+    gateway.send((1..=BACKLOG).map(|id| read(id, "ann")).chain([read(0, "bob")]).collect()).await;
+    for place in 0..=BACKLOG {
+        let Some(In::Read(done)) = gateway.next_but_beats().await else { panic!("no response to a read") };
+        if done.id == 0 {
+            assert!(matches!(done.result, Some(read_done::Result::Page(_))), "{done:?}");
+            assert!(place < BACKLOG * 9 / 10, "it came after {place} others");
+        }
+    }
+    cluster.stop().await;
+}

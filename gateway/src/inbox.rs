@@ -131,12 +131,22 @@ pub(crate) struct News {
 /// can be reached.
 pub(crate) async fn answer_to(ask: impl FnOnce(Ticket) + Send) -> Result<Reply, v1::Refusal> {
     let inbox = Arc::new(Inbox::default());
+    let _closing = CloseOnDrop(&inbox);
     ask(Ticket { inbox: inbox.clone(), purpose: Purpose::Alone });
     loop {
         inbox.changed().await;
         if let Some(Answer { result, .. }) = inbox.take().answers.pop() {
             return result;
         }
+    }
+}
+
+/// Marks the request of a cancelled call as abandoned.
+struct CloseOnDrop<'a>(&'a Inbox);
+
+impl Drop for CloseOnDrop<'_> {
+    fn drop(&mut self) {
+        self.0.close();
     }
 }
 
@@ -258,6 +268,11 @@ impl Inbox {
     pub(crate) fn close(&self) {
         let mut news = self.news.lock();
         *news = News { closed: true, ..News::default() };
+    }
+
+    /// Whether its session or call has ended.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.news.lock().closed
     }
 
     /// Takes everything that came.

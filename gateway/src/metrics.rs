@@ -83,6 +83,8 @@ metrics! {
     calls: Counter;
     /// Times that a shard's leader was looked for elsewhere
     reroutes: Counter;
+    /// Requests that were shed under overload, by queue and cause
+    shed: stentor_api::overload::ShedCounters;
     /// Shards of which this gateway reaches less than a majority of the brokers
     shards_without_quorum: Level;
     /// Nodes of the cluster that are up, this one included
@@ -163,6 +165,7 @@ impl Metrics {
                 joins: self.rtc_joins.clone(),
                 livekit_failures: self.livekit_failures.clone(),
             },
+            shed: self.shed.clone(),
             rate_limited: self.rate_limited.clone(),
             audit_records_lost: self.audit_records_lost.clone(),
         }

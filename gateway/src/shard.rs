@@ -1,6 +1,7 @@
 //! A gateway's state for one shard: the route to its leader, unanswered proposals and queries, and the sessions that
-//! watch its conversations. Every request is kept until the broker responds or it times out.
+//! watch its conversations. Every request is kept until the broker responds, it times out, or its caller has gone.
 
+mod admission;
 mod signals;
 mod split;
 mod watch;
@@ -11,15 +12,18 @@ use std::{
 };
 
 use hashbrown::HashMap;
-use stentor_api::Receipts;
+use stentor_api::{
+    Receipts,
+    overload::{Gate, Permit},
+};
 use stentor_engine::{
     effect::Outcome,
     limits,
+    overload::{MIN_COST, Policy},
     route::{Answered, Expired, Pipe, PipeLimits, Route},
-    slots::{self, Slots, is_wrong_shard},
+    slots::{Slots, is_wrong_shard},
 };
 use stentor_proto::{
-    Bytes,
     ids::{BrokerId, PlacementVersion, ShardId},
     internal::{
         self, BrokerFrame, GatewayFrame, NotLeader, broker_frame, gateway_frame::Frame, lookup_done, proposed,
@@ -73,6 +77,7 @@ struct Query {
     frame: Frame,
     slots: Option<Slots>,
     ticket: Ticket,
+    permit: Permit,
     since_ms: u64,
 }
 
@@ -100,7 +105,14 @@ pub(crate) struct Shard {
     /// The watched topics that went to them: the index in `children`, and the slot there.
     moved: HashMap<Slot, (u32, Slot)>,
     route: Route,
-    pipe: Pipe<Ticket>,
+    pipe: Pipe<(Ticket, Permit)>,
+    proposal_gate: Gate,
+    query_gate: Gate,
+    /// The most queries in flight; limited on a new route until its first response.
+    query_window: usize,
+    /// When the leader last served a proposal, and a query.
+    proposed_ms: u64,
+    queried_ms: u64,
     waiting: VecDeque<Query>,
     asked: BTreeMap<u64, Query>,
     /// Queries that the shard has refused after a split. They wait for the placement that lists the child.
@@ -131,9 +143,9 @@ pub(crate) struct Shard {
 
 impl Shard {
     /// `place` is its own at this gateway, below [`limits::MAX_SHARDS`].
-    pub(crate) fn new(id: ShardId, place: u16, end_slot: u16) -> Self {
+    pub(crate) fn new(id: ShardId, place: u16, end_slot: u16, metrics: &Metrics) -> Self {
         let first = u64::from(id.0) << SHARD_SHIFT | 1;
-        let limits = PipeLimits { entries: limits::PIPE_ENTRIES, bytes: limits::PIPE_BYTES };
+        let limits = PipeLimits { entries: Policy::PIPE.capacity() / MIN_COST, bytes: Policy::PIPE.capacity() };
         Self {
             id,
             end_slot,
@@ -141,6 +153,11 @@ impl Shard {
             moved: HashMap::new(),
             route: Route::default(),
             pipe: Pipe::new(first, limits),
+            proposal_gate: Gate::new(Policy::PIPE, "commands", &metrics.shed),
+            query_gate: Gate::new(Policy::READS, "reads", &metrics.shed),
+            query_window: usize::MAX,
+            proposed_ms: 0,
+            queried_ms: 0,
             waiting: VecDeque::new(),
             asked: BTreeMap::new(),
             parked: Vec::new(),
@@ -168,32 +185,6 @@ impl Shard {
             self.detach(0, around);
         }
         self.flush(around);
-    }
-
-    /// Appends proposals in their order; what does not fit gets a retryable refusal.
-    pub(crate) fn propose(&mut self, commands: impl Iterator<Item = (Bytes, Ticket)>, around: &Around<'_>) {
-        commands.for_each(|(command, ticket)| self.push(command, ticket, around));
-        self.flush(around);
-    }
-
-    fn push(&mut self, command: Bytes, ticket: Ticket, around: &Around<'_>) {
-        if let Some(child) = self.child_for(|| slots::of_command(&command).map(|slots| slots.start)) {
-            let mut child = child.lock();
-            child.push(command, ticket, around);
-            return child.flush(around);
-        }
-        if self.pipe.has_room(command.len()) {
-            // There is room, so the pipe takes it.
-            let _ = self.pipe.push(command, ticket, around.now_ms);
-        } else {
-            ticket.answer(Err(Reason::Overloaded.refusal()));
-        }
-    }
-
-    /// Asks a question; its id and shard are filled in here. `WRONG_SHARD`: a split has divided its slots.
-    pub(crate) fn ask(&mut self, frame: Frame, ticket: Ticket, around: &Around<'_>) {
-        let slots = slots::of_read(&frame);
-        self.route_query(Query { frame, slots, ticket, since_ms: around.now_ms }, around);
     }
 
     /// A frame of the shard from a broker.
@@ -261,6 +252,7 @@ impl Shard {
     /// Time passes: silent leaders are left, what waited too long gets a retryable refusal.
     pub(crate) fn tick(&mut self, around: &Around<'_>) {
         self.relayed = Default::default();
+        self.drop_abandoned();
         let lost = self.lost.clone();
         let patience_ms = if lost.is_some() { limits::LOST_SHARD_MS } else { limits::ANSWER_WITHIN_MS };
         let before_ms = around.now_ms.saturating_sub(patience_ms);
@@ -269,7 +261,7 @@ impl Shard {
             None => Err(reason.refusal()),
         };
         let unavailable = || refused(Reason::Unavailable);
-        self.pipe.expire(before_ms, |ticket, expired| match expired {
+        self.pipe.expire(before_ms, |(ticket, _), expired| match expired {
             Expired::Unsent => ticket.answer(unavailable()),
             Expired::Unknown => ticket.answer(refused(Reason::OutcomeUnknown)),
         });
@@ -303,12 +295,13 @@ impl Shard {
         self.pipe.is_empty()
     }
 
+    /// A slow leader is not silent. Served reads excuse no proposal, since a leader with a hung disk still serves them.
     fn is_silent(&self, now_ms: u64) -> bool {
         let silent = |since_ms: u64, limit_ms: u64| now_ms.saturating_sub(since_ms.max(self.attached_ms)) > limit_ms;
-        let oldest_query = self.asked.values().next().map(|query| query.since_ms);
+        let oldest_query = self.asked.values().next().map(|query| query.since_ms.max(self.queried_ms));
         let oldest = [self.pipe.oldest_ms(), oldest_query].into_iter().flatten().min();
         self.fanout.has_watchers() && silent(self.beat_ms, limits::MISSED_BEATS_MS)
-            || oldest.is_some_and(|since_ms| silent(since_ms, limits::SILENT_LEADER_MS))
+            || oldest.is_some_and(|since_ms| silent(since_ms.max(self.proposed_ms), limits::SILENT_LEADER_MS))
     }
 
     /// Sends what waits, on the stream of whoever should lead, when there is one and the pause is over.
@@ -317,7 +310,9 @@ impl Shard {
             return;
         }
         let mut frames = Vec::new();
-        for mut query in std::mem::take(&mut self.waiting) {
+        while self.asked.len() < self.query_window
+            && let Some(mut query) = self.waiting.pop_front()
+        {
             let id = self.next_query;
             self.next_query += 1;
             address(&mut query.frame, id, self.id.0);
@@ -370,6 +365,10 @@ impl Shard {
         self.pipe.reset();
         let asked = std::mem::take(&mut self.asked);
         asked.into_values().rev().for_each(|query| self.waiting.push_front(query));
+        self.drop_abandoned();
+        // The next broker may not lead either, or be the same slow one.
+        self.pipe.limit_window(limits::RETRY_WINDOW);
+        self.query_window = limits::RETRY_WINDOW;
         self.epoch += 1;
         self.unregistered.clear();
         self.register_later.clear();
@@ -404,14 +403,28 @@ impl Shard {
                 self.route.confirmed();
                 Ok(Reply::Outcomes(outcomes.spans))
             }
-            Some(proposed::Result::Refusal(refusal)) if is_wrong_shard(&refusal) => return self.pipe.park(done.id),
+            Some(proposed::Result::Refusal(refusal)) if is_wrong_shard(&refusal) => {
+                self.pipe.park(done.id);
+                return self.open_proposal_window(around);
+            }
             Some(proposed::Result::Refusal(refusal)) => Err(refusal),
             // An answer that this version does not know is none.
             None => Err(Reason::OutcomeUnknown.refusal()),
         };
-        if let Some(Answered { tag: ticket, doubt }) = self.pipe.answered(done.id) {
+        if let Some(Answered { tag: (ticket, mut permit), doubt }) = self.pipe.answered(done.id) {
+            if result.is_ok() {
+                permit.mark_served();
+                self.proposed_ms = around.now_ms;
+            }
             ticket.note_moves(&result, around.receipts);
             ticket.answer(result.map_err(|refusal| if doubt { Reason::OutcomeUnknown.refusal() } else { refusal }));
+        }
+        self.open_proposal_window(around);
+    }
+
+    fn open_proposal_window(&mut self, around: &Around<'_>) {
+        if self.pipe.open_window() {
+            self.flush(around);
         }
     }
 
@@ -426,13 +439,21 @@ impl Shard {
                 Ok(reply)
             }
             Some(Err(No::Refused(refusal))) if is_wrong_shard(&refusal) => {
-                return self.parked.extend(self.asked.remove(&id));
+                self.parked.extend(self.asked.remove(&id));
+                return self.flush(around);
             }
             Some(Err(No::Refused(refusal))) => Err(refusal),
             None => Err(Reason::Internal.refusal()),
         };
-        if let Some(query) = self.asked.remove(&id) {
+        if let Some(mut query) = self.asked.remove(&id) {
+            if !result.as_ref().is_err_and(|refusal| refusal.retryable) {
+                query.permit.mark_served();
+                (self.queried_ms, self.query_window) = (around.now_ms, usize::MAX);
+            }
             query.ticket.answer(result);
+        }
+        if !self.waiting.is_empty() {
+            self.flush(around);
         }
     }
 }

@@ -5,6 +5,7 @@ mod api;
 mod directory;
 mod flood;
 mod inbox;
+mod overload;
 mod search;
 
 use std::{
@@ -15,7 +16,10 @@ use std::{
 use bytes::Bytes;
 use serde::Serialize;
 
-pub use self::{directory::DirectorySettings, flood::FloodSettings, inbox::InboxSettings, search::SearchSettings};
+pub use self::{
+    directory::DirectorySettings, flood::FloodSettings, inbox::InboxSettings, overload::OverloadSettings,
+    search::SearchSettings,
+};
 use crate::{BenchError, Histogram, Local, Outcome, Target, Usage, report::Phase, scrape::Scrape};
 
 /// A cluster is quiet when it has written less than this for `QUIET_FOR`.
@@ -44,6 +48,8 @@ pub enum Feature {
     Search(SearchSettings),
     /// Sends beside a user who floods.
     Flood(FloodSettings),
+    /// More sends than the cluster can take.
+    Overload(OverloadSettings),
 }
 
 /// The result of a scenario whose responses were all right.
@@ -71,6 +77,7 @@ impl Feature {
             Self::Directory(_) => "directory",
             Self::Search(_) => "search",
             Self::Flood(_) => "flood",
+            Self::Overload(_) => "overload",
         }
     }
 
@@ -86,6 +93,7 @@ impl Feature {
             Self::Directory(settings) => Box::pin(directory::run(cluster, settings)).await,
             Self::Search(settings) => Box::pin(search::run(cluster, settings, &texts)).await,
             Self::Flood(settings) => Box::pin(flood::run(cluster, settings, texts)).await,
+            Self::Overload(settings) => Box::pin(overload::run(cluster, settings)).await,
         }
     }
 }

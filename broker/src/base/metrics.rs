@@ -18,6 +18,8 @@ pub(crate) struct Metrics {
     pub(crate) proposals: Counter,
     /// Commands that were refused before they were proposed, for want of room.
     pub(crate) overloads: Counter,
+    /// Requests that were shed under overload.
+    pub(crate) shed: stentor_api::overload::ShedCounters,
     /// Commands that were refused with `DISK_FULL`.
     pub(crate) disk_full_refusals: Counter,
     /// Acts whose records could not be stored in the audit log.
@@ -117,6 +119,7 @@ impl Metrics {
         let broker = registry.sub_registry_with_prefix("stentor_broker");
         broker.register("proposals", "Commands proposed", self.proposals.clone());
         broker.register("overloads", "Commands refused for want of room", self.overloads.clone());
+        broker.register("shed", "Requests that were shed under overload, by queue and cause", self.shed.clone());
         broker.register("disk_full_refusals", "Commands refused with DISK_FULL", self.disk_full_refusals.clone());
         broker.register("audit_records_lost", "Acts missing from the audit log", self.audit_records_lost.clone());
         let checks = self.checks.clone();

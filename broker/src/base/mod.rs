@@ -10,6 +10,7 @@ pub(crate) mod levels;
 pub(crate) mod metrics;
 pub(crate) mod queue;
 pub(crate) mod raft;
+pub(crate) mod read_slots;
 
 /// Stored bytes as text, with replacement characters for what is not UTF-8.
 pub(crate) fn text(bytes: &[u8]) -> String {

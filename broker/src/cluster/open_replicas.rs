@@ -5,7 +5,8 @@ use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use openraft::{RaftLogReader, storage::RaftLogStorage};
-use stentor_engine::command;
+use stentor_api::overload::Gate;
+use stentor_engine::{command, overload::Policy};
 use stentor_proto::{
     ids::{META_SHARD, ReplicaId, ShardId},
     internal::ShardPlacement,
@@ -91,6 +92,7 @@ async fn start(
     let end = node.stop.child_token();
     let (proposer, batching) = batcher::start(
         batcher::Parts {
+            shard,
             raft: raft.clone(),
             reader: parts.reader.clone(),
             store: node.store.clone(),
@@ -114,6 +116,7 @@ async fn start(
         voted_before,
         leadership,
         proposer,
+        reads: Gate::new(Policy::READS, "reads", &node.metrics.shed),
         effects,
         idle,
         names: Default::default(),

@@ -10,8 +10,14 @@ use std::{
 
 use futures_util::StreamExt;
 use parking_lot::Mutex;
-use stentor_api::FeedHints;
-use stentor_engine::limits;
+use stentor_api::{
+    FeedHints,
+    overload::{Gate, ShedCounters},
+};
+use stentor_engine::{
+    limits,
+    overload::{Owner, Policy},
+};
 use stentor_proto::{
     Message,
     ids::BrokerId,
@@ -35,6 +41,8 @@ use crate::base::queue::{Batches, FrameQueue};
 pub(crate) enum NoAnswer {
     /// Nothing was sent.
     NotSent,
+    /// Nothing was sent, because too much waits for this peer.
+    Overloaded,
     /// It was sent, and what became of it is unknown.
     Unknown,
 }
@@ -43,6 +51,7 @@ pub(crate) enum NoAnswer {
 pub(crate) struct Forwarder {
     peer: BrokerId,
     feed_hints: Arc<FeedHints>,
+    gate: Gate,
     next_id: AtomicU64,
     state: Mutex<ForwarderState>,
 }
@@ -55,8 +64,9 @@ struct ForwarderState {
 }
 
 impl Forwarder {
-    pub(crate) fn new(peer: BrokerId, feed_hints: Arc<FeedHints>) -> Arc<Self> {
-        Arc::new(Self { peer, feed_hints, next_id: AtomicU64::new(1), state: Mutex::default() })
+    pub(crate) fn new(peer: BrokerId, feed_hints: Arc<FeedHints>, shed: &ShedCounters) -> Arc<Self> {
+        let gate = Gate::new(Policy::FORWARDED, "forwarded", shed);
+        Arc::new(Self { peer, feed_hints, gate, next_id: AtomicU64::new(1), state: Mutex::default() })
     }
 
     /// Sends a frame that has no id. It is lost if the line is down or full.
@@ -71,15 +81,14 @@ impl Forwarder {
     /// Sends the frame that `make` gives for an id, and waits for its answer.
     pub(crate) async fn call(&self, make: impl FnOnce(u64) -> Out) -> Result<In, NoAnswer> {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
-        let frame = GatewayFrame { frame: Some(make(id)) };
+        let frame = make(id);
         let bytes = frame.encoded_len();
+        let mut permit = self.gate.admit(Owner::of_frame(&frame), bytes).map_err(|_| NoAnswer::Overloaded)?;
+        let frame = GatewayFrame { frame: Some(frame) };
         let (sender, receiver) = oneshot::channel();
         let queue = {
             let mut state = self.state.lock();
             let queue = state.queue.clone().ok_or(NoAnswer::NotSent)?;
-            if state.pending.len() >= limits::FORWARDED_CALLS {
-                return Err(NoAnswer::NotSent);
-            }
             state.pending.insert(id, sender);
             queue
         };
@@ -87,7 +96,7 @@ impl Forwarder {
         if queue.try_push(frame, bytes).is_err() {
             return Err(NoAnswer::NotSent);
         }
-        receiver.await.map_err(|_| NoAnswer::Unknown)
+        receiver.await.inspect(|_| permit.mark_served()).map_err(|_| NoAnswer::Unknown)
     }
 
     fn received(&self, frame: BrokerFrame) {
@@ -149,7 +158,7 @@ pub(crate) async fn run(forwarder: Arc<Forwarder>, dialler: Dialler, name: Strin
 
 async fn attached(forwarder: &Forwarder, dialler: &Dialler, name: &str, store: &Store) -> Result<(), LineError> {
     let peer = dialler.dial(line::ATTACH).await?;
-    let queue = FrameQueue::new(limits::PEER_QUEUE_BYTES);
+    let queue = FrameQueue::new(Policy::FORWARDED.capacity());
     let cluster_id = store.identity().map(|identity| identity.cluster_id).unwrap_or_default();
     for frame in line::greeting(name, cluster_id) {
         queue.push(frame, 0);

@@ -29,6 +29,7 @@ use crate::{
         levels::Levels,
         metrics::Metrics,
         raft::LEASE,
+        read_slots::ReadSlots,
     },
     network::Links,
     replica::{effects::Hook, interest::Watched, replicas::Replicas},
@@ -55,6 +56,7 @@ pub(crate) struct Node {
     pub(crate) unknown_keys: UnknownKeys,
     pub(crate) moves: Moves,
     pub(crate) slot_writes: SlotWrites,
+    pub(crate) read_slots: ReadSlots,
     pub(crate) low_brokers: LowBrokers,
     pub(crate) app_bytes: AppBytes,
     /// Held while a replica is removed: nobody opens one meanwhile.
@@ -120,6 +122,7 @@ impl Node {
         let counters = Counters {
             checks: metrics.checks.clone(),
             rtc: metrics.rtc.clone(),
+            shed: metrics.shed.clone(),
             audit_records_lost: metrics.audit_records_lost.clone(),
             ..Counters::default()
         };
@@ -144,6 +147,7 @@ impl Node {
             unknown_keys: UnknownKeys::default(),
             moves: Moves::default(),
             slot_writes: SlotWrites::default(),
+            read_slots: ReadSlots::default(),
             low_brokers: LowBrokers::default(),
             app_bytes: AppBytes::default(),
             removing: RwLock::default(),

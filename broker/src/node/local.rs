@@ -5,6 +5,7 @@ use std::{pin::pin, sync::Arc};
 
 use stentor_engine::{
     command,
+    overload::Owner,
     slots::{self, Slots},
 };
 use stentor_proto::{
@@ -41,6 +42,7 @@ pub(crate) struct Fit {
     pub(crate) hosted: Arc<HostedShard>,
     /// So many it will have.
     pub(crate) outcomes: usize,
+    pub(crate) owner: Owner,
     /// The command, if it opens a session: that may need no entry.
     pub(crate) open: Option<Command>,
 }
@@ -75,8 +77,9 @@ pub(crate) fn checked(node: &Node, shard: ShardId, command: &Bytes) -> Result<Fi
     check_leases(&hosted, &decoded).map_err(Unfit::Refused)?;
     let outcomes = command::outcomes(&decoded);
     node.slot_writes.add(slot, outcomes);
+    let owner = Owner::of_command(&decoded);
     let open = matches!(decoded.op, Some(Op::OpenSession(_))).then_some(decoded);
-    Ok(Fit { hosted, outcomes, open })
+    Ok(Fit { hosted, outcomes, owner, open })
 }
 
 /// Refuses the progress of a feed's consumer from a holder that has lost its lease. A follower redirects instead.

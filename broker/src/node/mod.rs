@@ -6,6 +6,7 @@ pub(crate) mod local;
 pub(crate) mod meta_view;
 pub(crate) mod move_state;
 pub(crate) mod quota;
+pub(crate) mod reads;
 pub(crate) mod redirect;
 pub(crate) mod refusals;
 pub(crate) mod router;

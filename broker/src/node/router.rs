@@ -24,8 +24,8 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{
     Node,
-    local::{self, Fit, Unfit, checked},
-    redirect, refusals,
+    local::{Fit, Unfit, checked},
+    reads, redirect, refusals,
 };
 use crate::{
     network::forward::NoAnswer,
@@ -192,7 +192,9 @@ async fn attempt(
     let Some(target) = target else { return Ok(Err(nobody)) };
     if target == node.broker {
         return match checked(node, shard, command) {
-            Ok(Fit { hosted, outcomes, .. }) => Ok(hosted.proposer.call(command.clone(), outcomes).await),
+            Ok(Fit { hosted, outcomes, owner, .. }) => {
+                Ok(hosted.proposer.call_for(owner, command.clone(), outcomes).await)
+            }
             Err(Unfit::NotHere | Unfit::Early) => Ok(Err(nobody)),
             Err(Unfit::Refused(reason)) => Err(reason.refusal()),
         };
@@ -217,6 +219,7 @@ async fn attempt(
             None => Ok(Err(NotProposed::Unknown { leader: None })),
         },
         Ok(_) => Ok(Err(NotProposed::Unknown { leader: None })),
+        Err(NoAnswer::Overloaded) => Ok(Err(NotProposed::Overloaded)),
         Err(NoAnswer::NotSent) => Ok(Err(nobody)),
         Err(NoAnswer::Unknown) => Ok(Err(NotProposed::Unknown { leader: None })),
     }
@@ -234,22 +237,23 @@ async fn ask(node: &Node, shard: ShardId, make: impl Fn(u64, u32) -> Out + Sync)
         let make = |id| make(id, shard.0);
         let asked = async {
             match target {
-                Some(target) if target == node.broker => Some(local::call(node, make(0)).await),
-                Some(target) => node.links.forwarder(target)?.call(&make).await.ok(),
-                None => None,
+                Some(target) if target == node.broker => Ok(reads::call(node, make(0)).await),
+                Some(target) => node.links.forwarder(target).ok_or(NoAnswer::NotSent)?.call(&make).await,
+                None => Err(NoAnswer::NotSent),
             }
         };
-        let answer = timeout_at(finder.deadline, asked).await.unwrap_or_default();
+        let answer = timeout_at(finder.deadline, asked).await.unwrap_or(Err(NoAnswer::Unknown));
         let hint = match answer {
-            Some(answer) if refusal_of(&answer).is_some_and(is_wrong_shard) => {
+            Ok(answer) if refusal_of(&answer).is_some_and(is_wrong_shard) => {
                 finder.follow_split(slots::of_read(&make(0)), target).await?;
                 continue;
             }
-            Some(answer) => match elsewhere(&answer) {
+            Ok(answer) => match elsewhere(&answer) {
                 Some(not) => named(not),
                 None => return Ok(answer),
             },
-            None => None,
+            Err(NoAnswer::Overloaded) => return Err(Reason::Overloaded.refusal()),
+            Err(_) => None,
         };
         if !finder.next(hint).await {
             return Err(refusals::explained(node, shard, Reason::Unavailable.refusal()));

@@ -1,6 +1,8 @@
 //! Batches a shard's commands into Raft entries and returns the outcomes in order. Its queue is bounded, and it
 //! proposes only with this leader's term and stamps.
 
+mod reply;
+
 use std::sync::{
     Arc,
     atomic::{AtomicUsize, Ordering},
@@ -12,17 +14,19 @@ use openraft::{
     impls::ProgressResponder,
     raft::ClientWriteResult,
 };
+use stentor_api::overload::{Gate, Permit};
 use stentor_engine::{
     batch::{Admit, Batch, Close},
     effect::Outcome,
     limits,
+    overload::{MIN_COST, Owner, Policy, Shed},
     stamp::{StampClock, shown_ms},
 };
 use stentor_proto::{
     Bytes, Message,
     bundle::Builder,
-    ids::{ApplyLevel, BrokerId, StampMs},
-    internal::{Command, NotLeader, Proposed, broker_frame::Frame, proposed},
+    ids::{ApplyLevel, META_SHARD, ShardId, StampMs},
+    internal::Command,
     reason::Reason,
 };
 use stentor_raft_store::{
@@ -37,81 +41,12 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use self::reply::{NotProposed, ProposalAnswer, Reply, not_leader};
 use super::{
     idle::{Idle, STALLED},
-    interest::Attached,
     leadership::Leadership,
 };
 use crate::base::{clocks::Clocks, levels::Levels, metrics::Metrics, raft::Raft};
-
-/// Why a command has no outcome.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum NotProposed {
-    /// This replica does not lead: nothing was proposed.
-    NotLeader {
-        /// Who does, if known.
-        leader: Option<BrokerId>,
-        /// The same broker may lead again shortly.
-        retry_here: bool,
-    },
-    /// Its entry may or may not have been committed.
-    Unknown {
-        /// Who leads now, if known.
-        leader: Option<BrokerId>,
-    },
-    /// Too much waits: nothing was proposed.
-    Overloaded,
-}
-
-/// What came of a command: `command::outcomes` of them.
-pub(crate) type ProposalAnswer = Result<Vec<Outcome>, NotProposed>;
-
-/// Who waits for it.
-pub(crate) enum Reply {
-    /// A call of this broker.
-    Once(oneshot::Sender<ProposalAnswer>),
-    /// A proposal that came on a stream.
-    Stream {
-        /// The stream.
-        stream: Arc<Attached>,
-        /// The proposal's id there.
-        id: u64,
-        /// Told to callers whose placement may be older.
-        placement_version: u64,
-    },
-}
-
-impl Reply {
-    /// Hands the answer over: the command's outcomes, or why it has none.
-    pub(crate) fn answer(self, answer: Result<&[Outcome], NotProposed>) {
-        match self {
-            Self::Once(sender) => drop(sender.send(answer.map(<[_]>::to_vec))),
-            Self::Stream { stream, id, placement_version } => {
-                let result = match answer {
-                    Ok([Outcome::Refused { reason: Reason::WrongShard, .. }, ..]) => {
-                        proposed::Result::Refusal(Reason::WrongShard.refusal())
-                    }
-                    Ok([outcome]) => proposed::Result::Outcome(outcome.to_proto()),
-                    Ok(outcomes) => proposed::Result::Outcomes(Outcome::spans(outcomes)),
-                    Err(NotProposed::Overloaded) => proposed::Result::Refusal(Reason::Overloaded.refusal()),
-                    Err(NotProposed::NotLeader { leader, retry_here }) => {
-                        proposed::Result::NotLeader(not_leader(leader, retry_here, placement_version))
-                    }
-                    Err(NotProposed::Unknown { leader }) => {
-                        let elsewhere = not_leader(leader, false, placement_version);
-                        proposed::Result::NotLeader(NotLeader { unknown: true, ..elsewhere })
-                    }
-                };
-                stream.answer(Frame::Proposed(Proposed { id, result: Some(result) }), 32);
-            }
-        }
-    }
-}
-
-/// As it travels.
-pub(crate) fn not_leader(leader: Option<BrokerId>, retry_here: bool, placement_version: u64) -> NotLeader {
-    NotLeader { leader: leader.map_or(0, |l| l.0), retry_here, placement_version, unknown: false }
-}
 
 struct Waiting {
     /// The rules that its entry must have, if newer ones than the cluster's.
@@ -120,12 +55,15 @@ struct Waiting {
     /// How many outcomes it will have.
     outcomes: usize,
     reply: Reply,
+    permit: Permit,
     since: Instant,
 }
 
 /// The end of a shard's batcher where commands are put in; cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Proposer {
+    shard: ShardId,
+    gate: Gate,
     sender: mpsc::Sender<Waiting>,
     waiting_bytes: Arc<AtomicUsize>,
     leadership: watch::Receiver<Leadership>,
@@ -136,28 +74,29 @@ pub(crate) struct Proposer {
 impl Proposer {
     /// Queues a command that was checked before and will have so many outcomes. Commands of one caller are proposed in
     /// the order of the calls. The reply is answered in any case.
-    pub(crate) fn propose(&self, command: Bytes, outcomes: usize, reply: Reply) {
-        self.propose_at(ApplyLevel(0), command, outcomes, reply);
+    pub(crate) fn propose(&self, owner: Owner, command: Bytes, outcomes: usize, reply: Reply) {
+        self.propose_at(ApplyLevel(0), owner, command, outcomes, reply);
     }
 
-    fn propose_at(&self, level: ApplyLevel, command: Bytes, outcomes: usize, reply: Reply) {
+    fn propose_at(&self, level: ApplyLevel, owner: Owner, command: Bytes, outcomes: usize, reply: Reply) {
         let leadership = *self.leadership.borrow();
         if !leadership.ready {
             let leader = leadership.elsewhere();
             return reply.answer(Err(NotProposed::NotLeader { leader, retry_here: leadership.leads }));
         }
         let bytes = command.len();
-        let waiting = self.waiting_bytes.fetch_add(bytes, Ordering::Relaxed);
-        let full = waiting > 0 && waiting + bytes > limits::BATCHER_BYTES;
-        let refused = if full || self.store.overloaded() {
-            Some(reply)
-        } else {
-            match self.sender.try_send(Waiting { level, command, outcomes, reply, since: Instant::now() }) {
-                Ok(()) => None,
-                Err(mpsc::error::TrySendError::Full(back) | mpsc::error::TrySendError::Closed(back)) => {
-                    Some(back.reply)
-                }
+        self.waiting_bytes.fetch_add(bytes, Ordering::Relaxed);
+        let refused = match self.gate.admit(owner, bytes) {
+            // The meta shard's commands are few and small, and the operator needs them to end an overload.
+            Ok(permit) if self.shard != META_SHARD && self.store.overloaded() => {
+                permit.count_shed(Shed::Full);
+                Some(reply)
             }
+            Ok(permit) => {
+                let waiting = Waiting { level, command, outcomes, reply, permit, since: Instant::now() };
+                self.sender.try_send(waiting).err().map(|error| error.into_inner().reply)
+            }
+            Err(_) => Some(reply),
         };
         if let Some(reply) = refused {
             self.waiting_bytes.fetch_sub(bytes, Ordering::Relaxed);
@@ -171,23 +110,29 @@ impl Proposer {
         (self.sender.max_capacity() - self.sender.capacity(), self.waiting_bytes.load(Ordering::Relaxed))
     }
 
-    /// Proposes and waits for the outcomes.
+    /// Proposes a command of this broker's own, and waits for the outcomes.
     pub(crate) async fn call(&self, command: Bytes, outcomes: usize) -> ProposalAnswer {
+        self.call_for(Owner::System, command, outcomes).await
+    }
+
+    /// The same for any owner.
+    pub(crate) async fn call_for(&self, owner: Owner, command: Bytes, outcomes: usize) -> ProposalAnswer {
         let (sender, receiver) = oneshot::channel();
-        self.propose(command, outcomes, Reply::Once(sender));
+        self.propose(owner, command, outcomes, Reply::Once(sender));
         receiver.await.unwrap_or(Err(NotProposed::Unknown { leader: None }))
     }
 
     /// Proposes a command in an entry of at least this level, whichever level the cluster follows.
     pub(crate) async fn call_at(&self, level: ApplyLevel, command: Bytes) -> ProposalAnswer {
         let (sender, receiver) = oneshot::channel();
-        self.propose_at(level, command, 1, Reply::Once(sender));
+        self.propose_at(level, Owner::System, command, 1, Reply::Once(sender));
         receiver.await.unwrap_or(Err(NotProposed::Unknown { leader: None }))
     }
 }
 
 /// What a batcher works with.
 pub(crate) struct Parts {
+    pub(crate) shard: ShardId,
     pub(crate) raft: Raft,
     pub(crate) reader: ShardReader,
     pub(crate) store: Arc<Store>,
@@ -202,9 +147,11 @@ pub(crate) struct Parts {
 
 /// A shard's batcher, and the task that it is; it ends with `stop`.
 pub(crate) fn start(parts: Parts, stop: CancellationToken) -> (Proposer, impl Future<Output = ()> + Send + 'static) {
-    let (sender, receiver) = mpsc::channel(limits::BATCHER_COMMANDS);
+    let (sender, receiver) = mpsc::channel(Policy::BATCHER.capacity() / MIN_COST);
     let waiting_bytes = Arc::new(AtomicUsize::new(0));
     let proposer = Proposer {
+        shard: parts.shard,
+        gate: Gate::new(Policy::BATCHER, "commands", &parts.metrics.shed),
         sender,
         waiting_bytes: waiting_bytes.clone(),
         leadership: parts.leadership.clone(),
@@ -231,6 +178,7 @@ pub(crate) fn start(parts: Parts, stop: CancellationToken) -> (Proposer, impl Fu
 
 /// Who waits, and for how many outcomes.
 struct Replying {
+    permit: Permit,
     reply: Reply,
     outcomes: usize,
     since: Instant,
@@ -338,9 +286,16 @@ impl Batcher {
 
     fn admit(&mut self, waiting: Waiting) {
         let bytes = waiting.command.len();
+        let is_abandoned = waiting.reply.is_abandoned();
+        if is_abandoned || waiting.permit.is_stale() {
+            self.waiting_bytes.fetch_sub(bytes, Ordering::Relaxed);
+            waiting.permit.count_shed(if is_abandoned { Shed::Abandoned } else { Shed::Age });
+            self.parts.metrics.overloads.inc_by(u64::from(!is_abandoned));
+            return waiting.reply.answer(Err(NotProposed::Overloaded));
+        }
         match self.batch.admit(limits::BUNDLE_CLOSE_BYTES, bytes) {
             Admit::Join => {
-                let Waiting { level, command, outcomes, reply, since } = waiting;
+                let Waiting { level, command, outcomes, reply, permit, since } = waiting;
                 self.waiting_bytes.fetch_sub(bytes, Ordering::Relaxed);
                 let now = self.origin.elapsed();
                 self.batch.joined(now, bytes);
@@ -348,7 +303,7 @@ impl Batcher {
                 self.builder.push(&command);
                 let traced = self.parts.traces.as_ref().and_then(|_| conversation(&command));
                 self.joined.push(command);
-                self.replies.push(Replying { reply, outcomes, since, traced });
+                self.replies.push(Replying { permit, reply, outcomes, since, traced });
             }
             Admit::CloseFirst => self.held = Some(waiting),
             Admit::TooLarge => {
@@ -466,7 +421,8 @@ fn answer(replies: Vec<Replying>, result: Option<ClientWriteResult<TypeConfig>>)
     match result {
         Some(Ok(written)) => {
             let mut outcomes = &written.data.outcomes[..];
-            for waiting in replies {
+            for mut waiting in replies {
+                waiting.permit.mark_served();
                 let own;
                 waiting.reply.answer(match outcomes.split_at_checked(waiting.outcomes) {
                     Some(split) => {

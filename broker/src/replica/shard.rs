@@ -28,6 +28,8 @@ pub(crate) struct HostedShard {
     pub(crate) voted_before: bool,
     pub(crate) leadership: watch::Receiver<Leadership>,
     pub(crate) proposer: Proposer,
+    /// Admits the reads of all gateways and of this broker.
+    pub(crate) reads: stentor_api::overload::Gate,
     pub(crate) effects: Arc<ShardEffects>,
     pub(crate) idle: Arc<Idle>,
     pub(crate) names: tokio::sync::Mutex<Names>,

@@ -28,6 +28,7 @@ use stentor_transport::{
     line::{Line, Lines},
     role::Role,
 };
+use tokio::{sync::mpsc, task::JoinSet};
 use tonic::{Request, Response, Status};
 
 use super::revocations;
@@ -35,11 +36,13 @@ use crate::{
     base::{
         queue::{Batches, next_batch},
         raft::READ_LEASE,
+        read_slots::ReadSlots,
     },
     node::{
         Node,
         local::{Fit, Unfit, call, checked},
         meta_view::{self, Meta},
+        reads::{self, Arrival, QueuedRead},
     },
     query::{
         dispatch, feed,
@@ -187,7 +190,12 @@ async fn serve(node: Arc<Node>, line: Line) {
     let outgoing = Batches::of(stream.queue.clone()).map(|frames| BrokerBatch { frames });
     let mut writing = pin!(writer.carry(outgoing));
     node.metrics.gateways.inc();
-    let mut session = GatewayStream { node: node.clone(), stream: stream.clone(), greeted: false, outdated: None };
+    // Each queued read has a permit of its shard, which bounds the channel.
+    let (reads, queued) = mpsc::unbounded_channel();
+    let mut reading = JoinSet::new();
+    reading.spawn(serve_reads(node.clone(), stream.clone(), queued));
+    let mut session =
+        GatewayStream { node: node.clone(), stream: stream.clone(), reads, greeted: false, outdated: None };
     let mut work: FuturesUnordered<Work> = FuturesUnordered::new();
     loop {
         tokio::select! {
@@ -195,6 +203,7 @@ async fn serve(node: Arc<Node>, line: Line) {
             Some(out) = work.next(), if !work.is_empty() => out.into_iter().for_each(|out| answer(&stream, out)),
             () = node.stop.cancelled() => break,
             _ = &mut writing => break,
+            _ = reading.join_next() => break,
             batch = next_batch(&mut inbound, &stream.queue), if work.len() < limits::GATEWAY_CALLS_IN_FLIGHT => {
                 let batch = batch.inspect_err(|error| tracing::info!(%error, caller = stream.name, "a line broke"));
                 let Ok(Some(batch)) = batch else { break };
@@ -212,6 +221,24 @@ async fn serve(node: Arc<Node>, line: Line) {
     }
     tracing::debug!(caller = stream.name, "a stream ended");
     node.metrics.gateways.dec();
+    reading.shutdown().await;
+}
+
+/// Runs a line's reads. They share one task, so that they delay no proposal and take at most one thread from Raft.
+async fn serve_reads(node: Arc<Node>, stream: Arc<Attached>, mut queued: mpsc::UnboundedReceiver<QueuedRead>) {
+    let slots = ReadSlots::default();
+    let mut running = FuturesUnordered::new();
+    let mut arrived = Vec::new();
+    loop {
+        tokio::select! {
+            biased;
+            count = queued.recv_many(&mut arrived, limits::GATEWAY_CALLS_IN_FLIGHT) => match count {
+                0 => return,
+                _ => running.extend(arrived.drain(..).map(|read| read.run(&node, &slots, stream.queue.room()))),
+            },
+            Some(response) = running.next() => answer(&stream, response),
+        }
+    }
 }
 
 fn answer(stream: &Attached, out: Out) {
@@ -222,6 +249,7 @@ fn answer(stream: &Attached, out: Out) {
 struct GatewayStream {
     node: Arc<Node>,
     stream: Arc<Attached>,
+    reads: mpsc::UnboundedSender<QueuedRead>,
     greeted: bool,
     /// Set if the caller cannot follow splits.
     outdated: Option<Arc<str>>,
@@ -244,10 +272,14 @@ impl GatewayStream {
                     hosted.effects.interest.signal(&self.stream, &signal);
                 }
             }
-            In::Read(_) | In::Heads(_) | In::Lookup(_) => {
-                let node = self.node.clone();
-                work.push(Box::pin(async move { Some(call(&node, frame).await) }));
-            }
+            In::Read(_) | In::Heads(_) | In::Lookup(_) => match reads::admit(&self.node, frame) {
+                Arrival::Queued(read) => return self.reads.send(read).is_ok(),
+                Arrival::Refused(response) => answer(&self.stream, response),
+                Arrival::NotLeader(frame) => {
+                    let node = self.node.clone();
+                    work.push(Box::pin(async move { Some(call(&node, frame).await) }));
+                }
+            },
         }
         true
     }
@@ -287,16 +319,16 @@ impl GatewayStream {
         let placement_version = self.node.meta.view().map_or(0, |view| view.version());
         let reply = Reply::Stream { stream: self.stream.clone(), id, placement_version };
         match checked(&self.node, ShardId(shard), &command) {
-            Ok(Fit { hosted, open: Some(open), .. }) => {
+            Ok(Fit { hosted, owner, open: Some(open), .. }) => {
                 work.push(Box::pin(async move {
                     match dispatch::running_session(&hosted, &open).await {
                         Some(running) => reply.answer(Ok(&[running])),
-                        None => hosted.proposer.propose(command, 1, reply),
+                        None => hosted.proposer.propose(owner, command, 1, reply),
                     }
                     None
                 }));
             }
-            Ok(Fit { hosted, outcomes, .. }) => hosted.proposer.propose(command, outcomes, reply),
+            Ok(Fit { hosted, outcomes, owner, .. }) => hosted.proposer.propose(owner, command, outcomes, reply),
             Err(Unfit::NotHere) => reply.answer(Err(NotProposed::NotLeader { leader: None, retry_here: false })),
             Err(Unfit::Early) => reply.answer(Err(NotProposed::NotLeader { leader: None, retry_here: true })),
             Err(Unfit::Refused(reason)) => {

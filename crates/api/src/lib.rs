@@ -15,6 +15,7 @@ mod grpc;
 mod handlers;
 mod image;
 mod names;
+pub mod overload;
 mod poll;
 mod push_extension;
 mod queues;

@@ -3,6 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use prometheus_client::metrics::counter::Counter;
+use stentor_engine::overload::Policy;
 use stentor_proto::{reason::Reason, v1::Refusal};
 use stentor_transport::{Host, outbound::Outbound, rtc::MediaServers};
 use tokio::sync::watch;
@@ -10,6 +11,7 @@ use tokio::sync::watch;
 use crate::{
     AuditQueue, PushChecks, PushTester, Queues, RateLimiter, Receipts, RequestMemory, RtcCounters, SearchRoute,
     handlers::groups::Acks,
+    overload::{Gate, ShedCounters},
     screening::{self, Screener},
 };
 
@@ -22,6 +24,8 @@ pub struct Counters {
     pub rtc: RtcCounters,
     /// Requests that were over a rate.
     pub rate_limited: Counter,
+    /// Requests that were shed under overload.
+    pub shed: ShedCounters,
     /// Audit records that were given up.
     pub audit_records_lost: Counter,
 }
@@ -53,6 +57,7 @@ pub struct Services {
     /// The same, except on brokers: they call no server that a user names.
     pub push_tester: OnceLock<Arc<dyn PushTester>>,
     pub(crate) acks: Acks,
+    pub(crate) sends: Gate,
     pub(crate) audit: AuditQueue,
     pub(crate) counters: Counters,
 }
@@ -80,6 +85,7 @@ impl Services {
             push_checks: OnceLock::new(),
             push_tester: OnceLock::new(),
             acks: Acks::default(),
+            sends: Gate::new(Policy::SENDS, "sends", &counters.shed),
             audit: AuditQueue::default(),
             counters,
         }

@@ -312,7 +312,11 @@ async fn send(h: &Handlers, claims: &Claims, request: v1::Send, via: Via) -> Res
     if matches!(via, Via::Frame(_)) && !is_ciphertext {
         return Err(Reason::Malformed.with("`rpc.method` is `Messages/Send`; a device uses the `Send` frame"));
     }
+    let permit = h.admit_sends(claims, 1)?;
     let (send_no, result) = (request.send_no, h.send(claims, request).await);
+    if let (Some(mut permit), Ok(_)) = (permit, &result) {
+        permit.mark_served();
+    }
     crate::rates::charge_stranger(h, claims, send_no, &result);
     result
 }

@@ -38,6 +38,7 @@ cfg_if::cfg_if! {
         pub mod membership;
         pub mod meta;
         mod operation;
+        pub mod overload;
         pub mod parking;
         pub mod placement;
         pub mod planner;

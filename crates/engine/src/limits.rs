@@ -89,10 +89,10 @@ pub const CURSOR_MOVES_PER_COMMAND: usize = 512;
 pub const DEVICE_REQUESTS: usize = 256;
 /// Cursors per frame from a device: far below the smallest frame limit even with the longest ids.
 pub const DEVICE_CURSORS_PER_FRAME: usize = 100;
-/// Unanswered proposals of one gateway for one shard.
-pub const PIPE_ENTRIES: usize = 8_192;
-/// Bytes of those proposals.
+/// Bytes of one gateway's unanswered proposals for one shard; see `overload::Policy`.
 pub const PIPE_BYTES: usize = 8 * 1024 * 1024;
+/// A gateway's retry budget: the proposals, and the queries, that it sends on a shard's new route before the first response.
+pub const RETRY_WINDOW: usize = 64;
 
 // The store of a broker.
 
@@ -211,7 +211,7 @@ pub const GATEWAY_SHARD_CONVERSATIONS: usize = 1 << 20;
 pub const ANSWER_WITHIN_MS: u64 = 10_000;
 /// The same timeout for a shard known to lack a quorum: long enough to notice a recovery, short enough to fail fast.
 pub const LOST_SHARD_MS: u64 = 2_000;
-/// If a leader leaves a request unanswered for this long, the gateway tries another broker.
+/// If a leader serves none of the waiting requests for this long, the gateway tries another broker.
 pub const SILENT_LEADER_MS: u64 = 3_000;
 /// If a shard's heartbeats stop for this long (three intervals), the gateway looks for a new leader.
 pub const MISSED_BEATS_MS: u64 = 1_500;
@@ -251,7 +251,7 @@ pub const PEER_REQUESTS_IN_FLIGHT: usize = 4_096;
 
 /// Bundles in flight per shard; more would only queue inside Raft.
 pub const BUNDLES_IN_FLIGHT: usize = 16;
-/// Commands queued in one shard's batcher; further ones are refused with `OVERLOADED`.
+/// Commands queued in one shard's batcher; see `overload::Policy`.
 pub const BATCHER_COMMANDS: usize = 16_384;
 /// Bytes of those commands.
 pub const BATCHER_BYTES: usize = 16 * 1024 * 1024;
@@ -260,8 +260,12 @@ pub const BATCHER_BYTES: usize = 16 * 1024 * 1024;
 
 /// Bytes of live events queued for one gateway; beyond that, events are dropped and only their head is kept.
 pub const GATEWAY_LIVE_BYTES: usize = 8 * 1024 * 1024;
-/// Reads, lookups and registrations in progress per gateway before the broker stops reading its line.
+/// Running reads per gateway. With as many registrations in progress, the broker stops reading its line.
 pub const GATEWAY_CALLS_IN_FLIGHT: usize = 256;
+/// Those reads of one app in one shard.
+pub const APP_READS_IN_FLIGHT: usize = 64;
+/// Those reads of one user in one shard.
+pub const USER_READS_IN_FLIGHT: usize = 8;
 /// Interests that a gateway registers per batch after a shard's leader changes.
 pub const REGISTERED_AT_ONCE: usize = 1_000;
 /// Interests per gateway at one broker.

@@ -1,5 +1,5 @@
 //! A gateway's route to a shard: which broker to try, and the ordered pipe of unanswered proposals. A proposal is never
-//! sent to a broker ahead of an earlier one, and never dropped without a response.
+//! sent to a broker ahead of an earlier one, and never dropped while its caller waits for the response.
 //!
 //! The pipe can resend a proposal any number of times as long as it keeps the order, because `apply` deduplicates by
 //! send number and client id.
@@ -62,6 +62,8 @@ pub struct Pipe<T> {
     entries: VecDeque<Entry<T>>,
     /// How many of the front were sent on the present route.
     sent: usize,
+    /// How many may be, until the route has responded.
+    window: usize,
     open: usize,
     bytes: usize,
     next_id: u64,
@@ -71,7 +73,7 @@ pub struct Pipe<T> {
 impl<T> Pipe<T> {
     /// An empty pipe. Ids count from `first_id`.
     pub fn new(first_id: u64, limits: PipeLimits) -> Self {
-        Self { entries: VecDeque::new(), sent: 0, open: 0, bytes: 0, next_id: first_id, limits }
+        Self { entries: VecDeque::new(), sent: 0, window: usize::MAX, open: 0, bytes: 0, next_id: first_id, limits }
     }
 
     /// Whether a command of this length may be pushed. One is always let in, whatever its size.
@@ -102,12 +104,34 @@ impl<T> Pipe<T> {
     /// Sends what was not sent on this route, in order. Every attempt has an id of its own, so that an answer to an
     /// abandoned attempt meets nobody.
     pub fn send(&mut self, mut out: impl FnMut(u64, &Bytes)) {
-        for entry in self.entries.range_mut(self.sent..) {
+        let end = self.entries.len().min(self.window).max(self.sent);
+        for entry in self.entries.range_mut(self.sent..end) {
             (entry.id, entry.was_sent) = (self.next_id, true);
             self.next_id += 1;
             out(entry.id, &entry.command);
         }
-        self.sent = self.entries.len();
+        self.sent = end;
+    }
+
+    /// Sends only the first `window` proposals until [`Self::open_window`].
+    pub fn limit_window(&mut self, window: usize) {
+        self.window = window;
+    }
+
+    /// Lifts that limit. True if there was one.
+    pub fn open_window(&mut self) -> bool {
+        std::mem::replace(&mut self.window, usize::MAX) != usize::MAX
+    }
+
+    /// Drops the proposals that were not sent on the present route, unless `keep` returns true.
+    pub fn retain_unsent(&mut self, keep: impl Fn(&T) -> bool) {
+        for entry in self.entries.split_off(self.sent) {
+            if entry.tag.as_ref().is_none_or(&keep) {
+                self.entries.push_back(entry);
+            } else {
+                (self.open, self.bytes) = (self.open - 1, self.bytes - entry.command.len());
+            }
+        }
     }
 
     /// The answer to an attempt: whom it is for. `None` for an abandoned attempt, or one that was answered.

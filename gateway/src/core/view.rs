@@ -127,7 +127,7 @@ impl Core {
                     );
                 }
                 None => {
-                    let shard = Arc::new(Mutex::new(Shard::new(id, places.len() as u16, range.end)));
+                    let shard = Arc::new(Mutex::new(Shard::new(id, places.len() as u16, range.end, &self.metrics)));
                     places.push(shard.clone());
                     shard
                 }

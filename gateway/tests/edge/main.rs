@@ -8,6 +8,7 @@ mod crowd;
 mod cursors;
 mod hello;
 mod membership;
+mod overload;
 mod rates;
 mod receipts;
 mod requests;

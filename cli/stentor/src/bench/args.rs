@@ -4,7 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, Subcommand, ValueEnum};
 use stentor_bench::{
-    feature::{DirectorySettings, FloodSettings, InboxSettings, SearchSettings},
+    feature::{DirectorySettings, FloodSettings, InboxSettings, OverloadSettings, SearchSettings},
     hold::HoldSettings,
     parse::{rate, seconds},
     scenario::{
@@ -119,6 +119,13 @@ pub(crate) enum BenchVerb {
         #[command(flatten)]
         load: FloodSettings,
     },
+    /// A multiple of the peak rate in an open loop with timeouts and retries, and the recovery from it
+    Overload {
+        #[command(flatten)]
+        cluster: OwnClusterArgs,
+        #[command(flatten)]
+        load: OverloadSettings,
+    },
     /// A load generator that waits for a coordinator: `stentor bench SCENARIO --workers HOST:PORT,…`
     Worker(WorkerBenchArgs),
     /// Remove the apps of all runs with this signing key: those that were killed, and those that still run
@@ -178,6 +185,9 @@ pub(crate) struct RunArgs {
 /// The cluster of a scenario that restarts nodes or changes settings: 3 brokers and a gateway.
 #[derive(Debug, Args)]
 pub(crate) struct OwnClusterArgs {
+    /// The `stentor` program that runs the nodes, to compare releases [default: this one]
+    #[arg(long, value_name = "FILE")]
+    pub(crate) binary: Option<PathBuf>,
     /// Start a cluster for the run, in a temporary folder (TMPDIR); this scenario runs on no other
     #[arg(id = "local", long = "local", required = true)]
     _local: bool,

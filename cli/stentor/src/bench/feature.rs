@@ -1,4 +1,4 @@
-//! `stentor bench inbox|directory|search|flood`: one feature on a cluster of its own. A figure above its limit is printed,
+//! `stentor bench inbox|directory|search|flood|overload`: one feature on a cluster of its own. A figure above its limit is printed,
 //! and then fails the command.
 
 use std::path::Path;
@@ -22,7 +22,7 @@ pub(super) async fn run(args: &OwnClusterArgs, feature: Feature, output: Output)
     // These scenarios count calls, not seconds.
     let timing = Timing { warm_up_s: 0.0, seconds: 0.0, repeats: 1 };
     let mut report = Report::begin(feature.name(), Cluster::local(size), &feature, timing);
-    let binary = std::env::current_exe().map_err(Failure::failed)?;
+    let binary = args.binary.clone().map_or_else(std::env::current_exe, Ok).map_err(Failure::failed)?;
     let (bar, stop) = (output.spinner("filling and measuring a cluster"), stop_signal()?);
     let measuring = async {
         let mut cluster = Local::start_with(&binary, size, feature.cluster_flags()).await?;

@@ -71,6 +71,9 @@ pub(crate) async fn run(verb: BenchVerb, output: Output) -> Result<(), Failure> 
         BenchVerb::Flood { cluster, load } => {
             return Box::pin(feature::run(&cluster, Feature::Flood(load), output)).await;
         }
+        BenchVerb::Overload { cluster, load } => {
+            return Box::pin(feature::run(&cluster, Feature::Overload(load), output)).await;
+        }
         BenchVerb::Hold(args) => return Box::pin(hold::run(&args, output)).await,
         BenchVerb::Worker(args) => return Box::pin(worker::run(&args, output)).await,
         BenchVerb::Clean(args) => return Box::pin(temporary::clean(&args, output)).await,

@@ -37,6 +37,7 @@ impl Handlers {
         request: SendBatchRequest,
     ) -> Result<BatchResponse, Refusal> {
         let key = self.begin_batch(claims, ("sends", request.sends.len()), &request.client_id)?;
+        let permit = self.admit_sends(claims, request.sends.len())?;
         let (mut results, mut queues) = (Vec::new(), BTreeMap::<String, VecDeque<Pending>>::new());
         for (index, item) in request.sends.into_iter().enumerate() {
             let allowed =
@@ -56,6 +57,11 @@ impl Handlers {
         let sends: Vec<_> =
             queues.into_values().map(|queue| self.send_in_order(&claims.app, queue, IN_FLIGHT)).collect();
         results.extend(run_all(sends).await.into_iter().flatten().map(|(index, sent)| (index, sent.map(|it| it.seq))));
+        if let Some(mut permit) = permit
+            && !results.iter().any(|(_, result)| result.as_ref().is_err_and(|refusal| refusal.retryable))
+        {
+            permit.mark_served();
+        }
         Ok(response(results))
     }
 

@@ -1,0 +1,98 @@
+//! Queues reads at a shard's leader: admits them, runs them in fair order, and sheds those that have waited too long.
+
+use std::time::Duration;
+
+use stentor_api::overload::Permit;
+use stentor_engine::{
+    limits,
+    overload::{Owner, Shed},
+};
+use stentor_proto::{
+    ids::ShardId,
+    internal::{
+        HeadsDone, LookupDone, ReadDone, broker_frame::Frame as Out, gateway_frame::Frame as In, lookup_done, read_done,
+    },
+    reason::Reason,
+    v1::Refusal,
+};
+use tokio::time::timeout;
+
+use super::{Node, local};
+use crate::base::read_slots::ReadSlots;
+
+/// No gateway or broker waits longer for a response.
+const READ_TIMEOUT: Duration = Duration::from_millis(limits::ANSWER_WITHIN_MS);
+
+/// A read at a shard's leader.
+pub(crate) struct QueuedRead {
+    frame: In,
+    owner: Owner,
+    permit: Permit,
+}
+
+/// What becomes of a read that arrives.
+pub(crate) enum Arrival {
+    Queued(QueuedRead),
+    Refused(Out),
+    /// This broker does not lead the shard. [`local::call`] says so without waiting in a queue.
+    NotLeader(In),
+}
+
+pub(crate) fn admit(node: &Node, frame: In) -> Arrival {
+    let (id, shard, refuse) = header(&frame);
+    let Some(hosted) = node.replicas.get(shard).filter(|hosted| hosted.ready()) else {
+        return Arrival::NotLeader(frame);
+    };
+    let owner = Owner::of_frame(&frame);
+    match hosted.reads.admit(owner, frame.encoded_len()) {
+        Ok(permit) => Arrival::Queued(QueuedRead { frame, owner, permit }),
+        Err(reason) => Arrival::Refused(refuse(id, reason.refusal())),
+    }
+}
+
+/// Serves a read of this broker's own API or tasks.
+pub(crate) async fn call(node: &Node, frame: In) -> Out {
+    match admit(node, frame) {
+        Arrival::Queued(read) => read.run(node, &node.read_slots, async {}).await,
+        Arrival::Refused(response) => response,
+        Arrival::NotLeader(frame) => Box::pin(local::call(node, frame)).await,
+    }
+}
+
+impl QueuedRead {
+    /// Waits for its slots and for `room` for the response, and reads.
+    pub(crate) async fn run(self, node: &Node, slots: &ReadSlots, room: impl Future<Output = ()>) -> Out {
+        let Self { frame, owner, mut permit } = self;
+        let (id, shard, refuse) = header(&frame);
+        let mut frame = Some(frame);
+        let read = async {
+            room.await;
+            // Boxed here, so that a waiting read stays small.
+            Some(Box::pin(local::call(node, frame.take_if(|_| !permit.is_stale())?)).await)
+        };
+        let (cause, reason) = match timeout(READ_TIMEOUT, slots.run(shard, owner, read)).await {
+            Ok(Some(response)) => {
+                permit.mark_served();
+                return response;
+            }
+            Ok(None) => (Shed::Age, Reason::Overloaded),
+            Err(_) => (Shed::Abandoned, Reason::Unavailable),
+        };
+        permit.count_shed(cause);
+        refuse(id, reason.refusal())
+    }
+}
+
+/// A read's id, its shard, and the constructor of its refusal.
+fn header(frame: &In) -> (u64, ShardId, fn(u64, Refusal) -> Out) {
+    let page = |id, refusal| Out::Read(ReadDone { id, result: Some(read_done::Result::Refusal(refusal)) });
+    let heads = |id, refusal| Out::Heads(HeadsDone { id, refusal: Some(refusal), ..Default::default() });
+    let lookup = |id, refusal| Out::Lookup(LookupDone { id, result: Some(lookup_done::Result::Refusal(refusal)) });
+    match frame {
+        In::Read(it) => (it.id, ShardId(it.shard), page),
+        In::Heads(it) => (it.id, ShardId(it.shard), heads),
+        In::Lookup(it) => (it.id, ShardId(it.shard), lookup),
+        // Other frames are no reads, and never come here.
+        _ => (0, ShardId(0), lookup),
+    }
+}
