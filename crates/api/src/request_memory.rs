@@ -1,9 +1,10 @@
 //! The memory that a node's open requests share (docs/limits.md, "Memory of requests").
 
-use std::{fmt, net::SocketAddr};
+use std::fmt;
 
 use stentor_telemetry::Figures;
 use stentor_transport::{
+    admission::subscriber,
     memory::{MemoryBudget, Reservation},
     token::Claims,
 };
@@ -41,7 +42,7 @@ impl RequestMemory {
     /// An empty reservation of the connection of a request without a token.
     pub fn of_anonymous(&self, request: &Extensions) -> Reservation {
         let from = request.get::<TcpConnectInfo>().and_then(TcpConnectInfo::remote_addr);
-        self.anonymous.account(from.as_ref().map(SocketAddr::ip), from)
+        self.anonymous.account(from.map(|it| subscriber(it.ip())), from)
     }
 
     /// Writes the metrics of a `broker` or a `gateway`.

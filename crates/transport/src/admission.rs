@@ -89,7 +89,7 @@ impl Drop for Permit {
 }
 
 /// An IPv4 address, or the /64 network of an IPv6 address, since one subscriber has all of it.
-fn subscriber(address: IpAddr) -> IpAddr {
+pub fn subscriber(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
         address => address,

@@ -103,6 +103,14 @@ impl Reservation {
         self.grow(bytes.saturating_sub(self.bytes))
     }
 
+    /// Grows to at least `bytes` if the owner could then take three times its holdings more. It is for memory that only adds speed.
+    pub fn grow_to_if_spare(&mut self, bytes: usize) -> bool {
+        let has_spare =
+            |ledger: &Ledger| ledger.allows(self.owner, 3 * ledger.held.get(&self.owner[1]).unwrap_or(&0) + 4 * bytes);
+        let is_allowed = bytes <= self.bytes || has_spare(&self.budget.0.lock());
+        is_allowed && self.grow_to(bytes).is_ok()
+    }
+
     /// Returns all reserved bytes.
     pub fn release(&mut self) {
         let bytes = std::mem::take(&mut self.bytes);

@@ -102,6 +102,7 @@ async fn respond(core: Arc<Core>, cut: CancellationToken, request: Request<Reque
         Context { core: core.clone(), files, handlers, head }
     });
     if is_download {
+        drop(body);
         let served = async {
             let context = context?;
             match Link::parse(context.head.uri.path()) {

@@ -10,7 +10,7 @@ use stentor_proto::{
     v1::Refusal,
 };
 use stentor_transport::{
-    connect::{Admitted, CallKind, Gate, Job},
+    connect::{Admitted, CallKind, ConnectionMemory, Gate, Job},
     for_app::ForApp,
     lists,
     memory::Reservation,
@@ -60,8 +60,18 @@ impl Gate for Handlers {
         };
         head.headers = metadata.into_headers();
         let fixed = if path.starts_with("/grpc.reflection.") { REFLECTION_BYTES } else { CALL_BYTES };
-        admitted.memory.grow(fixed + header_bytes).map_err(|refusal| from_refusal(&refusal))?;
+        if let Err(refusal) = admitted.memory.grow(fixed + header_bytes) {
+            let own = head.extensions.get::<ConnectionMemory>().filter(|_| admitted.anonymous.is_some());
+            admitted.memory =
+                own.and_then(|own| own.reserve(fixed + header_bytes)).ok_or_else(|| from_refusal(&refusal))?;
+        }
         Ok(admitted)
+    }
+
+    fn charge_invalid(&self, call: &Extensions) {
+        if let Some(Verified(caller, _)) = call.get() {
+            drop(rates::admit(self, caller, Cost::of(Meter::Calls, 1)));
+        }
     }
 
     fn run(&self, call: &Extensions, job: Job) -> BoxFuture<'_, Result<(), Refusal>> {

@@ -59,7 +59,7 @@ fn is_end(status: &Status) -> bool {
     status.code() == tonic::Code::Ok
 }
 
-/// At least one send, and what has come with it; why no more will come. A caller at its share of memory gets smaller batches.
+/// At least one send, and what has come with it; why no more will come. A caller near its share of memory gets smaller batches.
 async fn take(sends: &mut Answers<Send>, memory: &mut Reservation) -> (Vec<Send>, Option<Status>) {
     let (mut taken, mut bytes) = (Vec::new(), 0);
     let mut next = Some(sends.next().await);
@@ -72,7 +72,7 @@ async fn take(sends: &mut Answers<Send>, memory: &mut Reservation) -> (Vec<Send>
             Ok(None) => return (taken, Some(end())),
             Err(status) => return (taken, Some(status)),
         }
-        let has_memory = memory.grow_to((bytes + taken.len() * SEND_BYTES).next_power_of_two()).is_ok();
+        let has_memory = memory.grow_to_if_spare((bytes + taken.len() * SEND_BYTES).next_power_of_two());
         next = if has_memory && taken.len() < SENDS_AT_ONCE && bytes < BYTES_AT_ONCE {
             sends.next().now_or_never()
         } else {

@@ -48,7 +48,10 @@ pub(crate) type ByteStream = Either<TcpStream, sim::Stream>;
 pub(crate) struct Slot {
     /// Cancelled when the port shuts down.
     pub(crate) stop: CancellationToken,
+    /// Busy during a call.
     pub(crate) tracked: Arc<Tracked>,
+    /// Busy once the connection has shown a token or a certificate. A full port evicts the others, even during a call.
+    pub(crate) anonymous: Arc<Tracked>,
     pub(crate) writes: OpenWrites,
     pub(crate) waiting_streams: MemoryBudget,
 }
@@ -111,12 +114,18 @@ where
     let stop = CancellationToken::new();
     let mut connections = JoinSet::new();
     let mut shutdown = std::pin::pin!(shutdown);
-    let (idle, max_idle) = (IdleConnections::default(), max_connections / 4);
+    let (idle, without_token, max_idle) = (IdleConnections::default(), IdleConnections::default(), max_connections / 4);
     let (writes, waiting_streams) = (Arc::new(()), MemoryBudget::new(WAITING_STREAMS_BYTES));
     loop {
         if idle.count() >= max_idle || permits.available_permits() == 0 {
             sleep(EVICTION_INTERVAL).await;
-            idle.evict_beyond(idle.count().min(max_idle).saturating_sub(EVICTIONS));
+            // The newest ones are still in their handshakes.
+            let spared = max_idle / 8;
+            if permits.available_permits() == 0 && without_token.count() > spared {
+                without_token.evict_beyond(without_token.count() - 1);
+            } else {
+                idle.evict_beyond(idle.count().min(max_idle).saturating_sub(EVICTIONS).max(spared));
+            }
         }
         let accepted = async {
             let permit = permits.clone().acquire_owned().await;
@@ -129,15 +138,19 @@ where
         };
         match accepted {
             Ok(stream) => {
-                let (tracked, writes) = (idle.add(), OpenWrites(Arc::downgrade(&writes)));
+                let (tracked, anonymous, writes) =
+                    (idle.add(), without_token.add(), OpenWrites(Arc::downgrade(&writes)));
                 let (stop, waiting_streams) = (stop.clone(), waiting_streams.clone());
-                let connection =
-                    Box::pin(serve(stream, Slot { stop, tracked: tracked.clone(), writes, waiting_streams }));
+                let connection = Box::pin(serve(
+                    stream,
+                    Slot { stop, tracked: tracked.clone(), anonymous: anonymous.clone(), writes, waiting_streams },
+                ));
                 connections.spawn(async move {
                     tokio::select! {
                         biased;
                         () = connection => {}
                         () = tracked.evicted() => tracing::debug!("evicted an idle connection"),
+                        () = anonymous.evicted() => tracing::debug!("evicted a connection without a token"),
                     }
                     drop(permit);
                 });
@@ -190,4 +203,33 @@ where
 fn is_callers_fault(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionAborted, ConnectionReset, Interrupted};
     matches!(error.kind(), ConnectionAborted | ConnectionReset | Interrupted)
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn calls_without_a_token_cannot_fill_the_port() {
+        let listener = crate::bind::tcp(([127, 0, 0, 1], 0).into()).unwrap();
+        let address = listener.local_addr().unwrap();
+        let echo = |mut stream: ByteStream, slot: Slot| async move {
+            let mut guards = vec![slot.tracked.busy()];
+            while let Ok(has_token) = stream.read_u8().await {
+                guards.extend((has_token == 1).then(|| slot.anonymous.busy()));
+                stream.write_u8(0).await.unwrap();
+            }
+        };
+        tokio::spawn(run(listener.into(), 64, std::future::pending(), echo));
+        let mut open = Vec::new();
+        for index in 0..100 {
+            open.push(TcpStream::connect(address).await.unwrap());
+            for index in [0, index] {
+                open[index].write_u8(u8::from(index == 0)).await.unwrap();
+                timeout(Duration::from_secs(30), open[index].read_u8()).await.unwrap().unwrap();
+            }
+        }
+    }
 }

@@ -8,7 +8,7 @@ use std::{
     pin::{Pin, pin},
     sync::{
         Arc, OnceLock,
-        atomic::{AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     },
     task::{Context, Poll},
     time::Duration,
@@ -36,7 +36,11 @@ use super::{
     accept::{self, Slot},
     request_body,
 };
-use crate::{admission::Permit, idle::Busy, memory::Reservation};
+use crate::{
+    admission::{Permit, subscriber},
+    idle::Busy,
+    memory::{MemoryBudget, Reservation},
+};
 
 /// What a client can send of one request before it is read. Every upload fills this while its store is slow.
 const UPLOAD_WINDOW_BYTES: u32 = 256 * 1024;
@@ -44,6 +48,8 @@ const UPLOAD_WINDOW_BYTES: u32 = 256 * 1024;
 const PREFACE: &[u8] = b"PRI";
 /// The estimated memory of a stream that waits for its client.
 const STREAM_BYTES: usize = 4 * 1024;
+/// Three eighths of this are a connection's own: two calls without a token.
+const OWN_BUDGET_BYTES: usize = 56 * 1024;
 /// A client's connection takes calls for this long, and up to a fifth longer. Its next one can go to a new node.
 const MAX_AGE: Duration = Duration::from_secs(300);
 /// Calls at a time on one connection; the next waits at the caller.
@@ -75,6 +81,18 @@ pub(crate) struct Authenticated;
 #[derive(Clone)]
 pub(crate) struct Unpaced;
 
+/// A little memory of the connection's own, so that no flood fails its health check. It is among a request's extensions.
+#[derive(Clone)]
+pub struct ConnectionMemory(MemoryBudget);
+
+impl ConnectionMemory {
+    /// Reserves `bytes`, if they are free.
+    pub fn reserve(&self, bytes: usize) -> Option<Reservation> {
+        let mut memory = self.0.account((), ());
+        memory.grow(bytes).ok().map(|()| memory)
+    }
+}
+
 /// What the calls of a connection share.
 struct Connection {
     caller: Caller,
@@ -82,8 +100,11 @@ struct Connection {
     slot: Slot,
     calls: Calls,
     expires: Instant,
-    /// An HTTP/2 connection that has shown a token is never evicted.
-    trusted: OnceLock<Busy>,
+    /// Set by the first valid token. HTTP/2 is then never evicted, and HTTP/1 only between calls.
+    trusted: OnceLock<(Busy, Option<Busy>)>,
+    /// tonic fails the first call after a `GOAWAY` that leaves streams running, so its connections have no maximum age.
+    is_tonic: AtomicBool,
+    memory: ConnectionMemory,
 }
 
 /// Serves a connection to its end. Only those of clients have an idle timeout and a maximum age: nodes keep theirs.
@@ -95,8 +116,16 @@ where
     // Connections that began together must not end together.
     let jitter = caller.address.remote_addr.map_or(0, |address| u32::from(address.port()) % 101);
     let expires = Instant::now() + MAX_AGE + MAX_AGE * jitter / 500;
-    let shared =
-        Arc::new(Connection { caller, routes, slot, calls: Calls::default(), expires, trusted: OnceLock::new() });
+    let shared = Arc::new(Connection {
+        caller,
+        routes,
+        slot,
+        calls: Calls::default(),
+        expires,
+        trusted: OnceLock::new(),
+        is_tonic: AtomicBool::new(false),
+        memory: ConnectionMemory(MemoryBudget::new(OWN_BUDGET_BYTES)),
+    });
     let serving = async {
         let mut stream = BufReader::with_capacity(PREFACE.len(), stream);
         let Some(Ok(first)) = stop.run_until_cancelled(stream.fill_buf()).await else { return };
@@ -108,7 +137,9 @@ where
             biased;
             result = &mut serving => result,
             () = sleep_until(expires), if is_client => {
-                stop.cancel();
+                if !shared.is_tonic.load(Relaxed) {
+                    stop.cancel();
+                }
                 serving.await
             }
         };
@@ -176,18 +207,23 @@ impl Connection {
 impl Call {
     /// `None` if the call must be dropped, since too many refusals wait.
     async fn respond(&mut self, mut request: Request<Body>) -> Option<Response<tonic::body::Body>> {
-        let Connection { caller, routes, slot, calls, trusted, .. } = &*self.connection;
-        self.busy = trusted.get().is_none().then(|| slot.tracked.busy());
+        let Connection { caller, routes, slot, calls, trusted, is_tonic, memory, .. } = &*self.connection;
+        self.busy = Some(slot.tracked.busy());
+        if request.headers().get(header::USER_AGENT).is_some_and(|it| it.to_str().is_ok_and(|it| it.contains("tonic/")))
+        {
+            is_tonic.store(true, Relaxed);
+        }
         let is_http2 = request.version() == Version::HTTP_2;
         request.extensions_mut().insert(caller.address.clone());
+        request.extensions_mut().insert(memory.clone());
         request.extensions_mut().insert(slot.writes.clone());
         if let Some(tls) = &caller.tls {
             request.extensions_mut().insert(tls.clone());
         }
         let Ok(response) = routes.clone().oneshot(request).await;
-        if response.extensions().get::<Authenticated>().is_some() && is_http2 {
+        if response.extensions().get::<Authenticated>().is_some() {
             self.has_token = true;
-            trusted.get_or_init(|| slot.tracked.busy());
+            trusted.get_or_init(|| (slot.anonymous.busy(), is_http2.then(|| slot.tracked.busy())));
         }
         if response.headers().contains_key(header::RETRY_AFTER) && response.extensions().get::<Unpaced>().is_none() {
             let delay = calls.pace_refusal();
@@ -200,9 +236,10 @@ impl Call {
 
     /// Whether the stream may stay open after its handler has returned. Without a token, it is charged to its connection.
     fn may_wait(&mut self) -> bool {
-        let Connection { caller, slot, .. } = &*self.connection;
+        let Connection { caller, slot, memory, .. } = &*self.connection;
         let from = caller.address.remote_addr;
-        let account = || slot.waiting_streams.account(from.map(|it| it.ip()), from);
+        let shared = || slot.waiting_streams.account(from.map(|it| subscriber(it.ip())), from);
+        let account = || memory.reserve(STREAM_BYTES).unwrap_or_else(shared);
         self.has_token || self.memory.get_or_insert_with(account).grow_to(STREAM_BYTES).is_ok()
     }
 }

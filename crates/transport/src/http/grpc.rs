@@ -159,7 +159,7 @@ async fn serve_connection(stream: ByteStream, acceptor: TlsAcceptor, port: Port,
     };
     let tls = stream.get_ref().1;
     let is_client = tls.peer_certificates().is_none();
-    let _busy = (!is_client).then(|| slot.tracked.busy());
+    let _busy = (!is_client).then(|| (slot.tracked.busy(), slot.anonymous.busy()));
     if let Some(server) = lines.server(tls.alpn_protocol()) {
         if !server.admits(tls.peer_certificates()) {
             let (code, text) = (Reason::WrongRole.code(), Reason::WrongRole.text());

@@ -40,6 +40,9 @@ pub trait Gate: Send + Sync + 'static {
     /// The refusal of the call, whose body is then never read.
     fn admit(&self, head: &mut Parts) -> Result<Admitted, Status>;
 
+    /// Charges a call whose message could not be decoded, so that it never reaches its handler.
+    fn charge_invalid(&self, call: &Extensions);
+
     /// Runs a job for the call with these extensions, off the serving threads.
     fn run(&self, call: &Extensions, job: Job) -> BoxFuture<'_, Result<(), Refusal>>;
 }

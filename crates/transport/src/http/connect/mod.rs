@@ -33,6 +33,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use tonic::{Status, service::Routes};
 use tower::{Service, ServiceExt};
 
+pub use super::connection::ConnectionMemory;
 use super::{
     accept::OpenWrites,
     connection::{Authenticated, Backlog},
@@ -189,7 +190,8 @@ impl Exchange {
     async fn read_message(&mut self, body: Body, has_envelope: bool, is_gzip: bool) -> Result<Body, Status> {
         let whole = self.decoder.read((&self.head, body), has_envelope, &mut self.call.memory).await?;
         let message = if has_envelope { only(whole, is_gzip)? } else { (whole, is_gzip) };
-        let (message, bytes) = self.decoder.decode(&self.head.extensions, message).await?;
+        let decoded = self.decoder.decode(&self.head.extensions, message).await;
+        let (message, bytes) = decoded.inspect_err(|_| self.decoder.gate.charge_invalid(&self.head.extensions))?;
         self.call.memory.grow(bytes).map_err(because)?;
         Ok(envelope(0, &message).into())
     }

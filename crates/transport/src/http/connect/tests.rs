@@ -38,6 +38,8 @@ impl Gate for MemoryBudget {
         Ok(Admitted { memory: self.account(0, 0), kind: CallKind::Read, max_list_items: 10, anonymous: None })
     }
 
+    fn charge_invalid(&self, _: &http::Extensions) {}
+
     fn run(&self, _: &http::Extensions, job: Job) -> futures_util::future::BoxFuture<'_, Result<(), Refusal>> {
         job();
         Box::pin(async { Ok(()) })

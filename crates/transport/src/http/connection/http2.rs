@@ -26,7 +26,10 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
-use super::{Connection, MAX_STREAMS, UPLOAD_WINDOW_BYTES, metered::Metered};
+use super::{
+    Connection, MAX_STREAMS, UPLOAD_WINDOW_BYTES,
+    metered::{Metered, Turns},
+};
 use crate::{
     http::{
         grpc::{CONNECTION_WINDOW_BYTES, MAX_FRAME_BYTES, STREAM_WINDOW_BYTES},
@@ -72,7 +75,7 @@ where
     };
     let (io, turns) = Metered::new(io);
     let mut connection = builder.handshake::<_, Bytes>(io).await?;
-    let mut silent = pin!(until_silent(connection.ping_pong(), ping_timeout));
+    let mut silent = pin!(until_silent(connection.ping_pong(), ping_timeout, turns.clone()));
     let (mut stopped, mut is_stopping) = (pin!(stop.cancelled()), false);
     poll_fn(|context| {
         if !is_stopping && stopped.as_mut().poll(context).is_ready() {
@@ -92,12 +95,17 @@ where
     .await
 }
 
-async fn until_silent(pings: Option<PingPong>, ping_timeout: Duration) {
+/// Any received byte is a sign of life, since a pong waits behind a slow upload.
+async fn until_silent(pings: Option<PingPong>, ping_timeout: Duration, turns: Turns) {
     let Some(mut pings) = pings else { return };
     loop {
         sleep(PING_INTERVAL).await;
-        if !matches!(timeout(ping_timeout, pings.ping(Ping::opaque())).await, Ok(Ok(_))) {
-            return;
+        turns.has_received();
+        let mut pong = pin!(pings.ping(Ping::opaque()));
+        while timeout(ping_timeout, &mut pong).await.is_err() {
+            if !turns.has_received() {
+                return;
+            }
         }
     }
 }
@@ -123,8 +131,9 @@ async fn serve_stream(shared: Arc<Connection>, request: Request<RecvStream>, mut
         })
         .await;
     }
+    backlog.close();
     // Some clients lose an early response if the stream is reset while they still send.
-    if backlog.close(frames.flow_control()) && call.may_wait() {
+    if !frames.is_end_stream() && call.may_wait() {
         let discard = async {
             while let Some(Ok(data)) = frames.data().await {
                 let _ = frames.flow_control().release_capacity(data.len());
@@ -216,10 +225,11 @@ impl Backlog {
     fn fill(&self, frames: &mut RecvStream, context: &mut Context<'_>) {
         let unread = &mut *self.0.lock();
         while let Poll::Ready(Some(data)) = frames.poll_data(context).map(|next| unread.note_end(next)) {
-            if let Some(Err(refusal)) = unread.memory.as_mut().map(|memory| memory.grow(data.len())) {
-                unread.end.get_or_insert(Err(from_refusal(&refusal)));
-            }
-            if unread.end.is_none() {
+            if unread.end.is_some() {
+                let _ = frames.flow_control().release_capacity(data.len());
+            } else if let Some(Err(refusal)) = unread.memory.as_mut().map(|memory| memory.grow(data.len())) {
+                unread.end = Some(Err(from_refusal(&refusal)));
+            } else {
                 unread.bytes.extend_from_slice(&data);
             }
         }
@@ -229,16 +239,11 @@ impl Backlog {
         }
     }
 
-    /// Ends the body for a reader that outlives the response. Returns whether the client is still sending.
-    fn close(&self, window: &mut FlowControl) -> bool {
+    /// Discards what comes from now on. A reader that outlives the response gets what has arrived.
+    fn close(&self) {
         let mut unread = self.0.lock();
-        let is_open = unread.end.is_none();
-        if is_open {
-            let _ = window.release_capacity(std::mem::take(&mut unread.bytes).len());
-            unread.end = Some(Err(cut_short()));
-            unread.reader.take().into_iter().for_each(Waker::wake);
-        }
-        is_open
+        unread.end.get_or_insert_with(|| Err(cut_short()));
+        unread.reader.take().into_iter().for_each(Waker::wake);
     }
 }
 
@@ -256,6 +261,16 @@ impl Unread {
 struct RequestBody {
     backlog: Backlog,
     window: FlowControl,
+}
+
+impl Drop for RequestBody {
+    fn drop(&mut self) {
+        let discarded = Unread { end: Some(Ok(())), ..Unread::default() };
+        let unread = std::mem::replace(&mut *self.backlog.0.lock(), discarded);
+        if !unread.bytes.is_empty() {
+            let _ = self.window.release_capacity(unread.bytes.len());
+        }
+    }
 }
 
 impl hyper::body::Body for RequestBody {

@@ -23,13 +23,25 @@ pub(super) struct Metered<S> {
     is_stalled: bool,
 }
 
-/// Tells the stream that its task was polled again.
+/// What the stream and the connection's task tell each other.
 #[derive(Clone, Default)]
-pub(super) struct Turns(Arc<AtomicBool>);
+pub(super) struct Turns(Arc<Flags>);
+
+#[derive(Default)]
+struct Flags {
+    has_begun: AtomicBool,
+    has_received: AtomicBool,
+}
 
 impl Turns {
+    /// The task was polled again.
     pub(super) fn begin(&self) {
-        self.0.store(true, Relaxed);
+        self.0.has_begun.store(true, Relaxed);
+    }
+
+    /// Whether bytes have arrived since the last call.
+    pub(super) fn has_received(&self) -> bool {
+        self.0.has_received.swap(false, Relaxed)
     }
 }
 
@@ -53,7 +65,7 @@ impl<S> Metered<S> {
 
 impl<S: AsyncRead + Unpin> AsyncRead for Metered<S> {
     fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        if !self.is_stalled && self.turns.0.swap(false, Relaxed) {
+        if !self.is_stalled && self.turns.0.has_begun.swap(false, Relaxed) {
             self.credit = TURN_BYTES;
         }
         if self.credit == 0 {
@@ -64,6 +76,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Metered<S> {
         }
         let before = buf.filled().len();
         ready!(Pin::new(&mut self.stream).poll_read(context, buf))?;
+        self.turns.0.has_received.store(true, Relaxed);
         self.credit = self.credit.saturating_sub(buf.filled().len() - before);
         Poll::Ready(Ok(()))
     }

@@ -35,7 +35,13 @@ fn connect(is_client: bool) -> (DuplexStream, JoinHandle<()>) {
     let caller = Caller { address: TcpConnectInfo { local_addr: None, remote_addr: None }, tls: None, is_client };
     let server = Guarded::new(server, Permit::default());
     let (stop, tracked) = (CancellationToken::new(), IdleConnections::default().add());
-    let slot = Slot { stop, tracked, writes: Default::default(), waiting_streams: MemoryBudget::new(1 << 20) };
+    let slot = Slot {
+        stop,
+        anonymous: tracked.clone(),
+        tracked,
+        writes: Default::default(),
+        waiting_streams: MemoryBudget::new(1 << 20),
+    };
     (client, tokio::spawn(serve(server, caller, Routes::from(router), slot)))
 }
 
@@ -174,4 +180,14 @@ async fn a_large_body_is_refused_unread_and_its_sender_can_finish() {
     timeout(Duration::from_secs(1), client.read_buf(&mut response)).await.unwrap().unwrap();
     assert!(String::from_utf8(response).unwrap().contains("connection: close"));
     client.write_all(&vec![0; 4_000_000]).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_body_that_its_handler_has_dropped_is_not_kept_while_the_response_waits() {
+    let mut calls = http2_client().await;
+    let (_unread, mut body) = calls.send_request(request("/endless"), false).unwrap();
+    body.send_data(vec![0; 4 * UPLOAD_WINDOW_BYTES as usize].into(), false).unwrap();
+    body.reserve_capacity(1);
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(body.capacity(), 1, "all bytes were taken");
 }
