@@ -14,7 +14,7 @@ import type { SendAnswer } from "./types.js";
 
 export const MAX_OPEN_SENDS = 1024;
 /** The send window after `OVERLOADED`. Each refusal retransmits a whole window, so it grows by one for ten accepted sends. */
-const [OVERLOAD_WINDOW, SENDS_PER_WINDOW_STEP] = [8, 10];
+const [OVERLOAD_WINDOW, SENDS_PER_WINDOW_STEP] = [2, 10];
 /** Retryable refusals after which the send is certainly no event. */
 const NOT_TAKEN = [
   "OUT_OF_ORDER",

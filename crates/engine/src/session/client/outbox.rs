@@ -18,7 +18,7 @@ use crate::limits;
 
 /// The send window after `OVERLOADED`. Each refusal retransmits a whole window, so it grows by only one send for
 /// [`SENDS_PER_WINDOW_STEP`] accepted ones.
-const OVERLOAD_WINDOW: u64 = 8;
+const OVERLOAD_WINDOW: u64 = 2;
 const SENDS_PER_WINDOW_STEP: u64 = 10;
 
 /// What became of a send.

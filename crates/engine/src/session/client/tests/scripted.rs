@@ -737,8 +737,7 @@ fn under_overload_few_sends_are_repeated_and_all_arrive_in_order() {
             assert!(tick != 1_999 || accepted.iter().sum::<u64>() > 1_400, "capacity is left unused: {accepted:?}");
         }
         assert_eq!(accepted.iter().sum::<u64>(), 6_000);
-        println!("{attempts} attempts in {conversations} conversations");
-        assert!(attempts < 7_500, "{attempts} attempts in {conversations} conversations");
+        assert!(attempts < 7_000, "{attempts} attempts in {conversations} conversations");
     }
 }
 
