@@ -66,10 +66,11 @@ impl Handlers {
     ) -> Result<(), Refusal> {
         let bytes = declared_bytes.unwrap_or(BYTES_PER_CALL);
         Reason::BodyTooLarge.at_most("request", bytes, max_bytes, "bytes")?;
+        let budget = Budget::of_caller(&*self.cluster, caller);
         if bytes <= INLINE_BYTES {
-            return Ok(());
+            return budget.check(Cost::of(Meter::Calls, 1)).map_err(|it| it.refusal(self.cluster.host().wall_ms()));
         }
-        Budget::of_caller(&*self.cluster, caller).admit(Cost::of(Meter::Calls, bytes.div_ceil(BYTES_PER_CALL)))
+        budget.admit(Cost::of(Meter::Calls, bytes.div_ceil(BYTES_PER_CALL)))
     }
 
     /// Who is charged for checking a credential that names this user. All unknown apps share one user's part.
