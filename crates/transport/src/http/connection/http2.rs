@@ -117,6 +117,7 @@ async fn serve_stream(shared: Arc<Connection>, request: Request<RecvStream>, mut
     let body = Body::new(RequestBody { backlog: backlog.clone(), window: frames.flow_control().clone() });
     let mut call = shared.begin_call();
     {
+        let _close = CloseOnDrop(&backlog);
         let mut responding = pin!(async {
             let response = tokio::select! {
                 biased;
@@ -131,7 +132,6 @@ async fn serve_stream(shared: Arc<Connection>, request: Request<RecvStream>, mut
         })
         .await;
     }
-    backlog.close();
     // Some clients lose an early response if the stream is reset while they still send.
     if !frames.is_end_stream() && call.may_wait() {
         let discard = async {
@@ -238,10 +238,14 @@ impl Backlog {
             reader.wake();
         }
     }
+}
 
-    /// Discards what comes from now on. A reader that outlives the response gets what has arrived.
-    fn close(&self) {
-        let mut unread = self.0.lock();
+/// Ends the body, also if the stream's task is cancelled. A reader that outlives the response gets what has arrived.
+struct CloseOnDrop<'a>(&'a Backlog);
+
+impl Drop for CloseOnDrop<'_> {
+    fn drop(&mut self) {
+        let mut unread = self.0.0.lock();
         unread.end.get_or_insert_with(|| Err(cut_short()));
         unread.reader.take().into_iter().for_each(Waker::wake);
     }
