@@ -5,7 +5,10 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use prometheus_client::metrics::{counter::Counter, family::Family};
 use stentor_engine::overload::{Admission, Admitted, MIN_COST, Owner, Policy, Shed};
-use stentor_proto::reason::Reason;
+use stentor_proto::{
+    method::{Method, messages},
+    reason::Reason,
+};
 use stentor_transport::token::Claims;
 use tokio::time::Instant;
 
@@ -38,11 +41,13 @@ impl Gate {
     pub fn admit(&self, owner: Owner, bytes: usize) -> Result<Permit, Reason> {
         let now_ms = self.now_ms();
         let admitted = self.0.admission.lock().admit(owner, bytes, now_ms);
-        let request = admitted.map_err(|cause| {
-            self.0.shed[cause as usize].inc();
-            Reason::Overloaded
-        })?;
+        let request = admitted.map_err(|cause| self.refuse(cause))?;
         Ok(Permit { gate: self.clone(), request, is_served: false })
+    }
+
+    fn refuse(&self, cause: Shed) -> Reason {
+        self.0.shed[cause as usize].inc();
+        Reason::Overloaded
     }
 
     fn now_ms(&self) -> u64 {
@@ -84,6 +89,16 @@ impl Drop for Permit {
 }
 
 impl Handlers {
+    /// Refuses a heavy caller's send under overload before its body is read.
+    pub(crate) fn check_overload(&self, path: &str, claims: &Claims) -> Result<(), Reason> {
+        if path != messages::Send::PATH && path != messages::SendBatch::PATH {
+            return Ok(());
+        }
+        let gate = &self.cluster.services().sends;
+        let checked = gate.0.admission.lock().precheck(Owner::caller(claims.app.as_str(), claims.user.as_str()));
+        checked.map_err(|cause| gate.refuse(cause))
+    }
+
     /// Admits a call with so many messages as a whole, before any command is built. `None` for a caller whose messages
     /// wait for the app's hook: their age says nothing about this node's load.
     pub(crate) fn admit_sends(&self, claims: &Claims, messages: usize) -> Result<Option<Permit>, Reason> {

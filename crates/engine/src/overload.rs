@@ -111,10 +111,7 @@ impl Admission {
             Owner::System if self.system_held + cost > self.policy.bound => return Err(Shed::Full),
             Owner::System => self.system_held += cost,
             Owner::Caller { app, user } => {
-                let limit = if self.is_light() { self.policy.bound } else { self.limit };
-                if self.held + cost > limit && !self.is_within_share(app, user, cost) {
-                    return Err(if limit < self.policy.bound { Shed::Age } else { Shed::Full });
-                }
+                self.check_room(app, user, cost)?;
                 let app = self.apps.entry(app).or_default();
                 *app.users.entry(user).or_default() += cost;
                 app.held += cost;
@@ -123,6 +120,23 @@ impl Admission {
             }
         }
         Ok(Admitted { owner, cost, since_ms: now_ms })
+    }
+
+    /// Refuses a request of unknown cost if its caller is in the queue already, and an average request would be refused.
+    pub fn precheck(&self, owner: Owner) -> Result<(), Shed> {
+        let Owner::Caller { app, user } = owner else { return Ok(()) };
+        match self.apps.get(&app).and_then(|it| it.users.get(&user)) {
+            Some(&of_user) => self.check_room(app, user, of_user.min(self.held / self.requests)),
+            None => Ok(()),
+        }
+    }
+
+    fn check_room(&self, app: u64, user: u64, cost: usize) -> Result<(), Shed> {
+        let limit = if self.is_light() { self.policy.bound } else { self.limit };
+        if self.held + cost > limit && !self.is_within_share(app, user, cost) {
+            return Err(if limit < self.policy.bound { Shed::Age } else { Shed::Full });
+        }
+        Ok(())
     }
 
     /// Ends a request. One that was refused or cancelled is not `served`.

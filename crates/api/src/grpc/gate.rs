@@ -96,6 +96,7 @@ impl Handlers {
             return Err(read_only());
         }
         rates::check(self, &caller, least)?;
+        self.check_overload(path, &caller.claims).map_err(|reason| from_refusal(&reason.refusal()))?;
         let memory = self.cluster.services().memory.of_user(caller.owner());
         call.insert(Verified(caller, Instant::now()));
         Ok(with_token(memory, kind))

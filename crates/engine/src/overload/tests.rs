@@ -74,6 +74,17 @@ fn others_get_into_a_queue_that_is_slow_or_full() {
 }
 
 #[test]
+fn the_precheck_refuses_only_a_heavy_caller_of_an_overloaded_queue() {
+    let mut server = Server::new();
+    let (heavy, light) = (Owner::caller("busy", 0u64.to_le_bytes()), Owner::caller("busy", "ann"));
+    server.run(100, 1, 9, 3);
+    assert_eq!(server.admission.precheck(heavy), Ok(()));
+    server.run(3_000, 1, 9, 3);
+    assert!(server.offer(light));
+    assert_eq!([heavy, light].map(|owner| server.admission.precheck(owner)), [Err(Shed::Age), Ok(())]);
+}
+
+#[test]
 fn a_stall_or_a_burst_refuses_nothing() {
     let mut server = Server::new();
     for (ms, offered, served) in [(1_000, 1, 10), (3_000, 1, 0), (2_000, 1, 10), (1, 8_000, 10), (2_000, 1, 10)] {
