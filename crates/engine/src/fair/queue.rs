@@ -38,7 +38,7 @@ impl Account {
     /// Charges a job, and advances the virtual time by what each of the `active` owners was entitled to.
     fn release(&mut self, units: usize, cost: u128, virtual_time: &mut u128, active: usize) {
         self.held -= units;
-        self.spent = self.spent.max(*virtual_time) + cost;
+        self.spent += cost;
         *virtual_time += cost.div_ceil(active as u128);
     }
 
