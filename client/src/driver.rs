@@ -61,7 +61,8 @@ enum End {
 }
 
 pub(crate) struct Driver {
-    session: DeviceSession<SendTicket, RequestTicket>,
+    /// Boxed, since the future of `run` has room for two drivers.
+    session: Box<DeviceSession<SendTicket, RequestTicket>>,
     dialer: Dialer,
     token: TokenSource,
     nonce: [u8; NONCE_BYTES],
@@ -109,7 +110,7 @@ impl Driver {
     ) -> Self {
         let credit_bytes = config.credit_bytes;
         Self {
-            session: DeviceSession::new(config, dialer.seed()),
+            session: Box::new(DeviceSession::new(config, dialer.seed())),
             nonce: dialer.nonce(),
             dialer,
             token,

@@ -185,7 +185,7 @@ async fn a_large_body_is_refused_unread_and_its_sender_can_finish() {
 #[tokio::test(start_paused = true)]
 async fn a_body_that_its_handler_has_dropped_is_not_kept_while_the_response_waits() {
     let mut calls = http2_client().await;
-    let (_unread, mut body) = calls.send_request(request("/endless"), false).unwrap();
+    let (_unread, mut body) = calls.send_request(request("/quiet"), false).unwrap();
     body.send_data(vec![0; 4 * UPLOAD_WINDOW_BYTES as usize].into(), false).unwrap();
     body.reserve_capacity(1);
     sleep(Duration::from_secs(1)).await;
