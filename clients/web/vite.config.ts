@@ -96,6 +96,7 @@ const rawDescriptors: Plugin = {
 /** Fields of descriptor.proto that only compilers and other languages read. */
 const FOR_COMPILERS =
   /^(java_|go_|cc_|py_|objc_|csharp_|swift_|php_|ruby_|optimize_for$|uninterpreted_option$|source_code_info$)/;
+const FOR_GENERATORS = /(lazy|_redact|_support|_conflicts|_accessor|_wire_format|^ctype|^retention|^targets)$/;
 const OF_COMPILERS = ["SourceCodeInfo", "GeneratedCodeInfo", "UninterpretedOption", "FeatureSetDefaults"];
 
 /** Protobuf-ES has all of descriptor.proto as JSON. A field that is left out of it is read as an unknown one. */
@@ -106,10 +107,14 @@ const trimBootstrap: Plugin = {
     return code.replace(/(?<= boot\()\{.*\}(?=\);)/, (json) => {
       const file = JSON.parse(json) as { messageType: Partial<DescriptorProto>[] };
       for (const message of file.messageType) {
-        message.field = message.field?.filter(({ name }) => !FOR_COMPILERS.test(name));
+        message.field = message.field?.filter(({ name }) => !FOR_COMPILERS.test(name) && !FOR_GENERATORS.test(name));
         if (OF_COMPILERS.includes(message.name ?? "")) Object.assign(message, { field: [], nestedType: [] });
       }
-      return JSON.stringify(file);
+      // Only compilers read these options, and `optional` is the default label.
+      const isUnused = (key: string, value: unknown): boolean =>
+        ["retention", "targets", "editionDefaults"].includes(key) ||
+        (key === "label" && value === FieldDescriptorProto_Label.OPTIONAL);
+      return JSON.stringify(file, (key, value) => (isUnused(key, value) ? undefined : value));
     });
   },
 };
