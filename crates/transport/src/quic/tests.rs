@@ -369,7 +369,8 @@ fn a_restarted_gateway_disowns_its_old_connections_at_once() {
     let _restarted = second.block_on(async { QuicListener::bind(addr, &server_tls, limits(3)).unwrap() });
     let end = devices.block_on(async move {
         // A late acknowledgement can cause the reset before this write does.
-        let _ = writer.write(&mut [frame(100, 1)]).await;
+        let written = writer.write(&mut [frame(100, 1)]).await;
+        assert!(matches!(written, Ok(()) | Err(WriteError::Connection(QuicError::Reset))), "{written:?}");
         soon(connection.closed()).await
     });
     assert!(matches!(end, QuicError::Reset), "{end:?}");
