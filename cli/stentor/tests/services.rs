@@ -41,7 +41,8 @@ async fn group(cluster: &Processes, node: &str) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn cheap_checks_come_before_the_body() {
     let cluster = Processes::with(&["--brokers", "1", "--gateways", "1", "--shards", "1", "--safeguards"]);
-    let token = cluster.token("ann", "service");
+    // The large batch below needs a full bucket, so the user must be unused.
+    let token = cluster.token("flooder", "service");
     for node in NODES {
         let without_body = async |method: &str, headers: &[(&str, &str)]| {
             let request =
@@ -124,4 +125,26 @@ async fn a_graceful_stop_answers_every_stored_send_and_leaves_the_others_serving
     let lines = soon("the end of the watch", health.into_body().collect()).await.unwrap().to_bytes();
     let statuses: Vec<_> = std::str::from_utf8(&lines).unwrap().split_whitespace().collect();
     assert_eq!(statuses, [r#"{"status":"SERVING"}"#, r#"{"status":"NOT_SERVING"}"#]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unnumbered_streams_that_fill_a_shards_queue_are_slowed_and_not_refused() {
+    let cluster = Processes::with(&["--brokers", "1", "--gateways", "1", "--shards", "1", "--no-search"]);
+    let (id, token) = (group(&cluster, "gateway-1").await, cluster.token("ann", "service"));
+    let send = Send { conversation: id, text: "x".repeat(60_000), ..Send::default() };
+    // Their first sends alone exceed the queue.
+    let streams = (0..150).map(async |_| {
+        let request = with_token(stream::iter(vec![send.clone(); 2]), &token);
+        let responses = MessagesClient::new(cluster.channel("gateway-1")).send_stream(request).await.unwrap();
+        let seqs: Vec<_> = responses.into_inner().map(|it| seq(it.unwrap()).unwrap()).collect().await;
+        assert!(seqs.len() == 2 && seqs.is_sorted(), "{seqs:?}");
+    });
+    let broker = cluster.pid("broker-1");
+    kill("-STOP", broker);
+    let resume = async {
+        let full = r#"stentor_gateway_shed_total{queue="commands",cause="full"}"#;
+        cluster.until("gateway-1", full, |shed| shed > 0.0).await;
+        kill("-CONT", broker);
+    };
+    tokio::join!(futures_util::future::join_all(streams), resume);
 }

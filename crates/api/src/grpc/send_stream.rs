@@ -121,10 +121,10 @@ async fn of_conversation(
         let (run, rest) = sends.split_at(run_length(handlers, claims, sends));
         sends = rest;
         let results = match run {
-            [(_, send)] => vec![handlers.send(claims, send.clone()).await],
             [(_, Send { send_no: 0, .. }), ..] => {
                 handlers.send_unnumbered(claims, &id, run.iter().map(|(_, send)| send.clone()).collect()).await
             }
+            [(_, send)] => vec![handlers.send(claims, send.clone()).await],
             run => {
                 let outcomes = handlers.send_run(claims, &id, run.iter().map(|(_, send)| send.clone()).collect()).await;
                 let refused = outcomes.as_ref().map(|(_, refused)| refused.clone()).unwrap_or_default();

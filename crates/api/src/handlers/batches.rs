@@ -1,7 +1,10 @@
 //! Batches of sends, deletions and participant changes. Each item is an ordinary keyed command, and many are in flight at
 //! once, so that they share log entries and fsyncs.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    time::Duration,
+};
 
 use futures_util::{StreamExt, stream};
 use stentor_engine::rules::LEVEL_5;
@@ -54,8 +57,10 @@ impl Handlers {
                 Err(refusal) => results.push((index, Err(refusal))),
             }
         }
-        let sends: Vec<_> =
-            queues.into_values().map(|queue| self.send_in_order(&claims.app, queue, IN_FLIGHT)).collect();
+        let sends: Vec<_> = queues
+            .into_values()
+            .map(|queue| self.send_in_order(&claims.app, queue, IN_FLIGHT, Duration::ZERO))
+            .collect();
         results.extend(run_all(sends).await.into_iter().flatten().map(|(index, sent)| (index, sent.map(|it| it.seq))));
         if let Some(mut permit) = permit
             && !results.iter().any(|(_, result)| result.as_ref().is_err_and(|refusal| refusal.retryable))

@@ -3,7 +3,10 @@
 //! Concurrent proposals can overtake each other. A send therefore names its predecessor's client id, and `apply` refuses it
 //! with `OUT_OF_ORDER` until that id is stored.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::{
+    collections::{BTreeSet, VecDeque},
+    time::Duration,
+};
 
 use futures_util::future::join_all;
 use stentor_engine::{limits, rules::LEVEL_5};
@@ -16,11 +19,15 @@ use stentor_proto::{
     v1::{Refusal, Send, Sent},
 };
 use stentor_transport::token::Claims;
+use tokio::time::{Instant, sleep};
 
 use super::{Handlers, messages::Prepared};
 
 /// Sends of a stream that word filters and the hook check at a time.
 const SCREENED_AT_ONCE: usize = 16;
+/// A stream waits this long for room in a full queue, which its own pipelining may have filled.
+const OVERLOAD_TIMEOUT: Duration = Duration::from_millis(limits::CALL_PATIENCE_MS);
+const OVERLOAD_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// A send's index in its request, and its result.
 pub(super) type Placed = (usize, Result<Sent, Refusal>);
@@ -38,6 +45,10 @@ impl Pending {
         let (actor, key) = (self.send.run.actor.as_ref()?, self.send.run.items.first()?.client_key.as_ref()?);
         (!self.is_repeat).then(|| Box::new(Predecessor { user: actor.user.clone(), client_id: key.client_id.clone() }))
     }
+}
+
+fn is_overloaded(refusal: &Refusal) -> bool {
+    refusal.reason == Reason::Overloaded.code()
 }
 
 impl Handlers {
@@ -59,8 +70,8 @@ impl Handlers {
     ) -> Vec<Result<Sent, Refusal>> {
         let (used, window) = match self.used_ids(claims, conversation, &sends).await {
             Ok(used) => (used, sends.len()),
-            Err(refusal) if refusal.retryable => return vec![Err(refusal); sends.len()],
-            // The leader's release lacks the query.
+            Err(refusal) if refusal.retryable && !is_overloaded(&refusal) => return vec![Err(refusal); sends.len()],
+            // The leader has shed the query, or its release lacks it.
             Err(_) => (BTreeSet::new(), 1),
         };
         let checks = self.checks(claims);
@@ -76,7 +87,7 @@ impl Handlers {
                 Err(refusal) => results.push((index, Err(refusal))),
             }
         }
-        results.extend(self.send_in_order(&claims.app, queue, window).await);
+        results.extend(self.send_in_order(&claims.app, queue, window, OVERLOAD_TIMEOUT).await);
         results.sort_unstable_by_key(|(index, _)| *index);
         results.into_iter().map(|(_, result)| result).collect()
     }
@@ -85,21 +96,24 @@ impl Handlers {
     async fn used_ids(&self, claims: &Claims, conversation: &str, sends: &[Send]) -> Result<BTreeSet<Bytes>, Refusal> {
         let ids = sends.iter().map(|send| &send.client_id).filter(|id| ClientId::check(id.as_bytes()).is_ok());
         let request = UsedIdsRequest { conversation: conversation.into(), client_ids: ids.cloned().collect() };
-        if request.client_ids.is_empty() {
+        if request.client_ids.is_empty() || sends.len() == 1 {
             return Ok(BTreeSet::new());
         }
         let used = self.query::<UsedIds>(claims, super::conversation_id(conversation)?.as_str(), &request).await?;
         Ok(used.client_ids.into_iter().map(Bytes::from).collect())
     }
 
-    /// Each round settles at least its first send, which has no predecessor. Rounds shrink while sends overtake each other.
+    /// A round's first send has no predecessor. Rounds shrink while sends overtake each other or are shed. `OVERLOADED` is
+    /// retried until no send has settled for `overload_timeout`.
     pub(super) async fn send_in_order(
         &self,
         app: &AppId,
         mut queue: VecDeque<Pending>,
         in_flight: usize,
+        overload_timeout: Duration,
     ) -> Vec<Placed> {
         let (mut results, mut window) = (Vec::with_capacity(queue.len()), in_flight);
+        let mut progressed = Instant::now();
         while !queue.is_empty() {
             let round: Vec<Pending> = queue.drain(..window.min(queue.len())).collect();
             let (mut sends, mut after) = (Vec::with_capacity(round.len()), None);
@@ -109,10 +123,15 @@ impl Handlers {
             }
             let outcomes = join_all(sends).await;
             let (mut again, mut failure, settled) = (VecDeque::new(), None, results.len());
+            let (may_wait, mut was_shed) = (progressed.elapsed() < overload_timeout, false);
             for (place, (pending, outcome)) in round.into_iter().zip(outcomes).enumerate() {
                 match outcome {
                     Err(refusal) if place > 0 && refusal.reason == Reason::OutOfOrder.code() => {
                         again.push_back(pending)
+                    }
+                    Err(refusal) if may_wait && is_overloaded(&refusal) => {
+                        was_shed = true;
+                        again.push_back(pending);
                     }
                     outcome => {
                         failure = failure.or(outcome.as_ref().err().filter(|refusal| refusal.retryable).cloned());
@@ -125,6 +144,12 @@ impl Handlers {
                 // The caller retries the failed send, and no later one may get ahead of it.
                 results.extend(again.into_iter().map(|pending| (pending.index, Err(failure.clone()))));
                 break;
+            }
+            if results.len() > settled {
+                progressed = Instant::now();
+            }
+            if was_shed {
+                sleep(OVERLOAD_RETRY_DELAY).await;
             }
             (queue, window) = (again, (2 * (results.len() - settled) + 2).min(in_flight));
         }
