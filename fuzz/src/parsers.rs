@@ -59,23 +59,28 @@ pub fn telegram_request(data: &[u8]) {
 pub fn telegram_update(mut data: &[u8]) {
     let Ok(mut update) = BotUpdate::decode_length_delimited(&mut data) else { return };
     if let Some(event) = &mut update.event {
-        event.content.get_or_insert_with(|| Content::Body(Bytes::copy_from_slice(data)));
+        event.content.get_or_insert_with(|| match event.content_type.is_empty() {
+            true => Content::Text(String::from_utf8_lossy(data).into()),
+            false => Content::Body(Bytes::copy_from_slice(data)),
+        });
         // The bot's own amounts are exact.
         event.sender = "ann".into();
     }
+    update.about.clone_from(&update.event);
     let bot = StoredBot { bot: Some(Bot { user: "shop".into(), ..Bot::default() }), ..StoredBot::default() };
-    for update in updates_json(&AppId::new("app").expect("a valid id"), &bot, &update) {
-        let message = &update["message"];
-        for object in ["video", "audio", "voice", "sticker", "invoice", "location"]
-            .map(|key| &message[key])
-            .into_iter()
-            .chain([&message["photo"][0]])
-        {
-            let integers = ["width", "height", "duration", "total_amount"].map(|key| (key, f64::from(i32::MAX)));
-            for (key, most) in integers.into_iter().chain([("latitude", 90.0), ("longitude", 180.0)]) {
-                assert!(object[key].as_f64().is_none_or(|number| number.abs() <= most), "`{key}` of {object}");
-            }
-        }
+    updates_json(&AppId::new("app").expect("a valid id"), &bot, &update).iter().for_each(check_ranges);
+}
+
+fn check_ranges(value: &Value) {
+    let integers = ["width", "height", "duration", "total_amount", "date"].map(|key| (key, f64::from(i32::MAX)));
+    for (key, most) in integers.into_iter().chain([("latitude", 90.0), ("longitude", 180.0)]) {
+        assert!(value[key].as_f64().is_none_or(|number| number.abs() <= most), "`{key}` of {value}");
+    }
+    assert!(value["options"].as_array().map_or(0, Vec::len) <= entities::POLL_OPTIONS as usize, "too many options");
+    match value {
+        Value::Array(items) => items.iter().for_each(check_ranges),
+        Value::Object(members) => members.values().for_each(check_ranges),
+        _ => {}
     }
 }
 

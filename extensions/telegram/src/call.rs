@@ -199,7 +199,8 @@ impl<'a> Call<'a> {
         for number in parsed.user_numbers() {
             users.extend(self.user_of(number).await?.map(|user| (number, user)));
         }
-        let text = parsed.into_text(|number| users.get(&number).cloned());
+        let convert = move || parsed.into_text(|number| users.get(&number).cloned());
+        let text = queue.run_sized(&queue_owner(self.caller), bytes, convert).await?;
         if text.body.len() > self.handlers.cluster().services().max_body_bytes {
             return Err(Error::bad(if name == "caption" {
                 "message caption is too long"

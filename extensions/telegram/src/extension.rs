@@ -129,12 +129,15 @@ impl Route {
         };
         let (query, content_type) = (head.uri.query().unwrap_or_default().to_owned(), content_type.to_owned());
         let (owner, bytes) = (queue_owner(caller), query.len() + body.len());
-        let permit = match has_files || bytes <= INLINE_BYTES {
-            true => None,
-            false => Some(self.parameters.acquire_within(&owner, bytes, QUEUE_TIMEOUT).await?),
+        let acquire = async |bytes| match bytes {
+            ..=INLINE_BYTES => Ok(None),
+            _ => self.parameters.acquire_within(&owner, bytes, QUEUE_TIMEOUT).await.map(Some),
         };
+        let permit = if has_files { None } else { acquire(bytes).await? };
         let parse = move || Params::parse(&query, &content_type, &body);
-        Ok((self.core.services().queues.conversions.run_sized(&owner, bytes, parse).await??, permit))
+        let params = self.core.services().queues.conversions.run_sized(&owner, bytes, parse).await??;
+        let permit = if has_files { acquire(params.text_bytes()).await? } else { permit };
+        Ok((params, permit))
     }
 
     async fn download(&self, files: &BotFiles<'_>, path: &str, head: Parts) -> Result<Response, Error> {

@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use stentor_engine::bot::numbers::{chat_number, other_user, user_number};
+use stentor_engine::{
+    bot::numbers::{chat_number, other_user, user_number},
+    entities::POLL_OPTIONS,
+};
 use stentor_proto::{
     ids::AppId,
     v1::{Attachment, Bot, ConversationKind, Event, File, FileKind, Relation, Role, event::Content},
@@ -100,7 +103,7 @@ impl Scene<'_> {
 
     /// A message without content.
     pub(crate) fn envelope(&self, seq: u64, sender: &str, time_ms: u64) -> Value {
-        json!({"message_id": seq, "from": self.user(sender), "chat": self.chat(), "date": time_ms / 1_000})
+        json!({"message_id": seq, "from": self.user(sender), "chat": self.chat(), "date": int32(time_ms / 1_000)})
     }
 
     /// Telegram has one file per message, so this returns a message for each file, or one if it has none.
@@ -205,6 +208,7 @@ impl Scene<'_> {
 
     pub(crate) fn poll(&self, event: &Event) -> Option<Value> {
         let (body, result) = (body_of(event, POLL), event.poll.clone().unwrap_or_default());
+        let options = body["options"].as_array().filter(|options| options.len() <= POLL_OPTIONS as usize)?;
         let option = |(index, text): (usize, &Value)| {
             let votes = result.votes.get(index).copied().unwrap_or_default();
             json!({"persistent_id": index.to_string(), "text": string(text), "voter_count": votes})
@@ -212,7 +216,7 @@ impl Scene<'_> {
         Some(json!({
             "id": self.poll_id(event.seq),
             "question": body["question"].as_str()?,
-            "options": body["options"].as_array()?.iter().enumerate().map(option).collect::<Vec<_>>(),
+            "options": options.iter().enumerate().map(option).collect::<Vec<_>>(),
             "total_voter_count": result.voters,
             "is_closed": result.ended,
             "is_anonymous": event.fields.contains_key(ANONYMOUS),

@@ -84,6 +84,11 @@ impl Params {
         Self { values, files: BTreeMap::new() }
     }
 
+    /// The bytes of the parameters that are still text, and may be parsed as JSON later.
+    pub(crate) fn text_bytes(&self) -> usize {
+        self.values.values().filter_map(Value::as_str).map(str::len).sum()
+    }
+
     pub(crate) fn file(&self, name: &str) -> Option<&Part> {
         self.files.get(name)
     }

@@ -4,7 +4,7 @@ use std::io::Write;
 
 use stentor_proto::{
     Message,
-    v1::{Attachment, BotUpdate, BotUpdateKind, Event, EventHeader, EventKind, File, FileKind},
+    v1::{Attachment, BotUpdate, BotUpdateKind, Event, EventHeader, EventKind, File, FileKind, Relation},
 };
 
 /// The names of content types, with a body of each.
@@ -60,14 +60,16 @@ pub fn telegram_request() -> Vec<Vec<u8>> {
 pub fn telegram_update() -> Vec<Vec<u8>> {
     let kinds = [FileKind::Video, FileKind::Picture, FileKind::Voice, FileKind::Sticker, FileKind::Unspecified];
     let seed = |(kind, (name, body)): (FileKind, (&str, &str))| {
-        let files = vec![Attachment { id: "0f".into(), kind: kind.into(), width: u32::MAX, height: 1 << 31 }];
-        let event =
-            Some(Event { content_type: format!("application/vnd.stentor.{name}+json"), files, ..Event::default() });
+        let files = vec![Attachment { id: "0f".into(), kind: kind.into(), width: u32::MAX, height: 1 << 31 }; 2];
+        let content_type = if name.is_empty() { String::new() } else { format!("application/vnd.stentor.{name}+json") };
+        let fields = [("stentor.buttons".into(), r#"{"rows":[[{"text":"a","data":"b"}]]}"#.into())].into();
+        let (relation, time_ms) = (Relation::Reply.into(), 1 << 52);
+        let event = Some(Event { content_type, files, fields, relation, time_ms, ..Event::default() });
         let files = vec![File { id: "0f".into(), duration_ms: 1 << 52, ..File::default() }];
         let update = BotUpdate { number: 1, kind: BotUpdateKind::Message.into(), event, files, ..BotUpdate::default() };
         [update.encode_length_delimited_to_vec(), body.into()].concat()
     };
-    kinds.into_iter().zip(BODIES).map(seed).collect()
+    kinds.into_iter().zip(BODIES).chain([(FileKind::Audio, ("", "¦/start #tea https://e.org ¦"))]).map(seed).collect()
 }
 
 /// Stanzas for each group of handlers.
