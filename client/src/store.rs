@@ -233,6 +233,7 @@ impl Store {
         request: M::Request,
     ) -> std::result::Result<M::Response, v1::Refusal> {
         let mut attempt = 0;
+        self.wire.shared.retries.first_attempt();
         loop {
             self.until_online(true).await;
             match self.call(M::into_call(request.clone())).await {

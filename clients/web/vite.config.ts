@@ -104,7 +104,10 @@ const trimBootstrap: Plugin = {
   name: "trim-bootstrap",
   transform(code, id) {
     if (!id.endsWith("/google/protobuf/descriptor_pb.js")) return undefined;
-    return code.replace(/(?<= boot\()\{.*\}(?=\);)/, (json) => {
+    // The bundler keeps an unused enum unless its initializer is marked as pure.
+    const enums = /^export var (\w+);\n(\(function[\s\S]*?)^\}\)\(\1 \|\|.*$/gm;
+    const pure = code.replace(enums, "export var $1 = /*@__PURE__*/ $2 return $1; })({});");
+    return pure.replace(/(?<= boot\()\{.*\}(?=\);)/, (json) => {
       const file = JSON.parse(json) as { messageType: Partial<DescriptorProto>[] };
       for (const message of file.messageType) {
         message.field = message.field?.filter(({ name }) => !FOR_COMPILERS.test(name) && !FOR_GENERATORS.test(name));

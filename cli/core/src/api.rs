@@ -154,8 +154,10 @@ impl Api {
         self.budget.lock().first_attempt();
         loop {
             let (mut unreachable, mut round_wait) = (Unreachable::default(), None::<Duration>);
+            // Moving on from a broker without a connection adds no load.
+            let mut is_there = true;
             for channel in &self.channels {
-                if let Some(last) = &last {
+                if let (true, Some(last)) = (is_there, &last) {
                     let waiting = Box::pin(self.wait_for_retry(std::mem::take(&mut pause), deadline, &mut draws));
                     if !notice.over(waiting, || waits_for(Some(last))).await {
                         return Err(if doubt { in_doubt(last) } else { Failure::failed(waits_for(Some(last))) });
@@ -194,7 +196,7 @@ impl Api {
                     round_wait = Some(retry_after(&status, &refusal).min(round_wait.unwrap_or(Duration::MAX)));
                 }
                 // Who is there knows more than who is not.
-                let is_there = !unreachable.note(&status);
+                is_there = !unreachable.note(&status);
                 if is_there || last.is_none() {
                     last = Some(refusal);
                 }

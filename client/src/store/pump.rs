@@ -23,6 +23,7 @@ use tokio::{
 use super::{
     Store,
     events::{Log, MAX},
+    layer::Failure,
 };
 use crate::{ConversationId, CursorStore, Identity, Incoming, Seq, StoreError};
 
@@ -252,9 +253,14 @@ impl Store {
                     items = plain;
                     break;
                 }
-                Err(failure) => tracing::debug!(?failure, "a conversation waits for its encryption"),
+                Err(failure) => {
+                    tracing::debug!(?failure, "a conversation waits for its encryption");
+                    match failure {
+                        Failure::Refused(refusal) => self.back_off_after(&refusal, &mut attempt).await,
+                        Failure::Lost(_) => self.back_off(&mut attempt).await,
+                    }
+                }
             }
-            self.back_off(&mut attempt).await;
         }
         let (stored, own) = (items.clone(), id.clone());
         self.cache(move |tx, scope| Log::new(tx, scope, own.as_str()).save_stream(&stored));

@@ -173,6 +173,7 @@ impl Store {
         let mut doubtful = Vec::new();
         for mut started in round {
             let mut attempt = 0;
+            self.wire.shared.retries.first_attempt();
             let result = loop {
                 match layer.send(started.send.clone()).await {
                     Ok(sent) => {

@@ -70,7 +70,7 @@ export class Incoming {
           if (!this.#failures && !refusal.retryable) this.link.up({ type: "error", refusal });
           this.#failures++;
           this.rested();
-          await backoff(this.#failures, this.link.closed);
+          await backoff(this.#failures, refusal, this.link);
           continue;
         }
         // A user who has left can no longer read what these events need. No later ones follow the gap.

@@ -8,6 +8,7 @@ import { Conversations } from "../gen/stentor/v1/api_pb.js";
 import { type Signal, SignalRefusedSchema } from "../gen/stentor/v1/client_pb.js";
 import { randomId } from "../numbers.js";
 import type { EncryptionOptions } from "../options.js";
+import { RetryBudget } from "../session/retry-budget.js";
 import type { Call, Result } from "../session/types.js";
 import { keyCrc } from "../wire/record.js";
 import { Engine } from "./engine.js";
@@ -52,6 +53,8 @@ export class EncryptionLayer implements Layer {
     this.#link = {
       engine: this.#engine,
       closed: this.#closed.signal,
+      budget: new RetryBudget(),
+      clockOffsetMs: 0,
       app: context.identity.app,
       up,
       down: context.down,
@@ -89,6 +92,7 @@ export class EncryptionLayer implements Layer {
       case "welcome":
         this.#isOnline = true;
         this.#link.app = notice.welcome.app;
+        this.#link.clockOffsetMs = Number(notice.welcome.serverMs) - Date.now();
         this.#engine.connected(notice.welcome);
         for (const [ticket, call] of this.#early) void this.#serve(ticket, call);
         this.#early.clear();
@@ -103,6 +107,7 @@ export class EncryptionLayer implements Layer {
         return void this.#afterArrivals(notice);
       case "response": {
         const { result } = notice;
+        this.#link.budget.record(performance.now(), result.case === "refusal" ? result.value : undefined);
         return void this.#asked.settle(notice.ticket, result.case === "refusal" ? new Refused(result.value) : result);
       }
       case "lost":

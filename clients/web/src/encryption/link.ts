@@ -2,14 +2,14 @@
 
 import type { Pipe } from "../device/layer.js";
 import type { Engine } from "./engine.js";
+import type { RetryState } from "./requests.js";
 
 /** The content type of an encrypted signal or upload. */
 export const ENCRYPTED = "application/vnd.stentor.encrypted";
 
 /** `down` leads to the session, and `up` to the clients. */
-export interface Link extends Pipe {
+export interface Link extends Pipe, RetryState {
   readonly engine: Engine;
-  readonly closed: AbortSignal;
   /** As the gateway has verified it. */
   readonly app: string;
   /** Rejects with `Refused`. */

@@ -2,6 +2,7 @@
 // when it becomes encrypted while some are in flight.
 
 import type { Send } from "../gen/stentor/v1/client_pb.js";
+import type { Refusal } from "../gen/stentor/v1/event_pb.js";
 import { JUDGED_IF_ENCRYPTED } from "../session/outbox.js";
 import type { SendAnswer } from "../session/types.js";
 import type { Link } from "./link.js";
@@ -33,6 +34,7 @@ export class Outgoing {
 
   push(ticket: string, send: Send): void {
     this.#entries.set(ticket, { send });
+    this.link.budget.firstAttempt();
     if (this.link.engine.isWanted) void this.#run();
     else this.#pass(ticket);
   }
@@ -67,14 +69,15 @@ export class Outgoing {
     // An encrypted send waits for the plain ones before it, since they may come back.
     const hasWork = (): boolean => this.#entries.size > this.#passed && !(this.#isEncrypted && this.#passed);
     for (let failures = 0; hasWork() && !this.link.closed.aborted; ) {
-      if (await this.#attempt()) failures = 0;
-      else await backoff(failures++, this.link.closed);
+      const refusal = await this.#attempt();
+      if (refusal) await backoff(failures++, refusal, this.link);
+      else failures = 0;
     }
     this.#isRunning = false;
   }
 
-  /** Returns false if it must be repeated. */
-  async #attempt(): Promise<boolean> {
+  /** Returns the refusal if it must be repeated. */
+  async #attempt(): Promise<Refusal | undefined> {
     const waiting = (): [string, Entry][] => [...this.#entries].filter(([, { isPassed }]) => !isPassed);
     const [ticket, entry] = (this.#passed ? waiting()[0] : this.#entries.entries().next().value) as [string, Entry];
     const encrypts = this.#isEncrypted;
@@ -82,13 +85,12 @@ export class Outgoing {
       if (encrypts) this.#finish(ticket, { sent: await (await this.link.engine.need()).send(entry.send) });
       else if (await this.link.isEncrypted(this.conversation)) this.#isEncrypted = true;
       else if (!this.#isEncrypted) for (const [ticket] of waiting()) this.#pass(ticket);
-      return true;
     } catch (error) {
       const refusal = refusalOf(error);
       entry.isInDoubt ||= encrypts && refusal.reason === UNKNOWN;
-      if (refusal.retryable) return false;
+      if (refusal.retryable) return refusal;
       this.#finish(ticket, { refusal, maybeDone: !!entry.isInDoubt && !JUDGED_IF_ENCRYPTED.includes(refusal.reason) });
-      return true;
     }
+    return undefined;
   }
 }

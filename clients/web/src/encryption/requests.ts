@@ -10,6 +10,7 @@ import {
 import { describe, refusal } from "../error.js";
 import type { Refusal } from "../gen/stentor/v1/event_pb.js";
 import { callOf, responseOf } from "../rpc.js";
+import { type RetryBudget, retryAfterMs } from "../session/retry-budget.js";
 import type { Call, Result } from "../session/types.js";
 
 /** The reason of an attempt that got no response. */
@@ -79,15 +80,27 @@ export function throwIfCancelled(signal: AbortSignal | undefined): void {
   if (signal?.aborted) throw refused("CANCELLED", "the request was cancelled");
 }
 
-/** Waits a random time that grows with the attempts, or until `signal` aborts. */
-export function backoff(attempt: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", end);
-      resolve();
-    };
-    const timer = setTimeout(end, signal.aborted ? 0 : Math.min(50 * 2 ** attempt, 5_000) * (0.5 + Math.random() / 2));
-    signal.addEventListener("abort", end);
-  });
+export interface RetryState {
+  readonly closed: AbortSignal;
+  readonly budget: RetryBudget;
+  /** The gateway's clock minus this device's. */
+  clockOffsetMs: number;
+}
+
+/** Waits for the refusal's retry time, a backoff and the retry budget, or until the link closes. */
+export async function backoff(attempt: number, refusal: Refusal, link: RetryState): Promise<void> {
+  link.budget.record(performance.now(), refusal);
+  let delayMs = Math.min(50 * 2 ** attempt, 5_000) * (0.5 + Math.random() / 2);
+  delayMs += retryAfterMs(refusal, Date.now() + link.clockOffsetMs);
+  for (; delayMs && !link.closed.aborted; delayMs = link.budget.delayMs(performance.now())) {
+    await new Promise<void>((resolve) => {
+      const end = (): void => {
+        clearTimeout(timer);
+        link.closed.removeEventListener("abort", end);
+        resolve();
+      };
+      const timer = setTimeout(end, delayMs);
+      link.closed.addEventListener("abort", end);
+    });
+  }
 }
