@@ -50,8 +50,9 @@ impl Shard {
 }
 
 fn is_wanted(ticket: &Ticket, permit: &Permit) -> bool {
-    // A session proposes its last cursor moves as it ends.
-    let is_wanted = matches!(ticket.purpose, Purpose::Cursors { .. }) || !ticket.inbox.is_closed();
+    // A session proposes its last cursor moves as it ends, and a script may send and exit without waiting.
+    let is_wanted =
+        matches!(ticket.purpose, Purpose::Cursors { .. } | Purpose::Sends { .. }) || !ticket.inbox.is_closed();
     if !is_wanted {
         permit.count_shed(Shed::Abandoned);
     }

@@ -17,7 +17,7 @@ async fn round_trip(device: &mut Device) {
 }
 
 #[tokio::test]
-async fn a_new_route_gets_few_retries_and_none_of_a_session_that_has_ended() {
+async fn a_new_route_gets_few_retries_and_an_ended_session_keeps_its_sends_but_not_its_calls() {
     let cluster = Cluster::with_conversation("c", &["ann", "bob"], 0).await;
     let (mut ann, mut bob) = (cluster.device("ann", "phone").await, cluster.device("bob", "phone").await);
     cluster.world.script(|script| script.stuck = true);
@@ -33,13 +33,16 @@ async fn a_new_route_gets_few_retries_and_none_of_a_session_that_has_ended() {
     round_trip(&mut bob).await;
     assert_eq!(cluster.world.head("c"), window);
 
+    let delete = v1::DeleteRequest { conversation: "c".into(), seq: 1, ..Default::default() };
+    ann.send(v1::Request { id: 2, call: Some(Call::Delete(delete)) }).await;
+    round_trip(&mut ann).await;
     ann.send(v1::SendRun::default()).await;
     assert_eq!(ann.fatal().await, "MALFORMED");
-    until("the others are dropped", async || shed(&cluster, "abandoned").await > 0.0).await;
+    until("the call is dropped", async || shed(&cluster, "abandoned").await > 0.0).await;
     cluster.world.script(|script| script.swallow_answers = false);
     cluster.world.cut(1);
     bob.send(send("c", 1)).await;
-    assert_eq!(bob.sent().await, (1, Ok(window + 1)));
+    assert_eq!(bob.sent().await, (1, Ok(201)));
 }
 
 #[tokio::test]
