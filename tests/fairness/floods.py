@@ -140,6 +140,7 @@ def frames(user: User, frame: Callable[[int], bytes]) -> Load:
 FLOODS: dict[str, Callable[[World, User], Load | Devices]] = {
     "http1": lambda _, user: Load(repeat(user.send("spam")), 200),
     "http1-no-token": lambda *_: Load(repeat(NOBODY.send("spam")), 200, "401"),
+    "http1-health": lambda *_: Load(repeat(post("/grpc.health.v1.Health/Check", {})), 1_000),
     "http1-unfinished": lambda _, user: unfinished(large(user), 300),
     "http1-unfinished-no-token": lambda *_: unfinished(large(NOBODY), 300),
     "http2": lambda _, user: Load(http2(user.send("spam"), 100, True), 8, "response", alpn="h2"),

@@ -15,10 +15,11 @@ import sys
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, suppress
 from http.client import HTTPException
 from pathlib import Path
 
+from cgroup import MemoryLimit
 from floods import FLOODS
 from support.cluster import Failure
 from world import Request, User, World, png, run_receiver
@@ -102,10 +103,16 @@ def main() -> int:
     args = parser.parse_args()
     _, max_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))
-    with World() as world:
+    with ExitStack() as cleanup:
+        limit = None
+        try:
+            limit = cleanup.enter_context(closing(MemoryLimit(MAX_MEMORY_MIB)))
+        except OSError as error:
+            print(f"the gateway has no memory limit, and its budgets follow the machine's memory: {error}")
+        world = cleanup.enter_context(World())
         port = world.port()
         FORK.Process(target=run_receiver, args=(port,), daemon=True).start()
-        world.start(f"http://127.0.0.1:{port}/", dict(setting.split("=", 1) for setting in args.set))
+        world.start(f"http://127.0.0.1:{port}/", dict(setting.split("=", 1) for setting in args.set), limit)
         users = [world.user(f"user{number}") for number in range(USERS)]
         with ThreadPoolExecutor(USERS) as threads:
             list(threads.map(lambda user: world.index(user, "budget"), users))

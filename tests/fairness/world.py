@@ -5,10 +5,11 @@ import base64
 import json
 import struct
 import zlib
-from contextlib import closing, suppress
+from contextlib import closing, nullcontext, suppress
 from dataclasses import dataclass, field
 from http.client import HTTPConnection, HTTPResponse
 
+from cgroup import MemoryLimit
 from support.cluster import Cluster, Failure, Object, until
 
 GATEWAY = "gateway-1"
@@ -103,9 +104,10 @@ def run_receiver(port: int) -> None:
 class World(Cluster):
     timeout_s = 10
 
-    def start(self, receiver: str, settings: dict[str, str]) -> None:
+    def start(self, receiver: str, settings: dict[str, str], limit: MemoryLimit | None) -> None:
         self.up("--brokers=1", "--shards=2", "--safeguards", "--xmpp")
-        self.restart(GATEWAY, {"STENTOR__FILES__SCANNER__URL": receiver, **settings})
+        with limit.for_new_processes() if limit else nullcontext():
+            self.restart(GATEWAY, {"STENTOR__FILES__SCANNER__URL": receiver, **settings})
         self.gateway = self.node(GATEWAY)
         self.run("admin", "filter", "set", "rude", "*darn*", "--mask")
         self.run("admin", "hook", "set", receiver, "--timeout-ms=3000")

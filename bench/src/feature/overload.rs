@@ -37,6 +37,9 @@ const BODY_BYTES: usize = 256;
 /// The messages in flight with which the peak is looked for.
 const WINDOWS: [usize; 3] = [256, 1_024, 4_096];
 const ATTEMPTS: u32 = 3;
+/// The SDKs' retry budget, for all connections together.
+const CALLS_PER_RETRY: u64 = 10;
+const MAX_RETRY_CREDIT: u64 = 10 * CALLS_PER_RETRY * CONNECTIONS as u64;
 /// The mean delay before the first retry. It doubles.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// The load before and after the overload, as a share of the peak.
@@ -62,6 +65,9 @@ pub struct OverloadSettings {
     /// The timeout of each of a call's 3 attempts. A call is in time if all of them together take no longer
     #[arg(long, value_name = "S", default_value_t = 2.0, value_parser = parse::seconds)]
     timeout: f64,
+    /// Retry every failed attempt, which can triple the load. By default 10 calls earn one retry, as in the SDKs
+    #[arg(long)]
+    no_retry_budget: bool,
     /// Fail if a smaller share of the peak is acknowledged in time
     #[arg(long, value_name = "PERCENT", default_value_t = 70.0, value_parser = parse::rate)]
     min_percent: f64,
@@ -73,13 +79,15 @@ pub struct OverloadSettings {
 struct Load {
     target: Target,
     backends: Vec<Caller>,
+    /// The calls that retries have not used up. `None` without a budget.
+    retry_credit: Option<AtomicU64>,
     /// Encoded requests without a client id.
     requests: Vec<Vec<u8>>,
     batch: usize,
     timeout: Duration,
     calls: AtomicU64,
     acknowledged_calls: AtomicU64,
-    running: Mutex<JoinSet<()>>,
+    running: Mutex<JoinSet<bool>>,
     tally: Mutex<Tally>,
 }
 
@@ -96,11 +104,7 @@ pub(super) async fn run(cluster: &mut Local, settings: &OverloadSettings) -> Res
     let load = Arc::new(Load::prepare(cluster.target()?, settings).await?);
     let bystander = Caller::user(&load.target, BYSTANDER).await?;
     let (step_s, heads) = ((settings.seconds / 10.0).min(10.0), load.heads().await?);
-    let mut peak = Outcome::default();
-    for window in WINDOWS {
-        let outcome = load.measure(load.closed_loop(window, step_s)).await?;
-        peak = if outcome.rate_per_s > peak.rate_per_s { outcome } else { peak };
-    }
+    let (peak, window) = load.find_peak(step_s).await?;
     check(peak.count > 0, || "no message was acknowledged in time".into())?;
     let offer = |factor: f64, seconds| load.measure(load.open_loop(factor * peak.rate_per_s, seconds));
     let before = offer(NORMAL_LOAD, step_s).await?;
@@ -111,6 +115,8 @@ pub(super) async fn run(cluster: &mut Local, settings: &OverloadSettings) -> Res
     };
     offer(NORMAL_LOAD, RECOVERY_S).await?;
     let after = offer(NORMAL_LOAD, step_s).await?;
+    // The peak is that of a new store, which has hardly had a checkpoint.
+    let sustained = load.measure(load.closed_loop(window, settings.seconds / 2.0)).await?;
     load.verify(heads).await?;
 
     let (mut measured, percent) = (Measured::default(), 100.0 * during.rate_per_s / peak.rate_per_s);
@@ -129,6 +135,7 @@ pub(super) async fn run(cluster: &mut Local, settings: &OverloadSettings) -> Res
         ("another user meanwhile", outcome_of(probes.sends)),
         ("admin calls meanwhile", outcome_of(probes.admin_calls)),
         ("10 s later", after),
+        ("sustained closed loop", sustained),
     ];
     measured.phases = phases.into_iter().map(|(name, outcome)| Phase::new(name, vec![outcome])).collect();
     Ok(measured)
@@ -162,7 +169,8 @@ impl Load {
         let requests = (0..CONVERSATIONS).step_by(batch).map(request).collect();
         let timeout = Duration::from_secs_f64(settings.timeout);
         let (calls, acknowledged_calls, running, tally) = Default::default();
-        Ok(Self { target, backends, requests, batch, timeout, calls, acknowledged_calls, running, tally })
+        let retry_credit = (!settings.no_retry_budget).then(|| AtomicU64::new(MAX_RETRY_CREDIT));
+        Ok(Self { target, backends, retry_credit, requests, batch, timeout, calls, acknowledged_calls, running, tally })
     }
 
     /// Counts the messages whose calls end while `phase` runs.
@@ -185,11 +193,24 @@ impl Load {
         Ok(outcome.with_processes(own()?.since(&bench), spent.collect()))
     }
 
+    /// The best closed loop, and its window.
+    async fn find_peak(self: &Arc<Self>, seconds: f64) -> Result<(Outcome, usize), BenchError> {
+        let mut best = (Outcome::default(), WINDOWS[0]);
+        for window in WINDOWS {
+            let outcome = self.measure(self.closed_loop(window, seconds)).await?;
+            best = if outcome.rate_per_s > best.0.rate_per_s { (outcome, window) } else { best };
+        }
+        Ok(best)
+    }
+
     async fn closed_loop(self: &Arc<Self>, window: usize, seconds: f64) {
         let end = Instant::now() + Duration::from_secs_f64(seconds);
         let lane = |load: Arc<Self>| async move {
             while Instant::now() < end {
-                load.clone().call(Instant::now()).await;
+                // A lane that spun on refusals would lower the peak.
+                if !load.clone().call(Instant::now()).await {
+                    sleep(load.timeout / 4).await;
+                }
             }
         };
         (0..window.div_ceil(self.batch)).map(|_| lane(self.clone())).collect::<JoinSet<()>>().join_all().await;
@@ -210,8 +231,13 @@ impl Load {
         sleep_until(began + Duration::from_secs_f64(seconds)).await;
     }
 
-    /// One call. Its retries have no budget, like those of a careless client.
-    async fn call(self: Arc<Self>, due: Instant) {
+    /// False if `change` refuses.
+    fn update_retry_credit(&self, change: impl Fn(u64) -> Option<u64>) -> bool {
+        self.retry_credit.as_ref().is_none_or(|credit| credit.fetch_update(Relaxed, Relaxed, change).is_ok())
+    }
+
+    /// One call; true if it is in time. It fails when the budget denies a retry, as with gRPC's retry throttling.
+    async fn call(self: Arc<Self>, due: Instant) -> bool {
         let number = self.calls.fetch_add(1, Relaxed) as usize;
         let client_id = number.to_string();
         let (path, key) = match self.batch {
@@ -222,8 +248,12 @@ impl Load {
         let request = Bytes::from([&self.requests[number % self.requests.len()][..], &key].concat());
         let is_complete =
             |response: &[u8]| self.batch == 1 || v1::BatchResponse::decode(response).is_ok_and(|it| it.refused == 0);
+        self.update_retry_credit(|credit| Some(MAX_RETRY_CREDIT.min(credit + 1)));
         for attempt in 0..ATTEMPTS {
             if attempt > 0 {
+                if !self.update_retry_credit(|credit| credit.checked_sub(CALLS_PER_RETRY)) {
+                    break;
+                }
                 sleep(RETRY_DELAY.mul_f64(f64::from(1 << attempt) * rand::random::<f64>())).await;
             }
             let Caller { channel, metadata } = self.backends[number % CONNECTIONS].clone();
@@ -233,13 +263,15 @@ impl Load {
                     if due.elapsed() > self.timeout {
                         break;
                     }
-                    return self.tally.lock().in_time.record(due.elapsed());
+                    self.tally.lock().in_time.record(due.elapsed());
+                    return true;
                 }
                 Ok(_) => self.tally.lock().refusals += 1,
                 Err(_) => self.tally.lock().timeouts += 1,
             }
         }
         self.tally.lock().late_or_failed += 1;
+        false
     }
 
     /// The sum of the conversations' heads.

@@ -1,6 +1,6 @@
 //! The work queues that the handlers of one node share (docs/internals/architecture.md, "Queues").
 
-use std::time::Duration;
+use std::{thread::available_parallelism, time::Duration};
 
 use stentor_engine::rate::{Cost, Meter};
 use stentor_proto::{
@@ -18,8 +18,9 @@ pub(crate) const SIGN_IN_TIMEOUT: Duration = Duration::from_secs(5);
 /// So much of a body in another protocol costs one call.
 const BYTES_PER_CALL: usize = 16 * 1024;
 
-const CONVERSIONS: QueueLimits =
-    QueueLimits { capacity: 2, per_app: 2, per_user: 1, waiting: 256, waiting_per_user: 64 };
+/// A node has one thread for conversions for so much memory, since each can hold a parsed request of 100 MB.
+const MEMORY_PER_THREAD: u64 = 512 << 20;
+
 const REDEMPTIONS: QueueLimits =
     QueueLimits { capacity: 40, per_app: 32, per_user: 4, waiting: 1_024, waiting_per_user: 32 };
 const PASSWORDS: QueueLimits =
@@ -29,7 +30,7 @@ const LATE_REMOVALS: QueueLimits =
 
 /// A node's queues.
 pub struct Queues {
-    /// Threads that inflate and parse large requests.
+    /// Threads that inflate and parse large requests, and write large JSON responses.
     pub conversions: WorkQueue,
     /// Sign-in codes. They come without a token, so no user's rate bounds them.
     pub(crate) redemptions: WorkQueue,
@@ -39,10 +40,20 @@ pub struct Queues {
     pub(crate) late_removals: WorkQueue,
 }
 
-impl Default for Queues {
-    fn default() -> Self {
+impl Queues {
+    pub(crate) fn for_node(memory_bytes: u64) -> Self {
+        let cores = available_parallelism().map_or(1, usize::from);
+        let capacity = ((memory_bytes / MEMORY_PER_THREAD) as usize).min(cores).max(2);
+        // The memory budget bounds the bytes that wait.
+        let conversions = QueueLimits {
+            capacity,
+            per_app: capacity,
+            per_user: capacity / 2,
+            waiting: 4_096,
+            waiting_per_user: 1_024,
+        };
         Self {
-            conversions: WorkQueue::new("large requests", CONVERSIONS),
+            conversions: WorkQueue::new("large requests", conversions),
             redemptions: WorkQueue::new("sign-in codes", REDEMPTIONS),
             passwords: WorkQueue::new("password checks", PASSWORDS),
             late_removals: WorkQueue::new("sign-outs", LATE_REMOVALS),

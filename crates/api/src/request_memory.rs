@@ -5,6 +5,7 @@ use std::fmt;
 use stentor_telemetry::Figures;
 use stentor_transport::{
     admission::subscriber,
+    connect::late_calls,
     memory::{MemoryBudget, Reservation},
     token::Claims,
 };
@@ -53,6 +54,8 @@ impl RequestMemory {
         out.gauges((&name("bytes"), "budget"), "The estimated memory of open requests.", used)?;
         let limits = budgets.map(|(budget, usage)| (budget, usage.limit as u64));
         out.gauges((&name("limit_bytes"), "budget"), "The memory that open requests share.", limits)?;
+        let help = "Calls that were refused because they had waited too long in their connection.";
+        out.counter(&format!("stentor_{role}_late_calls"), help, late_calls())?;
         let refusals: u64 = budgets.iter().map(|(_, usage)| usage.refusals).sum();
         out.counter(&name("refusals"), "Times that a caller has reached its share of that memory.", refusals)
     }

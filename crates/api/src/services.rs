@@ -80,7 +80,7 @@ impl Services {
             draining: watch::Sender::new(false),
             max_body_bytes,
             receipts: Receipts::default(),
-            queues: Queues::default(),
+            queues: Queues::for_node(stentor_telemetry::memory_limit()),
             search: SearchRoute::default(),
             push_checks: OnceLock::new(),
             push_tester: OnceLock::new(),

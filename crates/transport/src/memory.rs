@@ -127,6 +127,11 @@ impl Reservation {
         }
     }
 
+    /// The hash that identifies the owner.
+    pub(crate) fn member(&self) -> u64 {
+        self.owner[1]
+    }
+
     /// An empty reservation of the same owner.
     #[must_use]
     pub fn sibling(&self) -> Self {

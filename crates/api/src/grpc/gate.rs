@@ -53,7 +53,7 @@ impl Gate for Handlers {
         let call = &mut head.extensions;
         let mut admitted = match path {
             gateways::Locate::PATH | gateways::RedeemSignInCode::PATH => self.admit_public(call),
-            feed::Pull::PATH | feed::Ack::PATH if is_of_group => self.admit_consumer(path, &metadata, call),
+            feed::Pull::PATH | feed::Ack::PATH if is_of_group => self.admit_consumer(path, &metadata, call)?,
             _ if path.starts_with("/stentor.v1.Admin/") => self.admit_admin(&metadata, call)?,
             _ if path.starts_with("/stentor.v1.") => self.admit_caller(path, &metadata, call)?,
             _ => self.admit_public(call),
@@ -116,13 +116,14 @@ impl Handlers {
     }
 
     /// The handler waits a moment for a group's token that this node has not heard of.
-    fn admit_consumer(&self, path: &str, metadata: &MetadataMap, call: &Extensions) -> Admitted {
-        match self.group_of_token(bearer(metadata).unwrap_or_default()) {
+    fn admit_consumer(&self, path: &str, metadata: &MetadataMap, call: &Extensions) -> Result<Admitted, Status> {
+        Ok(match self.group_of_token(bearer(metadata).unwrap_or_default()) {
             Some((app, group)) => {
+                rates::admit_group(self, &app, &group)?;
                 with_token(self.cluster.services().memory.of_member(app.as_str(), &group), unary_kind(path))
             }
             None => self.admit_anonymous(call, Reason::UnknownKey.with("this node does not know the group's token")),
-        }
+        })
     }
 
     fn admit_public(&self, call: &Extensions) -> Admitted {

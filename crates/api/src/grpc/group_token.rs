@@ -17,7 +17,6 @@ pub(super) async fn pull(handlers: &Handlers, request: Request<PullRequest>) -> 
     let (token, request) = (bearer(request.metadata()).unwrap_or_default().to_owned(), request.into_inner());
     let served = async {
         let app = handlers.verify_group_token(&token, &request.group).await?;
-        handlers.admit_group(&app, &request.group)?;
         let pulled = Box::pin(handlers.pull(&app, &request)).await?;
         // The token may have been replaced while the call waited.
         handlers.verify_group_token(&token, &request.group).await?;
@@ -30,7 +29,6 @@ pub(super) async fn ack(handlers: &Handlers, request: Request<AckRequest>) -> Re
     let (token, request) = (bearer(request.metadata()).unwrap_or_default().to_owned(), request.into_inner());
     let served = async {
         let app = handlers.verify_group_token(&token, &request.group).await?;
-        handlers.admit_group(&app, &request.group)?;
         Box::pin(handlers.ack(&app, request)).await
     };
     served.await.map(Response::new).map_err(|refusal| from_refusal(&refusal))

@@ -3,8 +3,12 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use stentor_engine::rate::{Cost, Limited};
-use stentor_proto::{Message, v1::Send};
+use stentor_engine::rate::{Class, Cost, Limited, Meter, Payer};
+use stentor_proto::{
+    Message,
+    ids::{AppId, UserId},
+    v1::Send,
+};
 use stentor_transport::{
     status::{RETRY_PUSHBACK, from_refusal},
     token::Caller,
@@ -26,6 +30,14 @@ pub(super) fn admit(handlers: &Handlers, caller: &Caller, cost: Cost) -> Result<
 /// Refuses a request whose caller cannot pay even this much, and charges nothing.
 pub(super) fn check(handlers: &Handlers, caller: &Caller, cost: Cost) -> Result<(), Status> {
     Budget::of_caller(&*handlers.cluster, caller).check(cost).map_err(|limited| refused(handlers, limited))
+}
+
+/// Charges a call with a consumer group's token like one of a backend.
+pub(super) fn admit_group(handlers: &Handlers, app: &AppId, group: &str) -> Result<(), Status> {
+    let user = UserId::from_field("group", format!("feed-{group}")).map_err(|refusal| from_refusal(&refusal))?;
+    let payer = Payer { app, user: &user, class: Class::Backend, device: None };
+    let admitted = Budget::of_device(&*handlers.cluster, payer).try_admit(Cost::of(Meter::Calls, 1));
+    admitted.map_err(|limited| refused(handlers, limited))
 }
 
 /// The transport recognizes a flood by the `retry-after` of its refusals.

@@ -20,6 +20,7 @@ use tokio_util::{either::Either, sync::CancellationToken};
 use crate::{
     Listener,
     host::server::Inner,
+    http::low_priority::LowPriority,
     idle::{IdleConnections, Tracked},
     memory::MemoryBudget,
     sim,
@@ -44,6 +45,22 @@ const AFTER_A_FAILURE: Duration = Duration::from_millis(50);
 /// A real or a simulated connection.
 pub(crate) type ByteStream = Either<TcpStream, sim::Stream>;
 
+/// What the connections of a port share.
+pub(crate) struct Port {
+    pub(crate) writes: OpenWrites,
+    pub(crate) waiting_streams: MemoryBudget,
+    /// Counts the connections that each user's tokens protect from eviction.
+    pub(crate) protected: MemoryBudget,
+    pub(crate) low_priority: LowPriority,
+}
+
+impl Port {
+    pub(crate) fn new(max_connections: usize, writes: OpenWrites) -> Arc<Self> {
+        let [waiting_streams, protected] = [WAITING_STREAMS_BYTES, max_connections].map(MemoryBudget::new);
+        Arc::new(Self { writes, waiting_streams, protected, low_priority: LowPriority::new() })
+    }
+}
+
 /// What a connection gets from its port.
 pub(crate) struct Slot {
     /// Cancelled when the port shuts down.
@@ -52,8 +69,7 @@ pub(crate) struct Slot {
     pub(crate) tracked: Arc<Tracked>,
     /// Busy once the connection has shown a token or a certificate. A full port evicts the others, even during a call.
     pub(crate) anonymous: Arc<Tracked>,
-    pub(crate) writes: OpenWrites,
-    pub(crate) waiting_streams: MemoryBudget,
+    pub(crate) port: Arc<Port>,
 }
 
 /// Counts the writes that a shutdown waits for. It is among a request's extensions.
@@ -115,7 +131,8 @@ where
     let mut connections = JoinSet::new();
     let mut shutdown = std::pin::pin!(shutdown);
     let (idle, without_token, max_idle) = (IdleConnections::default(), IdleConnections::default(), max_connections / 4);
-    let (writes, waiting_streams) = (Arc::new(()), MemoryBudget::new(WAITING_STREAMS_BYTES));
+    let writes = Arc::new(());
+    let port = Port::new(max_connections, OpenWrites(Arc::downgrade(&writes)));
     loop {
         if idle.count() >= max_idle || permits.available_permits() == 0 {
             sleep(EVICTION_INTERVAL).await;
@@ -138,13 +155,9 @@ where
         };
         match accepted {
             Ok(stream) => {
-                let (tracked, anonymous, writes) =
-                    (idle.add(), without_token.add(), OpenWrites(Arc::downgrade(&writes)));
-                let (stop, waiting_streams) = (stop.clone(), waiting_streams.clone());
-                let connection = Box::pin(serve(
-                    stream,
-                    Slot { stop, tracked: tracked.clone(), anonymous: anonymous.clone(), writes, waiting_streams },
-                ));
+                let (tracked, anonymous, stop) = (idle.add(), without_token.add(), stop.clone());
+                let slot = Slot { stop, tracked: tracked.clone(), anonymous: anonymous.clone(), port: port.clone() };
+                let connection = Box::pin(serve(stream, slot));
                 connections.spawn(async move {
                     tokio::select! {
                         biased;

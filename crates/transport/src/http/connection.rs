@@ -1,6 +1,7 @@
 //! Serves HTTP/1.1 and HTTP/2 on one accepted connection, and closes it when the client stalls at any stage.
 
 mod http2;
+pub(crate) mod late;
 mod metered;
 
 use std::{
@@ -8,19 +9,20 @@ use std::{
     pin::{Pin, pin},
     sync::{
         Arc, OnceLock,
-        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed},
     },
     task::{Context, Poll},
     time::Duration,
 };
 
 use axum::body::Body;
-use http::{HeaderValue, Request, Response, Version, header};
+use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use http_body_util::BodyExt;
 pub(crate) use http2::Backlog;
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use parking_lot::Mutex;
+use stentor_proto::method::{Method as _, messages};
 use tokio::{
     io::{AsyncBufReadExt, AsyncRead, AsyncWrite, BufReader, ReadBuf},
     time::{Instant, Sleep, sleep, sleep_until},
@@ -34,7 +36,7 @@ use tower::ServiceExt;
 
 use super::{
     accept::{self, Slot},
-    request_body,
+    prefix_route, request_body,
 };
 use crate::{
     admission::{Permit, subscriber},
@@ -64,6 +66,8 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(120);
 /// flood down. HTTP/2 has no other back-pressure that spares the other callers on the connection.
 const REFUSAL_INTERVAL: Duration = Duration::from_millis(10);
 const PROMPT_REFUSALS: u32 = 32;
+/// A connection has low priority after so many consecutive calls that were refused or had no token.
+const LOW_PRIORITY_CALLS: u32 = 3;
 
 /// The other end of a connection.
 pub(super) struct Caller {
@@ -73,9 +77,9 @@ pub(super) struct Caller {
     pub(super) is_client: bool,
 }
 
-/// Marks the response to a call with a valid token, which has paid for its memory.
+/// Marks the response to a call with a valid token, which has paid for its memory. It has a hash of the app and user.
 #[derive(Clone)]
-pub(crate) struct Authenticated;
+pub(crate) struct Authenticated(pub(crate) u64);
 
 /// Marks a response with `Retry-After` that is no refusal for a rate.
 #[derive(Clone)]
@@ -100,8 +104,12 @@ struct Connection {
     slot: Slot,
     calls: Calls,
     expires: Instant,
-    /// Set by the first valid token. HTTP/2 is then never evicted, and HTTP/1 only between calls.
-    trusted: OnceLock<(Busy, Option<Busy>)>,
+    /// Set by the first valid token whose user is within a share of the port. HTTP/2 is then never evicted, and HTTP/1 only
+    /// between calls.
+    protection: OnceLock<(Reservation, Busy, Option<Busy>)>,
+    /// Counts towards [`LOW_PRIORITY_CALLS`].
+    unserved_calls: AtomicU32,
+    is_http2: AtomicBool,
     /// tonic fails the first call after a `GOAWAY` that leaves streams running, so its connections have no maximum age.
     is_tonic: AtomicBool,
     memory: ConnectionMemory,
@@ -122,16 +130,19 @@ where
         slot,
         calls: Calls::default(),
         expires,
-        trusted: OnceLock::new(),
+        protection: OnceLock::new(),
+        unserved_calls: AtomicU32::new(0),
+        is_http2: AtomicBool::new(false),
         is_tonic: AtomicBool::new(false),
         memory: ConnectionMemory(MemoryBudget::new(OWN_BUDGET_BYTES)),
     });
-    let serving = async {
+    let serving = pin!(async {
         let mut stream = BufReader::with_capacity(PREFACE.len(), stream);
         let Some(Ok(first)) = stop.run_until_cancelled(stream.fill_buf()).await else { return };
         if first != PREFACE {
             return Box::pin(serve_http1(stream, shared.clone(), stop.clone())).await;
         }
+        shared.is_http2.store(true, Relaxed);
         let mut serving = Box::pin(http2::serve(stream, shared.clone(), stop.clone()));
         let result = tokio::select! {
             biased;
@@ -144,10 +155,10 @@ where
             }
         };
         result.unwrap_or_else(|error| tracing::debug!(%error, "connection ended"));
-    };
+    });
     tokio::select! {
         biased;
-        () = serving => {}
+        () = shared.slot.port.low_priority.run(serving, || shared.has_low_priority()) => {}
         () = shared.calls.close_when_idle(&stop), if is_client => {}
     }
 }
@@ -162,6 +173,10 @@ where
             let (request, unread) = request_body::of_http1(request).await;
             let mut response = call.respond(request).await.ok_or("too many refusals wait")?;
             unread.note(&mut response);
+            if response.headers().get(header::CONNECTION).is_some_and(|it| it == "close") {
+                // The rest of the body is discarded.
+                call.connection.unserved_calls.store(LOW_PRIORITY_CALLS, Relaxed);
+            }
             if Instant::now() >= call.connection.expires {
                 response.headers_mut().entry(header::CONNECTION).or_insert(HeaderValue::from_static("close"));
             }
@@ -194,39 +209,72 @@ struct Call {
     connection: Arc<Connection>,
     busy: Option<Busy>,
     has_token: bool,
+    /// It has credentials, and its response is no refusal.
+    is_served: bool,
     memory: Option<Reservation>,
 }
 
 impl Connection {
     fn begin_call(self: &Arc<Self>) -> Call {
         self.calls.begun.fetch_add(1, Relaxed);
-        Call { connection: self.clone(), busy: None, has_token: !self.caller.is_client, memory: None }
+        Call { connection: self.clone(), busy: None, has_token: !self.caller.is_client, is_served: false, memory: None }
     }
+
+    fn protect(&self, user: u64) {
+        if self.protection.get().is_none() {
+            let Slot { port, anonymous, tracked, .. } = &self.slot;
+            let mut share = port.protected.account(user, ());
+            if share.grow(1).is_ok() {
+                self.protection
+                    .get_or_init(|| (share, anonymous.busy(), self.is_http2.load(Relaxed).then(|| tracked.busy())));
+            }
+        }
+    }
+
+    /// An HTTP/1 request waits for one turn only, so that an upload behind a proxy does not pay for its predecessors.
+    fn has_low_priority(&self) -> bool {
+        self.caller.is_client
+            && self.unserved_calls.load(Relaxed) >= LOW_PRIORITY_CALLS
+            && (self.is_http2.load(Relaxed) || self.calls.begun.load(Relaxed) == self.calls.ended.load(Relaxed))
+    }
+
+    fn restore_priority(&self) {
+        self.unserved_calls.store(0, Relaxed);
+    }
+}
+
+/// Whether a request outside the API succeeds only with a token or a signed URL.
+fn needs_credentials<B>(request: &Request<B>) -> bool {
+    let is_options = request.method() == Method::OPTIONS
+        || request.headers().get("x-http-method-override").is_some_and(|method| method == "OPTIONS");
+    prefix_route::has(request.uri().path()) && !is_options
 }
 
 impl Call {
     /// `None` if the call must be dropped, since too many refusals wait.
     async fn respond(&mut self, mut request: Request<Body>) -> Option<Response<tonic::body::Body>> {
-        let Connection { caller, routes, slot, calls, trusted, is_tonic, memory, .. } = &*self.connection;
+        let Connection { caller, routes, slot, is_tonic, memory, .. } = &*self.connection;
         self.busy = Some(slot.tracked.busy());
         if request.headers().get(header::USER_AGENT).is_some_and(|it| it.to_str().is_ok_and(|it| it.contains("tonic/")))
         {
             is_tonic.store(true, Relaxed);
         }
-        let is_http2 = request.version() == Version::HTTP_2;
+        let needs_credentials = needs_credentials(&request);
+        let is_send = [messages::Send::PATH, messages::SendBatch::PATH].contains(&request.uri().path());
         request.extensions_mut().insert(caller.address.clone());
         request.extensions_mut().insert(memory.clone());
-        request.extensions_mut().insert(slot.writes.clone());
+        request.extensions_mut().insert(slot.port.writes.clone());
         if let Some(tls) = &caller.tls {
             request.extensions_mut().insert(tls.clone());
         }
         let Ok(response) = routes.clone().oneshot(request).await;
-        if response.extensions().get::<Authenticated>().is_some() {
+        if let Some(Authenticated(user)) = response.extensions().get() {
             self.has_token = true;
-            trusted.get_or_init(|| (slot.anonymous.busy(), is_http2.then(|| slot.tracked.busy())));
+            self.connection.protect(*user);
         }
+        self.note_outcome(&response, self.has_token || needs_credentials, is_send);
         if response.headers().contains_key(header::RETRY_AFTER) && response.extensions().get::<Unpaced>().is_none() {
-            let delay = calls.pace_refusal();
+            let delay = self.connection.calls.pace_refusal();
             if !delay.is_zero() {
                 self.may_wait().then(|| sleep(delay))?.await;
             }
@@ -234,11 +282,27 @@ impl Call {
         Some(response)
     }
 
+    /// Adjusts the connection's priority to a response.
+    fn note_outcome<B>(&mut self, response: &Response<B>, has_credentials: bool, is_send: bool) {
+        // A gRPC response has its status among the headers only if it has no message.
+        let code = response.headers().get("grpc-status").map(|code| tonic::Code::from_bytes(code.as_bytes()));
+        let is_limit =
+            code == Some(tonic::Code::ResourceExhausted) || response.status() == StatusCode::TOO_MANY_REQUESTS;
+        // A node that sheds sends must keep reading, or the calls that it accepts are stale.
+        let is_shed = is_send && is_limit && response.extensions().get::<Unpaced>().is_some();
+        self.is_served = has_credentials && code.is_none() && response.status().as_u16() < 400;
+        if self.is_served {
+            self.connection.restore_priority();
+        } else if !(is_shed && self.connection.is_http2.load(Relaxed)) {
+            self.connection.unserved_calls.fetch_add(1, Relaxed);
+        }
+    }
+
     /// Whether the stream may stay open after its handler has returned. Without a token, it is charged to its connection.
     fn may_wait(&mut self) -> bool {
         let Connection { caller, slot, memory, .. } = &*self.connection;
         let from = caller.address.remote_addr;
-        let shared = || slot.waiting_streams.account(from.map(|it| subscriber(it.ip())), from);
+        let shared = || slot.port.waiting_streams.account(from.map(|it| subscriber(it.ip())), from);
         let account = || memory.reserve(STREAM_BYTES).unwrap_or_else(shared);
         self.has_token || self.memory.get_or_insert_with(account).grow_to(STREAM_BYTES).is_ok()
     }

@@ -15,6 +15,7 @@ cfg_if::cfg_if! {
         pub mod prefix_route;
         pub mod hook;
         pub mod grpc;
+        mod low_priority;
         pub mod origins;
         pub mod outbound;
         pub mod plain;

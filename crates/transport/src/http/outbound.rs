@@ -291,7 +291,7 @@ impl Resolve for Resolver {
 }
 
 async fn resolve(rules: &Rules, name: &str, is_tls: bool) -> Result<Vec<SocketAddr>, OutboundError> {
-    let found = lookup::addresses(name).await.map_err(OutboundError::Failed)?.into_iter();
+    let found = lookup::addresses(name, &rules.lookups).await.map_err(OutboundError::Failed)?.into_iter();
     let is_named = rules.allows_name(name);
     let allowed: Vec<_> = found.filter(|address| is_named || rules.allows(address.ip(), is_tls)).collect();
     if allowed.is_empty() { Err(OutboundError::Denied) } else { Ok(allowed) }

@@ -67,7 +67,7 @@ pub(super) async fn serve(
             return Either::Left(ready(Ok(refused.into_response().map(tonic::body::Body::new))));
         }
         request.extensions_mut().insert(caller.clone());
-        request.extensions_mut().insert(slot.writes.clone());
+        request.extensions_mut().insert(slot.port.writes.clone());
         let routes = routes.clone();
         Either::Right(async move {
             let (request, unread) = request_body::of_http1(request).await;

@@ -20,7 +20,6 @@ use axum::{
 };
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use tokio_util::sync::CancellationToken;
 use tower::Service;
 
 pub use crate::grpc::ServeError;
@@ -84,7 +83,7 @@ pub async fn serve_probes(
     shutdown: impl Future<Output = ()> + Send + 'static,
 ) -> Result<(), ServeError> {
     let router = router(probes);
-    let serve = |stream, slot: accept::Slot| serve_connection(stream, router.clone(), slot.stop);
+    let serve = |stream, slot| serve_connection(stream, router.clone(), slot);
     Ok(accept::run(listener.into(), MAX_CONNECTIONS, shutdown, serve).await?)
 }
 
@@ -110,13 +109,21 @@ async fn metrics(State(Probes(probes)): State<Probes>) -> impl IntoResponse {
     ([(header::CONTENT_TYPE, FORMAT)], (probes.metrics)())
 }
 
-async fn serve_connection(stream: ByteStream, router: Router, stop: CancellationToken) {
+async fn serve_connection(stream: ByteStream, router: Router, slot: accept::Slot) {
+    // Kubernetes makes each probe on a new connection.
+    let is_reused = AtomicBool::new(false);
+    let respond = |request| {
+        is_reused.store(true, Ordering::Relaxed);
+        router.clone().call(request)
+    };
     let connection = hyper::server::conn::http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(HEADER_TIMEOUT)
         .max_buf_size(MAX_BUFFER_BYTES)
-        .serve_connection(TokioIo::new(stream), service_fn(move |request| router.clone().call(request)));
-    accept::drive(pin!(connection), stop, |connection| connection.graceful_shutdown()).await;
+        .serve_connection(TokioIo::new(stream), service_fn(respond));
+    let connection = pin!(connection);
+    let serving = pin!(accept::drive(connection, slot.stop, |connection| connection.graceful_shutdown()));
+    slot.port.low_priority.run(serving, || is_reused.load(Ordering::Relaxed)).await;
 }
 
 #[cfg(test)]

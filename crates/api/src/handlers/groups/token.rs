@@ -2,17 +2,11 @@
 //! stores its hash, and a salt from which a repeated request derives the same token.
 
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
-use stentor_engine::rate::{Class, Cost, Meter, Payer};
-use stentor_proto::{
-    Bytes,
-    ids::{AppId, UserId},
-    reason::Reason,
-    v1::Refusal,
-};
+use stentor_proto::{Bytes, ids::AppId, reason::Reason, v1::Refusal};
 use stentor_transport::join_token;
 
 use super::once_heard;
-use crate::{Budget, Handlers};
+use crate::Handlers;
 
 /// No JWT begins with this. Secret scanners can look for it.
 pub(crate) const PREFIX: &str = "stentor_feed_";
@@ -57,13 +51,6 @@ impl Handlers {
             true => Ok(app),
             false => Err(Reason::PermissionDenied.with(format!("`group` must be \"{own}\" for this token"))),
         }
-    }
-
-    /// Charges a call with a group's token like one of a backend.
-    pub(crate) fn admit_group(&self, app: &AppId, group: &str) -> Result<(), Refusal> {
-        let user = UserId::from_field("group", format!("feed-{group}"))?;
-        let payer = Payer { app, user: &user, class: Class::Backend, device: None };
-        Budget::of_device(&*self.cluster, payer).admit(Cost::of(Meter::Calls, 1))
     }
 }
 

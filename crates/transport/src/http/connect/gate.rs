@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// A larger message is inflated and translated off the serving threads.
-const INLINE_BYTES: usize = 64 * 1024;
+pub(super) const INLINE_BYTES: usize = 64 * 1024;
 /// A message of this size is too small for a long list.
 const SMALL_BYTES: usize = 1024;
 
@@ -133,13 +133,12 @@ impl Decoder {
                 return self.translate(plain, is_gzip);
             }
         }
-        let (decoder, (done, result)) = (self.clone(), oneshot::channel());
-        let job = move || {
-            let plain = if is_gzip { gunzip(&message, decoder.max_bytes()) } else { Ok(message) };
-            drop(done.send(plain.and_then(|plain| decoder.translate(plain, is_gzip))));
+        let decoder = self.clone();
+        let decode = move || {
+            let plain = if is_gzip { gunzip(&message, decoder.max_bytes())? } else { message };
+            decoder.translate(plain, is_gzip)
         };
-        self.gate.run(call, Box::new(job)).await.map_err(because)?;
-        result.await.map_err(|_| because(Reason::Internal.refusal()))?
+        offload(&*self.gate, call, decode).await
     }
 
     fn translate(&self, plain: Bytes, was_inflated: bool) -> Result<(Bytes, usize), Status> {
@@ -182,6 +181,17 @@ impl Decoder {
             }
         }))
     }
+}
+
+/// Runs `work` off the serving threads.
+pub(super) async fn offload<T: Send + 'static>(
+    gate: &dyn Gate,
+    call: &Extensions,
+    work: impl FnOnce() -> Result<T, Status> + Send + 'static,
+) -> Result<T, Status> {
+    let (done, result) = oneshot::channel();
+    gate.run(call, Box::new(move || drop(done.send(work())))).await.map_err(because)?;
+    result.await.map_err(|_| because(Reason::Internal.refusal()))?
 }
 
 /// The bytes of some whole messages at the front that need no check.

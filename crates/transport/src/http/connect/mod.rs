@@ -33,19 +33,20 @@ use tokio::time::{Instant, sleep, timeout_at};
 use tonic::{Status, service::Routes};
 use tower::{Service, ServiceExt};
 
-pub use super::connection::ConnectionMemory;
+pub use super::connection::{ConnectionMemory, late::late_calls};
 use super::{
     accept::OpenWrites,
-    connection::{Authenticated, Backlog},
+    connection::{Authenticated, Backlog, late::Late},
 };
 use crate::status;
 use codec::Codec;
 use envelope::{Answers, END, envelope, only};
 pub(crate) use error::Refused;
 use error::end_of_stream;
-use gate::Decoder;
 pub use gate::{Admitted, CallKind, Gate, Job};
+use gate::{Decoder, INLINE_BYTES, offload};
 use response::OpenCall;
+pub(crate) use response::refused as grpc_refusal;
 
 /// A quiet stream of lines gets a space this often, since proxies cut silent responses. JSON parsers skip it.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
@@ -131,10 +132,7 @@ impl Service<Request<Body>> for Connect {
 
 impl Connect {
     async fn serve(self, request: Request<Body>) -> Response<Body> {
-        let form = content_type(request.headers());
-        // Not `application/grpc-web`: its callers could not read an answer of gRPC's own.
-        let is_grpc = form == "application/grpc" || form.starts_with("application/grpc+");
-        let wanted = match (!is_grpc).then(|| Wanted::of(&self.methods, &request)).transpose() {
+        let wanted = match (!is_grpc(request.headers())).then(|| Wanted::of(&self.methods, &request)).transpose() {
             Ok(wanted) => wanted,
             Err(refused) => return refused.into_response(),
         };
@@ -142,12 +140,15 @@ impl Connect {
             Some(wanted) => wanted.refused(&status),
             None => response::refused(status),
         };
+        if let Some(Late) = request.extensions().get() {
+            return refused(Late::status());
+        }
         let (mut head, body) = request.into_parts();
         let Admitted { memory, kind, max_list_items, anonymous } = match self.gate.admit(&mut head) {
             Ok(admitted) => admitted,
             Err(status) => return refused(status),
         };
-        let (method, has_token) = (self.methods.get(head.uri.path()), anonymous.is_none());
+        let (method, user) = (self.methods.get(head.uri.path()), anonymous.is_none().then(|| memory.member()));
         let codec = wanted.as_ref().map_or(Codec::Proto, |wanted| wanted.codec);
         let input = method.map(MethodDescriptor::input);
         let decoder = Decoder { input, codec, max_list_items, anonymous, gate: self.gate };
@@ -157,8 +158,8 @@ impl Connect {
             None => exchange.of_grpc(body, method.is_none_or(MethodDescriptor::is_client_streaming)).await,
         };
         let mut response = served.unwrap_or_else(refused);
-        if has_token {
-            response.extensions_mut().insert(Authenticated);
+        if let Some(user) = user {
+            response.extensions_mut().insert(Authenticated(user));
         }
         response
     }
@@ -205,6 +206,12 @@ impl Exchange {
         let Ok(response) = grpc.oneshot(Request::from_parts(head, body)).await;
         (response, call)
     }
+}
+
+/// Not `application/grpc-web`: its callers could not read a response of gRPC's own.
+pub(crate) fn is_grpc(headers: &HeaderMap) -> bool {
+    let form = content_type(headers);
+    form == "application/grpc" || form.starts_with("application/grpc+")
 }
 
 /// A media type without its parameters.
@@ -272,6 +279,9 @@ impl Wanted {
     async fn call(&self, mut exchange: Exchange, body: Body) -> Result<Response<Body>, Status> {
         let body = exchange.read_message(body, self.form == Form::Envelopes, self.is_gzip).await?;
         as_grpc(&mut exchange.head, self.codec);
+        // The response of a write must not be shed.
+        let is_json_read = self.codec == Codec::Json && exchange.call.kind == CallKind::Read;
+        let queue = is_json_read.then(|| (exchange.decoder.gate.clone(), exchange.head.extensions.clone()));
         let (response, call) = within(self.deadline, Box::pin(async { Ok(exchange.forward(body).await) })).await?;
         if self.form != Form::Unary {
             return Ok(self.stream(Answers::of(call.finish(response)?)?));
@@ -281,7 +291,14 @@ impl Wanted {
         let message = within(self.deadline, answers.next()).await?.ok_or_else(nothing)?;
         // What comes behind it says whether the call went well.
         while within(self.deadline, answers.next()).await?.is_some() {}
-        let written = self.codec.write(&self.method.output(), message)?;
+        let (codec, output) = (self.codec, self.method.output());
+        let written = match queue.filter(|_| message.len() > INLINE_BYTES) {
+            Some((gate, extensions)) => {
+                let message = call.charge(message)?;
+                offload(&*gate, &extensions, move || codec.write(&output, message)).await?
+            }
+            None => codec.write(&output, message)?,
+        };
         let written = call.charge(written)?;
         Ok(answer(self.codec.plain_type(), call.memory.attach(written).into()))
     }

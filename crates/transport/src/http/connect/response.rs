@@ -68,10 +68,11 @@ impl hyper::body::Body for ResponseBody {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        let Some(frame) = ready!(Pin::new(&mut self.body).poll_frame(context)?) else { return Poll::Ready(None) };
-        let frame = match frame.into_data() {
-            Ok(data) => self.call.charge(data).map(Frame::data),
-            Err(frame) => frame.trailers_ref().and_then(error_in).map_or(Ok(frame), Err),
+        let Some(frame) = ready!(Pin::new(&mut self.body).poll_frame(context)) else { return Poll::Ready(None) };
+        let frame = match frame.map(Frame::into_data) {
+            Ok(Ok(data)) => self.call.charge(data).map(Frame::data),
+            Ok(Err(frame)) => frame.trailers_ref().and_then(error_in).map_or(Ok(frame), Err),
+            Err(_) => Err(because(Reason::OutcomeUnknown.with("the connection of a forwarded call has broken"))),
         };
         Poll::Ready(Some(Ok(frame.unwrap_or_else(|status| {
             self.body = Body::empty();
@@ -109,7 +110,7 @@ fn with_reason(status: Status) -> Status {
 }
 
 /// A refusal as a gRPC response.
-pub(super) fn refused(status: Status) -> Response<Body> {
+pub(crate) fn refused(status: Status) -> Response<Body> {
     let is_retryable = status::to_refusal(&status).is_some_and(|refusal| refusal.retryable);
     let is_limit = status.code() == Code::ResourceExhausted;
     let mut response = status.into_http();

@@ -21,17 +21,19 @@ use hyper::body::{Body as _, Frame};
 use parking_lot::Mutex;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
-    time::{sleep, timeout},
+    time::timeout,
 };
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
 use super::{
-    Connection, MAX_STREAMS, UPLOAD_WINDOW_BYTES,
+    Call, Connection, MAX_STREAMS, UPLOAD_WINDOW_BYTES,
+    late::Late,
     metered::{Metered, Turns},
 };
 use crate::{
     http::{
+        connect::is_grpc,
         grpc::{CONNECTION_WINDOW_BYTES, MAX_FRAME_BYTES, STREAM_WINDOW_BYTES},
         request_body::{LINGER, cut_short},
     },
@@ -45,7 +47,9 @@ const MAX_HEADER_BYTES: u32 = 16 * 1024;
 /// The window of a client's connection. Its other calls continue beside 63 streams that wait with full windows.
 const CLIENT_WINDOW_BYTES: u32 = 64 * UPLOAD_WINDOW_BYTES;
 /// More cancelled calls than fit into what [`Metered`] reads before they are accepted.
-const MAX_PENDING_RESETS: usize = 8_192;
+const MAX_PENDING_RESETS: usize = 16_384;
+/// The calls that a connection starts before all other tasks get their turn.
+const TURN_CALLS: usize = 32;
 /// Pings find clients that have vanished.
 const PING_INTERVAL: Duration = Duration::from_secs(20);
 /// A ping waits behind the responses that a slow link still has to carry.
@@ -82,35 +86,88 @@ where
             is_stopping = true;
             connection.graceful_shutdown();
         }
-        turns.begin();
-        while let Poll::Ready(accepted) = connection.poll_accept(context)? {
-            let Some((request, mut respond)) = accepted else { return Poll::Ready(Ok(())) };
-            // A call that was cancelled while it waited costs no work.
-            if respond.poll_reset(&mut Context::from_waker(Waker::noop())).is_pending() {
-                tokio::spawn(serve_stream(shared.clone(), request, respond));
-            }
+        if take_turn(&mut connection, &shared, &turns, context)?.is_ready() {
+            return Poll::Ready(Ok(()));
         }
         silent.as_mut().poll(context).map(Ok)
     })
     .await
 }
 
+/// Starts the next calls, and refuses the late ones. It is ready when the connection has ended.
+fn take_turn<S: AsyncRead + AsyncWrite + Unpin>(
+    connection: &mut h2::server::Connection<S, Bytes>,
+    shared: &Arc<Connection>,
+    turns: &Turns,
+    context: &mut Context<'_>,
+) -> Poll<Result<(), h2::Error>> {
+    turns.lock().begin(shared.has_low_priority());
+    let (mut started, mut late) = (0, Vec::new());
+    while let Poll::Ready(accepted) = connection.poll_accept(context)? {
+        let Some((mut request, mut respond)) = accepted else { return Poll::Ready(Ok(())) };
+        // A call that was cancelled while it waited costs no work.
+        if respond.poll_reset(&mut Context::from_waker(Waker::noop())).is_ready() {
+            continue;
+        }
+        if shared.caller.is_client && turns.lock().age.sheds(&request) {
+            // An unfinished request needs a task that discards its rest.
+            if is_grpc(request.headers()) && discard_received(request.body_mut()) {
+                late.push(respond);
+                continue;
+            }
+            request.extensions_mut().insert(Late);
+        }
+        tokio::spawn(serve_stream(shared.clone(), turns.clone(), request, respond));
+        started += 1;
+        if started == TURN_CALLS {
+            turns.lock().has_waiting_calls = true;
+            context.waker().wake_by_ref();
+            break;
+        }
+    }
+    // Within the loop, each would be a write of its own.
+    for mut respond in late {
+        drop(respond.send_response(Late::grpc_response(), true));
+    }
+    Poll::Pending
+}
+
+/// Returns whether that was the whole body.
+fn discard_received(frames: &mut RecvStream) -> bool {
+    while let Poll::Ready(Some(Ok(data))) = frames.poll_data(&mut Context::from_waker(Waker::noop())) {
+        let _ = frames.flow_control().release_capacity(data.len());
+    }
+    frames.is_end_stream()
+}
+
+/// Pings regularly, and continuously during a backlog, whose age the pings measure.
 /// Any received byte is a sign of life, since a pong waits behind a slow upload.
 async fn until_silent(pings: Option<PingPong>, ping_timeout: Duration, turns: Turns) {
     let Some(mut pings) = pings else { return };
     loop {
-        sleep(PING_INTERVAL).await;
-        turns.has_received();
+        // The connection's task polls this in each turn.
+        let backlog = poll_fn(|_| if turns.lock().age.needs_ping() { Poll::Ready(()) } else { Poll::Pending });
+        let _ = timeout(PING_INTERVAL, backlog).await;
+        turns.lock().age.note_ping();
+        turns.lock().has_received = false;
         let mut pong = pin!(pings.ping(Ping::opaque()));
-        while timeout(ping_timeout, &mut pong).await.is_err() {
-            if !turns.has_received() {
-                return;
+        loop {
+            match timeout(ping_timeout, &mut pong).await {
+                Ok(Ok(_)) => break,
+                Err(_) if std::mem::take(&mut turns.lock().has_received) => {}
+                _ => return,
             }
         }
+        turns.lock().age.note_pong();
     }
 }
 
-async fn serve_stream(shared: Arc<Connection>, request: Request<RecvStream>, mut respond: SendResponse<Bytes>) {
+async fn serve_stream(
+    shared: Arc<Connection>,
+    turns: Turns,
+    request: Request<RecvStream>,
+    mut respond: SendResponse<Bytes>,
+) {
     let (mut head, mut frames) = request.into_parts();
     let (is_head, backlog) = (head.method == Method::HEAD, Backlog::default());
     head.extensions.insert(backlog.clone());
@@ -124,10 +181,14 @@ async fn serve_stream(shared: Arc<Connection>, request: Request<RecvStream>, mut
                 response = call.respond(Request::from_parts(head, body)) => response?,
                 _ = poll_fn(|context| respond.poll_reset(context)) => return None,
             };
-            send_response(&mut respond, response, is_head, || call.may_wait()).await
+            send_response(&mut respond, response, is_head, &mut call).await
         });
         poll_fn(|context| {
-            backlog.fill(&mut frames, context);
+            if let streamed @ 1.. = backlog.fill(&mut frames, context)
+                && turns.lock().note_streamed(streamed)
+            {
+                shared.restore_priority();
+            }
             responding.as_mut().poll(context)
         })
         .await;
@@ -148,7 +209,7 @@ async fn send_response(
     respond: &mut SendResponse<Bytes>,
     response: Response<tonic::body::Body>,
     is_head: bool,
-    mut may_wait: impl FnMut() -> bool,
+    call: &mut Call,
 ) -> Option<()> {
     let (mut head, mut body) = response.into_parts();
     head.headers.remove(header::CONNECTION);
@@ -168,7 +229,7 @@ async fn send_response(
             Ok(data) if data.is_empty() => {}
             Ok(data) => {
                 is_end = body.is_end_stream();
-                send_data(&mut stream, data, is_end, &mut may_wait).await?;
+                send_data(&mut stream, data, is_end, call).await?;
             }
             Err(trailers) => return stream.send_trailers(trailers.into_trailers().ok()?).ok(),
         }
@@ -177,16 +238,14 @@ async fn send_response(
 }
 
 /// Gives h2 no more than the client's window takes, so that a response which nobody reads stays charged to its call.
-async fn send_data(
-    stream: &mut SendStream<Bytes>,
-    mut data: Bytes,
-    is_end: bool,
-    mut may_wait: impl FnMut() -> bool,
-) -> Option<()> {
+async fn send_data(stream: &mut SendStream<Bytes>, mut data: Bytes, is_end: bool, call: &mut Call) -> Option<()> {
+    if call.is_served {
+        call.connection.restore_priority();
+    }
     while !data.is_empty() {
         stream.reserve_capacity(data.len().min(MAX_SEND_BYTES));
         while stream.capacity() == 0 {
-            if !may_wait() {
+            if !call.may_wait() {
                 stream.send_reset(h2::Reason::ENHANCE_YOUR_CALM);
                 return None;
             }
@@ -208,6 +267,7 @@ struct Unread {
     bytes: BytesMut,
     end: Option<Result<(), Status>>,
     reader: Option<Waker>,
+    /// Only streaming requests and uploads have it.
     memory: Option<Reservation>,
 }
 
@@ -221,9 +281,10 @@ impl Backlog {
         unread.memory = Some(memory);
     }
 
-    /// Takes the stream's frames from h2. The caller polls the handler afterwards.
-    fn fill(&self, frames: &mut RecvStream, context: &mut Context<'_>) {
+    /// Takes the stream's frames from h2. The caller polls the handler afterwards. Returns the new bytes of a streaming request.
+    fn fill(&self, frames: &mut RecvStream, context: &mut Context<'_>) -> usize {
         let unread = &mut *self.0.lock();
+        let before = unread.bytes.len();
         while let Poll::Ready(Some(data)) = frames.poll_data(context).map(|next| unread.note_end(next)) {
             if unread.end.is_some() {
                 let _ = frames.flow_control().release_capacity(data.len());
@@ -237,6 +298,7 @@ impl Backlog {
         if let Some(reader) = unread.reader.take_if(|_| is_ready).filter(|it| !it.will_wake(context.waker())) {
             reader.wake();
         }
+        if unread.memory.is_some() { unread.bytes.len() - before } else { 0 }
     }
 }
 

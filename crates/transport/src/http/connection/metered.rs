@@ -4,16 +4,22 @@
 use std::{
     io,
     pin::Pin,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering::Relaxed},
-    },
+    sync::Arc,
     task::{Context, Poll, ready},
 };
 
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use parking_lot::Mutex;
+use tokio::{
+    io::{AsyncRead, AsyncWrite, ReadBuf},
+    time::Instant,
+};
+
+use super::late::InputAge;
 
 const TURN_BYTES: usize = 64 * 1024;
+/// Late calls are refused, which takes a fraction of the time.
+const LATE_TURN_BYTES: usize = 4 * TURN_BYTES;
+const MAX_LEAD: isize = LATE_TURN_BYTES as isize;
 
 /// A stream that reads about [`TURN_BYTES`] per turn. While writes are stalled, it reads half as much as it writes.
 pub(super) struct Metered<S> {
@@ -24,24 +30,42 @@ pub(super) struct Metered<S> {
 }
 
 /// What the stream and the connection's task tell each other.
-#[derive(Clone, Default)]
-pub(super) struct Turns(Arc<Flags>);
+pub(super) type Turns = Arc<Mutex<Turn>>;
 
 #[derive(Default)]
-struct Flags {
-    has_begun: AtomicBool,
-    has_received: AtomicBool,
+pub(super) struct Turn {
+    began: Option<Instant>,
+    /// What it may read, until the stream takes this.
+    credit: Option<usize>,
+    /// Recent bytes of streaming requests, less all others.
+    streamed_lead: isize,
+    has_unread_bytes: bool,
+    /// h2 may hold calls that this turn has not started. The next one gets no new credit.
+    pub(super) has_waiting_calls: bool,
+    /// Bytes have arrived since this was cleared.
+    pub(super) has_received: bool,
+    pub(super) age: InputAge,
 }
 
-impl Turns {
+impl Turn {
     /// The task was polled again.
-    pub(super) fn begin(&self) {
-        self.0.has_begun.store(true, Relaxed);
+    pub(super) fn begin(&mut self, has_low_priority: bool) {
+        let now = Instant::now();
+        let elapsed = now - self.began.replace(now).unwrap_or(now);
+        self.age.advance(elapsed, self.has_unread_bytes, self.has_waiting_calls);
+        let credit = if self.age.is_late() && !has_low_priority { LATE_TURN_BYTES } else { TURN_BYTES };
+        self.credit = (!self.has_waiting_calls).then_some(credit);
+        (self.has_unread_bytes, self.has_waiting_calls) = (false, false);
     }
 
-    /// Whether bytes have arrived since the last call.
-    pub(super) fn has_received(&self) -> bool {
-        self.0.has_received.swap(false, Relaxed)
+    /// Returns whether streaming requests make up most of the input. Flow control bounds such a backlog, and refusing calls
+    /// would not shorten it.
+    pub(super) fn note_streamed(&mut self, bytes: usize) -> bool {
+        self.streamed_lead = self.streamed_lead.saturating_add_unsigned(2 * bytes).min(MAX_LEAD);
+        if self.streamed_lead > 0 {
+            self.age = InputAge::default();
+        }
+        self.streamed_lead > 0
     }
 }
 
@@ -64,20 +88,25 @@ impl<S> Metered<S> {
 }
 
 impl<S: AsyncRead + Unpin> AsyncRead for Metered<S> {
-    fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        if !self.is_stalled && self.turns.0.has_begun.swap(false, Relaxed) {
-            self.credit = TURN_BYTES;
+    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        let Self { stream, turns, credit, is_stalled } = self.get_mut();
+        let mut turn = turns.lock();
+        if !*is_stalled && let Some(renewed) = turn.credit.take() {
+            *credit = renewed;
         }
-        if self.credit == 0 {
-            if !self.is_stalled {
+        if *credit == 0 {
+            if !*is_stalled {
+                turn.has_unread_bytes = true;
                 context.waker().wake_by_ref();
             }
             return Poll::Pending;
         }
         let before = buf.filled().len();
-        ready!(Pin::new(&mut self.stream).poll_read(context, buf))?;
-        self.turns.0.has_received.store(true, Relaxed);
-        self.credit = self.credit.saturating_sub(buf.filled().len() - before);
+        ready!(Pin::new(stream).poll_read(context, buf))?;
+        turn.has_received = true;
+        let read = buf.filled().len() - before;
+        turn.streamed_lead = turn.streamed_lead.saturating_sub_unsigned(read).max(-MAX_LEAD);
+        *credit = credit.saturating_sub(read);
         Poll::Ready(Ok(()))
     }
 }

@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 
-use axum::{Router, routing::get};
+use axum::{Extension, Router, routing::get};
 use bytes::Bytes;
 use futures_util::stream;
 use http::header::RETRY_AFTER;
@@ -13,11 +13,16 @@ use tokio::{
 };
 
 use super::*;
-use crate::{idle::IdleConnections, memory::MemoryBudget};
+use crate::{http::accept::Port, idle::IdleConnections, memory::MemoryBudget};
 
+const SEND: &str = "/stentor.v1.Messages/Send";
 const HOUR: Duration = Duration::from_secs(3_600);
 
 fn connect(is_client: bool) -> (DuplexStream, JoinHandle<()>) {
+    connect_to(&Port::new(8, Default::default()), &IdleConnections::default(), is_client)
+}
+
+fn connect_to(port: &Arc<Port>, evictable: &IdleConnections, is_client: bool) -> (DuplexStream, JoinHandle<()>) {
     type Chunk = Result<&'static str, Infallible>;
     let router = Router::new()
         .route("/", get(async || "served"))
@@ -29,19 +34,23 @@ fn connect(is_client: bool) -> (DuplexStream, JoinHandle<()>) {
                 body.collect().await.unwrap().to_bytes().len().to_string()
             }),
         )
+        .route("/ann", get(async || (Extension(Authenticated(1)), "served")))
+        .route("/bob", get(async || (Extension(Authenticated(2)), "served")))
+        .route(SEND, get(async || Extension(Authenticated(1))))
+        .route(
+            "/upload",
+            get(async |backlog: Extension<Backlog>, body: Body| {
+                backlog.charge_to(MemoryBudget::new(1 << 30).account((), ()));
+                drop(body.collect().await);
+            }),
+        )
         .route("/quiet", get(async || Body::from_stream(stream::pending::<Chunk>())))
         .route("/endless", get(async || Body::from_stream(stream::repeat::<Chunk>(Ok("more")))));
     let (client, server) = duplex(1 << 20);
     let caller = Caller { address: TcpConnectInfo { local_addr: None, remote_addr: None }, tls: None, is_client };
     let server = Guarded::new(server, Permit::default());
     let (stop, tracked) = (CancellationToken::new(), IdleConnections::default().add());
-    let slot = Slot {
-        stop,
-        anonymous: tracked.clone(),
-        tracked,
-        writes: Default::default(),
-        waiting_streams: MemoryBudget::new(1 << 20),
-    };
+    let slot = Slot { stop, anonymous: evictable.add(), tracked, port: port.clone() };
     (client, tokio::spawn(serve(server, caller, Routes::from(router), slot)))
 }
 
@@ -190,4 +199,90 @@ async fn a_body_that_its_handler_has_dropped_is_not_kept_while_the_response_wait
     body.reserve_capacity(1);
     sleep(Duration::from_secs(1)).await;
     assert_eq!(body.capacity(), 1, "all bytes were taken");
+}
+
+async fn get_http1(client: &mut DuplexStream, path: &str) {
+    client.write_all(format!("GET {path} HTTP/1.1\r\n\r\n").as_bytes()).await.unwrap();
+    assert_ne!(client.read(&mut [0; 512]).await.unwrap(), 0);
+}
+
+#[tokio::test]
+async fn many_connections_with_refused_or_anonymous_calls_get_the_turns_of_few() {
+    for (path, expected) in [("/unknown", 1..1_000), ("/", 1..1_000), ("/bob", 10_000..30_000)] {
+        let (port, evictable) = (Port::new(1_000, Default::default()), IdleConnections::default());
+        let (responses, mut flood) = (Arc::new(AtomicU32::new(0)), tokio::task::JoinSet::<()>::new());
+        for _ in 0..200 {
+            let (mut client, responses) = (connect_to(&port, &evictable, true).0, responses.clone());
+            flood.spawn(async move {
+                loop {
+                    get_http1(&mut client, path).await;
+                    responses.fetch_add(1, Relaxed);
+                }
+            });
+        }
+        let mut ann = connect_to(&port, &evictable, true).0;
+        let meanwhile = tokio::spawn(async move {
+            // One served call restores the priority.
+            for _ in 0..LOW_PRIORITY_CALLS {
+                get_http1(&mut ann, "/unknown").await;
+            }
+            while responses.load(Relaxed) < 200 * (LOW_PRIORITY_CALLS + 2) {
+                get_http1(&mut ann, "/ann").await;
+            }
+            responses.store(0, Relaxed);
+            for _ in 0..100 {
+                get_http1(&mut ann, "/ann").await;
+            }
+            responses.load(Relaxed)
+        });
+        let meanwhile = meanwhile.await.unwrap();
+        assert!(expected.contains(&meanwhile), "{path}: {meanwhile} responses");
+    }
+}
+
+#[tokio::test]
+async fn a_users_tokens_protect_only_a_share_of_a_ports_connections() {
+    let (port, evictable, mut open) = (Port::new(80, Default::default()), IdleConnections::default(), Vec::new());
+    for path in ["/ann"; 75].into_iter().chain(["/bob"; 5]) {
+        let mut client = connect_to(&port, &evictable, true).0;
+        get_http1(&mut client, path).await;
+        open.push(client);
+    }
+    assert_eq!(evictable.count(), 75 - 30);
+}
+
+/// Sends calls at once, and counts their refusals.
+async fn refusals(calls: &mut h2::client::SendRequest<Bytes>, count: usize, bytes: usize) -> usize {
+    let mut request = request(SEND);
+    request.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
+    request.headers_mut().insert("padding", "X".repeat(bytes).parse().unwrap());
+    let responses = (0..count).map(|_| calls.send_request(request.clone(), true).unwrap().0);
+    let responses = futures_util::future::try_join_all(responses).await.unwrap();
+    let statuses = responses.iter().filter_map(|response| tonic::Status::from_header_map(response.headers()));
+    statuses.inspect(|status| assert_eq!(crate::status::to_refusal(status).unwrap().reason, "OVERLOADED")).count()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_busy_node_sheds_a_lasting_backlog_of_calls_but_no_burst_and_no_call_behind_uploads() {
+    assert_eq!(refusals(&mut http2_client().await, 1_000, 12_000).await, 0, "an idle node");
+    // Each round of the runtime takes 100 ms.
+    tokio::spawn(std::future::poll_fn(|context| {
+        let _ = pin!(tokio::time::advance(Duration::from_millis(100))).poll(context);
+        context.waker().wake_by_ref();
+        Poll::<()>::Pending
+    }));
+    assert_eq!(refusals(&mut http2_client().await, 500, 0).await, 0, "a burst");
+    for bytes in [0, 12_000] {
+        let mut calls = http2_client().await;
+        let refused = refusals(&mut calls, 1_000, bytes).await;
+        assert!(refused > 200, "{refused} calls of {bytes} bytes");
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(refusals(&mut calls, 10, bytes).await, 0, "after the backlog");
+    }
+    let mut calls = http2_client().await;
+    let mut uploads: Vec<_> = (0..4).map(|_| calls.send_request(request("/upload"), false).unwrap()).collect();
+    uploads.iter_mut().for_each(|(_, body)| body.send_data(vec![0; 8 << 20].into(), true).unwrap());
+    for _ in 0..5 {
+        assert_eq!(refusals(&mut calls, 2, 0).await, 0, "behind uploads");
+    }
 }

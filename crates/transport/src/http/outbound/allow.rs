@@ -64,11 +64,12 @@ impl From<Allowed> for String {
 pub(super) struct Rules {
     allowed: Vec<Allowed>,
     loopback: bool,
+    pub(super) lookups: super::lookup::Lookups,
 }
 
 impl Rules {
     pub(super) fn new(allowed: &[Allowed], loopback: bool) -> Self {
-        Self { allowed: allowed.to_vec(), loopback }
+        Self { allowed: allowed.to_vec(), loopback, lookups: Default::default() }
     }
 
     pub(super) fn everything() -> Self {
