@@ -33,8 +33,9 @@ async fn a_new_route_gets_few_retries_and_an_ended_session_keeps_its_sends_but_n
     round_trip(&mut bob).await;
     assert_eq!(cluster.world.head("c"), window);
 
-    let delete = v1::DeleteRequest { conversation: "c".into(), seq: 1, ..Default::default() };
-    ann.send(v1::Request { id: 2, call: Some(Call::Delete(delete)) }).await;
+    let create =
+        v1::CreateRequest { conversation: "c".into(), kind: v1::ConversationKind::Group.into(), ..Default::default() };
+    ann.send(v1::Request { id: 2, call: Some(Call::Create(create)) }).await;
     round_trip(&mut ann).await;
     ann.send(v1::SendRun::default()).await;
     assert_eq!(ann.fatal().await, "MALFORMED");

@@ -9,6 +9,7 @@ use stentor_proto::{
     reason::Reason,
     v1::Refusal,
 };
+use stentor_queue::Owner;
 use stentor_transport::{
     connect::{Admitted, CallKind, ConnectionMemory, Gate, Job},
     for_app::ForApp,
@@ -75,7 +76,8 @@ impl Gate for Handlers {
     }
 
     fn run(&self, call: &Extensions, job: Job) -> BoxFuture<'_, Result<(), Refusal>> {
-        let owner = call.get().map(|Verified(caller, _)| queue_owner(caller.owner())).unwrap_or_default();
+        let owner = call.get().map(|Verified(caller, _)| queue_owner(caller.owner()));
+        let owner = owner.or_else(|| call.get::<Owner>().cloned()).unwrap_or_default();
         Box::pin(async move { self.cluster.services().queues.conversions.run(&owner, |_| job()).await })
     }
 }
@@ -116,10 +118,11 @@ impl Handlers {
     }
 
     /// The handler waits a moment for a group's token that this node has not heard of.
-    fn admit_consumer(&self, path: &str, metadata: &MetadataMap, call: &Extensions) -> Result<Admitted, Status> {
+    fn admit_consumer(&self, path: &str, metadata: &MetadataMap, call: &mut Extensions) -> Result<Admitted, Status> {
         Ok(match self.group_of_token(bearer(metadata).unwrap_or_default()) {
             Some((app, group)) => {
                 rates::admit_group(self, &app, &group)?;
+                call.insert(Owner::new(app.as_str(), &group));
                 with_token(self.cluster.services().memory.of_member(app.as_str(), &group), unary_kind(path))
             }
             None => self.admit_anonymous(call, Reason::UnknownKey.with("this node does not know the group's token")),

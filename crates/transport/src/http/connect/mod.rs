@@ -295,7 +295,7 @@ impl Wanted {
         let written = match queue.filter(|_| message.len() > INLINE_BYTES) {
             Some((gate, extensions)) => {
                 let message = call.charge(message)?;
-                offload(&*gate, &extensions, move || codec.write(&output, message)).await?
+                within(self.deadline, offload(&*gate, &extensions, move || codec.write(&output, message))).await?
             }
             None => codec.write(&output, message)?,
         };

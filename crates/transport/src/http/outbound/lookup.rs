@@ -8,7 +8,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 
 type Found = Result<Vec<SocketAddr>, String>;
 type Lookup = watch::Receiver<Option<Found>>;
@@ -19,30 +19,32 @@ const MAX_RUNNING: usize = 128;
 /// By name. The channel of a finished lookup is closed.
 static RUNNING: Mutex<BTreeMap<String, Lookup>> = Mutex::new(BTreeMap::new());
 
-/// Counts the running lookups of one kind of name, so that those from users cannot block those from admins.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Lookups(Arc<()>);
+/// Bounds the running lookups of one kind of name, so that those from users cannot block those from admins.
+pub(super) struct Lookups(Arc<Semaphore>);
+
+impl Default for Lookups {
+    fn default() -> Self {
+        Self(Arc::new(Semaphore::new(MAX_RUNNING)))
+    }
+}
 
 /// The addresses of a name, with port 0.
 pub(super) async fn addresses(name: &str, lookups: &Lookups) -> Found {
     let owned = name.to_owned();
     let ask = move || (owned.as_str(), 0_u16).to_socket_addrs().map(Vec::from_iter).map_err(|error| error.to_string());
-    let mut lookup = join(name, lookups, ask);
+    let mut lookup = join(name, lookups, ask).await;
     let found = lookup.wait_for(Option::is_some).await.ok().and_then(|found| Option::clone(&found));
     found.unwrap_or_else(|| Err("the DNS lookup was cancelled".to_owned()))
 }
 
 /// The running lookup of a name, or a new one that calls `ask`.
-fn join(name: &str, lookups: &Lookups, ask: impl FnOnce() -> Found + Send + 'static) -> Lookup {
+async fn join(name: &str, lookups: &Lookups, ask: impl FnOnce() -> Found + Send + 'static) -> Lookup {
+    let permit = lookups.0.clone().acquire_owned().await;
     let mut running = RUNNING.lock();
     running.retain(|_, lookup| lookup.has_changed().is_ok());
-    if Arc::weak_count(&lookups.0) >= MAX_RUNNING && !running.contains_key(name) {
-        return watch::channel(Some(Err("too many DNS lookups are running".to_owned()))).1;
-    }
     let start = || {
         let (done, lookup) = watch::channel(None);
-        let counted = Arc::downgrade(&lookups.0);
-        tokio::task::spawn_blocking(move || drop((done.send_replace(Some(ask())), counted)));
+        tokio::task::spawn_blocking(move || drop((done.send_replace(Some(ask())), permit)));
         lookup
     };
     running.entry(name.to_owned()).or_insert_with(start).clone()
@@ -58,26 +60,30 @@ mod tests {
         for number in 0..MAX_RUNNING {
             let (release, released) = std::sync::mpsc::channel::<Found>();
             releases.push(release);
-            drop(join(&format!("{number}.silent"), &users, move || released.recv().unwrap_or(Ok(Vec::new()))));
+            drop(join(&format!("{number}.silent"), &users, move || released.recv().unwrap_or(Ok(Vec::new()))).await);
         }
-        assert_eq!(addresses("127.0.0.1", &users).await, Err("too many DNS lookups are running".to_owned()));
+        let mut further = Box::pin(join("further.test", &users, || Ok(Vec::new())));
         assert!(addresses("127.0.0.1", &admins).await.is_ok());
+        assert!(futures_util::poll!(tokio::task::unconstrained(&mut further)).is_pending());
+        releases.pop();
+        assert_eq!(*further.await.wait_for(Option::is_some).await.unwrap(), Some(Ok(Vec::new())));
     }
 
     #[tokio::test]
     async fn an_abandoned_lookup_is_joined_until_it_ends() {
         let lookups = &Lookups::default();
         let (release, released) = std::sync::mpsc::channel::<()>();
-        drop(join("slow.test", lookups, move || {
-            released.recv().map(|()| Vec::new()).map_err(|error| error.to_string())
-        }));
-        let mut joined = join("slow.test", lookups, || Err("second".to_owned()));
-        let mut other = join("other.test", lookups, || Err("other".to_owned()));
+        drop(
+            join("slow.test", lookups, move || released.recv().map(|()| Vec::new()).map_err(|error| error.to_string()))
+                .await,
+        );
+        let mut joined = join("slow.test", lookups, || Err("second".to_owned())).await;
+        let mut other = join("other.test", lookups, || Err("other".to_owned())).await;
         assert_eq!(*other.wait_for(Option::is_some).await.unwrap(), Some(Err("other".to_owned())));
         release.send(()).unwrap();
         while joined.changed().await.is_ok() {}
         assert_eq!(*joined.borrow(), Some(Ok(Vec::new())));
-        let mut later = join("slow.test", lookups, || Err("third".to_owned()));
+        let mut later = join("slow.test", lookups, || Err("third".to_owned())).await;
         assert_eq!(*later.wait_for(Option::is_some).await.unwrap(), Some(Err("third".to_owned())));
     }
 }
