@@ -47,17 +47,34 @@ pub(crate) struct Ports {
     given: HashSet<(Wire, u16)>,
     /// Another process had a preferred port.
     crowded: bool,
-    _lock: Option<File>,
+    _locks: [Option<File>; 2],
 }
 
 impl Ports {
-    /// Waits until no other development cluster is choosing from the same range. Without a place for the lock it goes
-    /// on without.
+    /// Waits until no other development cluster is choosing from the same range. It is for new nodes only.
     pub(crate) fn lock() -> Self {
-        let range = configured_range().ok().flatten().map(|range| format!("-{}-{}", range.start(), range.end()));
-        let path = std::env::temp_dir().join(format!("stentor-ports{}.lock", range.unwrap_or_default()));
-        let file = File::options().write(true).create(true).truncate(false).open(path).ok();
-        Self { given: HashSet::new(), crowded: false, _lock: file.filter(|file| file.lock().is_ok()) }
+        Self::lock_range(configured_range().ok().flatten())
+    }
+
+    /// Waits until no other development cluster is choosing at all, since the ports of an existing node can lie in any range.
+    pub(crate) fn lock_all() -> Self {
+        Self::lock_range(None)
+    }
+
+    /// Without a place for the lock files, it goes on unlocked.
+    fn lock_range(range: Option<RangeInclusive<u16>>) -> Self {
+        let lock = |suffix: &str, acquire: fn(&File) -> std::io::Result<()>| {
+            let path = std::env::temp_dir().join(format!("stentor-ports{suffix}.lock"));
+            let file = File::options().read(true).write(true).create(true).truncate(false).open(path).ok();
+            file.filter(|file| acquire(file).is_ok())
+        };
+        let locks = match range {
+            Some(range) => {
+                [lock("", File::lock_shared), lock(&format!("-{}-{}", range.start(), range.end()), File::lock)]
+            }
+            None => [lock("", File::lock), None],
+        };
+        Self { given: HashSet::new(), crowded: false, _locks: locks }
     }
 
     /// From here on no preferred port is given: they are another cluster's, whether it runs or not.

@@ -142,6 +142,14 @@ fn the_data_of_0_1_0_opens_whole() {
     assert_writable(&cluster, "ba6ca41");
 }
 
+#[test]
+fn two_folders_with_the_same_ports_start_at_the_same_time() {
+    let starts = [(); 2].map(|()| unpack("cac3629", "cluster"));
+    let starts = starts.map(|(dir, folder)| std::thread::spawn(|| Processes::existing(dir, folder)));
+    let [first, second] = starts.map(std::thread::JoinHandle::join).map(Result::unwrap);
+    assert_ne!(first.api("broker-1"), second.api("broker-1"));
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_data_of_0_2_0_opens_whole() {
     let cluster = start("cac3629");

@@ -152,7 +152,7 @@ impl Folder {
             }
         }
         layout::search::choose(&dir, !asked.no_search)?;
-        let mut ports = Ports::lock();
+        let mut ports = if before.is_some() { Ports::lock_all() } else { Ports::lock() };
         let file = layout::create(&dir, size(asked), before.as_ref(), &mut ports)?;
         file.write(&dir)?;
         Self::of(dir, file, Some(ports), lock)

@@ -61,7 +61,7 @@ impl DevCluster {
         }
         let calls = CallsConfig::from_environment().map_err(Failure::misuse)?;
         layout::search::choose(dir, features.search)?;
-        let mut ports = Ports::lock();
+        let mut ports = if before.is_some() { Ports::lock_all() } else { Ports::lock() };
         let usual = Size::default();
         let size = Size {
             brokers: brokers.unwrap_or(usual.brokers),
