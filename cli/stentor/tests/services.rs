@@ -68,6 +68,39 @@ async fn cheap_checks_come_before_the_body() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn unread_responses_of_polls_stay_charged() {
+    const MEMORY: &str = r#"stentor_gateway_request_memory_bytes{budget="token"}"#;
+    let cluster = Processes::with(&["--brokers", "1", "--gateways", "1", "--shards", "1"]);
+    let bot = cluster.run_line("admin bot create reader --scope receive,read-all").well().stdout.trim().to_owned();
+    let admin = Way::Http(cluster.channel("gateway-1"), cluster.admin_token());
+    admin.call("Feed/CreateGroup", &json!({ "group": "all" })).await.unwrap();
+    let (id, lines) = (cluster.group(&["reader"]), ("x".repeat(50_000) + "\n").repeat(10));
+    cluster.run(&["send", &id, "--stdin", "--user", "ann"], lines.as_bytes()).well();
+    for (path, token, body) in [
+        ("/stentor.v1.Feed/Pull", &cluster.admin_token(), r#"{"group":"all"}"#),
+        ("/stentor.v1.Bots/GetUpdates", &bot, "{}"),
+        (&format!("/bot{bot}/getUpdates"), &bot, "{}"),
+    ] {
+        let (channel, mut unread) = (cluster.channel("gateway-1"), Vec::new());
+        // They exceed the connection's window of 4 MiB by 8 MB.
+        let poll = async {
+            while unread.len() < 25 {
+                let request = http::Request::post(path).header("content-type", "application/json");
+                let request = request.header("authorization", format!("Bearer {token}"));
+                let response =
+                    channel.clone().oneshot(request.body(Body::new(body.to_owned())).unwrap()).await.unwrap();
+                let length: usize = response.headers()["content-length"].to_str().unwrap().parse().unwrap();
+                unread.extend((length > 500_000).then_some(response));
+            }
+        };
+        soon(path, poll).await;
+        cluster.until("gateway-1", MEMORY, |bytes| bytes > 6e6).await;
+        drop(unread);
+        cluster.until("gateway-1", MEMORY, |bytes| bytes < 1e6).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn unnumbered_sends_share_log_entries_and_keep_their_order_among_refusals_and_repeats() {
     let cluster = Processes::with(&["--brokers", "1", "--gateways", "1", "--shards", "1", "--no-search"]);
     for node in NODES {

@@ -21,6 +21,7 @@ use stentor_proto::{
         Bot, BotScope, Conversation, ConversationKind, Event, File, HistoryRequest, ResolveNumberRequest, ShowRequest,
     },
 };
+use stentor_queue::Owner;
 use stentor_transport::token::{self, Caller};
 
 use crate::{Error, Params, markup, methods, objects::Scene};
@@ -39,12 +40,16 @@ pub async fn call_from_webhook(
     content_type: &str,
     body: Bytes,
 ) -> Result<(), Error> {
+    let Some(bot) = &stored.bot else { return Ok(()) };
+    let (owner, bytes, content_type) = (Owner::new(app.as_str(), &bot.user), body.len(), content_type.to_owned());
     // Most responses are no call, but any text that a web framework returns.
-    let params = Params::parse("", content_type, &body).unwrap_or_default();
+    let parse = move || Params::parse("", &content_type, &body).unwrap_or_default();
+    let queued = handlers.cluster().services().queues.conversions.run_sized(&owner, bytes, parse.clone()).await;
+    // The bot cannot retry, so a full queue must not drop its call.
+    let params = queued.unwrap_or_else(|_| parse());
     let method = params.text("method");
-    let Some(bot) = stored.bot.as_ref().filter(|_| !method.is_empty()) else { return Ok(()) };
     // Nobody gets the result, and a long poll would hold up the delivery.
-    if method.to_ascii_lowercase().starts_with("get") {
+    if method.is_empty() || method.to_ascii_lowercase().starts_with("get") {
         return Ok(());
     }
     let caller = handlers.bot_caller(app, &bot.user)?;

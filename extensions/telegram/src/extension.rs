@@ -3,10 +3,10 @@
 
 use std::{sync::Arc, time::Duration};
 
+use bytes::Bytes;
 use http::{HeaderValue, Method, Request, StatusCode, header, request::Parts};
 use percent_encoding::percent_decode_str;
 use prometheus_client::metrics::counter::Counter;
-use serde_json::{Value, json};
 use stentor_api::{Handlers, queue_owner};
 use stentor_gateway::{
     StartError,
@@ -83,12 +83,12 @@ impl Route {
             Box::pin(self.download(&files, rest, head)).await
         } else {
             let result = Box::pin(self.call(&files, rest, &head, body)).await;
-            result.map(|it| prefix_route::response(StatusCode::OK, JSON, json!({"ok": true, "result": it}).to_string()))
+            result.map(|it| prefix_route::response(StatusCode::OK, JSON, it))
         };
         served.unwrap_or_else(|error| self.failure(&error))
     }
 
-    async fn call(&self, files: &BotFiles<'_>, method: &str, head: &Parts, body: RequestBody) -> Result<Value, Error> {
+    async fn call(&self, files: &BotFiles<'_>, method: &str, head: &Parts, body: RequestBody) -> Result<Bytes, Error> {
         let caller = authenticate(&self.handlers, files.token)?;
         if head.method != Method::GET && head.method != Method::POST {
             return Err(Reason::Malformed.with("a method is called by GET or POST").into());
@@ -96,14 +96,21 @@ impl Route {
         let (params, _permit) = self.read_params(&caller, head, body).await?;
         let call = Call::new(&self.handlers, &caller, Some(files), params)?;
         let method = method.trim_end_matches('/');
-        if !method.eq_ignore_ascii_case("getUpdates") {
-            return call.run(method).await;
-        }
         // A long poll must not keep a gateway from stopping.
-        tokio::select! {
-            result = call.run(method) => result,
-            () = self.core.drained() => Err(Reason::Draining.refusal().into()),
+        let result = tokio::select! {
+            result = call.run(method) => result?,
+            () = self.core.drained(), if method.eq_ignore_ascii_case("getUpdates") => {
+                return Err(Reason::Draining.refusal().into());
+            }
+        };
+        let response = Bytes::from(format!(r#"{{"ok":true,"result":{result}}}"#));
+        // The response of a write must not be shed.
+        if response.len() <= INLINE_BYTES || !method.to_ascii_lowercase().starts_with("get") {
+            return Ok(response);
         }
+        let mut memory = self.core.services().memory.of_user(&caller);
+        memory.grow(response.len())?;
+        Ok(memory.attach(response))
     }
 
     /// Reads and parses a request. The permit covers the memory of large parameters.

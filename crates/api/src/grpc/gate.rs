@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use stentor_engine::rate::{Cost, Meter};
 use stentor_proto::{
-    method::{Method, feed, gateways},
+    method::{Method, bots, feed, gateways},
     reason::Reason,
     v1::Refusal,
 };
@@ -151,5 +151,7 @@ fn with_token(memory: Reservation, kind: CallKind) -> Admitted {
 }
 
 fn unary_kind(path: &str) -> CallKind {
-    if cost::is_write(path) { CallKind::Write } else { CallKind::Read }
+    // These also acknowledge, but their responses are large, and a retry gets the same entries.
+    let is_poll = matches!(path, feed::Pull::PATH | bots::GetUpdates::PATH);
+    if !is_poll && cost::is_write(path) { CallKind::Write } else { CallKind::Read }
 }
