@@ -206,14 +206,18 @@ fn until_disowned<T: Send + 'static>(handlers: &Handlers, caller: Caller, told: 
 
 /// Ends a stream with a refusal as soon as that is ready.
 fn end_with<T: Send + 'static>(told: Answers<T>, over: impl Future<Output = Refusal> + Send + 'static) -> Answers<T> {
-    let state = Some((told, Box::pin(over)));
-    Box::pin(stream::unfold(state, async |state| {
-        let (mut told, mut over) = state?;
-        tokio::select! {
-            biased;
-            refused = &mut over => Some((Err(from_refusal(&refused)), None)),
-            next = told.next() => Some((next?, Some((told, over)))),
-        }
+    let mut state = Some((told, Box::pin(over)));
+    Box::pin(stream::poll_fn(move |context| {
+        let Some((told, over)) = &mut state else { return Poll::Ready(None) };
+        let last = match over.as_mut().poll(context) {
+            Poll::Ready(refusal) => Some(Err(from_refusal(&refusal))),
+            Poll::Pending => match told.poll_next_unpin(context) {
+                Poll::Ready(None) => None,
+                next => return next,
+            },
+        };
+        state = None;
+        Poll::Ready(last)
     }))
 }
 

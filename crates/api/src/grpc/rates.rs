@@ -50,15 +50,16 @@ fn refused(handlers: &Handlers, limited: Limited) -> Status {
 
 /// Slows a stream of sends down to its caller's rates. Refusing some of them instead would let later ones overtake.
 pub(super) fn paced(handlers: Handlers, caller: Caller, sends: Streaming<Send>) -> Answers<Send> {
-    let paced = stream::unfold((handlers, caller, sends), move |(handlers, caller, mut sends)| async move {
+    let paced = stream::unfold(Box::new((handlers, caller, sends)), move |mut state| async move {
+        let (handlers, caller, sends) = &mut *state;
         let send = sends.next().await?;
         while let Ok(send) = &send {
             let cost = Cost::send(send.encoded_len());
-            let admitted = Budget::of_caller(&*handlers.cluster, &caller).try_admit(cost);
+            let admitted = Budget::of_caller(&*handlers.cluster, caller).try_admit(cost);
             let Err(limited) = admitted else { break };
             sleep(Duration::from_millis(limited.wait_ms.min(MAX_WAIT_MS))).await;
         }
-        Some((send, (handlers, caller, sends)))
+        Some((send, state))
     });
     Box::pin(paced)
 }

@@ -41,11 +41,10 @@ pub(super) fn answers(handlers: Handlers, caller: &Caller, sends: Answers<Send>)
         let mut state = state?;
         let (handlers, claims, sends, memory) = &mut *state;
         let (taken, ended) = take(sends, memory).await;
-        let mut answers: Vec<_> = answer_all(handlers, claims, taken).await.into_iter().map(Ok).collect();
+        let answers = answer_all(handlers, claims, taken).await.into_iter().map(Ok);
         memory.release();
         let next = ended.is_none().then_some(state);
-        answers.extend(ended.filter(|status| !is_end(status)).map(Err));
-        Some((answers, next))
+        Some((answers.chain(ended.filter(|status| !is_end(status)).map(Err)), next))
     });
     Box::pin(batches.flat_map(stream::iter))
 }
@@ -61,8 +60,8 @@ fn is_end(status: &Status) -> bool {
 
 /// At least one send, and what has come with it; why no more will come. A caller near its share of memory gets smaller batches.
 async fn take(sends: &mut Answers<Send>, memory: &mut Reservation) -> (Vec<Send>, Option<Status>) {
-    let (mut taken, mut bytes) = (Vec::new(), 0);
     let mut next = Some(sends.next().await);
+    let (mut taken, mut bytes) = (Vec::with_capacity(1), 0);
     while let Some(message) = next {
         match message.transpose() {
             Ok(Some(send)) => {
@@ -88,21 +87,26 @@ fn content_bytes(send: &Send) -> usize {
 
 /// Answers in the order of the sends.
 async fn answer_all(handlers: &Handlers, claims: &Claims, sends: Vec<Send>) -> Vec<SendAnswer> {
-    let count = sends.len();
-    let mut by_conversation: BTreeMap<String, Vec<(usize, Send)>> = BTreeMap::new();
-    for (place, send) in sends.into_iter().enumerate() {
-        match by_conversation.get_mut(&send.conversation) {
-            Some(sends) => sends.push((place, send)),
-            None => drop(by_conversation.insert(send.conversation.clone(), vec![(place, send)])),
-        }
+    if let [first, rest @ ..] = &sends[..]
+        && rest.iter().all(|send| send.conversation == first.conversation)
+    {
+        return of_conversation(handlers, claims, &first.conversation, &sends).await;
     }
-    let all = by_conversation.into_iter().map(|(id, sends)| of_conversation(handlers, claims, id, sends));
-    let mut answers = vec![SendAnswer::default(); count];
+    let mut answers = vec![SendAnswer::default(); sends.len()];
+    let mut by_conversation: BTreeMap<String, (Vec<usize>, Vec<Send>)> = BTreeMap::new();
+    for (place, send) in sends.into_iter().enumerate() {
+        let (places, sends) = by_conversation.entry(send.conversation.clone()).or_default();
+        places.push(place);
+        sends.push(send);
+    }
+    let all = by_conversation.into_iter().map(|(id, (places, sends))| async move {
+        places.into_iter().zip(of_conversation(handlers, claims, &id, &sends).await)
+    });
     let mut all = stream::iter(all).buffer_unordered(CONVERSATIONS_AT_ONCE);
     while let Some(placed) = all.next().await {
         for (place, answer) in placed {
             if let Some(slot) = answers.get_mut(place) {
-                slot.answer = Some(answer);
+                *slot = answer;
             }
         }
     }
@@ -110,25 +114,18 @@ async fn answer_all(handlers: &Handlers, claims: &Claims, sends: Vec<Send>) -> V
 }
 
 /// The sends of one conversation, one after the other, what may go together as one.
-async fn of_conversation(
-    handlers: &Handlers,
-    claims: &Claims,
-    id: String,
-    sends: Vec<(usize, Send)>,
-) -> Vec<(usize, Answer)> {
-    let (mut answers, mut sends) = (Vec::with_capacity(sends.len()), &sends[..]);
+async fn of_conversation(handlers: &Handlers, claims: &Claims, id: &str, mut sends: &[Send]) -> Vec<SendAnswer> {
+    let mut answers = Vec::with_capacity(sends.len());
     while !sends.is_empty() {
         let (run, rest) = sends.split_at(run_length(handlers, claims, sends));
         sends = rest;
         let results = match run {
-            [(_, Send { send_no: 0, .. }), ..] => {
-                handlers.send_unnumbered(claims, &id, run.iter().map(|(_, send)| send.clone()).collect()).await
-            }
-            [(_, send)] => vec![handlers.send(claims, send.clone()).await],
+            [Send { send_no: 0, .. }, ..] => Box::pin(handlers.send_unnumbered(claims, id, run.to_vec())).await,
+            [send] => vec![handlers.send(claims, send.clone()).await],
             run => {
-                let outcomes = handlers.send_run(claims, &id, run.iter().map(|(_, send)| send.clone()).collect()).await;
+                let outcomes = handlers.send_run(claims, id, run.to_vec()).await;
                 let refused = outcomes.as_ref().map(|(_, refused)| refused.clone()).unwrap_or_default();
-                let mut results = of_run(&id, run, outcomes.map(|(outcomes, _)| outcomes));
+                let mut results = of_run(id, run, outcomes.map(|(outcomes, _)| outcomes));
                 for (place, detailed) in refused {
                     if let Some(Err(refusal)) = results.get_mut(place) {
                         *refusal = explained(refusal.clone(), Some(detailed));
@@ -137,10 +134,10 @@ async fn of_conversation(
                 results
             }
         };
-        for ((place, send), result) in run.iter().zip(results) {
+        for (send, result) in run.iter().zip(results) {
             charge_stranger(handlers, claims, send.send_no, &result);
             let result = result.map_err(|refusal| explained(refusal, handlers.item(claims, send.clone(), None).1));
-            answers.push((*place, answer(send, result)));
+            answers.push(SendAnswer { answer: Some(answer(send, result)) });
         }
     }
     answers
@@ -157,11 +154,11 @@ fn answer(send: &Send, result: Result<Sent, Refusal>) -> Answer {
 }
 
 /// How many of these, at least one, may go as one run.
-fn run_length(handlers: &Handlers, claims: &Claims, sends: &[(usize, Send)]) -> usize {
-    let Some((_, first)) = sends.first() else { return 0 };
+fn run_length(handlers: &Handlers, claims: &Claims, sends: &[Send]) -> usize {
+    let Some(first) = sends.first() else { return 0 };
     if first.send_no == 0 {
         let mut ids = BTreeSet::new();
-        let sends = sends.iter().take(handlers.pipeline_depth(claims)).map(|(_, send)| send);
+        let sends = sends.iter().take(handlers.pipeline_depth(claims));
         return sends
             .take_while(|it| it.send_no == 0 && (it.client_id.is_empty() || ids.insert(&it.client_id)))
             .count();
@@ -170,7 +167,7 @@ fn run_length(handlers: &Handlers, claims: &Claims, sends: &[(usize, Send)]) -> 
         return 1;
     }
     let mut bytes = 0;
-    let fits = |(next, (_, send)): &(u64, &(usize, Send))| {
+    let fits = |(next, send): &(u64, &Send)| {
         bytes += content_bytes(send);
         let plain = send.client_id.is_empty() && send.first_try_ms == 0 && send.entities.is_empty();
         let unconditional = send.expect_version.is_none() && send.expect_epoch.is_none();
@@ -182,12 +179,12 @@ fn run_length(handlers: &Handlers, claims: &Claims, sends: &[(usize, Send)]) -> 
 }
 
 /// An answer for each send of a run.
-fn of_run(id: &str, sends: &[(usize, Send)], outcomes: Result<Vec<Outcome>, Refusal>) -> Vec<Result<Sent, Refusal>> {
+fn of_run(id: &str, sends: &[Send], outcomes: Result<Vec<Outcome>, Refusal>) -> Vec<Result<Sent, Refusal>> {
     let mut outcomes = match outcomes {
         Ok(outcomes) => outcomes.into_iter(),
         Err(refusal) => return vec![Err(refusal); sends.len()],
     };
-    let answer = |(_, send): &(usize, Send)| match outcomes.next() {
+    let answer = |send: &Send| match outcomes.next() {
         Some(Outcome::Accepted { seq, stamp, repeat, .. }) => {
             let (conversation, send_no) = (id.to_owned(), send.send_no);
             Ok(Sent { conversation, send_no, seq: seq.0, stamp_ms: stamp.0, repeat, more: 0 })
