@@ -151,7 +151,7 @@ fn with_token(memory: Reservation, kind: CallKind) -> Admitted {
 }
 
 fn unary_kind(path: &str) -> CallKind {
-    // These also acknowledge, but their responses are large, and a retry gets the same entries.
+    // These also write, but their responses are large, and a retry gets the same entries.
     let is_poll = matches!(path, feed::Pull::PATH | bots::GetUpdates::PATH);
     if !is_poll && cost::is_write(path) { CallKind::Write } else { CallKind::Read }
 }

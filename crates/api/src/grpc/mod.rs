@@ -206,7 +206,8 @@ fn until_disowned<T: Send + 'static>(handlers: &Handlers, caller: Caller, told: 
 
 /// Ends a stream with a refusal as soon as that is ready.
 fn end_with<T: Send + 'static>(told: Answers<T>, over: impl Future<Output = Refusal> + Send + 'static) -> Answers<T> {
-    let mut state = Some((told, Box::pin(over)));
+    // A busy stream can exhaust tokio's budget in every poll, which would keep `over` pending.
+    let mut state = Some((told, Box::pin(tokio::task::coop::unconstrained(over))));
     Box::pin(stream::poll_fn(move |context| {
         let Some((told, over)) = &mut state else { return Poll::Ready(None) };
         let last = match over.as_mut().poll(context) {
@@ -262,7 +263,19 @@ async fn started<T: Send + 'static>(
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
+
     use super::*;
+
+    #[tokio::test]
+    async fn a_busy_stream_ends_also_when_its_task_has_no_budget_left() {
+        let (end, ended) = tokio::sync::oneshot::channel();
+        let mut items = end_with(Box::pin(stream::repeat(Ok(()))), ended.map(Result::unwrap));
+        end.send(Reason::Draining.refusal()).unwrap();
+        assert!((0..1_000).any(|_| tokio::task::coop::consume_budget().now_or_never().is_none()));
+        assert!(items.next().await.unwrap().is_err());
+        assert!(items.next().await.is_none());
+    }
 
     #[test]
     fn only_a_bearer_token_is_one() {
