@@ -87,9 +87,10 @@ pub async fn start(config: BrokerConfig) -> Result<Broker, StartError> {
 ///
 /// # Errors
 /// See [`StartError`].
-pub async fn start_in(environment: Environment, config: BrokerConfig) -> Result<Broker, StartError> {
+pub async fn start_in(mut environment: Environment, config: BrokerConfig) -> Result<Broker, StartError> {
     config.check()?;
     config.outbound.check()?;
+    environment.host = environment.host.with_cluster_time(stentor_engine::cluster_time::AGREEMENT_MS);
     let host = environment.host.clone();
     let listeners = Listeners {
         peer: listen(&host, "peer_listen", &config.peer_listen).await?,
@@ -166,6 +167,9 @@ fn begin(
     let parts = NodeParts { config, environment, store, hook, clocks, metrics, links, tls, gossip, started };
     let node = Node::new(parts, media_servers);
     node.services.search.set_tls(search_tls);
+    let cordoned =
+        node.store.is_cordoned().map_err(|error| StartError::Serve(format!("the file `cordoned`: {error}")))?;
+    node.uplinks.own(|own| own.cordoned = cordoned);
     scrape::begin(&node);
     let mut servers = JoinSet::new();
     let api_server = serve(&node, &mut servers, (peer, &server_tls), (api, &api_tls), http)?;
@@ -174,12 +178,19 @@ fn begin(
         peers::meet(&node, peer.broker, &peer.peer_addr).inspect_err(|_| node.stop.cancel())?;
     }
     node.run(tasks.join_all());
+    run_tasks(&node, is_new);
+    introduce(&node, addresses);
+    Ok(Broker { _stop_on_drop: node.stop.clone().drop_guard(), node, addresses, servers, api_server })
+}
+
+fn run_tasks(node: &Arc<Node>, is_new: bool) {
     node.run(join::take_part(node.clone()));
     if !node.config.seeds.is_empty() {
         node.run(enrol::seek(node.clone()));
     }
     node.run(membership::run(node.clone()));
     node.run(heartbeat::run(node.clone()));
+    node.run(crate::cluster::step_down::run(node.clone()));
     node.run(health::run(node.clone()));
     node.run(readiness::catch_up(node.clone(), is_new));
     node.run(space::run(node.clone()));
@@ -203,8 +214,6 @@ fn begin(
     node.run(eviction::run(node.clone()));
     node.run(stentor_api::tell_receipts(Arc::new(Api::new(node.clone()))));
     node.run(stentor_api::store_audit_records(Arc::new(Api::new(node.clone()))));
-    introduce(&node, addresses);
-    Ok(Broker { _stop_on_drop: node.stop.clone().drop_guard(), node, addresses, servers, api_server })
 }
 
 fn introduce(node: &Node, Addresses { api, peer, http }: Addresses) {

@@ -6,15 +6,13 @@ use futures_util::{StreamExt, stream::FuturesUnordered};
 use hashbrown::HashMap;
 use http_body_util::{BodyExt, Full, Limited};
 use parking_lot::Mutex;
-use stentor_proto::{
-    reason::Reason,
-    v1::{LocateRequest, gateways_client::GatewaysClient},
-};
+use stentor_proto::{Bytes, reason::Reason};
 use stentor_transport::{
     Address,
     grpc::Channel,
     status::{from_refusal, may_have_happened},
     tls::ClientTls,
+    unary,
 };
 use tonic::{
     Status,
@@ -30,6 +28,12 @@ use crate::core::Core;
 const MAX_REQUEST_BYTES: usize = 1024 * 1024;
 /// How long a broker may take for a sign of life before the next one is asked too.
 const HEAD_START: Duration = Duration::from_millis(200);
+
+/// A broker that is not serving may be cut off from the others, so it waits this long for a better one.
+const NOT_SERVING_DELAY: Duration = Duration::from_millis(700);
+const HEALTH_CHECK: &str = "/grpc.health.v1.Health/Check";
+/// Its encoded response with the status `SERVING`.
+const SERVING: &[u8] = &[8, 1];
 
 /// `stentor.v1.Admin` at a gateway; cheap to clone.
 #[derive(Clone)]
@@ -61,10 +65,13 @@ impl Admin {
     async fn if_alive(&self, broker: Address, place: u32) -> Option<(u32, Channel)> {
         tokio::time::sleep(HEAD_START * place).await;
         let channel = self.channel(broker.clone())?;
-        match GatewaysClient::new(channel.clone()).locate(LocateRequest::default()).await {
+        match unary::call_encoded(channel.clone(), HEALTH_CHECK, Default::default(), Bytes::new()).await {
             // A status that the broker itself has sent has no source.
             Err(status) if std::error::Error::source(&status).is_some() => None,
-            _ => {
+            response => {
+                if response.is_ok_and(|status| status != SERVING) {
+                    tokio::time::sleep(NOT_SERVING_DELAY).await;
+                }
                 *self.last.lock() = Some(broker);
                 Some((place, channel))
             }

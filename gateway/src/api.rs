@@ -41,7 +41,7 @@ impl Cluster for Core {
     }
 
     fn time_ms(&self) -> u64 {
-        self.cluster_clock.correct(self.wall_ms())
+        self.wall_ms()
     }
 
     fn gossip(&self) -> &Gossip {

@@ -105,6 +105,8 @@ pub struct Core {
     pub(crate) host: Host,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) links: Links,
+    /// True while the gateway drains or is cut off.
+    pub(crate) refuses_devices: watch::Sender<bool>,
     /// Where news of conversations goes.
     pub(crate) places: Sessions,
     /// What all nodes tell each other.
@@ -149,10 +151,11 @@ impl Core {
         let limits = (RateLimiter::new(config.limits.rates()), config.limits.max_body_bytes);
         Self {
             services: Services::new(host.clone(), outbound, MediaServers::default(), limits, metrics.of_handlers()),
+            links: Links::new(&host, &config.name),
             config,
             host,
             metrics,
-            links: Links::default(),
+            refuses_devices: watch::Sender::new(false),
             places: Sessions::default(),
             gossip,
             websockets: WebSockets::default(),
@@ -224,13 +227,6 @@ impl Core {
         // Not under the lock: there may be very many.
         let sessions = self.places.read().everybody();
         sessions.iter().for_each(|session| self.judge(session));
-    }
-
-    /// Begins to send devices away.
-    pub(crate) fn drain(&self) {
-        self.services.draining.send_replace(true);
-        let sessions = self.places.read().everybody();
-        sessions.iter().for_each(|session| session.wake());
     }
 
     /// Other gateways that a device can go to, the best first.
@@ -338,6 +334,7 @@ impl Core {
             F::Expired(expired) => Some(ShardId(expired.shard)),
             F::ReadMoved(moved) => Some(ShardId(moved.shard)),
             F::FeedMoved(moved) => Some(ShardId(moved.shard)),
+            F::Pong(_) => None,
             F::Beat(beat) => Some(ShardId(beat.shard)),
             F::Proposed(done) => Some(shard_of(done.id)),
             F::Interest(state) => Some(shard_of(state.id)),

@@ -29,6 +29,7 @@ mod neighbours;
 pub mod oidc;
 mod payments;
 mod placement;
+mod readiness;
 mod scrape;
 mod session;
 mod sessions;
@@ -37,8 +38,8 @@ mod worker_node;
 
 use std::{future::pending, net::SocketAddr, sync::Arc, time::Duration};
 
-use stentor_api::{BadServices, Health};
-use stentor_engine::health::NEWS;
+use stentor_api::BadServices;
+use stentor_engine::{cluster_time::AGREEMENT_MS, health::NEWS};
 use stentor_gossip::Gossip;
 use stentor_proto::internal::NodeCard;
 use stentor_telemetry::{BadEndpoint, Traces};
@@ -157,6 +158,7 @@ pub async fn start_on(
     assets: &[File],
     extensions: &[Extension],
 ) -> Result<Gateway, StartError> {
+    let host = host.with_cluster_time(AGREEMENT_MS);
     config.check()?;
     config.outbound.check()?;
     extension::check_present(&config, extensions)?;
@@ -220,7 +222,7 @@ pub async fn start_on(
     tasks.spawn(health::run(core.clone()));
     tasks.spawn(files::sweep::run(core.clone()));
     let accepting = tasks.spawn(accept(core.clone(), listener.clone(), Arc::new((origins, admission)))).id();
-    tasks.spawn(announce(core.clone(), probes.clone(), health));
+    tasks.spawn(readiness::run(core.clone(), probes.clone(), Some(health)));
     tasks.spawn(answer_probes(http, probes.clone()));
     probes.set_started(true);
     Ok(Gateway { core, addresses, probes, listener, tasks: tasks.into(), accepting, callers, closers: added.closers })
@@ -262,6 +264,11 @@ impl Gateway {
     /// The API's methods, for callers in this process. They get no answer after the gateway has stopped.
     pub fn handlers(&self) -> Handlers {
         Handlers::new(self.core.clone())
+    }
+
+    /// What its readiness probe says.
+    pub fn is_ready(&self) -> bool {
+        self.probes.is_ready()
     }
 
     /// Waits until it can serve: the placement is known and a broker is attached.
@@ -316,18 +323,6 @@ async fn wait_ready(core: &Core) {
     until(|| core.links.up() > 0).await;
 }
 
-async fn announce(core: Arc<Core>, probes: Probes, health: Health) {
-    health.set(false).await;
-    wait_ready(&core).await;
-    if !*core.services.draining.borrow() {
-        tracing::info!(target: NEWS, event = "ready", cluster = core.cluster_id(), "{} is ready", core.config.name);
-        probes.set_ready(true);
-        health.set(true).await;
-    }
-    core.drained().await;
-    health.stop().await;
-}
-
 fn listen_http(host: &Host, addr: SocketAddr) -> Result<(Listener, SocketAddr), BindError> {
     let listener = host.listen(addr)?;
     let at = listener.local_addr().map_err(|source| BindError::Io { addr, source })?;
@@ -361,7 +356,7 @@ async fn until(condition: impl Fn() -> bool) {
 async fn accept(core: Arc<Core>, listener: Arc<QuicListener>, rules: Arc<(Origins, Admission)>) {
     let mut sessions = JoinSet::new();
     while let Some(incoming) = listener.accept().await {
-        if *core.services.draining.borrow() {
+        if *core.refuses_devices.borrow() {
             core.metrics.refused_connections.inc();
             incoming.refuse();
             continue;

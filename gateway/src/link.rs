@@ -4,21 +4,17 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration, vec};
 
 use arc_swap::ArcSwap;
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{Stream, stream};
 use parking_lot::Mutex;
 use rand::Rng;
+use stentor_api::{Uplink, Uplinks};
 use stentor_engine::limits;
 use stentor_proto::{
     Message,
     ids::BrokerId,
-    internal::{BrokerBatch, GatewayBatch, GatewayFrame, gateway_frame::Frame},
-    line,
+    internal::{BrokerBatch, GatewayBatch, GatewayFrame, NodeReport, gateway_frame::Frame},
 };
-use stentor_transport::{
-    Address,
-    line::{Dialler, Line},
-    tls::ClientTls,
-};
+use stentor_transport::{Address, Host, line::LineError, tls::ClientTls};
 use tokio::{
     sync::Notify,
     task::{AbortHandle, JoinSet},
@@ -91,12 +87,17 @@ fn frame_bytes(frame: &GatewayFrame) -> usize {
 }
 
 /// The lines to all brokers of the cluster.
-#[derive(Default)]
 pub(crate) struct Links {
+    pub(crate) uplinks: Arc<Uplinks>,
     links: ArcSwap<BTreeMap<BrokerId, Arc<Link>>>,
 }
 
 impl Links {
+    pub(crate) fn new(host: &Host, name: &str) -> Self {
+        let uplinks = Uplinks::new(host.clone(), NodeReport { name: name.into(), ..NodeReport::default() });
+        Self { uplinks, links: ArcSwap::default() }
+    }
+
     /// Whether frames can be queued for this broker.
     pub(crate) fn is_up(&self, broker: BrokerId) -> bool {
         self.links.load().get(&broker).is_some_and(|link| link.queue.lock().up)
@@ -163,27 +164,23 @@ impl Lines {
             }
             let link = Arc::new(Link::default());
             core.links.change(|links| drop(links.insert(known.id, link.clone())));
-            let dialler = core.host.dialler(known.addr.clone(), &self.tls);
-            let task = self.tasks.spawn(run(core.clone(), known.id, link, dialler));
+            let uplink = core.links.uplinks.add(known.id, core.host.dialler(known.addr.clone(), &self.tls));
+            let task = self.tasks.spawn(run(core.clone(), known.id, link, uplink));
             self.open.insert(known.id, (known.addr.clone(), task));
         }
     }
 }
 
 /// Keeps the line to one broker open until the task is dropped.
-async fn run(core: Arc<Core>, broker: BrokerId, link: Arc<Link>, dialler: Dialler) {
+async fn run(core: Arc<Core>, broker: BrokerId, link: Arc<Link>, uplink: Uplink) {
     let mut failures = 0u32;
     loop {
-        match dialler.dial(line::ATTACH).await {
-            Ok(line) => {
-                let opened = Instant::now();
-                carry(&core, broker, &link, line).await;
-                // One that is closed at once was refused by what it said first.
-                if opened.elapsed() > Duration::from_millis(REOPEN_MS.1) {
-                    failures = 0;
-                }
-            }
-            Err(error) if error.kind() == std::io::ErrorKind::Unsupported && failures == 0 => {
+        let began = Instant::now();
+        match carry(&core, broker, &link, &uplink).await {
+            // A line that lasted, or an attempt that timed out, needs no backoff.
+            _ if began.elapsed() > Duration::from_millis(REOPEN_MS.1) => failures = 0,
+            Ok(()) => {}
+            Err(LineError::Broken(error)) if error.kind() == std::io::ErrorKind::Unsupported && failures == 0 => {
                 tracing::error!(event = "broker_unusable", %broker, %error, "cannot talk to this broker");
             }
             Err(error) => tracing::debug!(%broker, %error, "cannot attach"),
@@ -196,9 +193,7 @@ async fn run(core: Arc<Core>, broker: BrokerId, link: Arc<Link>, dialler: Dialle
     }
 }
 
-async fn carry(core: &Core, broker: BrokerId, link: &Link, line: Line) {
-    let greeting = line::greeting(&core.config.name, core.cluster_id());
-    let outgoing = stream::iter([GatewayBatch { frames: greeting.into() }]).chain(batches(link));
+async fn carry(core: &Core, broker: BrokerId, link: &Link, uplink: &Uplink) -> Result<(), LineError> {
     let mut welcome = false;
     let hear = |batch: BrokerBatch| {
         if std::mem::replace(&mut welcome, true) {
@@ -209,12 +204,13 @@ async fn carry(core: &Core, broker: BrokerId, link: &Link, line: Line) {
             core.link_up(broker);
         }
     };
-    let ended = line.talk(MAX_BATCH_BYTES, outgoing, hear).await;
+    let ended = uplink.talk(core.cluster_id(), MAX_BATCH_BYTES, batches(link), hear).await;
     if welcome {
         link.set_up(false);
         tracing::info!(%broker, ?ended, "line ended");
         core.link_down(broker);
     }
+    ended
 }
 
 /// What is queued, in batches, until the queue has overflowed.

@@ -87,6 +87,8 @@ metrics! {
     shed: stentor_api::overload::ShedCounters;
     /// Shards of which this gateway reaches less than a majority of the brokers
     shards_without_quorum: Level;
+    /// 1 for each fault that this node observes, by kind and peer
+    faults: stentor_api::FaultGauges;
     /// Nodes of the cluster that are up, this one included
     gossip_nodes: Level;
     /// Users whose presence this gateway keeps: as their gateway, their home or their watcher
@@ -197,6 +199,7 @@ impl Metrics {
         let worker = registry.sub_registry_with_prefix("stentor_worker");
         let help = "Shards of which this worker reaches less than a majority of the brokers";
         worker.register("shards_without_quorum", help, all.shards_without_quorum.clone());
+        worker.register("faults", "1 for each fault that this node observes, by kind and peer", all.faults.clone());
         let help = "Nodes of the cluster that are up, this one included";
         worker.register("gossip_nodes", help, all.gossip_nodes.clone());
         Self { registry: Mutex::new(registry), ..all }

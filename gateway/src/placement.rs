@@ -150,6 +150,7 @@ async fn follow(
         *failures = 0;
         if message.agreed_time_ms > 0 {
             core.cluster_clock.set(message.agreed_time_ms);
+            core.host.set_cluster_time(message.agreed_time_ms);
         } else if let Some(view) = revoked.complete(message)
             && told.send(view).await.is_err()
         {

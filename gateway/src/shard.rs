@@ -225,7 +225,7 @@ impl Shard {
                 });
                 self.queried(from, done.id, result, around);
             }
-            None => {}
+            Some(F::Pong(_)) | None => {}
         }
     }
 
@@ -275,7 +275,8 @@ impl Shard {
             oldest.remove().ticket.answer(unavailable());
         }
         if let Some(broker) = self.attached {
-            if self.is_silent(around.now_ms) {
+            let allowance_ms = || (2 * around.links.uplinks.round_trip_ms(broker)).min(limits::ROUND_TRIP_ALLOWANCE_MS);
+            if self.is_silent(around.now_ms) && self.is_silent(around.now_ms.saturating_sub(allowance_ms())) {
                 tracing::info!(shard = %self.id, %broker, "the leader is silent; looking elsewhere");
                 self.lost(broker, around);
             } else {
@@ -474,6 +475,7 @@ fn address(frame: &mut Frame, id: u64, shard: u32) {
         Frame::Heads(heads) => (heads.id, heads.shard) = (id, shard),
         Frame::Lookup(lookup) => (lookup.id, lookup.shard) = (id, shard),
         Frame::Hello(_)
+        | Frame::Ping(_)
         | Frame::Propose(_)
         | Frame::Interest(_)
         | Frame::DropInterest(_)

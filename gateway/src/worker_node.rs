@@ -10,7 +10,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
-use stentor_engine::health::NEWS;
+use stentor_engine::{cluster_time::AGREEMENT_MS, health::NEWS};
 use stentor_gossip::GossipConfig;
 use stentor_transport::{
     Address, Host,
@@ -34,7 +34,7 @@ use crate::{
     extension::{self, Closers, Extension},
     gossip, health, listen_http,
     metrics::Metrics,
-    placement, until, wait_ready,
+    placement, readiness, until,
 };
 
 const ROLE: &str = "worker";
@@ -125,7 +125,7 @@ impl WorkerNode {
     /// # Errors
     /// See [`StartError`].
     pub async fn start(config: WorkerNodeConfig, extensions: &[Extension]) -> Result<Self, StartError> {
-        let (host, config) = (Host::real(), config.into_core());
+        let (host, config) = (Host::real().with_cluster_time(AGREEMENT_MS), config.into_core());
         config.check()?;
         config.outbound.check()?;
         extension::check_present(&config, extensions)?;
@@ -150,7 +150,7 @@ impl WorkerNode {
         tasks.spawn(placement::watch(core.clone(), peer_tls));
         tasks.spawn(core.clone().tick());
         tasks.spawn(health::run(core.clone()));
-        tasks.spawn(announce(core.clone(), probes.clone()));
+        tasks.spawn(readiness::run(core.clone(), probes.clone(), None));
         tasks.spawn(answer_probes(http, probes.clone()));
         probes.set_started(true);
         Ok(Self { core, probes, tasks, closers })
@@ -177,13 +177,5 @@ impl WorkerNode {
         sleep(LAST_GOSSIP).await;
         self.tasks.shutdown().await;
         self.closers.run().await;
-    }
-}
-
-async fn announce(core: Arc<Core>, probes: Probes) {
-    wait_ready(&core).await;
-    if !*core.services.draining.borrow() {
-        tracing::info!(target: NEWS, event = "ready", cluster = core.cluster_id(), "{} is ready", core.config.name);
-        probes.set_ready(true);
     }
 }

@@ -94,6 +94,8 @@ pub mod line {
     pub const APPEND: Protocol = first("stentor-append");
     /// `GatewayBatch` to the broker, `BrokerBatch` back.
     pub const ATTACH: Protocol = first("stentor-attach");
+    /// A broker's number in 4 little-endian bytes, and then an [`ATTACH`] line to that broker.
+    pub const RELAY: Protocol = first("stentor-relay");
 
     /// The first frames on [`ATTACH`]: the caller's identity, and a query for a nonexistent shard, which every broker
     /// answers at once. Send nothing else before the response: a broker of another cluster, or of none yet, closes the

@@ -13,7 +13,11 @@ use thiserror::Error;
 use crate::{
     memory::table::{Change, MemoryDb, MemoryIter, MemoryView},
     options::{self, Bottom},
+    stall::Operations,
 };
+
+/// Checkpoints and flushes move many megabytes and wait for compactions, so only their time beyond this is a stall.
+const BULK_WRITE_GRACE_MS: u64 = 60_000;
 
 /// Which instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,11 +69,14 @@ pub(crate) struct Rocks {
     db: DB,
     sync: WriteOptions,
     without_wal: WriteOptions,
+    reads: Operations,
+    bulk_writes: Operations,
 }
 
 impl Rocks {
     pub(crate) fn new(db: DB) -> Self {
-        Self { db, sync: options::synced(), without_wal: options::without_wal() }
+        let (reads, bulk_writes) = Default::default();
+        Self { db, sync: options::synced(), without_wal: options::without_wal(), reads, bulk_writes }
     }
 }
 
@@ -151,6 +158,12 @@ impl Deref for Value<'_> {
 }
 
 impl Db {
+    /// See [`Operations::advance`].
+    pub(crate) fn stall_ms(&self, elapsed_ms: u64) -> u64 {
+        let Self::Rocks(Rocks { reads, bulk_writes, .. }) = self else { return 0 };
+        reads.advance(elapsed_ms).max(bulk_writes.advance(elapsed_ms).saturating_sub(BULK_WRITE_GRACE_MS))
+    }
+
     pub(crate) fn batch(&self) -> Batch {
         match self {
             Self::Rocks(_) => Batch::Rocks(WriteBatch::default()),
@@ -168,7 +181,7 @@ impl Db {
 
     pub(crate) fn get(&self, key: impl AsRef<[u8]>) -> Result<Option<Value<'_>>, DbError> {
         match self {
-            Self::Rocks(rocks) => Ok(rocks.db.get_pinned(key)?.map(Value::Rocks)),
+            Self::Rocks(rocks) => Ok(rocks.reads.run(|| rocks.db.get_pinned(key))?.map(Value::Rocks)),
             Self::Memory(db) => Ok(db.view()?.get(key.as_ref())?.map(Value::Memory)),
         }
     }
@@ -176,6 +189,7 @@ impl Db {
     pub(crate) fn multi_get<'k>(&self, keys: impl Iterator<Item = &'k [u8]>) -> Vec<Result<Option<Vec<u8>>, DbError>> {
         match self {
             Self::Rocks(rocks) => {
+                let _running = rocks.reads.begin();
                 rocks.db.multi_get(keys).into_iter().map(|value| value.map_err(DbError::from)).collect()
             }
             Self::Memory(db) => {
@@ -188,7 +202,7 @@ impl Db {
     /// Reads a range as it is now.
     pub(crate) fn iter(&self, range: KeyRange) -> Iter<'_> {
         match self {
-            Self::Rocks(rocks) => Iter::Rocks(rocks.db.raw_iterator_opt(options::range(range))),
+            Self::Rocks(rocks) => Iter::Rocks(rocks.db.raw_iterator_opt(options::range(range)), &rocks.reads),
             Self::Memory(db) => Iter::Memory(MemoryIter::new(db.view(), range)),
         }
     }
@@ -196,7 +210,7 @@ impl Db {
     /// Everything as it is now, for several reads.
     pub(crate) fn snapshot(&self) -> Snapshot<'_> {
         match self {
-            Self::Rocks(rocks) => Snapshot::Rocks(rocks.db.snapshot()),
+            Self::Rocks(rocks) => Snapshot::Rocks(rocks.db.snapshot(), &rocks.reads),
             Self::Memory(db) => Snapshot::Memory(db.view()),
         }
     }
@@ -220,7 +234,9 @@ impl Db {
     /// Writes a batch without WAL: visible at once, durable with the next flush.
     pub(crate) fn write(&self, batch: Batch) -> Result<(), DbError> {
         match (self, batch) {
-            (Self::Rocks(rocks), Batch::Rocks(batch)) => Ok(rocks.db.write_opt(batch, &rocks.without_wal)?),
+            (Self::Rocks(rocks), Batch::Rocks(batch)) => {
+                Ok(rocks.bulk_writes.run(|| rocks.db.write_opt(batch, &rocks.without_wal))?)
+            }
             (Self::Memory(db), Batch::Memory(changes)) => db.write(changes),
             _ => Err(foreign_batch()),
         }
@@ -240,7 +256,7 @@ impl Db {
             Self::Rocks(rocks) => {
                 let mut wait = FlushOptions::default();
                 wait.set_wait(true);
-                Ok(rocks.db.flush_opt(&wait)?)
+                Ok(rocks.bulk_writes.run(|| rocks.db.flush_opt(&wait))?)
             }
             Self::Memory(db) => db.flush_now(),
         }
@@ -334,21 +350,22 @@ fn foreign_batch() -> DbError {
 
 /// One picture of an instance.
 pub(crate) enum Snapshot<'a> {
-    Rocks(rocksdb::SnapshotWithThreadMode<'a, DB>),
+    Rocks(rocksdb::SnapshotWithThreadMode<'a, DB>, &'a Operations),
     Memory(Result<MemoryView, DbError>),
 }
 
 impl Snapshot<'_> {
     pub(crate) fn get(&self, key: impl AsRef<[u8]>) -> Result<Option<Value<'_>>, DbError> {
         match self {
-            Self::Rocks(snapshot) => Ok(snapshot.get_pinned(key)?.map(Value::Rocks)),
+            Self::Rocks(snapshot, reads) => Ok(reads.run(|| snapshot.get_pinned(key))?.map(Value::Rocks)),
             Self::Memory(view) => Ok(view.as_ref().map_err(Clone::clone)?.get(key.as_ref())?.map(Value::Memory)),
         }
     }
 
     pub(crate) fn multi_get<'k>(&self, keys: impl Iterator<Item = &'k [u8]>) -> Vec<Result<Option<Vec<u8>>, DbError>> {
         match self {
-            Self::Rocks(snapshot) => {
+            Self::Rocks(snapshot, reads) => {
+                let _running = reads.begin();
                 snapshot.multi_get(keys).into_iter().map(|value| value.map_err(DbError::from)).collect()
             }
             Self::Memory(_) => keys.map(|key| Ok(self.get(key)?.map(|value| value.to_vec()))).collect(),
@@ -357,7 +374,7 @@ impl Snapshot<'_> {
 
     pub(crate) fn iter(&self, range: KeyRange) -> Iter<'_> {
         match self {
-            Self::Rocks(snapshot) => Iter::Rocks(snapshot.raw_iterator_opt(options::range(range))),
+            Self::Rocks(snapshot, reads) => Iter::Rocks(snapshot.raw_iterator_opt(options::range(range)), reads),
             Self::Memory(view) => Iter::Memory(MemoryIter::new(view.clone(), range)),
         }
     }
@@ -365,14 +382,14 @@ impl Snapshot<'_> {
 
 /// A cursor over a range. An error shows as the end, and in [`Self::status`].
 pub(crate) enum Iter<'a> {
-    Rocks(rocksdb::DBRawIteratorWithThreadMode<'a, DB>),
+    Rocks(rocksdb::DBRawIteratorWithThreadMode<'a, DB>, &'a Operations),
     Memory(MemoryIter),
 }
 
 impl Iter<'_> {
     pub(crate) fn seek_to_first(&mut self) {
         match self {
-            Self::Rocks(iter) => iter.seek_to_first(),
+            Self::Rocks(iter, reads) => reads.run(|| iter.seek_to_first()),
             Self::Memory(iter) => iter.seek(&[]),
         }
     }
@@ -380,7 +397,7 @@ impl Iter<'_> {
     /// To the first key at or after this one.
     pub(crate) fn seek(&mut self, key: impl AsRef<[u8]>) {
         match self {
-            Self::Rocks(iter) => iter.seek(key),
+            Self::Rocks(iter, reads) => reads.run(|| iter.seek(key)),
             Self::Memory(iter) => iter.seek(key.as_ref()),
         }
     }
@@ -388,35 +405,35 @@ impl Iter<'_> {
     /// To the last key at or before this one.
     pub(crate) fn seek_for_prev(&mut self, key: impl AsRef<[u8]>) {
         match self {
-            Self::Rocks(iter) => iter.seek_for_prev(key),
+            Self::Rocks(iter, reads) => reads.run(|| iter.seek_for_prev(key)),
             Self::Memory(iter) => iter.seek_for_prev(key.as_ref()),
         }
     }
 
     pub(crate) fn next(&mut self) {
         match self {
-            Self::Rocks(iter) => iter.next(),
+            Self::Rocks(iter, reads) => reads.run(|| iter.next()),
             Self::Memory(iter) => iter.next(),
         }
     }
 
     pub(crate) fn prev(&mut self) {
         match self {
-            Self::Rocks(iter) => iter.prev(),
+            Self::Rocks(iter, reads) => reads.run(|| iter.prev()),
             Self::Memory(iter) => iter.prev(),
         }
     }
 
     pub(crate) fn key(&self) -> Option<&[u8]> {
         match self {
-            Self::Rocks(iter) => iter.key(),
+            Self::Rocks(iter, _) => iter.key(),
             Self::Memory(iter) => iter.item().map(|(key, _)| key),
         }
     }
 
     pub(crate) fn item(&self) -> Option<(&[u8], &[u8])> {
         match self {
-            Self::Rocks(iter) => iter.item(),
+            Self::Rocks(iter, _) => iter.item(),
             Self::Memory(iter) => iter.item(),
         }
     }
@@ -424,7 +441,7 @@ impl Iter<'_> {
     /// Whether the end was the end.
     pub(crate) fn status(&self) -> Result<(), DbError> {
         match self {
-            Self::Rocks(iter) => Ok(iter.status()?),
+            Self::Rocks(iter, _) => Ok(iter.status()?),
             Self::Memory(iter) => iter.status(),
         }
     }

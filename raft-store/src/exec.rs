@@ -4,6 +4,8 @@ use std::{future::Future, io, thread};
 
 use tokio::{runtime, task};
 
+use crate::Pause;
+
 /// The two ways.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Exec {
@@ -30,7 +32,7 @@ impl Exec {
                 let thread = thread::Builder::new().name(name.into()).spawn(move || own.block_on(body))?;
                 Ok(Worker::Thread(thread))
             }
-            Self::Tasks => Ok(Worker::Task(task::spawn(body))),
+            Self::Tasks => Ok(Worker::Task(task::spawn(Pause::control(Pause::current(), body)))),
         }
     }
 

@@ -77,6 +77,9 @@ impl LoadThread {
                 request = hints.recv() => request,
             };
             let Some(request) = request else { return };
+            if let Db::Memory(db) = &*self.db {
+                db.load_time().await;
+            }
             self.load(&request);
             if request.resume {
                 let Some(apply) = self.apply.upgrade() else { return };

@@ -92,6 +92,8 @@ pub(crate) struct Platter {
     random: u64,
     torn: bool,
     sync_delay: Duration,
+    /// Until when syncs hang, and until when loads of rows do.
+    hung_until: [Option<tokio::time::Instant>; 2],
     faults: DiskFaults,
     operations: u64,
     end_at: Option<(u64, End)>,
@@ -270,6 +272,7 @@ impl MemoryDisk {
             random: seed,
             torn: true,
             sync_delay: Duration::ZERO,
+            hung_until: [None; 2],
             faults: DiskFaults::default(),
             operations: 0,
             end_at: None,
@@ -308,6 +311,12 @@ impl MemoryDisk {
     /// From now on an fsync of the log and a flush of the state take this much simulated time.
     pub fn set_sync_delay(&self, delay: Duration) {
         self.shared.platter.lock().sync_delay = delay;
+    }
+
+    /// Lets loads of rows hang for this long, and with `syncs` also fsyncs and flushes.
+    pub fn hang(&self, lasts: Duration, syncs: bool) {
+        let until = tokio::time::Instant::now() + lasts;
+        self.shared.platter.lock().hung_until = [syncs.then_some(until), Some(until)];
     }
 
     /// From now on these faults happen.
@@ -414,8 +423,17 @@ impl Life {
         f(&mut platter, self.life)
     }
 
+    /// Waits while the disk's loads hang, or else its syncs.
+    pub(crate) async fn while_hung(&self, is_load: bool) {
+        let until = self.disk.shared.platter.lock().hung_until[usize::from(is_load)];
+        if let Some(until) = until.filter(|until| *until > tokio::time::Instant::now()) {
+            tokio::time::sleep_until(until).await;
+        }
+    }
+
     /// Waits as long as a sync takes.
     pub(crate) async fn sync_time(&self) {
+        self.while_hung(false).await;
         let delay = self.disk.shared.platter.lock().sync_delay;
         if delay > Duration::ZERO {
             tokio::time::sleep(delay).await;

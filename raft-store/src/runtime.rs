@@ -7,6 +7,8 @@ use openraft::{AsyncRuntime, OptionalSend};
 use openraft_rt_tokio::TokioRuntime;
 use rand_core::{Rng, TryRng};
 
+use crate::Pause;
+
 thread_local! {
     static SEEDED: Cell<Option<u64>> = const { Cell::new(None) };
 }
@@ -84,7 +86,7 @@ impl AsyncRuntime for Runtime {
         T: Future + OptionalSend + 'static,
         T::Output: OptionalSend + 'static,
     {
-        TokioRuntime::spawn(future)
+        TokioRuntime::spawn(Pause::control(Pause::current(), future))
     }
 
     fn sleep(duration: Duration) -> Self::Sleep {

@@ -27,6 +27,7 @@ use crate::{
     log::LogCore,
     logkey::{self, LogKind},
     quarantine::Quarantine,
+    stall::Operations,
     store::{ApplyHook, Failure, StoreError},
     synced::SyncedFile,
     types::{RaftLogId, TypeConfig, Vote},
@@ -87,6 +88,7 @@ pub(crate) struct WalStats {
     pub(crate) syncs: AtomicU64,
     pub(crate) operations: AtomicU64,
     pub(crate) bytes: AtomicU64,
+    pub(crate) writing: Operations,
 }
 
 /// The queue's entrance; cheap to clone.
@@ -279,7 +281,7 @@ impl WalThread {
         if is_planted(Bug::AcknowledgeBeforeFsync) && queued.iter().all(|q| matches!(q.op, Op::Append { .. })) {
             return self.db.write(batch).map_err(|error| Failure { what: error.to_string() });
         }
-        let began = Instant::now();
+        let (began, _running) = (Instant::now(), self.stats.writing.begin());
         self.db
             .write_synced(batch)
             .await

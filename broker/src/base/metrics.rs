@@ -20,6 +20,10 @@ pub(crate) struct Metrics {
     pub(crate) overloads: Counter,
     /// Requests that were shed under overload.
     pub(crate) shed: stentor_api::overload::ShedCounters,
+    /// The bad links, disk and clock that this broker observes.
+    pub(crate) faults: stentor_api::FaultGauges,
+    /// Leaderships that it gave up, by cause.
+    pub(crate) step_downs: prometheus_client::metrics::family::Family<[(&'static str, &'static str); 1], Counter>,
     /// Commands that were refused with `DISK_FULL`.
     pub(crate) disk_full_refusals: Counter,
     /// Acts whose records could not be stored in the audit log.
@@ -156,6 +160,8 @@ impl Metrics {
         broker.register("shards_without_quorum", help, self.without_quorum.clone());
         let help = "Shards led here with fewer reachable, up-to-date voters than they should have";
         broker.register("under_replicated_shards", help, self.under_replicated.clone());
+        broker.register("faults", "1 for each fault that this broker observes, by kind and peer", self.faults.clone());
+        broker.register("step_downs", "Leaderships that this broker gave up, by cause", self.step_downs.clone());
         broker.register("hosted_replicas", "Replicas hosted here", self.replicas.clone());
         broker.register("parked_replicas", "Replicas that are parked", self.parked.clone());
         broker.register("bundles_in_flight", "Entries proposed and not applied", self.bundles_in_flight.clone());

@@ -14,12 +14,12 @@ pub(crate) const HEARTBEAT: Duration = Duration::from_millis(150);
 /// A follower that acknowledged entries less than this long ago needs no heartbeat, in ms. Less than [`HEARTBEAT`], so
 /// that one never falls to the jitter of the one before.
 const HEARTBEAT_MIN_MS: u64 = 100;
-/// The timeout of a heartbeat, in ms. A replica that ticks does so at 13/64 of it: more often costs CPU, less often makes
-/// elections begin later.
-const HEARTBEAT_SPARE_MS: u64 = 300;
+/// The timeout of a heartbeat, in ms. One is in flight at a time, so a longer round trip could not keep a lease. A replica
+/// that ticks does so at 13/64 of it.
+const HEARTBEAT_SPARE_MS: u64 = 490;
 /// The shortest wait of a follower that stands for election by itself, in ms. It begins when the leader's lease has ended. It is
 /// also how long a vote may take, with its fsync.
-const ELECTION_MIN_MS: u64 = 600;
+const ELECTION_MIN_MS: u64 = 700;
 /// The longest; it is also how long a leader's lease lasts.
 const ELECTION_MAX_MS: u64 = 1_000;
 /// How long a follower keeps its word to a leader. For this long after the start of a process we neither vote nor stand:

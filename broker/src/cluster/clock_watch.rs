@@ -1,4 +1,4 @@
-//! Warns of a wrong clock, and of deletions that wait for the brokers' clocks to agree.
+//! Replaces a wrong clock. Warns of it, and of deletions that wait for the brokers' clocks to agree.
 
 use std::{sync::Arc, time::Duration};
 
@@ -15,7 +15,10 @@ pub(crate) async fn run(node: Arc<Node>) {
     let (mut wrong, mut disagreed) = (0, 0);
     loop {
         tokio::time::sleep(INTERVAL).await;
-        let (own_ms, time) = (node.host.wall_ms(), node.time());
+        let (own_ms, time) = (node.host.machine_ms(), node.time());
+        if time.is_agreed {
+            node.host.set_cluster_time(time.now_ms);
+        }
         let off_ms = own_ms.abs_diff(time.now_ms);
         wrong = if off_ms > TOLERANCE_MS { wrong + 1 } else { 0 };
         disagreed = if time.is_agreed || node.meta.view().is_none() { 0 } else { disagreed + 1 };

@@ -4,11 +4,10 @@
 use std::{sync::Arc, time::Duration};
 
 use stentor_engine::health::{NEWS, News, in_short};
-use stentor_raft_store::space;
 use tokio::time::Instant;
 
 use super::{readiness::Readiness, replication};
-use crate::{base::environment::Place, node::Node, replica::shard::HostedShard};
+use crate::{node::Node, replica::shard::HostedShard};
 
 /// Between two looks.
 const EVERY: Duration = Duration::from_secs(1);
@@ -40,9 +39,7 @@ fn look(node: &Node, has_begun: bool) {
     let peers = node.links.peers().into_iter();
     let silent = peers.filter(|peer| has_begun && !node.links.reaches(*peer));
     let without = ticking.iter().filter(|hosted| has_begun && !has_quorum(node, hosted)).map(|hosted| hosted.shard);
-    let is_real = matches!(node.environment.place, Place::Directory);
-    // Not under the lock: a disk that hangs must not hold up calls.
-    let disk = is_real.then(|| space(&node.config.data_dir).ok()).flatten();
+    let disk = node.store.disk_space().map(|disk| (disk.free, disk.total));
     if let Some((free, all)) = disk {
         node.metrics.disk.0.set(free as i64);
         node.metrics.disk.1.set(all as i64);
@@ -61,6 +58,11 @@ fn look(node: &Node, has_begun: bool) {
     let away = health.silent(|broker| node.name_of(broker));
     drop(health);
     news.iter().for_each(|news| tell(node, news, &away));
+    if has_begun {
+        node.uplinks.publish_faults(&node.metrics.faults, |broker| node.name_of(broker));
+    }
+    let known = std::cell::LazyCell::new(|| node.gossip.nodes());
+    node.reports.prune(|name| known.iter().any(|known| known.card.name == name));
 }
 
 /// Whether a replica that ticks knows that its shard can be written to.
@@ -69,7 +71,10 @@ fn has_quorum(node: &Node, hosted: &HostedShard) -> bool {
     match known.leader {
         _ if known.leads => hosted.is_confirmed(),
         // A follower keeps the name of a leader that is gone, until there is another.
-        Some(leader) => leader.broker != node.broker && node.links.reaches(leader.broker),
+        Some(leader) => {
+            leader.broker != node.broker
+                && (node.links.reaches(leader.broker) || node.uplinks.is_relayed(leader.broker))
+        }
         // A newer directory is in this one's place, and nobody tells it any more.
         None => node.links.replaced.has(hosted.shard),
     }

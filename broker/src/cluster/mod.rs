@@ -27,6 +27,7 @@ pub(crate) mod scrub;
 pub(crate) mod space;
 pub(crate) mod split;
 pub(crate) mod split_planner;
+pub(crate) mod step_down;
 pub(crate) mod succession;
 pub(crate) mod upgrade;
 pub(crate) mod upkeep;

@@ -25,7 +25,7 @@ use stentor_proto::{
 use tokio::time::Instant;
 
 use super::{
-    hand_over, membership,
+    hand_over, membership, step_down,
     usage::{self, FRESH_AGE, IDLE_AGE},
 };
 use crate::node::{
@@ -50,7 +50,8 @@ impl Silence {
         let silent: BTreeSet<BrokerId> = others.filter(|id| !node.links.reaches(*id)).collect();
         let before = self.since.len();
         self.since.retain(|broker, _| silent.contains(broker));
-        if self.since.len() < before {
+        let unfit = step_down::unfit_brokers(node);
+        if unfit < std::mem::replace(&mut self.unfit, unfit) || self.since.len() < before {
             self.back = Some(Instant::now());
         }
         for broker in silent {
@@ -177,7 +178,7 @@ async fn go_on(node: &Node, view: &MetaView) -> bool {
             Err(refusal) => tracing::debug!(broker = broker.name, reason = refusal.reason, "the broker stays"),
         }
     }
-    spreads && spread_leaders(node, &led, &shards, &brokers).await
+    spreads && spread_leaders(node, &led, &step_down::eligible(node, shards), &brokers).await
 }
 
 fn waits_in_vain(view: &MetaView, brokers: &[Broker], shard: ShardId) -> bool {
@@ -331,9 +332,10 @@ async fn outlook_from(node: &Node, view: &MetaView, shards: Vec<ShardPlacement>,
     let led = settled(node, view).await;
     let under_way = unsettled(view, &led).collect();
     let usage = usage::collect(node, FRESH_AGE).await;
+    let eligible = step_down::eligible(node, shards.clone());
     // Thousands of shards take a while.
     let plan = node.environment.blocking(move || {
-        let leaders = planner::leaders(&data_leaders(&led), &shards, &brokers);
+        let leaders = planner::leaders(&data_leaders(&led), &eligible, &brokers);
         (planner::plan(&shards, &brokers, &usage, replicas), leaders)
     });
     let (moves, leaders) = plan.await.unwrap_or_default();

@@ -41,8 +41,7 @@ pub(crate) fn meet(node: &Arc<Node>, broker: BrokerId, addr: &Address) -> Result
     }
     let calling = forward::run(
         peer.forwarder.clone(),
-        dialler(),
-        node.config.name.clone(),
+        node.uplinks.add(broker, dialler()),
         node.store.clone(),
         node.host.clone(),
     );

@@ -10,7 +10,10 @@ use std::{
 use futures_util::future::join_all;
 use openraft::async_runtime::WatchReceiver;
 use stentor_api::Health;
-use stentor_engine::membership::caught_up;
+use stentor_engine::{
+    health::faults::{DEAD_DISK_MS, UNREADY_DISK_MS},
+    membership::caught_up,
+};
 use stentor_proto::{
     ids::{META_SHARD, ReplicaId, ShardId},
     internal::{BrokerState, SpareRequest, peer_client::PeerClient},
@@ -172,9 +175,11 @@ pub(crate) async fn probes(node: Arc<Node>, probes: Probes, health: Health) {
             () = node.heartbeats.notified() => {}
             _ = node.stop.run_until_cancelled(node.services.drained()) => break,
         }
-        let ready = readiness.is_ready(&node);
+        let stall_ms = node.uplinks.own(|own| own.disk_stall_ms);
+        let has_a_quorum = node.health.lock().lost_shards().len() < node.replicas.all().len();
+        let ready = readiness.is_ready(&node) && has_a_quorum && stall_ms < UNREADY_DISK_MS;
         probes.set_ready(ready);
-        let is_live = node.failed.borrow().is_none();
+        let is_live = node.failed.borrow().is_none() && stall_ms < DEAD_DISK_MS;
         probes.set_live(is_live);
         ready_at = ready.then(Instant::now).or(ready_at);
         let is_serving = is_live && ready_at.is_some_and(|at| at.elapsed() < HEALTH_GRACE);

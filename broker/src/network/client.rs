@@ -107,7 +107,7 @@ impl Way {
 
     async fn ask(&self, message: Message, action: RPCTypes, option: &RPCOption) -> Result<Message, Error> {
         let link = self.link(Lane::Control)?;
-        let timeout = option.soft_ttl();
+        let timeout = option.hard_ttl();
         match tokio::time::timeout(timeout, link.ask(self.route, message)).await {
             Ok(answer) => answer.map_err(rpc_error),
             Err(_) => Err(self.timed_out(action, timeout)),

@@ -11,7 +11,7 @@ use std::{
 use futures_util::StreamExt;
 use parking_lot::Mutex;
 use stentor_api::{
-    FeedHints,
+    FeedHints, Uplink,
     overload::{Gate, ShedCounters},
 };
 use stentor_engine::{
@@ -24,13 +24,9 @@ use stentor_proto::{
     internal::{
         BrokerBatch, BrokerFrame, GatewayBatch, GatewayFrame, broker_frame::Frame as In, gateway_frame::Frame as Out,
     },
-    line,
 };
 use stentor_raft_store::Store;
-use stentor_transport::{
-    Host,
-    line::{Dialler, LineError},
-};
+use stentor_transport::{Host, line::LineError};
 use tokio::{sync::oneshot, time::Instant};
 
 use super::link::wait_to_reconnect;
@@ -108,6 +104,7 @@ impl Forwarder {
             In::Lookup(done) => done.id,
             In::FeedMoved(moved) => return self.feed_hints.moved(moved.clone()),
             In::Interest(_)
+            | In::Pong(_)
             | In::Live(_)
             | In::Beat(_)
             | In::Head(_)
@@ -144,11 +141,11 @@ impl Drop for Forget<'_> {
 }
 
 /// Keeps the line open until the task is dropped.
-pub(crate) async fn run(forwarder: Arc<Forwarder>, dialler: Dialler, name: String, store: Arc<Store>, host: Host) {
+pub(crate) async fn run(forwarder: Arc<Forwarder>, uplink: Uplink, store: Arc<Store>, host: Host) {
     let mut failures = 0;
     loop {
         let started = Instant::now();
-        if let Err(error) = attached(&forwarder, &dialler, &name, &store).await {
+        if let Err(error) = attached(&forwarder, &uplink, &store).await {
             tracing::debug!(peer = %forwarder.peer, %error, "not attached");
         }
         forwarder.broken();
@@ -156,13 +153,9 @@ pub(crate) async fn run(forwarder: Arc<Forwarder>, dialler: Dialler, name: Strin
     }
 }
 
-async fn attached(forwarder: &Forwarder, dialler: &Dialler, name: &str, store: &Store) -> Result<(), LineError> {
-    let peer = dialler.dial(line::ATTACH).await?;
+async fn attached(forwarder: &Forwarder, uplink: &Uplink, store: &Store) -> Result<(), LineError> {
     let queue = FrameQueue::new(Policy::FORWARDED.capacity());
     let cluster_id = store.identity().map(|identity| identity.cluster_id).unwrap_or_default();
-    for frame in line::greeting(name, cluster_id) {
-        queue.push(frame, 0);
-    }
     let outgoing = Batches::of(queue.clone()).map(|frames| GatewayBatch { frames });
     let mut welcome = false;
     let hear = |batch: BrokerBatch| {
@@ -173,5 +166,5 @@ async fn attached(forwarder: &Forwarder, dialler: &Dialler, name: &str, store: &
             forwarder.feed_hints.renew();
         }
     };
-    peer.talk(limits::PEER_MESSAGE_BYTES, outgoing, hear).await
+    uplink.talk(cluster_id, limits::PEER_MESSAGE_BYTES, outgoing, hear).await
 }

@@ -274,7 +274,7 @@ pub(crate) fn batches(
         let due = last_beat.is_none_or(|at| at.elapsed() >= BEAT_EVERY);
         if lane == Lane::Control && due {
             last_beat = Some(Instant::now());
-            let beat = internal::Beat { wall_ms: host.wall_ms() };
+            let beat = internal::Beat { wall_ms: host.machine_ms() };
             frames.push(PeerFrame { from, message: Some(Message::Beat(beat)), ..Default::default() });
         }
         PeerBatch { frames }

@@ -4,14 +4,14 @@ use std::{collections::BTreeSet, panic::AssertUnwindSafe, sync::Arc, time::Durat
 
 use futures_util::FutureExt;
 use parking_lot::Mutex;
-use stentor_api::{Counters, RateLimiter, Services};
+use stentor_api::{Counters, RateLimiter, Services, Uplinks};
 use stentor_engine::health::{Health, NEWS};
 use stentor_gossip::Gossip;
 use stentor_proto::{
     ids::{BrokerId, ShardId},
-    internal::SigningKey,
+    internal::{NodeReport, SigningKey},
 };
-use stentor_raft_store::Store;
+use stentor_raft_store::{Pause, Store};
 use stentor_transport::{Host, rtc::MediaServers, tls::ClientTls, token::UnknownKeys};
 use tokio::{
     sync::{Notify, RwLock, watch},
@@ -20,7 +20,9 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{meta_view::Meta, move_state::Moves, quota::AppBytes, slot_writes::SlotWrites, space::LowBrokers};
+use super::{
+    meta_view::Meta, move_state::Moves, quota::AppBytes, reports::Reports, slot_writes::SlotWrites, space::LowBrokers,
+};
 use crate::{
     base::{
         clocks::Clocks,
@@ -47,6 +49,10 @@ pub(crate) struct Node {
     pub(crate) clocks: Arc<Clocks>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) links: Arc<Links>,
+    pub(crate) uplinks: Arc<Uplinks>,
+    pub(crate) reports: Reports,
+    /// Set in a simulation.
+    pub(crate) pause: Option<Pause>,
     pub(crate) tls: Outgoing,
     pub(crate) services: Services,
     pub(crate) meta: Meta,
@@ -108,7 +114,7 @@ pub(crate) struct Outgoing {
 impl Node {
     /// The cluster's time. Whatever deletes data or fires a timer must use its `reached_ms`.
     pub(crate) fn time(&self) -> stentor_engine::cluster_time::ClusterTime {
-        self.clocks.time(self.host.wall_ms(), Instant::now())
+        self.clocks.time(self.host.machine_ms(), Instant::now())
     }
 
     /// The best estimate of the time.
@@ -129,7 +135,11 @@ impl Node {
         let limits = (RateLimiter::default(), stentor_engine::limits::DEFAULT_MAX_BODY_BYTES);
         let mut services = Services::new(environment.host.clone(), outbound, media_servers, limits, counters);
         services.push_checks = environment.push_checks.map(Into::into).unwrap_or_default();
+        let report = NodeReport { name: config.name.clone(), broker: config.broker.0, ..NodeReport::default() };
         Arc::new(Self {
+            uplinks: Uplinks::new(environment.host.clone(), report),
+            reports: Reports::default(),
+            pause: Pause::current(),
             levels: Arc::new(Levels::new(environment.level)),
             broker: config.broker,
             services,
@@ -183,7 +193,7 @@ impl Node {
     /// Wraps a task so that a panic in it stops the broker.
     pub(crate) fn supervised<F: Future<Output = ()>>(self: &Arc<Self>, task: F) -> impl Future<Output = ()> + use<F> {
         let node = self.clone();
-        AssertUnwindSafe(task).catch_unwind().map(move |ended| {
+        AssertUnwindSafe(Pause::control(self.pause.clone(), task)).catch_unwind().map(move |ended| {
             let Err(panic) = ended else { return };
             let message = panic.downcast_ref::<&str>().copied().or(panic.downcast_ref::<String>().map(String::as_str));
             node.fail(&format!("a background task panicked: {}", message.unwrap_or("no message")));

@@ -9,6 +9,7 @@ pub(crate) mod quota;
 pub(crate) mod reads;
 pub(crate) mod redirect;
 pub(crate) mod refusals;
+pub(crate) mod reports;
 pub(crate) mod router;
 pub(crate) mod slot_writes;
 pub(crate) mod space;

@@ -68,6 +68,8 @@ pub(crate) struct BrokerUsage {
 #[derive(Default)]
 pub(crate) struct Silence {
     pub(crate) since: BTreeMap<BrokerId, Instant>,
-    /// When one of them was back.
+    /// How many brokers would step down.
+    pub(crate) unfit: usize,
+    /// When one of either kind was back.
     pub(crate) back: Option<Instant>,
 }

@@ -328,7 +328,7 @@ impl Batcher {
         }
         self.parts.idle.note_use();
         self.parts.idle.renew_lease().await;
-        let wall_ms = self.parts.clocks.wall_ms(self.parts.host.wall_ms(), Instant::now());
+        let wall_ms = self.parts.clocks.wall_ms(self.parts.host.machine_ms(), Instant::now());
         let stamp = self.stamp(leadership.term, wall_ms);
         let (metrics, at) = (&self.parts.metrics, Instant::now());
         metrics.bundles.inc();

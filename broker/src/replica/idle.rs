@@ -120,6 +120,10 @@ impl Idle {
 
     /// Whether this replica leads a parked shard, and a quorum of brokers has promised lately to elect nobody else.
     pub(crate) fn has_parked_lease(&self) -> bool {
+        #[cfg(feature = "planted")]
+        if stentor_engine::planted::is_planted(stentor_engine::planted::Bug::IgnoredLease) {
+            return self.is_parked();
+        }
         self.is_parked() && !self.parking.lease_left(self.shard).is_zero()
     }
 

@@ -24,6 +24,7 @@ use stentor_proto::{
     reason::Reason,
     v1::{GetPushKeyResponse, SignOutResponse},
 };
+use stentor_raft_store::Pause;
 use stentor_transport::{
     line::{Line, Lines},
     role::Role,
@@ -43,6 +44,7 @@ use crate::{
         local::{Fit, Unfit, call, checked},
         meta_view::{self, Meta},
         reads::{self, Arrival, QueuedRead},
+        reports,
     },
     query::{
         dispatch, feed,
@@ -181,7 +183,15 @@ type Work = Pin<Box<dyn Future<Output = Option<Out>> + Send>>;
 /// Adds the lines of gateways, and of brokers that forward.
 pub(crate) fn lines(node: &Arc<Node>, lines: Lines) -> Lines {
     let (node, allowed) = (node.clone(), node.config.allows(&[Role::Gateway, Role::Broker]));
-    lines.with_for(line::ATTACH, allowed, move |line| serve(node.clone(), line))
+    let relaying = node.clone();
+    let lines = lines.with_for(line::RELAY, allowed, move |line| relay(relaying.clone(), line));
+    lines.with_for(line::ATTACH, allowed, move |line| Pause::control(node.pause.clone(), serve(node.clone(), line)))
+}
+
+/// Carries a line whose direct link is down. Only the cluster's brokers can be its target.
+async fn relay(node: Arc<Node>, line: Line) {
+    let ended = node.stop.run_until_cancelled(line.relay(|broker| node.uplinks.direct(broker))).await;
+    tracing::debug!(?ended, "a relayed line ended");
 }
 
 async fn serve(node: Arc<Node>, line: Line) {
@@ -262,6 +272,7 @@ impl GatewayStream {
             In::Hello(hello) => return self.hello(&hello),
             _ if !self.greeted => return false,
             In::Propose(propose) => self.propose(propose, work),
+            In::Ping(ping) => answer(&self.stream, Out::Pong(reports::receive(&self.node, ping))),
             In::Interest(interest) => self.register(interest, work),
             In::DropInterest(interest) => self.drop_interest(&interest),
             In::FeedWait(wait) => self.wait_for_feed(&wait, work),
@@ -298,6 +309,7 @@ impl GatewayStream {
         }
         if fits {
             self.greeted = true;
+            self.node.reports.forget(&hello.gateway);
             self.outdated = (!hello.follows_splits).then(|| self.node.moves.add_old_gateway(&hello.gateway));
             tracing::debug!(caller = hello.gateway, "attached");
         } else if ours.is_none() {

@@ -27,7 +27,7 @@ use stentor_proto::{
     },
     v1::Refusal,
 };
-use stentor_raft_store::types::TypeConfig;
+use stentor_raft_store::{Pause, types::TypeConfig};
 use stentor_transport::{
     line::{Line, Lines},
     role::Role,
@@ -192,7 +192,9 @@ fn joined(result: Result<Incarnation, Refusal>) -> Response<JoinResponse> {
 pub(crate) fn lines(node: &Arc<Node>, lines: Lines) -> Lines {
     [Lane::Control, Lane::Append].into_iter().fold(lines, |lines, lane| {
         let (node, allowed) = (node.clone(), node.config.allows(&[Role::Broker]));
-        lines.with_for(lane.protocol(), allowed, move |line| serve(node.clone(), lane, line))
+        lines.with_for(lane.protocol(), allowed, move |line| {
+            Pause::control(node.pause.clone(), serve(node.clone(), lane, line))
+        })
     })
 }
 

@@ -34,7 +34,7 @@ fn figures(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
     }
     let help = "Brokers of the cluster that have not answered this one for 3 s.";
     out.gauge("stentor_broker_unreachable_brokers", help, node.health.lock().lost_brokers() as u64)?;
-    let (own_ms, time) = (node.host.wall_ms(), node.time());
+    let (own_ms, time) = (node.host.machine_ms(), node.time());
     let help = "How far this broker's clock is ahead of the cluster's time.";
     out.gauge(
         "stentor_broker_clock_offset_seconds",

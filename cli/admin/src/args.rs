@@ -48,6 +48,16 @@ pub enum AdminVerb {
     Shards(ContextArgs),
     /// Which brokers hold which shard; with --json also the sizes
     Placement(ContextArgs),
+    /// Move all leaders off a broker and keep them off; its replicas stay
+    Cordon {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The broker's name
+        broker: String,
+        /// Let it lead again
+        #[arg(long)]
+        undo: bool,
+    },
     /// Make a broker the leader of a shard
     TransferLeader {
         #[command(flatten)]

@@ -112,7 +112,7 @@ async fn applied(context: &ApiContext, nodes: &[NodeStatus], shard: u32) -> BTre
     for node in nodes.iter().filter(|node| node.state == "up" && !node.api.is_empty()) {
         let Ok(addr) = node.api.parse() else { continue };
         let Ok(there) = Api::new(&ApiContext { apis: vec![addr], ..context.clone() }) else { continue };
-        let told = there.call::<admin::Shards>(ShardsRequest {}).await.ok();
+        let told = there.call::<admin::Shards>(ShardsRequest::default()).await.ok();
         let status = told.and_then(|told| told.shards.into_iter().find(|status| status.shard == shard));
         applied.extend(status.map(|status| (node.name.clone(), status.applied_index)));
     }

@@ -37,7 +37,7 @@ mod verify;
 mod webhooks;
 mod words;
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use serde_json::{Value, json};
 use stentor_cli_core::{VerbFuture, api::Api, args::ContextArgs, context, failure::Failure, output::Output};
@@ -46,8 +46,8 @@ use stentor_proto::{
     ids::ShardId,
     method::admin,
     v1::{
-        DiskStatus, NodeStatus, RotateGossipKeyRequest, ShardStatus, StatusRequest, StatusResponse,
-        TransferLeaderRequest,
+        CordonRequest, DiskStatus, NodeFault, NodeStatus, RotateGossipKeyRequest, ShardStatus, StatusRequest,
+        StatusResponse, TransferLeaderRequest,
     },
 };
 
@@ -58,6 +58,9 @@ pub use self::{
     backup::{Drill, RunDrill},
     placement::remove_from_folder,
 };
+
+/// A broker needs up to 2 s for the others' reports.
+const SECOND_OPINION_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Calls the verb.
 pub fn run(args: AdminArgs, drill: RunDrill, output: Output) -> VerbFuture<'static> {
@@ -72,6 +75,7 @@ async fn execute(AdminArgs { for_app, verb }: AdminArgs, drill: RunDrill, output
         AdminVerb::Shards(args) => shards(&ask(&api(&args)?).await?, output),
         AdminVerb::Placement(args) => members(&ask(&api(&args)?).await?, output),
         AdminVerb::TransferLeader { context, shard, broker } => transfer(&context, shard, broker, output).await,
+        AdminVerb::Cordon { context, broker, undo } => cordon(&context, broker, undo, output).await,
         AdminVerb::Verify(args) => verify::run(&args, output).await,
         AdminVerb::Scrub { context, wait, dry_run } => scrub::run(&context, wait, dry_run, output).await,
         AdminVerb::RotateGossipKey(args) => rotate(&args, output).await,
@@ -136,15 +140,26 @@ async fn execute(AdminArgs { for_app, verb }: AdminArgs, drill: RunDrill, output
 
 /// What the cluster says of itself: whichever broker answers has asked all the others.
 pub async fn ask(api: &Api) -> Result<StatusResponse, Failure> {
-    api.call::<admin::Status>(StatusRequest {}).await
+    let first = api.call::<admin::Status>(StatusRequest {}).await?;
+    if without_quorum(&first).is_empty() {
+        return Ok(first);
+    }
+    // That broker may be cut off from a working majority.
+    let others = api.channels().iter().skip(1).map(|channel| async {
+        let asked = api.attempt::<admin::Status>(channel.clone(), StatusRequest {});
+        Some(tokio::time::timeout(SECOND_OPINION_TIMEOUT, asked).await.ok()?.ok()?.into_inner())
+    });
+    let others = futures_util::future::join_all(others).await.into_iter().flatten();
+    Ok(others.fold(first, |best, other| std::cmp::min_by_key(best, other, |it| without_quorum(it).len())))
 }
 
 fn status(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
     if output.json() {
+        let fault = |it: &NodeFault| json!({ "kind": it.kind, "peer": it.peer, "text": it.text });
         let node = |n: &NodeStatus| {
             json!({ "name": n.name, "role": n.role, "state": n.state, "leaders": n.leaders, "lag": n.lag, "api": n.api,
             "zone": n.zone, "version": n.version, "connections": n.connections, "draining": n.draining,
-            "consumers": n.consumers,
+            "consumers": n.consumers, "cordoned": n.cordoned, "faults": n.faults.iter().map(fault).collect::<Vec<_>>(),
             "disk": n.disk.map(disk_value) })
         };
         let shard = |s: &ShardStatus| {
@@ -167,11 +182,16 @@ fn status(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
             "worker" => Default::default(),
             _ => [leaders, lag, String::new()],
         };
-        let state = if n.draining && n.state == "up" { "draining".to_owned() } else { n.state.clone() };
-        let named = [n.name.clone(), n.role.clone(), state, n.zone.clone()];
+        let state = match n.state.as_str() {
+            "up" if n.draining => "draining",
+            "up" if n.cordoned => "cordoned",
+            state => state,
+        };
+        let named = [n.name.clone(), n.role.clone(), state.to_owned(), n.zone.clone()];
         named.into_iter().chain(numbers).chain([n.api.clone()]).collect::<Vec<_>>()
     });
     output.table(&["node", "role", "state", "zone", "leaders", "lag", "devices", "api"], rows)?;
+    cluster.nodes.iter().flat_map(|node| &node.faults).try_for_each(|fault| output.verdict(false, &fault.text))?;
     for (node, missing) in full_disks(cluster) {
         output.verdict(
             false,
@@ -279,6 +299,20 @@ async fn transfer(args: &ContextArgs, shard: u32, broker: String, output: Output
     let answer = api(args)?.call::<admin::TransferLeader>(TransferLeaderRequest { shard, broker }).await?;
     let value = json!({ "shard": shard, "leader": answer.leader });
     output.result(&value, &format!("shard {shard} is led by {}", answer.leader))
+}
+
+async fn cordon(args: &ContextArgs, broker: String, undo: bool, output: Output) -> Result<(), Failure> {
+    let leaders = api(args)?.call::<admin::Cordon>(CordonRequest { broker: broker.clone(), undo }).await?.leaders;
+    let text = match leaders {
+        _ if undo => format!("{broker} may lead again"),
+        0 => format!("{broker} is cordoned, and leads no shard"),
+        _ => {
+            return Err(Failure::failed(format_args!(
+                "{broker} is cordoned, but leads {leaders} shards until another replica can take over"
+            )));
+        }
+    };
+    output.result(&json!({ "broker": broker, "cordoned": !undo, "leaders": leaders }), &text)
 }
 
 async fn rotate(args: &ContextArgs, output: Output) -> Result<(), Failure> {

@@ -88,10 +88,10 @@ impl Scope {
 
 /// Fails before the command starts if the cluster does not let the caller act on the other app.
 async fn check_access(api: &Api, own: &ApiContext) -> Result<(), Failure> {
-    match api.call::<admin::Shards>(ShardsRequest {}).await {
+    match api.call::<admin::Shards>(ShardsRequest::default()).await {
         Err(Failure::Refused(refusal)) if refusal.reason == Reason::Unauthenticated.code() => {
             // If the same credential is accepted for its own app, the broker predates the form.
-            Api::new(own)?.call::<admin::Shards>(ShardsRequest {}).await?;
+            Api::new(own)?.call::<admin::Shards>(ShardsRequest::default()).await?;
             Err(Failure::Refused(Reason::NotBuilt.with("--for-app needs brokers of release 0.3.0 or later")))
         }
         checked => checked.map(drop),

@@ -29,6 +29,7 @@ pub mod search;
 mod search_route;
 mod services;
 mod table;
+mod uplinks;
 
 pub use audit::{Act, AuditQueue, Recording, Repeats, store_audit_records};
 pub use cluster::{Cluster, MetaChange, MetaChanged, Subscription, until_disowned};
@@ -48,3 +49,4 @@ pub use search_route::{LocalSearch, SearchRoute};
 pub use services::{Counters, Services};
 use stentor_proto::event;
 pub use stentor_proto::event::{named, of_page};
+pub use uplinks::{FaultGauges, Uplink, Uplinks};

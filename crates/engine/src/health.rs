@@ -1,6 +1,11 @@
 //! Turns a node's view of the cluster into reports for operators: unreachable brokers, shards without a quorum, shards
 //! led. Each change is reported once, and only if it lasts longer than an election or a restart.
 
+pub mod cut_off;
+pub mod faults;
+pub mod round_trip;
+pub mod step_down;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt::Write,

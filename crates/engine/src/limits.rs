@@ -215,6 +215,10 @@ pub const LOST_SHARD_MS: u64 = 2_000;
 pub const SILENT_LEADER_MS: u64 = 3_000;
 /// If a shard's heartbeats stop for this long (three intervals), the gateway looks for a new leader.
 pub const MISSED_BEATS_MS: u64 = 1_500;
+/// Both timeouts grow by two round trips to the leader, up to this much.
+pub const ROUND_TRIP_ALLOWANCE_MS: u64 = 5_000;
+/// How long the devices of a gateway that is cut off may take to leave. They get no service meanwhile.
+pub const CUT_OFF_DRAIN_MS: u32 = 1_500;
 /// Bytes of live pushes queued for one session; further events are pulled later.
 pub const INBOX_PUSH_BYTES: usize = 64 * 1024;
 /// Bytes queued for one broker's line. Normal traffic stays far below; a line that reaches it is stuck and is reopened.

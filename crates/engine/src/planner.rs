@@ -280,6 +280,7 @@ impl<'a> Picture<'a> {
     fn one_more(&self, placed: &Placed) -> Option<Move> {
         let serving = self.brokers.values().filter(|broker| broker.duty == Duty::Serves).count();
         let wanted = match placed.shard {
+            META_SHARD if self.crowds_meta() => meta_replicas(serving, self.replicas).min(META_LEAST),
             META_SHARD => meta_replicas(serving, self.replicas),
             _ => self.replicas.min(serving),
         };
@@ -290,21 +291,30 @@ impl<'a> Picture<'a> {
         Some(Move { shard: placed.shard, from: None, to: Some(to), why: Why::TooFew })
     }
 
-    /// One of two replicas in a zone goes to a zone that has none.
+    /// Whether five voters of the meta shard would give a zone the majority, and three would not.
+    fn crowds_meta(&self) -> bool {
+        let mut zones: BTreeMap<&str, usize> = BTreeMap::new();
+        for broker in self.brokers.values().filter(|broker| broker.duty != Duty::Leaves) {
+            *zones.entry(&broker.zone).or_default() += 1;
+        }
+        let unnamed = zones.remove("").unwrap_or(0);
+        let spread = unnamed + zones.values().map(|brokers| *brokers.min(&(META_REPLICAS / 2))).sum::<usize>();
+        zones.len() >= META_LEAST && spread < META_REPLICAS && self.replicas <= META_LEAST
+    }
+
+    /// A replica leaves the zone that has most, for one that has at least two fewer.
     fn apart(&self, placed: &Placed) -> Option<Move> {
-        let crowded = placed.replicas.iter().filter(|id| {
-            let zone = self.zone(id.broker);
-            self.in_zone(zone, placed.replicas.iter()) > 1
-        });
-        let from = *crowded.max_by_key(|id| self.load(id.broker).weight)?;
-        let to = self.candidate(placed, Some(from), SHED_PERCENT)?;
-        let alone = self.in_zone(&to.zone, placed.replicas.iter().filter(|id| **id != from)) == 0;
-        (alone && !to.zone.is_empty()).then_some(Move {
-            shard: placed.shard,
-            from: Some(from),
-            to: Some(to.id),
-            why: Why::Zone,
-        })
+        let in_zone = |zone| self.in_zone(zone, placed.replicas.iter());
+        let crowd = |id: &ReplicaId| in_zone(self.zone(id.broker));
+        let crowded = placed.replicas.iter().filter(|id| crowd(id) > 1);
+        let from = *crowded.max_by_key(|id| (crowd(id), self.load(id.broker).weight))?;
+        let to = self.candidate(placed, Some(from), SHED_PERCENT);
+        let to = to.filter(|to| !to.zone.is_empty() && in_zone(&to.zone) + 2 <= crowd(&from)).map(|to| to.id);
+        let shrinks = placed.shard == META_SHARD
+            && placed.replicas.len() > META_LEAST
+            && placed.replicas.iter().all(|id| self.duty(id.broker) == Duty::Serves)
+            && self.crowds_meta();
+        (to.is_some() || shrinks).then_some(Move { shard: placed.shard, from: Some(from), to, why: Why::Zone })
     }
 
     /// The serving brokers, the lightest first.

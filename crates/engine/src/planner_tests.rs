@@ -240,3 +240,23 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn no_zone_keeps_an_avoidable_majority_of_the_meta_shard() {
+    for (zones, expected) in [("aaabcbc", "aabbc"), ("aaabc", "abc"), ("aaaaabc", "abc"), ("aaaabb", "aaabb")] {
+        let broker = |(n, zone): (u32, char)| Broker {
+            id: ReplicaId { broker: BrokerId(n), incarnation: stentor_proto::ids::Incarnation(1) },
+            zone: zone.into(),
+            duty: Duty::Serves,
+        };
+        let brokers: Vec<Broker> = (1..).zip(zones.chars()).map(broker).collect();
+        let replicas = brokers[..5].iter().map(|broker| broker.id.to_u64()).collect();
+        let mut shards = [ShardPlacement { replicas, ..ShardPlacement::default() }];
+        super::plan(&shards, &brokers, &Usage::default(), 3).iter().for_each(|step| carry_out(&mut shards, step));
+        let voters = brokers.iter().filter(|broker| shards[0].replicas.contains(&broker.id.to_u64()));
+        let mut found: Vec<&str> = voters.map(|broker| broker.zone.as_str()).collect();
+        found.sort_unstable();
+        assert_eq!(found.concat(), expected, "{zones}");
+        assert_eq!(super::next_move(&shards, &brokers, &Usage::default(), 3, |_| false), None, "{zones}");
+    }
+}

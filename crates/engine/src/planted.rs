@@ -41,6 +41,12 @@ pub enum Bug {
     ParentKeepsWriting,
     /// A start does not join the running call, but replaces it.
     SecondStartStartsAnotherCall,
+    /// A parked leader reads without checking when its lease ends, and relies on its timers to wake it.
+    IgnoredLease,
+    /// A gateway that was ready once stays ready.
+    LatchedReadiness,
+    /// A leader never steps down.
+    StubbornLeader,
 }
 
 thread_local! {

@@ -13,6 +13,7 @@ pub use crate::sealed::KEY_BYTES;
 use crate::{
     bind::{self, BindError},
     sealed::{self, SALT_BYTES, Sealer},
+    sim,
 };
 
 /// The longest datagram that is read.
@@ -21,17 +22,30 @@ const PURPOSE: &[u8] = b"stentor gossip 1";
 
 /// A socket for sealed datagrams.
 pub struct Datagrams {
-    socket: UdpSocket,
+    socket: Socket,
     local: SocketAddr,
     sealer: Sealer,
 }
 
+enum Socket {
+    Real(UdpSocket),
+    Simulated(sim::DatagramSocket),
+}
+
 impl Datagrams {
+    pub(crate) fn simulated(socket: sim::DatagramSocket, local: SocketAddr, salt: [u8; SALT_BYTES]) -> Self {
+        Self { socket: Socket::Simulated(socket), local, sealer: Sealer::new(PURPOSE, salt) }
+    }
+
     pub(crate) fn bind(addr: SocketAddr, salt: [u8; SALT_BYTES]) -> Result<Self, BindError> {
         let socket = bind::forgiving_udp(addr)?;
         let io = |source| BindError::Io { addr, source };
         let local = socket.local_addr().map_err(io)?;
-        Ok(Self { socket: UdpSocket::from_std(socket).map_err(io)?, local, sealer: Sealer::new(PURPOSE, salt) })
+        Ok(Self {
+            socket: Socket::Real(UdpSocket::from_std(socket).map_err(io)?),
+            local,
+            sealer: Sealer::new(PURPOSE, salt),
+        })
     }
 
     /// Where it listens.
@@ -44,7 +58,10 @@ impl Datagrams {
         let Some(sealed) = self.sealer.seal(key, message) else { return };
         for to in to {
             // A full buffer or a node that is gone: the same as a loss on the way.
-            let _ = self.socket.try_send_to(&sealed, self.reachable(*to));
+            match &self.socket {
+                Socket::Real(socket) => drop(socket.try_send_to(&sealed, self.reachable(*to))),
+                Socket::Simulated(socket) => socket.send(&sealed, *to),
+            }
         }
     }
 
@@ -53,13 +70,17 @@ impl Datagrams {
     /// # Errors
     /// The socket's; it can be used again.
     pub async fn receive<'b>(&self, buffer: &'b mut [u8; MAX_BYTES]) -> io::Result<&'b mut [u8]> {
-        let (length, _) = self.socket.recv_from(buffer).await?;
+        let length = match &self.socket {
+            Socket::Real(socket) => socket.recv_from(buffer).await?.0,
+            Socket::Simulated(socket) => socket.receive(buffer).await,
+        };
         Ok(&mut buffer[..length])
     }
 
     /// One that has come already.
     pub fn try_receive<'b>(&self, buffer: &'b mut [u8; MAX_BYTES]) -> Option<&'b mut [u8]> {
-        let (length, _) = self.socket.try_recv_from(buffer).ok()?;
+        let Socket::Real(socket) = &self.socket else { return None };
+        let (length, _) = socket.try_recv_from(buffer).ok()?;
         Some(&mut buffer[..length])
     }
 

@@ -14,7 +14,11 @@ use bytes::{Buf, BufMut, BytesMut};
 use futures_util::{Stream, StreamExt};
 use rustls::ClientConfig;
 use rustls_pki_types::CertificateDer;
-use stentor_proto::{DecodeError, Message, line::Protocol};
+use stentor_proto::{
+    DecodeError, Message,
+    ids::BrokerId,
+    line::{self, Protocol},
+};
 use thiserror::Error;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf},
@@ -32,6 +36,8 @@ const SIGN_EVERY: Duration = Duration::from_secs(2);
 const SILENCE: Duration = Duration::from_secs(5);
 /// A peer that takes nothing for so long is given up, though its kernel may still give signs of life.
 const STUCK: Duration = Duration::from_secs(30);
+/// Of the TCP handshake. It allows a round trip of 2 s, and a lost SYN on a shorter one.
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(2_500);
 /// From the end of TLS to the first sign of life: a refused certificate shows here.
 const WELCOME_TIMEOUT: Duration = Duration::from_secs(3);
 /// Room that a reader makes at once: a batch of small frames.
@@ -81,6 +87,24 @@ impl Line {
         }
     }
 
+    /// Serves [`line::RELAY`]: connects the caller with the broker that it names, until either side ends the line.
+    ///
+    /// # Errors
+    /// `find` does not know that broker, or one of the two connections has failed.
+    pub async fn relay(mut self, find: impl FnOnce(BrokerId) -> Option<Dialler>) -> io::Result<()> {
+        let broker = BrokerId(timeout(WELCOME_TIMEOUT, self.io.read_u32_le()).await??);
+        let target = find(broker).ok_or(io::ErrorKind::HostUnreachable)?.dial(line::ATTACH).await?;
+        self.io.write_all(&[0; LENGTH_BYTES]).await?;
+        self.io.flush().await?;
+        let ((from_caller, to_caller), (from_target, to_target)) =
+            (tokio::io::split(self.io), tokio::io::split(target.io));
+        tokio::select! {
+            biased;
+            ended = copy(from_caller, to_target) => ended,
+            ended = copy(from_target, to_caller) => ended,
+        }
+    }
+
     /// The version of its protocol that both ends speak.
     pub fn version(&self) -> u32 {
         self.version
@@ -121,6 +145,15 @@ impl Line {
             read = read => read,
         }
     }
+}
+
+/// Copies one direction of a relayed line, with a line's timeouts.
+async fn copy(mut from: ReadHalf<Io>, to: WriteHalf<Io>) -> io::Result<()> {
+    let mut writer = LineWriter { io: to, buffer: BytesMut::with_capacity(READ_BYTES) };
+    while timeout(SILENCE, from.read_buf(&mut writer.buffer)).await?? > 0 {
+        writer.write().await?;
+    }
+    Ok(())
 }
 
 /// The receiving direction. It takes messages apart by itself, since each part of a long one is a sign of life too.
@@ -338,7 +371,18 @@ pub(crate) enum Way {
 }
 
 impl Dialler {
-    /// Opens a line of this protocol and waits until the node serves it: four seconds at most.
+    /// Opens a line of [`line::ATTACH`] to another broker through this one.
+    ///
+    /// # Errors
+    /// As for [`Self::dial`], on either part of the path.
+    pub async fn dial_relayed(&self, target: BrokerId) -> io::Result<Line> {
+        let mut line = self.dial(line::RELAY).await?;
+        line.io.write_u32_le(target.0).await?;
+        line.io.flush().await?;
+        line.welcomed(&self.to).await
+    }
+
+    /// Opens a line of this protocol and waits until the node serves it.
     ///
     /// # Errors
     /// Nobody is there, or he does not take us or the protocol; [`io::ErrorKind::Unsupported`] when he speaks no version of it
@@ -348,8 +392,7 @@ impl Dialler {
             Way::Tls(tls) => {
                 let mut config = ClientConfig::clone(&tls.grpc());
                 config.alpn_protocols = protocol.versions().map(|(_, name)| name.into_bytes()).collect();
-                let stream =
-                    dial::dial(&self.to, &TlsConnector::from(Arc::new(config)), dial::NODE_CONNECT_TIMEOUT).await;
+                let stream = dial::dial(&self.to, &TlsConnector::from(Arc::new(config)), CONNECT_TIMEOUT).await;
                 let stream = stream.map_err(|error| explain(error, &self.to, protocol))?;
                 let agreed = stream.get_ref().1.alpn_protocol();
                 let version = protocol.versions().find(|(_, name)| Some(name.as_bytes()) == agreed);

@@ -199,6 +199,10 @@ impl Core {
         let without = view.slots.shards().filter(|(_, info)| reached(info) <= info.replicas.len() / 2);
         without.map(|(id, _)| id).collect()
     }
+
+    pub(crate) fn shard_count(&self) -> usize {
+        self.view.load().slots.shards().count()
+    }
 }
 
 #[cfg(test)]

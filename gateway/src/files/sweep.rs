@@ -26,7 +26,7 @@ impl Rows for Cluster {
     }
 
     fn clocks_agree(&self) -> bool {
-        self.core.cluster_clock.agreed_ms().is_some_and(|ms| ms.abs_diff(self.core.wall_ms()) <= MAX_SKEW_MS)
+        self.core.cluster_clock.agreed_ms().is_some_and(|ms| ms.abs_diff(self.core.host.machine_ms()) <= MAX_SKEW_MS)
     }
 
     async fn existing(&self, app: &AppId, conversation: &str, ids: &[String]) -> Result<Vec<String>, Refusal> {

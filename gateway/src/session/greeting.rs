@@ -91,7 +91,7 @@ pub(super) async fn greet(
         }
         _ => reason.refusal(),
     })?;
-    if *core.services.draining.borrow() {
+    if *core.refuses_devices.borrow() {
         return Err(Reason::Draining.refusal());
     }
     // The listener counts only QUIC. This connection is counted already, and `Subscribe` streams are only among the sessions.
@@ -204,7 +204,7 @@ fn welcome(core: &Core, who: &Who, greeting: &Greeting, session_no: SessionNo) -
         max_in_flight: limits::SESSION_SENDS_IN_FLIGHT as u32,
         max_run_sends: limits::RUN_SENDS as u32,
         // Devices erase expired messages by this time, and an encrypted one has no other readable copy.
-        server_ms: core.cluster_clock.correct(core.wall_ms()),
+        server_ms: core.wall_ms(),
         gateway: core.config.name.clone(),
         gateways: core.other_gateways(),
         addressed_signals: true,

@@ -211,8 +211,8 @@ async fn refuse(writer: &mut FrameWriter, refusal: Refusal) {
 
 impl Session {
     async fn run(mut self: Box<Self>, writer: &mut FrameWriter, reader: &mut FrameReader) {
-        // `Core::drain` wakes the inbox: waiting for the channel itself would take a lock that all sessions share.
-        let mut draining = self.core.services.draining.subscribe();
+        // A change wakes the inbox: waiting for the channel itself would take a lock that all sessions share.
+        let mut draining = self.core.refuses_devices.subscribe();
         draining.mark_changed();
         let mut timer = pin!(sleep_until(self.core.instant(self.deadline_ms(self.core.now_ms()))));
         let (mut batch, mut writing) = (Vec::new(), false);
@@ -426,7 +426,7 @@ impl Session {
     }
 
     fn go_away(&mut self) {
-        let within_ms = self.core.config.limits.drain_ms;
+        let within_ms = self.core.drain_ms();
         let gateways = self.core.other_gateways();
         self.out.push(v1::GoAway { reason: Reason::Draining.code().into(), within_ms, gateways });
         // Those that stay to the end are not all cut in the same moment.

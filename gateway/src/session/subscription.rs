@@ -35,7 +35,7 @@ pub(crate) fn subscribe(
     caller: &Caller,
     request: &SubscribeRequest,
 ) -> Result<impl Stream<Item = Result<SubscribeResponse, Refusal>> + Send + use<>, Refusal> {
-    if *core.services.draining.borrow() {
+    if *core.refuses_devices.borrow() {
         return Err(Reason::Draining.refusal());
     }
     Reason::TooManySubscriptions.at_most("cursors", request.cursors.len(), limits::SESSION_SUBSCRIPTIONS, "entries")?;

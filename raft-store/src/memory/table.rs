@@ -111,6 +111,11 @@ pub(crate) struct MemoryDb {
 }
 
 impl MemoryDb {
+    /// Waits as long as a load of rows takes.
+    pub(crate) async fn load_time(&self) {
+        self.life.while_hung(true).await;
+    }
+
     pub(crate) fn new(life: Life, key: (PathBuf, Instance)) -> Self {
         Self { life, key }
     }

@@ -37,11 +37,12 @@ use crate::{
     db::{Db, DbError},
     disk::{Disk, Lock},
     exec::Worker,
-    hold, identity,
+    identity,
     install::staging::StagingArea,
     loader::Loader,
     log::ShardLog,
     machine::ShardMachine,
+    marker,
     quarantine::Quarantine,
     reader::ShardReader,
     scrub::{Scrubber, Scrubs},
@@ -272,7 +273,7 @@ impl Store {
     /// # Errors
     /// The disk refuses to tell.
     pub fn upgrade_held(&self) -> io::Result<bool> {
-        hold::is_held(&self.parts.disk, &self.config.dir)
+        marker::is_set(&self.parts.disk, &self.config.dir, marker::UPGRADE_HELD)
     }
 
     /// Notes on disk that he does, or no longer.
@@ -280,7 +281,23 @@ impl Store {
     /// # Errors
     /// The disk refuses; what it says then is not known.
     pub fn hold_upgrade(&self, held: bool) -> io::Result<()> {
-        hold::set(&self.parts.disk, &self.config.dir, held)
+        marker::set(&self.parts.disk, &self.config.dir, marker::UPGRADE_HELD, held)
+    }
+
+    /// Whether an operator has cordoned this broker. Blocks on the disk.
+    pub fn is_cordoned(&self) -> io::Result<bool> {
+        marker::is_set(&self.parts.disk, &self.config.dir, marker::CORDONED)
+    }
+
+    /// Stores that setting. Blocks on the disk.
+    pub fn set_cordoned(&self, on: bool) -> io::Result<()> {
+        marker::set(&self.parts.disk, &self.config.dir, marker::CORDONED, on)
+    }
+
+    /// How long the oldest disk operation has run. It has one caller, which passes the time since its last call.
+    pub fn disk_stall_ms(&self, elapsed_ms: u64) -> u64 {
+        let instances = [&self.log_db, &self.parts.state_db].map(|db| db.stall_ms(elapsed_ms));
+        instances.into_iter().fold(self.wal.stats.writing.advance(elapsed_ms), u64::max)
     }
 
     pub(crate) fn core(&self, shard: ShardId) -> Option<Arc<ShardCore>> {

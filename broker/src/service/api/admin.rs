@@ -76,7 +76,8 @@ macro_rules! admin_table {
 
 admin_table! { |api, node, admin, metadata, request|
     Status for Operator => Ok(api.cluster_status(&metadata).await?),
-    Shards for Operator => Ok(api.local_report().await?),
+    Shards for Operator => Ok(api.report_of(&request.broker, metadata).await?),
+    Cordon for Operator => Ok(api.cordon(metadata, request).await?),
     TransferLeader for Operator => Ok(api.transfer(metadata, request).await?),
     VerifyLocal for Operator => Ok(api.verify(request).await),
     Scrub for Operator => Ok(scrub::all(api, (&admin, &metadata), request).await?),

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use stentor_proto::{
     ids::{BrokerId, META_SHARD, ReplicaId, ShardId},
     internal::BrokerInfo,
-    method::admin,
+    method::{Method, admin},
     reason::Reason,
     text::quoted,
     v1::{
@@ -61,12 +61,13 @@ impl Api {
                 .find(|placed| placed.shard == shard.0)
                 .ok_or_else(|| because(Reason::UnknownShard))?;
             let leader = moves::settled(&self.node, &view).await.remove(&shard);
-            return self.forward_transfer(leader.ok_or_else(|| because(Reason::Unavailable))?, asked, metadata).await;
+            let leader = leader.ok_or_else(|| because(Reason::Unavailable))?;
+            return self.forward::<admin::TransferLeader>(leader, &asked, metadata).await;
         };
         let known = hosted.leadership();
         if !known.leads {
             let leader = known.leader.ok_or_else(|| because(Reason::Unavailable))?;
-            return self.forward_transfer(leader.broker, asked, metadata).await;
+            return self.forward::<admin::TransferLeader>(leader.broker, &asked, metadata).await;
         }
         let unknown =
             || refused(Reason::Malformed.invalid("broker", quoted(&asked.broker), format!("a voter of shard {shard}")));
@@ -166,17 +167,47 @@ impl Api {
         self.api_of(leader).map(Some)
     }
 
-    async fn forward_transfer(
+    pub(super) async fn cordon(
         &self,
-        leader: BrokerId,
-        asked: TransferLeaderRequest,
+        metadata: MetadataMap,
+        asked: v1::CordonRequest,
+    ) -> Result<v1::CordonResponse, Status> {
+        let (node, on) = (&self.node, !asked.undo);
+        let broker = self.broker_named(&asked.broker)?;
+        if broker != node.broker {
+            return self.forward::<admin::Cordon>(broker, &asked, metadata).await;
+        }
+        // It takes effect first, since a bad disk may be the reason.
+        node.uplinks.own(|own| own.cordoned = on);
+        let store = node.store.clone();
+        let storing = node.environment.blocking(move || store.set_cordoned(on));
+        if !matches!(tokio::time::timeout(TRANSFER_TIMEOUT, storing).await, Ok(Ok(Ok(())))) {
+            return Err(refused(
+                Reason::OutcomeUnknown.with("the broker's disk has not stored it; it holds until a restart"),
+            ));
+        }
+        let mut changes = node.leaders.subscribe();
+        let _ =
+            tokio::time::timeout(TRANSFER_TIMEOUT, changes.wait_for(|()| !on || node.replicas.leaders().is_empty()))
+                .await;
+        Ok(v1::CordonResponse { leaders: node.replicas.leaders().len() as u32 })
+    }
+
+    pub(super) fn broker_named(&self, name: &str) -> Result<BrokerId, Status> {
+        self.node.meta.view().ok_or_else(|| because(Reason::Unavailable))?.find(name).map_err(refused)
+    }
+
+    pub(super) async fn forward<M: Method>(
+        &self,
+        broker: BrokerId,
+        asked: &M::Request,
         mut metadata: MetadataMap,
-    ) -> Result<TransferLeaderResponse, Status> {
+    ) -> Result<M::Response, Status> {
         let unavailable = || because(Reason::Unavailable);
         if metadata.insert(FORWARDED, MetadataValue::from_static("1")).is_some() {
             return Err(unavailable());
         }
-        let answer = unary::call::<admin::TransferLeader>(self.api_of(leader)?, metadata, &asked).await;
+        let answer = unary::call::<M>(self.api_of(broker)?, metadata, asked).await;
         answer.map_err(|status| match status::to_refusal(&status) {
             None if status::may_have_happened(&status) => because(Reason::OutcomeUnknown),
             None => unavailable(),

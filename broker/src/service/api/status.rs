@@ -1,9 +1,13 @@
 //! Merges the brokers' reports into one cluster status. What is unreachable is never reported as healthy.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use futures_util::{StreamExt, stream};
+use futures_util::{StreamExt, future::select_ok, stream};
 use openraft::async_runtime::WatchReceiver;
+use stentor_engine::health::faults;
 use stentor_proto::method::admin;
 use stentor_proto::{
     ids::{BrokerId, ReplicaId, ShardId},
@@ -16,6 +20,7 @@ use tonic::{Status, metadata::MetadataMap};
 
 use super::{Api, because};
 use crate::{
+    base::raft::LEASE,
     cluster::{gossip_key, membership, replication},
     node::meta_view::MetaView,
     replica::{parked::Parking, shard::HostedShard},
@@ -23,6 +28,11 @@ use crate::{
 
 /// How long another broker may take to tell its state.
 pub(super) const PEER_TIMEOUT: Duration = Duration::from_secs(2);
+/// After this long without a response, a broker is also asked through so many others.
+const DETOUR_AFTER: Duration = Duration::from_millis(700);
+const DETOURS: usize = 2;
+/// A disk that hangs leaves the sizes out.
+const SIZES_TIMEOUT: Duration = Duration::from_secs(1);
 /// Brokers that are asked at the same time.
 const ASKED_AT_ONCE: usize = 32;
 
@@ -36,20 +46,63 @@ impl Api {
         let (told, machines): (Vec<_>, Vec<Machine>) = told.unzip().await;
         let mut status = merged(&view, &told);
         status.nodes.iter_mut().zip(machines).for_each(|(node, machine)| (node.ahead_ms, node.disk) = machine);
-        status.time_ms = self.node.host.wall_ms();
+        status.time_ms = self.node.host.machine_ms();
         gossip_key::add_nodes(&mut status.nodes, self.node.gossip.nodes());
+        self.add_far_brokers(&view, &mut status);
+        self.add_faults(&view, &mut status.nodes);
         Ok(status)
+    }
+
+    /// A broker that is too far for a call in time is up while its pings arrive. A leader there has a quorum if the
+    /// replica here completes it.
+    fn add_far_brokers(&self, view: &MetaView, status: &mut StatusResponse) {
+        let is_far = |broker: &BrokerId| self.node.uplinks.round_trip_ms(*broker) > faults::SLOW_LINK_MS;
+        let far: BTreeSet<_> =
+            self.node.reports.of_brokers().into_keys().filter(is_far).map(|it| view.broker_name(it)).collect();
+        let hears_leader = |shard: &ShardStatus| {
+            let hosted = self.node.replicas.get(ShardId(shard.shard));
+            hosted.is_some_and(|it| it.idle.is_parked() || it.idle.is_used_within(self.node.links.parking.now(), LEASE))
+        };
+        for node in status.nodes.iter_mut().filter(|node| node.state != "up" && far.contains(&node.name)) {
+            node.state = "up".into();
+            let led = status.shards.iter_mut().filter(|shard| shard.leader == node.name && shard.voters.len() <= 3);
+            led.for_each(|shard| shard.quorum = hears_leader(shard));
+        }
+    }
+
+    /// Adds the nodes' own reports. The links to a node that is down are not at fault.
+    fn add_faults(&self, view: &MetaView, nodes: &mut [NodeStatus]) {
+        let down: BTreeSet<String> = nodes.iter().filter(|it| it.state != "up").map(|it| it.name.clone()).collect();
+        let own = self.node.uplinks.report();
+        for node in nodes.iter_mut().filter(|node| node.state == "up") {
+            let report = if node.name == own.name { Some(own.clone()) } else { self.node.reports.of(&node.name) };
+            let Some(report) = report else { continue };
+            node.faults = faults::of(&report, |broker| view.broker_name(broker));
+            node.faults.retain(|fault| fault.kind != "link_down" || !down.contains(&fault.peer));
+            node.cordoned = report.cordoned;
+            if node.faults.iter().any(|fault| fault.kind == "clock") {
+                node.ahead_ms.get_or_insert(report.ahead_ms.saturating_sub(own.ahead_ms));
+            }
+        }
+    }
+
+    /// Answers `Admin/Shards`.
+    pub(super) async fn report_of(&self, broker: &str, metadata: MetadataMap) -> Result<ShardsResponse, Status> {
+        if broker.is_empty() || broker == self.node.config.name {
+            return self.local_report().await;
+        }
+        self.forward::<admin::Shards>(self.broker_named(broker)?, &ShardsRequest::default(), metadata).await
     }
 
     /// This broker's replicas with their sizes, and its disk.
     pub(super) async fn local_report(&self) -> Result<ShardsResponse, Status> {
-        let sizes = self.node.store.replica_sizes().await;
+        let sizes = tokio::time::timeout(SIZES_TIMEOUT, self.node.store.replica_sizes()).await.unwrap_or_default();
         let mut shards = self.local_shards()?;
         shards.iter_mut().for_each(|status| status.bytes = sizes.get(&ShardId(status.shard)).copied().unwrap_or(0));
         let disk = self.node.store.disk_space();
         let disk =
             disk.map(|disk| DiskStatus { size_bytes: disk.total, free_bytes: disk.free, spare_bytes: disk.spare });
-        Ok(ShardsResponse { shards, time_ms: self.node.host.wall_ms(), disk })
+        Ok(ShardsResponse { shards, time_ms: self.node.host.machine_ms(), disk, broker: self.node.config.name.clone() })
     }
 
     pub(super) fn local_shards(&self) -> Result<Vec<ShardStatus>, Status> {
@@ -72,16 +125,38 @@ impl Api {
             let (shards, disk) = self.local_report().await.ok().map(|report| (report.shards, report.disk)).unzip();
             return ((peer, shards), (Some(0), disk.flatten()));
         }
-        let (asked_ms, asked) = (self.node.host.wall_ms(), tokio::time::Instant::now());
-        let shards =
-            async { unary::call::<admin::Shards>(self.peer_api(&peer)?, metadata, &ShardsRequest {}).await.ok() };
-        let answer = tokio::time::timeout(PEER_TIMEOUT, shards).await.ok().flatten();
-        // It looked at its clock half-way. One of an older release does not say.
-        let own_ms = asked_ms + asked.elapsed().as_millis() as u64 / 2;
-        let its_ms = answer.as_ref().map(|answer| answer.time_ms).filter(|&time_ms| time_ms > 0);
-        let ahead_ms = its_ms.map(|its_ms| its_ms as i64 - own_ms as i64);
-        let disk = answer.as_ref().and_then(|answer| answer.disk);
-        ((peer, answer.map(|answer| answer.shards)), (ahead_ms, disk))
+        let target = BrokerId(peer.broker);
+        let others = self.node.links.peers().into_iter().filter(|it| *it != target && self.node.links.reaches(*it));
+        let paths = std::iter::once(target).chain(others.take(DETOURS));
+        let attempts = select_ok(paths.map(|via| Box::pin(self.ask_via(via, &peer, &metadata))));
+        let answer = tokio::time::timeout(PEER_TIMEOUT, attempts).await.ok().and_then(Result::ok).map(|(it, _)| it);
+        match answer {
+            Some((report, ahead_ms)) => ((peer, Some(report.shards)), (ahead_ms, report.disk)),
+            None => ((peer, None), (None, None)),
+        }
+    }
+
+    /// A broker's report, and how far its clock is ahead. One broken link must not make its shards look lost.
+    async fn ask_via(
+        &self,
+        via: BrokerId,
+        peer: &BrokerInfo,
+        metadata: &MetadataMap,
+    ) -> Result<(ShardsResponse, Option<i64>), Status> {
+        let is_direct = via.0 == peer.broker;
+        if !is_direct && self.node.links.reaches(BrokerId(peer.broker)) {
+            tokio::time::sleep(DETOUR_AFTER).await;
+        }
+        let (request, asked_ms) = (ShardsRequest { broker: peer.name.clone() }, self.node.host.machine_ms());
+        let report = unary::call::<admin::Shards>(self.api_of(via)?, metadata.clone(), &request).await?;
+        // An older release responds for itself.
+        if !is_direct && report.broker != peer.name {
+            return Err(because(Reason::Unavailable));
+        }
+        // It read its clock at some moment of the call, so only the offset beyond that span is certain.
+        let nearest_ms = report.time_ms.max(asked_ms).min(self.node.host.machine_ms());
+        let ahead_ms = (report.time_ms > 0).then(|| report.time_ms as i64 - nearest_ms as i64);
+        Ok((report, ahead_ms))
     }
 }
 
@@ -128,10 +203,11 @@ fn merged(view: &MetaView, told: &[Told]) -> StatusResponse {
     for (peer, statuses) in told {
         for status in statuses.iter().flatten() {
             let leads = status.leader == peer.name;
-            let rank = |status: &ShardStatus, leads: bool| (leads, status.term);
-            let known = shards.get(&status.shard);
-            if known.is_none_or(|known| rank(status, leads) > rank(known, known.quorum)) {
-                shards.insert(status.shard, ShardStatus { quorum: leads && status.quorum, ..status.clone() });
+            // A leader that was replaced and does not know it has no quorum.
+            let status = ShardStatus { quorum: leads && status.quorum, ..status.clone() };
+            let rank = (status.quorum, status.term, leads);
+            if shards.get(&status.shard).is_none_or(|known| rank > (known.quorum, known.term, false)) {
+                shards.insert(status.shard, status);
             }
         }
     }

@@ -84,7 +84,7 @@ fn check_broker(
 }
 
 async fn replicas(cluster: &Cluster, broker: usize) -> Result<Vec<ShardStatus>, String> {
-    let (mut admin, request) = cluster.admin(broker, ShardsRequest {}).ok_or("no admin client")?;
+    let (mut admin, request) = cluster.admin(broker, ShardsRequest::default()).ok_or("no admin client")?;
     match timeout(CALL_TIMEOUT, Box::pin(admin.shards(request))).await {
         Ok(Ok(response)) => Ok(response.into_inner().shards),
         other => Err(format!("broker {broker} does not list its replicas: {other:?}")),

@@ -42,6 +42,7 @@ pub(super) async fn look(args: &ContextArgs) -> Vec<Finding> {
     };
     let mut findings = vec![silent(&cluster), majority(&cluster), settled(&cluster), lag(&cluster), versions(&cluster)];
     findings.push(disks(&cluster));
+    findings.extend(super::faults::check(&cluster));
     findings.extend(cluster.restoring.then(unfinished_restore));
     // It answered somewhere between the two moments.
     findings.push(clocks(&cluster, began + start.elapsed().as_millis() as i64 / 2, start.elapsed()));
@@ -142,7 +143,7 @@ fn majority(cluster: &StatusResponse) -> Finding {
     };
     Finding::new("majority", State::of(!without.is_empty(), false), figure).explained(
         "Nobody can write to the conversations of these shards.",
-        "start the brokers that hold them: stentor admin explain SHARD lists them. If their data is lost for good: stentor admin rescue",
+        "start the brokers that hold them: stentor admin explain SHARD lists them. If they run, check the network. If their data is lost for good: stentor admin rescue",
     )
 }
 

@@ -1,6 +1,7 @@
 //! A node's network, wall clock and randomness. A [`Host`] is either the real machine or a host of the simulated network,
 //! never a mix of both, and its users behave the same on either.
 
+mod cluster_time;
 #[cfg(feature = "server")]
 pub(crate) mod server;
 
@@ -11,6 +12,7 @@ use std::{
 
 use rand::{Rng, RngCore, distr::StandardUniform, prelude::Distribution};
 
+use self::cluster_time::ClusterTime;
 use crate::{
     Address,
     quic::{self, QuicConnection, QuicError},
@@ -20,16 +22,16 @@ use crate::{
 
 /// A machine; clones are the same one.
 #[derive(Debug, Clone, Default)]
-pub struct Host(pub(crate) Option<Arc<sim::Host>>);
+pub struct Host(pub(crate) Option<Arc<sim::Host>>, Option<Arc<ClusterTime>>);
 
 impl Host {
     /// The machine that this process runs on: its sockets, its clock, its source of randomness.
     pub fn real() -> Self {
-        Self(None)
+        Self(None, None)
     }
 
     pub(crate) fn simulated(host: sim::Host) -> Self {
-        Self(Some(Arc::new(host)))
+        Self(Some(Arc::new(host)), None)
     }
 
     /// Whether it is one of a simulated network.
@@ -37,8 +39,25 @@ impl Host {
         self.0.is_some()
     }
 
-    /// The wall clock, in ms since the Unix epoch; 0 before it.
+    /// The same machine for a node, whose [`Self::wall_ms`] is the cluster's time if its own differs by more than this.
+    #[must_use]
+    pub fn with_cluster_time(self, tolerance_ms: u64) -> Self {
+        Self(self.0, Some(Arc::new(ClusterTime::new(tolerance_ms))))
+    }
+
+    /// Records the time on which the brokers agree now.
+    pub fn set_cluster_time(&self, agreed_ms: u64) {
+        self.1.iter().for_each(|time| time.set(agreed_ms));
+    }
+
+    /// The best estimate of the time, in ms since the Unix epoch.
     pub fn wall_ms(&self) -> u64 {
+        let machine_ms = self.machine_ms();
+        self.1.as_ref().and_then(|time| time.instead_of(machine_ms)).unwrap_or(machine_ms)
+    }
+
+    /// The machine's own wall clock, in ms since the Unix epoch; 0 before it.
+    pub fn machine_ms(&self) -> u64 {
         match &self.0 {
             None => SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64),
             Some(host) => host.wall_ms(),

@@ -49,11 +49,12 @@ impl Host {
         }
     }
 
-    /// Listens for sealed datagrams. A simulated network has none.
+    /// Listens for sealed datagrams. A simulated network may have none.
     pub fn listen_datagrams(&self, addr: SocketAddr) -> Result<Option<Datagrams>, BindError> {
         match &self.0 {
             None => Datagrams::bind(addr, self.random::<u128>().to_le_bytes()).map(Some),
-            Some(_) => Ok(None),
+            Some(host) => Ok(sim::DatagramSocket::bind(host, addr)
+                .map(|socket| Datagrams::simulated(socket, addr, self.random::<u128>().to_le_bytes()))),
         }
     }
 }

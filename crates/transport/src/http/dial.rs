@@ -6,7 +6,7 @@ use bytes::{BufMut, Bytes};
 use tokio::{
     io::{AsyncRead, AsyncWrite, AsyncWriteExt},
     net::TcpStream,
-    time::timeout,
+    time::{Instant, timeout},
 };
 use tokio_rustls::{TlsConnector, client};
 
@@ -15,7 +15,7 @@ use crate::{
     tls::{ClientTls, NOT_SIGNED},
 };
 
-/// From dialling to the end of TLS, between nodes: a call to a dead node must fail soon, so that the caller can ask
+/// The timeout of a TCP handshake between nodes: a call to a dead node must fail soon, so that the caller can ask
 /// another one.
 pub(crate) const NODE_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The same for a client, whose link can take seconds for a round trip.
@@ -94,12 +94,12 @@ pub(crate) async fn dial(
 ) -> io::Result<client::TlsStream<TcpStream>> {
     to.connect(|addr| async move {
         let named = |error: io::Error| io::Error::new(error.kind(), format!("{addr}: {error}"));
-        let connect = async {
-            let stream = TcpStream::connect(addr).await.map_err(named)?;
-            stream.set_nodelay(true)?;
-            connector.connect(to.server_name(), stream).await.map_err(|error| explain(addr, error))
-        };
-        timeout(within, connect).await.unwrap_or_else(|_| Err(silent(addr)))
+        let began = Instant::now();
+        let stream = timeout(within, TcpStream::connect(addr)).await.map_err(|_| silent(addr))?.map_err(named)?;
+        stream.set_nodelay(true)?;
+        // The TCP handshake has measured the round trip, and TLS needs up to two more.
+        let handshake = timeout(within + 2 * began.elapsed(), connector.connect(to.server_name(), stream));
+        handshake.await.map_err(|_| silent(addr))?.map_err(|error| explain(addr, error))
     })
     .await
 }

@@ -70,6 +70,11 @@ impl Probes {
         self.0.ready.store(ready, Ordering::Relaxed);
     }
 
+    /// What `/readyz` says.
+    pub fn is_ready(&self) -> bool {
+        self.0.ready.load(Ordering::Relaxed)
+    }
+
     /// Whether the process is worth keeping; `false` asks for a restart.
     pub fn set_live(&self, live: bool) {
         self.0.live.store(live, Ordering::Relaxed);

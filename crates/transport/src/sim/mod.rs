@@ -5,6 +5,8 @@
 //! Packet loss appears as delay, as it does over TCP and QUIC: a cut link holds its data and delivers it when it heals. A
 //! host that loses power sends nothing, so its peers notice by a timeout or by a reset from its next boot.
 
+#[cfg(feature = "server")]
+mod datagram;
 mod host;
 mod packet;
 mod quic;
@@ -27,6 +29,8 @@ use rand::{Rng, SeedableRng, rngs::StdRng};
 use tokio::{sync::Notify, time::Instant};
 use twox_hash::XxHash3_64;
 
+#[cfg(feature = "server")]
+pub(crate) use self::datagram::DatagramSocket;
 pub use self::transcript::Transcript;
 pub(crate) use self::{
     host::Host,
@@ -101,6 +105,10 @@ pub(crate) struct NetworkState {
     machines: BTreeMap<IpAddr, Machine>,
     /// One-way cuts, and what waits for their end.
     cuts: BTreeMap<(IpAddr, IpAddr), Vec<Event>>,
+    /// One-way delays on top of `latency`.
+    delays: BTreeMap<(IpAddr, IpAddr), Duration>,
+    /// `None`: the network carries no datagrams.
+    datagram_sockets: Option<BTreeMap<SocketAddr, tokio::sync::mpsc::Sender<bytes::Bytes>>>,
     /// By time of arrival, then by the order of scheduling.
     events: BTreeMap<(Instant, u64), Event>,
     next_event: u64,
@@ -108,6 +116,16 @@ pub(crate) struct NetworkState {
     next_port: u16,
     wires: Vec<Weak<Wire>>,
     pub(crate) listeners: BTreeMap<(SocketAddr, Kind), Arc<wire::Backlog>>,
+}
+
+impl NetworkState {
+    /// How long a packet takes, and whether it is lost.
+    fn draw_delay(&mut self, link: (IpAddr, IpAddr)) -> (Duration, bool) {
+        let Latency { min, max, lost_per_mille, .. } = self.latency;
+        let us = self.random.random_range(min.as_micros() as u64..=max.max(min).as_micros() as u64);
+        let is_lost = lost_per_mille > 0 && self.random.random_range(0..1_000) < lost_per_mille;
+        (Duration::from_micros(us) + self.delays.get(&link).copied().unwrap_or_default(), is_lost)
+    }
 }
 
 /// First of the ports that a caller gets.
@@ -122,6 +140,8 @@ impl Network {
             latency: Latency::default(),
             machines: BTreeMap::new(),
             cuts: BTreeMap::new(),
+            delays: BTreeMap::new(),
+            datagram_sockets: None,
             events: BTreeMap::new(),
             next_event: 0,
             next_wire: 0,
@@ -236,6 +256,16 @@ impl Network {
         self.0.state.lock().latency = latency;
     }
 
+    /// Delays the packets from one host to another by this much more.
+    pub fn set_delay(&self, from: IpAddr, to: IpAddr, delay: Duration) {
+        self.0.state.lock().delays.insert((from, to), delay);
+    }
+
+    /// Lets the nodes that start from now on gossip.
+    pub fn enable_datagrams(&self) {
+        self.0.state.lock().datagram_sockets.get_or_insert_default();
+    }
+
     /// By how much a host's wall clock is wrong from now on, in ms.
     pub fn set_wall_skew(&self, ip: IpAddr, skew_ms: i64) {
         self.0.transcript.note("skew", &[ip_number(ip), skew_ms as u64], &[]);
@@ -302,12 +332,9 @@ impl Shared {
             held.push(event);
             return;
         }
-        let Latency { min, max, lost_per_mille, again } = state.latency;
-        let mut takes = Duration::from_micros(
-            state.random.random_range(min.as_micros() as u64..=max.as_micros().max(min.as_micros()) as u64),
-        );
-        if lost_per_mille > 0 && state.random.random_range(0..1_000) < lost_per_mille {
-            takes += again;
+        let (mut takes, is_lost) = state.draw_delay((from, to));
+        if is_lost {
+            takes += state.latency.again;
         }
         // Within a stream nothing overtakes.
         let us = (event.at + takes).duration_since(self.started).as_micros() as u64;

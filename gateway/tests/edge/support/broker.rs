@@ -479,7 +479,7 @@ impl State {
                 }
                 return;
             }
-            In::FeedWait(_) => return,
+            In::FeedWait(_) | In::Ping(_) => return,
             In::DropInterest(drop) => {
                 let stream = self.streams.iter_mut().find(|s| s.id == stream).unwrap();
                 stream.interest.remove(&topic(&drop.conversation, &drop.user));

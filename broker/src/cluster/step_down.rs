@@ -1,0 +1,143 @@
+//! Watches this broker's disk and the progress of the shards that it leads, and transfers the leaderships that
+//! `stentor_engine::health::step_down` gives up. Time is counted in heartbeats, so a pause of the process is no stall.
+
+use std::{
+    cell::LazyCell,
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
+
+use futures_util::FutureExt;
+use openraft::async_runtime::WatchReceiver;
+use stentor_engine::health::{
+    NEWS,
+    step_down::{self, Cause},
+};
+use stentor_proto::{
+    ids::{BrokerId, ReplicaId, ShardId},
+    internal::{NodeReport, ShardPlacement},
+};
+
+use super::hand_over;
+use crate::{
+    base::raft::HEARTBEAT,
+    node::{Node, space},
+    replica::shard::HostedShard,
+};
+
+const ROUND_MS: u64 = HEARTBEAT.as_millis() as u64;
+/// A slow disk operation is reported for so many rounds, about 10 s.
+const PEAK_ROUNDS: usize = 66;
+/// The round of the transfer. Until then the followers hear that the shard is awake.
+const TRANSFER_ROUND: u32 = 4;
+/// A transfer is repeated after so many rounds.
+const RETRY_ROUNDS: u32 = 20;
+
+/// One leadership.
+#[derive(Default)]
+struct Progress {
+    applied: Option<u64>,
+    stuck_ms: u64,
+    /// Consecutive rounds in which it had a cause and a successor.
+    rounds: u32,
+}
+
+/// Runs until the broker stops.
+pub(crate) async fn run(node: Arc<Node>) {
+    let (mut stalls_ms, mut leaderships) = (VecDeque::new(), BTreeMap::new());
+    loop {
+        node.heartbeats.notified().await;
+        let stall_ms = node.store.disk_stall_ms(ROUND_MS);
+        stalls_ms.truncate(PEAK_ROUNDS);
+        stalls_ms.push_front(stall_ms);
+        let peak_ms = stalls_ms.iter().copied().max().unwrap_or(0);
+        node.uplinks.own(|own| (own.disk_stall_ms, own.disk_peak_ms) = (stall_ms, peak_ms));
+        round(&node, &mut leaderships);
+    }
+}
+
+fn round(node: &Node, leaderships: &mut BTreeMap<(ShardId, u64), Progress>) {
+    let (own, others) = (node.uplinks.report(), LazyCell::new(|| node.reports.of_brokers()));
+    // A shard wakes by itself when it is stuck or its links are slow.
+    let shards = match step_down::cause(&own, &[], 0) {
+        Some(_) => node.replicas.leaders(),
+        None => node.links.parking.ticking(&node.replicas),
+    };
+    let (mut before, mut transfers) = (std::mem::take(leaderships), BTreeMap::<_, u64>::new());
+    for hosted in shards.iter().filter(|hosted| hosted.leadership().leads) {
+        let key = (hosted.shard, hosted.leadership().term);
+        let progress = leaderships.entry(key).or_insert(before.remove(&key).unwrap_or_default());
+        progress.measure(node, hosted);
+        let voters: Vec<BrokerId> = hosted.raft.voter_ids().map(|id| id.broker).collect();
+        let cause = step_down::cause(&own, &voters, progress.stuck_ms);
+        let next = cause.and_then(|cause| successor(hosted, cause, (&own, &others), &voters));
+        let Some((cause, next)) = cause.zip(next) else {
+            progress.rounds = 0;
+            continue;
+        };
+        hosted.idle.wake();
+        progress.rounds = progress.rounds.wrapping_add(1);
+        if progress.rounds % RETRY_ROUNDS == TRANSFER_ROUND {
+            // The leader's heartbeats stop, so the followers elect even if the request never arrives.
+            let _ = tokio::task::unconstrained(hosted.raft.trigger().transfer_leader(next)).now_or_never();
+        }
+        if progress.rounds == TRANSFER_ROUND {
+            *transfers.entry(cause.name()).or_default() += 1;
+        }
+    }
+    for (cause, shards) in transfers {
+        node.metrics.step_downs.get_or_create(&[("cause", cause)]).inc_by(shards);
+        tracing::info!(target: NEWS, event = "stepped_down", cause, "{} gives up leading {shards} shards", own.name);
+    }
+}
+
+impl Progress {
+    fn measure(&mut self, node: &Node, hosted: &HostedShard) {
+        let applied = hosted.reader.applied().borrow().map(|id| id.index);
+        let last = hosted.raft.metrics().borrow_watched().last_log_index;
+        let waits = std::mem::replace(&mut self.applied, applied) == applied && applied < last;
+        // Another leader would wait as well for a split's checkpoint, for disk space, or for a quorum.
+        let reached = || hosted.raft.voter_ids().filter(|id| node.links.reaches(id.broker)).count();
+        let is_stuck = waits
+            && !hosted.awaits_split()
+            && !space::is_any_low(node)
+            && reached() >= hosted.raft.voter_ids().count() / 2;
+        self.stuck_ms = if is_stuck { self.stuck_ms + ROUND_MS } else { 0 };
+    }
+}
+
+/// Different shards pick different successors. Only a fault justifies one that is behind.
+fn successor(
+    hosted: &HostedShard,
+    cause: Cause,
+    (own, others): (&NodeReport, &BTreeMap<BrokerId, NodeReport>),
+    voters: &[BrokerId],
+) -> Option<ReplicaId> {
+    let others: Vec<_> = voters.iter().filter_map(|voter| others.get(voter).cloned()).collect();
+    let fit = step_down::successors(cause, own, voters, &others);
+    let fit = hosted.raft.voter_ids().filter(|id| fit.contains(&id.broker));
+    let (near, behind): (Vec<_>, Vec<_>) = fit.partition(|id| hand_over::is_near(hosted, id));
+    let best = if near.is_empty() && cause != Cause::Cordon { behind } else { near };
+    best.get(hosted.shard.0 as usize % best.len().max(1)).copied()
+}
+
+/// The placement without the replicas that would step down. Balancing must give those no leadership.
+pub(super) fn eligible(node: &Node, mut shards: Vec<ShardPlacement>) -> Vec<ShardPlacement> {
+    let mut reports = node.reports.of_brokers();
+    reports.insert(node.broker, node.uplinks.report());
+    let broker = |id: &u64| ReplicaId::from_u64(*id).broker;
+    for placed in &mut shards {
+        let voters: Vec<_> = placed.replicas.iter().map(broker).collect();
+        let is_fit = |report: &NodeReport| step_down::cause(report, &voters, 0).is_none();
+        placed.replicas.retain(|id| reports.get(&broker(id)).is_none_or(is_fit));
+    }
+    shards
+}
+
+/// The number of brokers that would step down in most shards.
+pub(super) fn unfit_brokers(node: &Node) -> usize {
+    let mut reports = node.reports.of_brokers();
+    reports.insert(node.broker, node.uplinks.report());
+    let all: Vec<_> = reports.keys().copied().collect();
+    reports.values().filter(|report| step_down::cause(report, &all, 0).is_some()).count()
+}
