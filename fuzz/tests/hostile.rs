@@ -126,7 +126,7 @@ fn every_operation_has_a_seed() {
     let all: Vec<_> = seeds::each_field::<Command>().filter_map(|command| command.op).collect();
     assert!(seeded.iter().all(|op| all.iter().any(|known| discriminant(known) == *op)), "the enumeration misses some");
     let missing: Vec<_> = all.iter().filter(|op| !seeded.contains(&discriminant(op))).collect();
-    assert!(missing.is_empty(), "add these to fuzz/src/seeds.rs: {missing:?}");
+    assert!(missing.is_empty(), "add these to raft-store/tests/operations/script.rs: {missing:?}");
 }
 
 #[test]

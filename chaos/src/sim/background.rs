@@ -3,6 +3,7 @@
 //! exception for content that disappears.
 
 mod across_shards;
+mod files;
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,7 +17,7 @@ use stentor_client::{
 use stentor_proto::{ids::key_crc, record};
 use tokio::time::{Instant, sleep, timeout};
 
-use self::across_shards::AcrossShards;
+use self::{across_shards::AcrossShards, files::Files};
 use super::Cluster;
 use crate::{
     oracle::{Device, Fact, Outcome, Promises},
@@ -44,6 +45,7 @@ pub(super) struct Background<'a> {
     kept: ConversationId,
     expiring: ConversationId,
     across_shards: AcrossShards,
+    files: Files<'a>,
     promises: Mutex<Promises>,
 }
 
@@ -93,6 +95,7 @@ impl<'a> Background<'a> {
             owner.create_conversation(Create::group([user(ERASED)]).id(id)).await.map(|created| created.conversation)
         };
         let (kept, expiring) = (group("kept").await?, group("expiring").await?);
+        let files = Files::new(cluster, group("files").await?);
         let retention_ms = Some(LIFETIME.as_millis() as u64);
         owner.update(&expiring, Details { retention_ms, ..Details::default() }, None).await?;
         let blockers = PAIRS.into_iter().enumerate().map(async |(n, (blocker, other))| {
@@ -101,7 +104,7 @@ impl<'a> Background<'a> {
         });
         let blockers = try_join_all(blockers).await?;
         let across_shards = Box::pin(AcrossShards::begin(cluster, seed)).await?;
-        Ok(Self { cluster, owner, erased, blockers, kept, expiring, across_shards, promises: Mutex::default() })
+        Ok(Self { cluster, owner, erased, blockers, kept, expiring, across_shards, files, promises: Mutex::default() })
     }
 
     /// Makes all calls, spread over about the first 14 s.
@@ -110,7 +113,15 @@ impl<'a> Background<'a> {
         let blocks: Vec<_> = (0..PAIRS.len()).map(|pair| self.block(pair, dice.fork("block"))).collect();
         let (schedule, send, erase) = (dice.fork("schedule"), dice.fork("send"), dice.fork("erase"));
         let across_shards = Box::pin(self.across_shards.run(dice.fork("across shards")));
-        tokio::join!(join_all(blocks), self.schedule(schedule), self.send(send), self.erase(erase), across_shards);
+        let files = Box::pin(self.files.run(&self.owner, dice.fork("files")));
+        tokio::join!(
+            join_all(blocks),
+            self.schedule(schedule),
+            self.send(send),
+            self.erase(erase),
+            across_shards,
+            files
+        );
     }
 
     async fn block(&self, pair: usize, mut dice: Dice) {
@@ -183,11 +194,12 @@ impl<'a> Background<'a> {
         let (began, mut delay) = (Instant::now(), RETRY_DELAY);
         loop {
             let observed = async { Ok::<_, ClientError>((self.observe().await?, self.across_shards.broken().await?)) };
-            let broken = match timeout(CALL_TIMEOUT, Box::pin(observed)).await {
+            let mut broken = match timeout(CALL_TIMEOUT, Box::pin(observed)).await {
                 Ok(Ok((facts, others))) => [self.promises.lock().broken(&facts), others].concat(),
                 Ok(Err(error)) => vec![format!("L: the result of background work cannot be read: {error}")],
                 Err(_) => vec!["L: reading the result of background work times out".into()],
             };
+            broken.extend(Box::pin(self.files.broken()).await);
             if broken.is_empty() || began.elapsed() >= within {
                 return broken;
             }

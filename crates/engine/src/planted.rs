@@ -29,6 +29,14 @@ pub enum Bug {
     EditReachesLateJoiner,
     /// An erasure leaves the join links of the user in force.
     ErasedUserKeepsLinks,
+    /// A second user's payment of a paid invoice is accepted.
+    InvoicePaidTwice,
+    /// A retried creation makes a used sign-in code valid again.
+    RetryRevivesCode,
+    /// A replay of the feed queues a conversation's last event for a bot again.
+    ReplayQueuesUpdateTwice,
+    /// The files of a deleted message are removed despite a legal hold.
+    HoldIgnoresFiles,
     /// An edit changes a poll that has votes.
     EditIgnoresVotes,
     /// A scheduled message overtakes an earlier one of its author.

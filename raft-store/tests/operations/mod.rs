@@ -4,10 +4,12 @@
 mod cards;
 mod churn;
 mod consent;
+mod coverage;
 mod dead_ends;
 mod draw;
 mod encryption;
 mod erasure;
+mod exactly_once;
 mod feed;
 mod files;
 mod general;
@@ -22,6 +24,8 @@ mod rescued;
 mod rtc;
 mod rules;
 mod sandbox;
+#[allow(unreachable_pub, reason = "the fuzz crate exports its functions")]
+mod script;
 mod seen;
 mod visibility;
 mod world;
@@ -158,14 +162,19 @@ fn report(seed: u64, steps: Vec<Step>) -> String {
     format!("seed {seed}:\n{}\n{what}\nagain: STENTOR_SEED={seed}", lines.join("\n"))
 }
 
-#[test]
-fn replicas_stay_equal_and_readers_see_what_the_manual_says() {
+/// The seeds of `STENTOR_SEED` or `STENTOR_SEEDS`, or else the default.
+fn seeds(default: Range<u64>) -> Range<u64> {
     let chosen = env::var("STENTOR_SEED").ok().map(|seed| seed.parse::<u64>().unwrap());
-    let given = env::var("STENTOR_SEEDS").map_or(SEEDS, |given| {
+    let given = env::var("STENTOR_SEEDS").map_or(default, |given| {
         let (from, to) = given.split_once("..").unwrap();
         from.parse().unwrap()..to.parse().unwrap()
     });
-    let (seeds, mut reached) = (chosen.map_or(given, |seed| seed..seed + 1), Reached::default());
+    chosen.map_or(given, |seed| seed..seed + 1)
+}
+
+#[test]
+fn replicas_stay_equal_and_readers_see_what_the_manual_says() {
+    let (seeds, mut reached) = (seeds(SEEDS), Reached::default());
     for seed in seeds.clone() {
         let steps = steps(seed);
         match judge(seed, &steps) {
@@ -177,7 +186,7 @@ fn replicas_stay_equal_and_readers_see_what_the_manual_says() {
         }
     }
     println!("seeds {seeds:?}, {} repeats, {:?}", reached.1, reached.0);
-    assert!(chosen.is_some() || reached.1 > 20, "{} repeats", reached.1);
+    assert!(seeds.count() == 1 || reached.1 > 20, "{} repeats", reached.1);
 }
 
 /// The same on real databases, where deleted contents leave blocks by another way.

@@ -1,7 +1,7 @@
 //! Four replicas that get the same entries: one writes checkpoints, one never does, one restarts, and one installs
 //! snapshots. They share nothing but snapshots.
 
-use std::{collections::BTreeMap, path::Path, sync::Arc};
+use std::{collections::BTreeMap, ops::Range, path::Path, sync::Arc};
 
 use openraft::{
     EmptyNode, EntryPayload, RaftSnapshotBuilder,
@@ -64,6 +64,7 @@ struct State {
 
 struct One {
     place: Place,
+    slots: Range<u16>,
     /// `None` between two lives.
     life: Option<(Arc<Store>, Replica)>,
     /// So many entries have come to it.
@@ -81,8 +82,8 @@ pub(super) struct Replicas {
 }
 
 impl One {
-    async fn new(place: Place, told: &Arc<Told>) -> Self {
-        let mut one = Self { place, life: None, entries: 0, cut: None };
+    async fn new(place: Place, slots: Range<u16>, told: &Arc<Told>) -> Self {
+        let mut one = Self { place, slots, life: None, entries: 0, cut: None };
         one.begin(told).await;
         one
     }
@@ -94,7 +95,7 @@ impl One {
             Place::Twin(disk) => open_in_memory(small(Path::new("/data")), disk, told.clone()),
         };
         let store = store.unwrap();
-        let replica = Replica::open(&store, 1, SLOTS).await;
+        let replica = Replica::open(&store, 1, self.slots.clone()).await;
         self.life = Some((store, replica));
         if let Some(last) = self.entries.checked_sub(1) {
             self.replica().reapply(last as u64).await;
@@ -204,8 +205,12 @@ impl State {
 
 impl Replicas {
     pub(super) async fn new(place: fn() -> Place) -> Self {
+        Self::with_slots(place, SLOTS).await
+    }
+
+    pub(super) async fn with_slots(place: fn() -> Place, slots: Range<u16>) -> Self {
         let told = Arc::new(Told::default());
-        let one = || One::new(place(), &told);
+        let one = || One::new(place(), slots.clone(), &told);
         let (checkpoints, plain, restarts, snapshots) = (one().await, one().await, one().await, one().await);
         let mut all = Self { log: Vec::new(), checkpoints, plain, restarts, snapshots, told };
         all.append(payload_at(ShardId(1), 0), Then::Nothing).await;
@@ -255,11 +260,14 @@ impl Replicas {
         [&self.plain, &self.checkpoints, &self.restarts, &self.snapshots].map(One::reader)
     }
 
+    /// Fails if an entry had other outcomes or effects on some replica, or in a replay.
+    pub(super) fn compare_outcomes(&self) -> Result<(), String> {
+        self.told.1.lock().map_or(Ok(()), |entry| Err(format!("entry {entry} has not the same outcomes everywhere")))
+    }
+
     /// What is wrong, if they are not equal.
     pub(super) async fn compare(&self) -> Result<(), String> {
-        if let Some(entry) = *self.told.1.lock() {
-            return Err(format!("entry {entry} has not the same outcomes everywhere"));
-        }
+        self.compare_outcomes()?;
         let plain = self.plain.state().await;
         for (name, one) in
             [("checkpoints", &self.checkpoints), ("restarts", &self.restarts), ("snapshots", &self.snapshots)]

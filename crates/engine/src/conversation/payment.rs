@@ -239,6 +239,8 @@ fn settle<R: Rows>(txn: &mut Txn<'_, R>, step: &SettlePayment) -> Result<Outcome
     let (id, (entity, mut head)) = (PaymentId::parse(&step.payment)?, load(txn)?);
     let mut row = find(txn, (&entity, &head), id)?;
     let is_closed = txn.rows.get(&invoice_key(&entity, id.seq))?.is_some();
+    #[cfg(feature = "planted")]
+    let is_closed = is_closed && !crate::planted::is_planted(crate::planted::Bug::InvoicePaidTwice);
     let attempt = row.attempts.get(id.index).ok_or(Reason::UnknownPayment)?;
     let Some(status) = reported(&row, attempt, step, is_closed)? else { return Ok(Outcome::Done) };
     if let Some(attempt) = row.attempts.get_mut(id.index) {

@@ -56,6 +56,10 @@ impl Operation for PutSignInCode {
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         let (key, now_ms) = (codes_key(&Entity::user(txn.app(), txn.target())), txn.ctx.shown().0);
         let mut codes = state::read::<SignInCodesRow>(txn.rows, &key)?.cloned().unwrap_or_default().codes;
+        #[cfg(feature = "planted")]
+        codes.retain(|code| {
+            code.hash != self.hash || !crate::planted::is_planted(crate::planted::Bug::RetryRevivesCode)
+        });
         // A repeat must not make a used code new.
         if codes.iter().any(|code| code.hash == self.hash) {
             return Ok(Outcome::Done);

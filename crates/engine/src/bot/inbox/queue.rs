@@ -91,6 +91,13 @@ pub(super) fn events<R: Rows>(
     for update in updates {
         let has_number = update.user.is_empty() || names.user(&update.user).is_some();
         match names.conversation(&update.conversation) {
+            #[cfg(feature = "planted")]
+            Some(row)
+                if update.seq == row.queued_seq
+                    && crate::planted::is_planted(crate::planted::Bug::ReplayQueuesUpdateTwice) =>
+            {
+                push(txn, (&names.entity, bot), &mut head, update);
+            }
             Some(row) if update.seq <= row.queued_seq => {}
             Some(row) if has_number => {
                 row.queued_seq = update.seq;

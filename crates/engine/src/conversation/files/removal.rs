@@ -42,6 +42,10 @@ impl Removal {
         txn.rows.expect(&entity.hold());
         let keys: Vec<_> = seqs.iter().map(|&seq| entity.attached(Seq(seq))).collect();
         let removal = Self::of_rows(txn, &keys)?;
+        #[cfg(feature = "planted")]
+        if crate::planted::is_planted(crate::planted::Bug::HoldIgnoresFiles) {
+            return Ok(removal);
+        }
         Ok(Self { is_held: txn.rows.get(&entity.hold())?.is_some(), ..removal })
     }
 
