@@ -70,6 +70,11 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".stentor.internal.v1.LookupDone.result.show")
         .boxed(".stentor.internal.v1.PutAppConfig.config")
         .boxed(".stentor.internal.v1.PutIntegrations.integrations")
+        // Few requests are traced.
+        .boxed(".stentor.internal.v1.Propose.trace")
+        .boxed(".stentor.internal.v1.Read.trace")
+        .boxed(".stentor.internal.v1.Heads.trace")
+        .boxed(".stentor.internal.v1.Lookup.trace")
         // The transport crate owns sockets; generated clients take any tower service.
         .build_transport(false)
         .build_client(cfg!(feature = "server"))

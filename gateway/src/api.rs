@@ -12,9 +12,11 @@ use stentor_proto::{
     reason::Reason,
     v1::{ConversationState, CopyFileRequest, File, HistoryResponse, Refusal, Safeguards, SubscribeRequest},
 };
+use stentor_telemetry::Traces;
 use stentor_transport::{
     Host,
     for_app::ForApp,
+    request_context::child_trace,
     token::{Caller, Claims, Keys},
 };
 use tokio::time::Instant;
@@ -22,8 +24,9 @@ use tokio::time::Instant;
 use crate::{
     core::Core,
     files::Files,
-    inbox::{Reply, answer_to},
+    inbox::{Purpose, Reply, answer_to},
     session::subscription,
+    shard::Ticket,
 };
 
 async fn ask(core: &Core, shard: u32, frame: Frame) -> Result<Reply, Refusal> {
@@ -104,7 +107,10 @@ impl Cluster for Core {
     }
 
     async fn propose(&self, shard: ShardId, command: Bytes) -> Result<Vec<Outcome>, Refusal> {
-        match answer_to(|ticket| Core::propose(self, &mut vec![(shard, command, ticket)])).await? {
+        let purpose = child_trace().map_or(Purpose::Alone, Purpose::Traced);
+        let propose =
+            move |ticket: Ticket| Core::propose(self, &mut vec![(shard, command, Ticket { purpose, ..ticket })]);
+        match answer_to(propose).await? {
             Reply::Outcome(outcome) => Ok(vec![outcome]),
             Reply::Outcomes(spans) => {
                 Outcome::from_spans(&Outcomes { spans }).ok_or_else(|| Reason::OutcomeUnknown.refusal())
@@ -113,26 +119,30 @@ impl Cluster for Core {
         }
     }
 
+    fn traces(&self) -> Option<&Traces> {
+        self.traces.as_ref()
+    }
+
     fn sent(&self, app: &AppId, conversation: &str, seqs: RangeInclusive<u64>, since: Instant) {
         self.traces.iter().for_each(|traces| traces.sent(app.as_str(), conversation, seqs.clone(), since));
     }
 
     async fn read(&self, read: Read) -> Result<HistoryResponse, Refusal> {
-        match ask(self, read.shard, Frame::Read(read)).await? {
+        match ask(self, read.shard, Frame::Read(Read { trace: child_trace().map(Box::new), ..read })).await? {
             Reply::Page(page) => Ok(page),
             _ => unexpected(),
         }
     }
 
     async fn heads(&self, heads: Heads) -> Result<Vec<ConversationState>, Refusal> {
-        match ask(self, heads.shard, Frame::Heads(heads)).await? {
+        match ask(self, heads.shard, Frame::Heads(Heads { trace: child_trace().map(Box::new), ..heads })).await? {
             Reply::Heads(states) => Ok(states),
             _ => unexpected(),
         }
     }
 
     async fn lookup(&self, lookup: Lookup) -> Result<lookup_done::Result, Refusal> {
-        match ask(self, lookup.shard, Frame::Lookup(lookup)).await? {
+        match ask(self, lookup.shard, Frame::Lookup(Lookup { trace: child_trace().map(Box::new), ..lookup })).await? {
             Reply::Lookup(found) => Ok(found),
             _ => unexpected(),
         }

@@ -55,6 +55,8 @@ impl Push {
 pub(crate) enum Purpose {
     /// The only question of whoever waits for its answer.
     Alone,
+    /// The same for a command of a traced call.
+    Traced(internal::TraceContext),
     /// So many sends in a row, the first with this number. `invalid` has the refusals of invalid ones, by place.
     Sends {
         shard: ShardId,
@@ -81,6 +83,11 @@ pub(crate) enum Purpose {
 }
 
 impl Purpose {
+    /// The trace context that goes with each attempt of the command.
+    pub(crate) fn trace(&self) -> Option<Box<internal::TraceContext>> {
+        if let Self::Traced(trace) = self { Some(Box::new(*trace)) } else { None }
+    }
+
     /// Whether its answer makes the session follow conversations.
     pub(crate) fn begins_streams(&self) -> bool {
         matches!(self, Self::Conversations)

@@ -8,7 +8,7 @@ use stentor_proto::{
     reason::Reason,
     v1::Refusal,
 };
-use stentor_transport::{grpc::Channel, status::to_refusal};
+use stentor_transport::{grpc::Channel, request_context::outgoing, status::to_refusal};
 use tokio::time::timeout;
 use tonic::Status;
 
@@ -51,13 +51,17 @@ pub(crate) async fn commit(core: &Core, change: MetaChange) -> Result<MetaChange
 async fn call(channel: Channel, change: MetaChange) -> Result<MetaChanged, Status> {
     let (mut broker, mut changed) = (BrokerClient::new(channel), MetaChanged::default());
     match change {
-        MetaChange::SignOut(sign_out) => _ = broker.record_sign_out(sign_out).await?,
-        MetaChange::EnablePush(push) => changed.vapid_key = broker.enable_push(push).await?.into_inner().vapid_key,
+        MetaChange::SignOut(sign_out) => _ = broker.record_sign_out(outgoing(sign_out)).await?,
+        MetaChange::EnablePush(push) => {
+            changed.vapid_key = broker.enable_push(outgoing(push)).await?.into_inner().vapid_key
+        }
         MetaChange::Group(group) => {
             GroupChanged { group: changed.group, version: changed.version } =
-                broker.commit_group(group).await?.into_inner();
+                broker.commit_group(outgoing(group)).await?.into_inner();
         }
-        MetaChange::BotWebhook(hook) => changed.version = broker.commit_bot_webhook(hook).await?.into_inner().version,
+        MetaChange::BotWebhook(hook) => {
+            changed.version = broker.commit_bot_webhook(outgoing(hook)).await?.into_inner().version
+        }
     }
     Ok(changed)
 }

@@ -321,8 +321,9 @@ impl Shard {
             self.asked.insert(id, query);
         }
         let (shard, placement_version) = (self.id.0, around.placement.0);
-        self.pipe.send(|id, command| {
-            let propose = internal::Propose { id, shard, placement_version, command: command.clone() };
+        self.pipe.send(|id, command, tag| {
+            let trace = tag.and_then(|(ticket, _)| ticket.purpose.trace());
+            let propose = internal::Propose { id, shard, placement_version, command: command.clone(), trace };
             frames.push(frame(Frame::Propose(propose)));
         });
         self.out(&mut frames, around);

@@ -15,9 +15,11 @@ use stentor_proto::{
     reason::Reason,
     v1::Refusal,
 };
+use stentor_telemetry::Span;
+use stentor_transport::request_context::OpenSpan;
 use tokio::time::timeout;
 
-use super::{Node, local};
+use super::{Node, local, router::refusal_of};
 use crate::base::read_slots::ReadSlots;
 
 /// No gateway or broker waits longer for a response.
@@ -28,6 +30,7 @@ pub(crate) struct QueuedRead {
     frame: In,
     owner: Owner,
     permit: Permit,
+    span: Option<Box<Span>>,
 }
 
 /// What becomes of a read that arrives.
@@ -44,9 +47,10 @@ pub(crate) fn admit(node: &Node, frame: In) -> Arrival {
         return Arrival::NotLeader(frame);
     };
     let owner = Owner::of_frame(&frame);
+    let span = begin_span(node, &frame, shard);
     match hosted.reads.admit(owner, frame.encoded_len()) {
-        Ok(permit) => Arrival::Queued(QueuedRead { frame, owner, permit }),
-        Err(reason) => Arrival::Refused(refuse(id, reason.refusal())),
+        Ok(permit) => Arrival::Queued(QueuedRead { frame, owner, permit, span }),
+        Err(reason) => Arrival::Refused(end_span(span, refuse(id, reason.refusal()))),
     }
 }
 
@@ -62,7 +66,7 @@ pub(crate) async fn call(node: &Node, frame: In) -> Out {
 impl QueuedRead {
     /// Waits for its slots and for `room` for the response, and reads.
     pub(crate) async fn run(self, node: &Node, slots: &ReadSlots, room: impl Future<Output = ()>) -> Out {
-        let Self { frame, owner, mut permit } = self;
+        let Self { frame, owner, mut permit, span } = self;
         let (id, shard, refuse) = header(&frame);
         let mut frame = Some(frame);
         let read = async {
@@ -73,14 +77,34 @@ impl QueuedRead {
         let (cause, reason) = match timeout(READ_TIMEOUT, slots.run(shard, owner, read)).await {
             Ok(Some(response)) => {
                 permit.mark_served();
-                return response;
+                return end_span(span, response);
             }
             Ok(None) => (Shed::Age, Reason::Overloaded),
             Err(_) => (Shed::Abandoned, Reason::Unavailable),
         };
         permit.count_shed(cause);
-        refuse(id, reason.refusal())
+        end_span(span, refuse(id, reason.refusal()))
     }
+}
+
+/// The span of a read for a traced call.
+fn begin_span(node: &Node, frame: &In, shard: ShardId) -> Option<Box<Span>> {
+    let parent = match frame {
+        In::Read(it) => it.trace.as_deref(),
+        In::Heads(it) => it.trace.as_deref(),
+        In::Lookup(it) => it.trace.as_deref(),
+        _ => None,
+    };
+    node.hook.traces.as_ref()?.shard_span(*parent?, "read", shard.0)
+}
+
+fn end_span(span: Option<Box<Span>>, response: Out) -> Out {
+    if let Some(span) = span
+        && let Some(refusal) = refusal_of(&response)
+    {
+        span.refuse(refusal);
+    }
+    response
 }
 
 /// A read's id, its shard, and the constructor of its refusal.

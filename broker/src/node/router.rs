@@ -20,6 +20,7 @@ use stentor_proto::{
     reason::Reason,
     v1::{ConversationState, HistoryResponse, Refusal},
 };
+use stentor_transport::request_context::child_trace;
 use tokio::time::{Instant, timeout_at};
 
 use super::{
@@ -201,7 +202,8 @@ async fn attempt(
     }
     let Some(forwarder) = node.links.forwarder(target) else { return Ok(Err(nobody)) };
     let placement_version = node.meta.view().map_or(0, |view| view.version());
-    let make = |id| Out::Propose(Propose { id, shard: shard.0, placement_version, command: command.clone() });
+    let trace = child_trace().map(Box::new);
+    let make = |id| Out::Propose(Propose { id, shard: shard.0, placement_version, command: command.clone(), trace });
     match forwarder.call(make).await {
         Ok(In::Proposed(done)) => match done.result {
             Some(proposed::Result::Outcome(outcome)) => Ok(Ok(vec![Outcome::from_proto(&outcome)])),
@@ -261,7 +263,7 @@ async fn ask(node: &Node, shard: ShardId, make: impl Fn(u64, u32) -> Out + Sync)
     }
 }
 
-fn refusal_of(answer: &In) -> Option<&Refusal> {
+pub(super) fn refusal_of(answer: &In) -> Option<&Refusal> {
     match answer {
         In::Read(ReadDone { result: Some(read_done::Result::Refusal(refusal)), .. }) => Some(refusal),
         In::Heads(HeadsDone { refusal, .. }) => refusal.as_ref(),
@@ -280,7 +282,8 @@ fn elsewhere(answer: &In) -> Option<&NotLeader> {
 }
 
 /// One page.
-pub(crate) async fn read(node: &Node, read: Read) -> Result<HistoryResponse, Refusal> {
+pub(crate) async fn read(node: &Node, mut read: Read) -> Result<HistoryResponse, Refusal> {
+    read.trace = child_trace().map(Box::new);
     match ask(node, ShardId(read.shard), |id, shard| Out::Read(Read { id, shard, ..read.clone() })).await? {
         In::Read(ReadDone { result: Some(read_done::Result::Page(page)), .. }) => Ok(page),
         In::Read(ReadDone { result: Some(read_done::Result::Refusal(refusal)), .. }) => Err(refusal),
@@ -289,7 +292,8 @@ pub(crate) async fn read(node: &Node, read: Read) -> Result<HistoryResponse, Ref
 }
 
 /// Where streams begin.
-pub(crate) async fn heads(node: &Node, heads: Heads) -> Result<Vec<ConversationState>, Refusal> {
+pub(crate) async fn heads(node: &Node, mut heads: Heads) -> Result<Vec<ConversationState>, Refusal> {
+    heads.trace = child_trace().map(Box::new);
     let shard = ShardId(heads.shard);
     match ask(node, shard, |id, shard| Out::Heads(Heads { id, shard, ..heads.clone() })).await? {
         In::Heads(HeadsDone { refusal: Some(refusal), .. }) => Err(refusal),
@@ -299,7 +303,8 @@ pub(crate) async fn heads(node: &Node, heads: Heads) -> Result<Vec<ConversationS
 }
 
 /// Reads of a user's shard, or one conversation's description.
-pub(crate) async fn lookup(node: &Node, lookup: Lookup) -> Result<lookup_done::Result, Refusal> {
+pub(crate) async fn lookup(node: &Node, mut lookup: Lookup) -> Result<lookup_done::Result, Refusal> {
+    lookup.trace = child_trace().map(Box::new);
     let shard = ShardId(lookup.shard);
     match ask(node, shard, |id, shard| Out::Lookup(Lookup { id, shard, ..lookup.clone() })).await? {
         In::Lookup(LookupDone { result: Some(lookup_done::Result::Refusal(refusal)), .. }) => Err(refusal),

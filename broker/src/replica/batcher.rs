@@ -34,7 +34,7 @@ use stentor_raft_store::{
     types::{BundleBytes, TypeConfig},
 };
 use stentor_telemetry::{Conversation, Hop, Trace, Traces};
-use stentor_transport::Host;
+use stentor_transport::{Host, request_context::child_trace};
 use tokio::{
     sync::{mpsc, oneshot, watch},
     time::Instant,
@@ -69,6 +69,7 @@ pub(crate) struct Proposer {
     leadership: watch::Receiver<Leadership>,
     store: Arc<Store>,
     metrics: Arc<Metrics>,
+    traces: Option<Traces>,
 }
 
 impl Proposer {
@@ -118,7 +119,8 @@ impl Proposer {
     /// The same for any owner.
     pub(crate) async fn call_for(&self, owner: Owner, command: Bytes, outcomes: usize) -> ProposalAnswer {
         let (sender, receiver) = oneshot::channel();
-        self.propose(owner, command, outcomes, Reply::Once(sender));
+        let reply = Reply::Once(sender).traced(self.traces.as_ref(), child_trace(), self.shard.0);
+        self.propose(owner, command, outcomes, reply);
         receiver.await.unwrap_or(Err(NotProposed::Unknown { leader: None }))
     }
 
@@ -157,6 +159,7 @@ pub(crate) fn start(parts: Parts, stop: CancellationToken) -> (Proposer, impl Fu
         leadership: parts.leadership.clone(),
         store: parts.store.clone(),
         metrics: parts.metrics.clone(),
+        traces: parts.traces.clone(),
     };
     let batcher = Batcher {
         parts,
@@ -358,6 +361,9 @@ impl Batcher {
         let sends = replies.iter().map(|waiting| waiting.outcomes).sum();
         let traces = self.parts.traces.as_ref();
         let traced = traces.map(|traces| traced(traces, &replies, result.as_ref())).unwrap_or_default();
+        if let (Some(_), Some(committed)) = (traces, committed) {
+            record_stages(&replies, at, committed);
+        }
         answer(replies, result);
         if let Some(committed) = committed {
             for (trace, since) in traced {
@@ -387,6 +393,17 @@ impl Batcher {
                 self.stamps = Some((term, clock));
                 stamp
             }
+        }
+    }
+}
+
+/// Adds a bundle's stages to the spans of its traced calls.
+fn record_stages(replies: &[Replying], proposed: Instant, committed: Instant) {
+    for waiting in replies {
+        if let Reply::Traced(_, span) = &waiting.reply {
+            span.record(Hop::Bundle, waiting.since, proposed);
+            span.record(Hop::Commit, proposed, committed);
+            span.record(Hop::Apply, committed, Instant::now());
         }
     }
 }

@@ -73,6 +73,7 @@ pub(crate) struct GatewayService {
 
 impl GatewayService {
     async fn commit(&self, change: MetaChange) -> Result<MetaChanged, Status> {
+        self.node.hook.traces.iter().for_each(|traces| traces.continue_request(None));
         super::api::Api::new(self.node.clone()).commit_meta(change).await.map_err(|it| crate::status::from_refusal(&it))
     }
 }
@@ -327,9 +328,10 @@ impl GatewayStream {
     }
 
     fn propose(&self, propose: Propose, work: &mut FuturesUnordered<Work>) {
-        let Propose { id, shard, command, .. } = propose;
+        let Propose { id, shard, command, trace, .. } = propose;
         let placement_version = self.node.meta.view().map_or(0, |view| view.version());
         let reply = Reply::Stream { stream: self.stream.clone(), id, placement_version };
+        let reply = reply.traced(self.node.hook.traces.as_ref(), trace.map(|trace| *trace), shard);
         match checked(&self.node, ShardId(shard), &command) {
             Ok(Fit { hosted, owner, open: Some(open), .. }) => {
                 work.push(Box::pin(async move {
@@ -344,6 +346,7 @@ impl GatewayStream {
             Err(Unfit::NotHere) => reply.answer(Err(NotProposed::NotLeader { leader: None, retry_here: false })),
             Err(Unfit::Early) => reply.answer(Err(NotProposed::NotLeader { leader: None, retry_here: true })),
             Err(Unfit::Refused(reason)) => {
+                reply.note_refusal(reason);
                 let result = Some(proposed::Result::Refusal(reason.refusal()));
                 self.stream.answer(Out::Proposed(Proposed { id, result }), 64);
             }

@@ -1,7 +1,11 @@
 //! Calls the public gRPC API, trying all brokers in turn until a deadline. A final refusal is not retried, and a call
 //! whose outcome is unknown is repeated only if the method's retry class allows it.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{
+    io,
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
 
 use futures_util::{TryFutureExt, future::BoxFuture};
 use parking_lot::Mutex;
@@ -16,6 +20,7 @@ use stentor_proto::{
 use stentor_transport::status;
 use stentor_transport::{
     grpc::{self, Channel},
+    request_context::{REQUEST_ID, is_server_failure},
     tls::ClientTls,
     token::{DEVICE_HEADER, device_header},
     unary,
@@ -33,6 +38,9 @@ const TRY_FOR: Duration = Duration::from_secs(20);
 const ROUND_PAUSE_MS: std::ops::Range<u64> = 100..300;
 /// After `OVERLOADED`, before the next broker is tried.
 const OVERLOAD_BACKOFF: Backoff = Backoff { first_ms: 100, max_ms: 2_000 };
+
+/// The request id of all calls and attempts of this command. It is known also if no response arrives.
+static COMMAND_ID: LazyLock<String> = LazyLock::new(|| format!("cli-{:016x}", rand::random::<u64>()));
 
 /// Channels to all brokers, and the token that goes with every call.
 #[derive(Debug, Clone)]
@@ -97,6 +105,7 @@ impl Api {
         // Some commands run for hours. What was signed once is signed again.
         let fresh = Some(&self.credential).filter(|credential| credential.renews()).and_then(|it| bearer(it).ok());
         request.metadata_mut().insert("authorization", fresh.unwrap_or_else(|| self.bearer.clone()));
+        request.metadata_mut().insert(REQUEST_ID, AsciiMetadataValue::from_static(COMMAND_ID.as_str()));
         if let Some(device) = &self.device {
             request.metadata_mut().insert(DEVICE_HEADER, device.clone());
         }
@@ -160,7 +169,7 @@ impl Api {
                 if let (true, Some(last)) = (is_there, &last) {
                     let waiting = Box::pin(self.wait_for_retry(std::mem::take(&mut pause), deadline, &mut draws));
                     if !notice.over(waiting, || waits_for(Some(last))).await {
-                        return Err(if doubt { in_doubt(last) } else { Failure::failed(waits_for(Some(last))) });
+                        return Err(if doubt { in_doubt(last) } else { failed(waits_for(Some(last))) });
                     }
                 }
                 let began = Instant::now();
@@ -174,7 +183,7 @@ impl Api {
                     Err(_) => {
                         let before = last.map(|last| format!("; before that: {} ({})", last.message, last.reason));
                         let told = format!("no answer within {TRY_FOR:?}{}", before.unwrap_or_default());
-                        return Err(Failure::failed(told));
+                        return Err(failed(told));
                     }
                 };
                 let refusal = refusal(&status);
@@ -185,7 +194,7 @@ impl Api {
                     return Err(in_doubt(&refusal));
                 }
                 if !refusal.retryable {
-                    return Err(Failure::Refused(refusal));
+                    return Err(refused(&status, refusal));
                 }
                 if refusal.reason == Reason::Overloaded.code() {
                     pause = retry_after(&status, &refusal)
@@ -268,10 +277,23 @@ fn waits_for(last: Option<&Refusal>) -> String {
     }
 }
 
+/// A failure of the cluster, with the id that finds it in the nodes' logs.
+fn failed(what: impl std::fmt::Display) -> Failure {
+    Failure::failed(format_args!("{what}; request id {}", *COMMAND_ID))
+}
+
+/// A final refusal. It shows the request id unless the caller caused it.
+fn refused(status: &Status, mut refusal: Refusal) -> Failure {
+    if is_server_failure(status.code()) {
+        refusal.message = failed(&refusal.message).message();
+    }
+    Failure::Refused(refusal)
+}
+
 /// The failure of a call that may have taken effect.
 fn in_doubt(last: &Refusal) -> Failure {
     let unknown = Reason::OutcomeUnknown;
-    Failure::failed(format_args!(
+    failed(format_args!(
         "{} ({}); the last attempt: {} ({})",
         unknown.text(),
         unknown.code(),

@@ -14,7 +14,7 @@ use tracing_subscriber::fmt::{
 };
 
 /// Writes an event, with how many equal ones were left out before it.
-pub(crate) fn write(mut out: Writer<'_>, event: &Event<'_>, left_out: u64) -> fmt::Result {
+pub(crate) fn write(mut out: Writer<'_>, event: &Event<'_>, request_id: Option<String>, left_out: u64) -> fmt::Result {
     let mut fields = Fields::default();
     event.record(&mut fields);
     let mut time = String::new();
@@ -27,6 +27,9 @@ pub(crate) fn write(mut out: Writer<'_>, event: &Event<'_>, left_out: u64) -> fm
     first.collect::<Vec<_>>().iter().for_each(|(name, value)| line.add(name, value));
     line.add("target", &target.into());
     fields.0.iter().for_each(|(name, value)| line.add(name, value));
+    if let Some(id) = request_id {
+        line.add("request_id", &id.into());
+    }
     if left_out > 0 {
         line.add("left_out", &left_out.into());
     }

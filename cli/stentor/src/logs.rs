@@ -12,6 +12,7 @@ use std::{
 
 use stentor_cli_core::output::Output;
 use stentor_engine::health::NEWS;
+use stentor_transport::request_context;
 use tracing::{Event, Level, Subscriber, level_filters::LevelFilter};
 use tracing_subscriber::{
     EnvFilter,
@@ -96,13 +97,23 @@ where
             let Some(skipped) = recent.admit(hasher.finish(), Instant::now()) else { return Ok(()) };
             left_out = skipped;
         }
+        // Every line that a request causes has its id.
+        let has_id = event.metadata().fields().field("request_id").is_some();
+        let request_id = request_context::with_current(|request| (!has_id).then(|| request.id().to_owned()));
         match &self.line {
-            Line::Json => log_json::write(writer, event, left_out),
-            Line::Text(format) if left_out == 0 => format.format_event(context, writer, event),
+            Line::Json => log_json::write(writer, event, request_id, left_out),
+            Line::Text(format) if left_out == 0 && request_id.is_none() => format.format_event(context, writer, event),
             Line::Text(format) => {
                 let mut line = String::new();
                 format.format_event(context, Writer::new(&mut line), event)?;
-                writeln!(writer, "{} ({left_out} more of these were left out)", line.trim_end())
+                write!(writer, "{}", line.trim_end())?;
+                if let Some(id) = request_id {
+                    write!(writer, " request_id={id:?}")?;
+                }
+                if left_out > 0 {
+                    write!(writer, " ({left_out} more of these were left out)")?;
+                }
+                writeln!(writer)
             }
         }
     }

@@ -60,6 +60,8 @@ fn a_lost_majority_is_seen_by_whoever_is_left() {
     let list = cluster.run(&["conversation", "list"], b"");
     assert_eq!(list.code, 1, "{}", list.stdout);
     assert!(list.stderr.contains("still waiting") && list.stderr.contains("has no quorum"), "{}", list.stderr);
+    let id = &list.stderr.split_once("request id ").expect("a request id").1[..20];
+    wait_until("the log has the request id", || cluster.log("broker-3").contains(id));
     for (node, _) in WITHOUT {
         // Again where more shards are lost than it named, but not with every look: this took 20 s.
         let log = cluster.log(node);

@@ -1,6 +1,8 @@
 //! Follows one message through real processes with an OpenTelemetry receiver: every node exports its spans, and they
 //! form one trace.
 
+mod calls;
+
 use std::{
     collections::BTreeMap,
     fs::OpenOptions,
@@ -66,7 +68,7 @@ fn take(mut stream: &TcpStream, sender: &Sender<Told>) -> Option<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_node_tells_its_part_of_a_message() {
+async fn every_node_tells_its_part_of_a_message_and_of_a_call() {
     let (addr, told) = receiver();
     let cluster = Processes::up(2, 2);
     let nodes = ["broker-1", "broker-2", "broker-3", "gateway-1", "gateway-2"];
@@ -107,4 +109,5 @@ async fn every_node_tells_its_part_of_a_message() {
     assert!(in_order.is_sorted() && spans.values().all(|(_, s)| s.start_time_unix_nano <= s.end_time_unix_nano));
     writer.close().await;
     reader.close().await;
+    Box::pin(calls::a_callers_trace_continues(&cluster, &told, tea.as_str())).await;
 }

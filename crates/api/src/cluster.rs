@@ -18,6 +18,7 @@ use stentor_proto::{
         SubscribeResponse,
     },
 };
+use stentor_telemetry::Traces;
 use stentor_transport::{
     Host,
     token::{BadToken, Caller, Claims, Keys},
@@ -99,6 +100,9 @@ pub trait Cluster: Send + Sync + 'static {
     /// Proposes a command and waits for its outcomes. It may be proposed more than once, so it needs a number or a key, or
     /// must change nothing the second time. Refusals of `apply` are outcomes here.
     async fn propose(&self, shard: ShardId, command: Bytes) -> Result<Vec<Outcome>, Refusal>;
+
+    /// The exporter of spans, if the node has one.
+    fn traces(&self) -> Option<&Traces>;
 
     /// These events of a conversation were sent by a call that began then, and are acknowledged now.
     fn sent(&self, app: &AppId, conversation: &str, seqs: RangeInclusive<u64>, since: Instant);

@@ -103,12 +103,12 @@ impl<T> Pipe<T> {
 
     /// Sends what was not sent on this route, in order. Every attempt has an id of its own, so that an answer to an
     /// abandoned attempt meets nobody.
-    pub fn send(&mut self, mut out: impl FnMut(u64, &Bytes)) {
+    pub fn send(&mut self, mut out: impl FnMut(u64, &Bytes, Option<&T>)) {
         let end = self.entries.len().min(self.window).max(self.sent);
         for entry in self.entries.range_mut(self.sent..end) {
             (entry.id, entry.was_sent) = (self.next_id, true);
             self.next_id += 1;
-            out(entry.id, &entry.command);
+            out(entry.id, &entry.command, entry.tag.as_ref());
         }
         self.sent = end;
     }

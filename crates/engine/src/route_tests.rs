@@ -72,7 +72,7 @@ impl World {
 
     fn flush(&mut self) {
         let stream = self.streams.last_mut().unwrap();
-        self.pipe.send(|id, command| stream.push_back((id, send_no(command))));
+        self.pipe.send(|id, command, _| stream.push_back((id, send_no(command))));
     }
 
     fn step(&mut self, op: &Op) {
@@ -153,7 +153,7 @@ fn a_full_pipe_refuses_and_changes_nothing() {
     pipe.push(Bytes::from(vec![0; 200]), 'a', 0).unwrap();
     assert_eq!(pipe.push(Bytes::from_static(b"x"), 'b', 0), Err(Full));
     let mut ids = Vec::new();
-    pipe.send(|id, _| ids.push(id));
+    pipe.send(|id, _, _| ids.push(id));
     assert_eq!(pipe.answered(ids[0]).map(|a| a.tag), Some('a'));
     assert_eq!(pipe.answered(ids[0]), None);
     pipe.push(Bytes::from_static(b"x"), 'b', 5).unwrap();
@@ -169,14 +169,14 @@ fn answers_may_come_in_any_order_and_old_attempts_meet_nobody() {
         pipe.push(command(tag), tag, 0).unwrap();
     }
     let mut first = Vec::new();
-    pipe.send(|id, _| first.push(id));
+    pipe.send(|id, _, _| first.push(id));
     assert_eq!(first, [10, 11, 12, 13]);
     assert_eq!(pipe.answered(12).map(|a| a.tag), Some(2));
     assert!(pipe.awaits(11) && !pipe.awaits(12));
     pipe.reset();
     assert_eq!(pipe.answered(11), None);
     let mut second = Vec::new();
-    pipe.send(|id, command| second.push((id, send_no(command))));
+    pipe.send(|id, command, _| second.push((id, send_no(command))));
     assert_eq!(second, [(14, 0), (15, 1), (16, 3)]);
     assert_eq!(pipe.answered(16).map(|a| a.tag), Some(3));
     assert_eq!(pipe.answered(14).map(|a| a.tag), Some(0));
@@ -190,7 +190,7 @@ fn what_waited_too_long_is_given_up_from_the_front() {
         pipe.push(command(tag), tag, at_ms).unwrap();
     }
     let mut ids = Vec::new();
-    pipe.send(|id, _| ids.push(id));
+    pipe.send(|id, _, _| ids.push(id));
     assert_eq!(pipe.answered(ids[1]).map(|a| a.tag), Some(1));
     let mut gone = Vec::new();
     pipe.expire(8, |tag, what| gone.push((tag, what)));
@@ -204,7 +204,7 @@ fn what_waited_too_long_is_given_up_from_the_front() {
 fn what_was_sent_on_any_route_is_never_said_to_have_not_happened() {
     let mut pipe = Pipe::new(1, LIMITS);
     pipe.push(command(0), 0, 1).unwrap();
-    pipe.send(|_, _| {});
+    pipe.send(|_, _, _| {});
     pipe.reset();
     pipe.push(command(1), 1, 2).unwrap();
     let mut gone = Vec::new();
@@ -217,28 +217,28 @@ fn a_refusal_after_an_attempt_without_an_answer_is_doubted() {
     let mut pipe = Pipe::new(1, LIMITS);
     (0..3).for_each(|tag| pipe.push(command(tag), tag, 1).unwrap());
     let mut ids = Vec::new();
-    pipe.send(|id, _| ids.push(id));
+    pipe.send(|id, _, _| ids.push(id));
     pipe.not_proposed(ids[0]);
     pipe.reset();
     pipe.push(command(3), 3, 1).unwrap();
     ids.clear();
-    pipe.send(|id, _| ids.push(id));
+    pipe.send(|id, _, _| ids.push(id));
     // Doubt stays, whatever a later attempt is told.
     pipe.not_proposed(ids[1]);
     pipe.reset();
     ids.clear();
-    pipe.send(|id, _| ids.push(id));
+    pipe.send(|id, _, _| ids.push(id));
     let told: Vec<_> = ids.iter().filter_map(|&id| pipe.answered(id)).map(|a| (a.tag, a.doubt)).collect();
     assert_eq!(told, [(0, true), (1, true), (2, true), (3, true)], "the second reset said nothing of these attempts");
 
     let mut pipe = Pipe::new(1, LIMITS);
     (0..2).for_each(|tag| pipe.push(command(tag), tag, 1).unwrap());
     ids.clear();
-    pipe.send(|id, _| ids.push(id));
+    pipe.send(|id, _, _| ids.push(id));
     pipe.not_proposed(ids[0]);
     pipe.reset();
     ids.clear();
-    pipe.send(|id, _| ids.push(id));
+    pipe.send(|id, _, _| ids.push(id));
     let told: Vec<_> = ids.iter().filter_map(|&id| pipe.answered(id)).map(|a| (a.tag, a.doubt)).collect();
     assert_eq!(told, [(0, false), (1, true)]);
 }
@@ -315,7 +315,7 @@ fn a_leader_that_the_placement_lacks_is_asked_until_it_leads_no_more() {
 
 fn sent(pipe: &mut Pipe<u64>) -> Vec<(u64, u64)> {
     let mut sent = Vec::new();
-    pipe.send(|id, command| sent.push((id, send_no(command))));
+    pipe.send(|id, command, _| sent.push((id, send_no(command))));
     sent
 }
 

@@ -14,4 +14,4 @@ pub use latency::Latency;
 pub use node::describe;
 pub use resources::{file_limit, memory_limit};
 pub use scrape::{AtScrape, Figures};
-pub use traces::{BadEndpoint, Conversation, Delivery, Hop, Trace, Traces, TracesConfig};
+pub use traces::{BadEndpoint, Conversation, Delivery, Hop, Span, Trace, Traces, TracesConfig};

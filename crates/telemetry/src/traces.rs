@@ -1,8 +1,11 @@
 //! OpenTelemetry traces of sampled messages across nodes. No trace context is sent: every node derives the same
 //! sampling decision and ids from the message's conversation and number. If the export queue is full, spans are
-//! dropped.
+//! dropped. `calls` continues the traces of callers.
+
+mod calls;
 
 use std::{
+    borrow::Cow,
     ops::RangeInclusive,
     sync::{
         Arc,
@@ -28,6 +31,8 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 use twox_hash::XxHash3_64;
+
+pub use self::calls::Span;
 
 /// `[traces]` of a node's configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -135,6 +140,7 @@ struct Inner {
     cluster: AtomicU64,
     node: u64,
     spans: mpsc::Sender<SpanData>,
+    limits: calls::Limits,
 }
 
 impl Traces {
@@ -166,6 +172,7 @@ impl Traces {
             cluster: AtomicU64::new(0),
             node: XxHash3_64::oneshot(node.as_bytes()),
             spans,
+            limits: calls::Limits::default(),
         };
         Ok(Self(Arc::new(inner)))
     }
@@ -206,28 +213,47 @@ impl Traces {
 
     fn push(&self, trace: Trace, hop: Hop, (since, until): (Instant, Instant), mut attributes: Vec<KeyValue>) {
         attributes.push(KeyValue::new("stentor.seq", trace.seq as i64));
-        let (now, wall) = (Instant::now(), SystemTime::now());
-        let at = |instant: Instant| wall.checked_sub(now.saturating_duration_since(instant)).unwrap_or(wall);
-        let flags = TraceFlags::SAMPLED;
-        let span = trace.span(hop, self.0.node);
-        let span = SpanData {
-            span_context: SpanContext::new(TraceId::from(trace.id), span, flags, false, TraceState::default()),
-            parent_span_id: trace.parent(hop),
-            parent_span_is_remote: hop != Hop::Send,
-            span_kind: if hop == Hop::Send { SpanKind::Server } else { SpanKind::Internal },
-            name: hop.name().into(),
-            start_time: at(since),
-            end_time: at(until),
-            attributes,
-            dropped_attributes_count: 0,
-            events: SpanEvents::default(),
-            links: SpanLinks::default(),
-            status: Status::Unset,
-            instrumentation_scope: InstrumentationScope::builder("stentor").build(),
-        };
+        let (id, flags) = (trace.span(hop, self.0.node), TraceFlags::SAMPLED);
+        let context = SpanContext::new(TraceId::from(trace.id), id, flags, false, TraceState::default());
+        let mut span = span_data(context, trace.parent(hop), hop.name().into(), (since, until));
+        (span.attributes, span.parent_span_is_remote) = (attributes, hop != Hop::Send);
+        if hop == Hop::Send {
+            span.span_kind = SpanKind::Server;
+            span.links.links.extend(calls::link_to_request());
+        }
+        self.export(span);
+    }
+
+    fn export(&self, span: SpanData) {
         if self.0.spans.try_send(span).is_err() {
             tracing::debug!("a span is dropped: too many wait for the receiver of traces");
         }
+    }
+}
+
+/// An internal span without attributes.
+fn span_data(
+    context: SpanContext,
+    parent: SpanId,
+    name: Cow<'static, str>,
+    (since, until): (Instant, Instant),
+) -> SpanData {
+    let (now, wall) = (Instant::now(), SystemTime::now());
+    let at = |instant: Instant| wall.checked_sub(now.saturating_duration_since(instant)).unwrap_or(wall);
+    SpanData {
+        span_context: context,
+        parent_span_id: parent,
+        parent_span_is_remote: false,
+        span_kind: SpanKind::Internal,
+        name,
+        start_time: at(since),
+        end_time: at(until),
+        attributes: Vec::new(),
+        dropped_attributes_count: 0,
+        events: SpanEvents::default(),
+        links: SpanLinks::default(),
+        status: Status::Unset,
+        instrumentation_scope: InstrumentationScope::builder("stentor").build(),
     }
 }
 
@@ -277,10 +303,19 @@ async fn send(exporter: SpanExporter, mut waiting: mpsc::Receiver<SpanData>) {
 mod tests {
     use super::*;
 
-    fn traces(node: &str, one_in: u64) -> (Traces, mpsc::Receiver<SpanData>) {
+    pub(super) fn traces(node: &str, one_in: u64) -> (Traces, mpsc::Receiver<SpanData>) {
         let (spans, waiting) = mpsc::channel(WAITING);
         let node = XxHash3_64::oneshot(node.as_bytes());
-        (Traces(Arc::new(Inner { one_in, cluster: AtomicU64::new(7), node, spans })), waiting)
+        (
+            Traces(Arc::new(Inner {
+                one_in,
+                cluster: AtomicU64::new(7),
+                node,
+                spans,
+                limits: calls::Limits::default(),
+            })),
+            waiting,
+        )
     }
 
     #[test]

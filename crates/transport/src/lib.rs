@@ -25,6 +25,7 @@ cfg_if::cfg_if! {
     if #[cfg(feature = "server")] {
         pub mod admission;
         mod auth;
+        pub mod burst_limit;
         pub mod config;
         pub mod datagram;
         pub mod idle;
@@ -39,6 +40,7 @@ cfg_if::cfg_if! {
         pub use self::auth::launch;
         pub use self::host::server::Listener;
         pub use self::http::{assets, connect, fetch, file_route, grpc, hook, origins, outbound, plain, prefix_route, probe, probes, status, unary};
+        pub use self::http::request_context;
         pub use self::tls::{credentials, examine, pki, tickets};
     }
 }

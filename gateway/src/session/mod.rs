@@ -371,7 +371,7 @@ impl Session {
         let Answer { purpose, result } = answer;
         match purpose {
             // Whoever asked has the answer.
-            Purpose::Alone => {}
+            Purpose::Alone | Purpose::Traced(_) => {}
             Purpose::Sends { shard, conversation, send_no, count, invalid, since } => {
                 self.core.metrics.send_seconds.observe_for(since.elapsed(), count);
                 self.trace_sends(&conversation, &result, since);

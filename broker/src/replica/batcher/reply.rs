@@ -5,9 +5,11 @@ use std::sync::Arc;
 use stentor_engine::effect::Outcome;
 use stentor_proto::{
     ids::BrokerId,
-    internal::{NotLeader, Proposed, broker_frame::Frame, proposed},
+    internal::{NotLeader, Proposed, TraceContext, broker_frame::Frame, proposed},
     reason::Reason,
 };
+use stentor_telemetry::{Span, Traces};
+use stentor_transport::request_context::OpenSpan;
 use tokio::sync::oneshot;
 
 use crate::replica::interest::Attached;
@@ -47,14 +49,32 @@ pub(crate) enum Reply {
         /// Told to callers whose placement may be older.
         placement_version: u64,
     },
+    /// Either of them for a traced call. The span ends with the response.
+    Traced(Box<Reply>, Box<Span>),
 }
 
 impl Reply {
+    /// Begins a span if the command has a trace context.
+    pub(crate) fn traced(self, traces: Option<&Traces>, parent: Option<TraceContext>, shard: u32) -> Self {
+        match parent.and_then(|parent| traces?.shard_span(parent, "propose", shard)) {
+            Some(span) => Self::Traced(Box::new(self), span),
+            None => self,
+        }
+    }
+
+    /// Records in the span that the command is refused before it is queued.
+    pub(crate) fn note_refusal(&self, reason: Reason) {
+        if let Self::Traced(_, span) = self {
+            span.refuse(&reason.refusal());
+        }
+    }
+
     /// Whether the call was cancelled or the line has ended.
     pub(super) fn is_abandoned(&self) -> bool {
         match self {
             Self::Once(sender) => sender.is_closed(),
             Self::Stream { stream, .. } => stream.queue.is_closed(),
+            Self::Traced(reply, _) => reply.is_abandoned(),
         }
     }
 
@@ -62,6 +82,16 @@ impl Reply {
     pub(crate) fn answer(self, answer: Result<&[Outcome], NotProposed>) {
         match self {
             Self::Once(sender) => drop(sender.send(answer.map(<[_]>::to_vec))),
+            Self::Traced(reply, span) => {
+                match answer {
+                    Ok([Outcome::Refused { reason, .. }]) => span.refuse(&reason.refusal()),
+                    Ok(_) => {}
+                    Err(NotProposed::NotLeader { .. }) => span.fail("NOT_LEADER", false),
+                    Err(NotProposed::Unknown { .. }) => span.refuse(&Reason::OutcomeUnknown.refusal()),
+                    Err(NotProposed::Overloaded) => span.refuse(&Reason::Overloaded.refusal()),
+                }
+                reply.answer(answer);
+            }
             Self::Stream { stream, id, placement_version } => {
                 let result = match answer {
                     Ok([Outcome::Refused { reason: Reason::WrongShard, .. }, ..]) => {

@@ -46,6 +46,7 @@ use stentor_proto::{
     reason::Reason,
     v1::{ConversationState, HistoryResponse, Refusal, Safeguards, SubscribeRequest},
 };
+use stentor_telemetry::Traces;
 use stentor_transport::{
     Host,
     for_app::ForApp,
@@ -165,6 +166,10 @@ impl Cluster for Api {
 
     async fn propose(&self, shard: ShardId, command: Bytes) -> Result<Vec<Outcome>, Refusal> {
         router::propose_run(&self.node, shard, command).await
+    }
+
+    fn traces(&self) -> Option<&Traces> {
+        self.node.hook.traces.as_ref()
     }
 
     fn sent(&self, app: &AppId, conversation: &str, seqs: RangeInclusive<u64>, since: Instant) {

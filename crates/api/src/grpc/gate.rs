@@ -15,6 +15,7 @@ use stentor_transport::{
     for_app::ForApp,
     lists,
     memory::Reservation,
+    request_context,
     status::from_refusal,
     token::Caller,
 };
@@ -60,6 +61,10 @@ impl Gate for Handlers {
             _ => self.admit_public(call),
         };
         head.headers = metadata.into_headers();
+        if path.starts_with("/stentor.v1.Admin/") {
+            // Gateways and brokers pass these calls on with their headers.
+            request_context::propagate(&mut head.headers);
+        }
         let fixed = if path.starts_with("/grpc.reflection.") { REFLECTION_BYTES } else { CALL_BYTES };
         if let Err(refusal) = admitted.memory.grow(fixed + header_bytes) {
             let own = head.extensions.get::<ConnectionMemory>().filter(|_| admitted.anonymous.is_some());
@@ -83,6 +88,13 @@ impl Gate for Handlers {
 }
 
 impl Handlers {
+    /// Only a caller with a valid token causes spans.
+    fn continue_trace(&self, app: &str, user: &str) {
+        if let Some(traces) = self.cluster.traces() {
+            traces.continue_request(Some((app, user)));
+        }
+    }
+
     fn admit_caller(&self, path: &str, metadata: &MetadataMap, call: &mut Extensions) -> Result<Admitted, Status> {
         let (kind, least) = match path {
             SEND_STREAM => (CallKind::Write, Cost::of(Meter::Calls, 1)),
@@ -94,6 +106,7 @@ impl Handlers {
             }
         };
         let caller = caller_or_guest(&*self.cluster, metadata)?;
+        self.continue_trace(caller.owner().app.as_str(), caller.owner().user.as_str());
         if caller.guest && path != SUBSCRIBE && table::guest_handler(path).is_err() {
             return Err(read_only());
         }
@@ -109,6 +122,7 @@ impl Handlers {
         let bearer = bearer(metadata).ok_or_else(|| from_refusal(&Reason::Unauthenticated.refusal()))?;
         Ok(match ForApp::split(bearer).map_err(Refusal::from).and_then(|(token, _)| self.cluster.caller(token)) {
             Ok(caller) if caller.admin => {
+                self.continue_trace(caller.app.as_str(), caller.user.as_str());
                 let memory = self.cluster.services().memory.of_admin(&caller);
                 call.insert(Verified(caller, Instant::now()));
                 Admitted { max_list_items: lists::MAX_ITEMS, ..with_token(memory, CallKind::Other) }
@@ -121,6 +135,7 @@ impl Handlers {
     fn admit_consumer(&self, path: &str, metadata: &MetadataMap, call: &mut Extensions) -> Result<Admitted, Status> {
         Ok(match self.group_of_token(bearer(metadata).unwrap_or_default()) {
             Some((app, group)) => {
+                self.continue_trace(app.as_str(), &group);
                 rates::admit_group(self, &app, &group)?;
                 call.insert(Owner::new(app.as_str(), &group));
                 with_token(self.cluster.services().memory.of_member(app.as_str(), &group), unary_kind(path))

@@ -187,6 +187,7 @@ impl Handlers {
             request: Some(request),
             max_bytes: max_bytes as u32,
             upto_removal: false,
+            trace: None,
             audience: audience as i32,
         };
         let page = self.cluster.read(read).await?;

@@ -170,7 +170,7 @@ impl Handlers {
         let mut states = BTreeMap::new();
         for (shard, conversations) in self.batches(&claims.app, ids, limits::HEADS_PER_QUERY)? {
             let (app, user, device) = (claims.app.to_string(), claims.user.to_string(), device.to_owned());
-            let heads = Heads { id: 0, shard: shard.0, app, user, device, conversations, audience: 0 };
+            let heads = Heads { id: 0, shard: shard.0, app, user, device, conversations, audience: 0, trace: None };
             states.extend(self.cluster.heads(heads).await?.into_iter().map(|it| (it.conversation.clone(), it)));
         }
         Ok(states)

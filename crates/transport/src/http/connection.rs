@@ -37,6 +37,7 @@ use tower::ServiceExt;
 use super::{
     accept::{self, Slot},
     prefix_route, request_body,
+    request_context::{self, RequestContext},
 };
 use crate::{
     admission::{Permit, subscriber},
@@ -267,7 +268,9 @@ impl Call {
         if let Some(tls) = &caller.tls {
             request.extensions_mut().insert(tls.clone());
         }
-        let Ok(response) = routes.clone().oneshot(request).await;
+        let context = RequestContext::of(&request, caller.is_client);
+        let handler = pin!(routes.clone().oneshot(request));
+        let Ok(response) = request_context::serve(context, handler).await;
         if let Some(Authenticated(user)) = response.extensions().get() {
             self.has_token = true;
             self.connection.protect(*user);

@@ -7,24 +7,24 @@ pub use super::prefix_route::{FILES as PATH, RequestBody, ResponseBody};
 use crate::{connect::Refused, status::from_refusal};
 
 /// The reason of a refusal, which a response to `HEAD` cannot have in its body.
-const REASON: &str = "stentor-reason";
+pub(crate) const REASON: &str = "stentor-reason";
 
 /// What pages of other origins may send.
-pub(crate) const REQUEST_HEADERS: [&str; 10] = [
+pub(crate) const REQUEST_HEADERS: [&str; 9] = [
     "tus-resumable",
     "upload-length",
     "upload-metadata",
     "upload-offset",
     "upload-defer-length",
     "x-http-method-override",
-    "x-request-id",
     "range",
     "if-range",
     "if-none-match",
 ];
 
 /// What they may read.
-pub(crate) const RESPONSE_HEADERS: [&str; 12] = [
+pub(crate) const RESPONSE_HEADERS: [&str; 13] = [
+    crate::request_context::REQUEST_ID,
     "location",
     "tus-resumable",
     "upload-offset",

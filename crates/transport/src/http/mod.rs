@@ -23,6 +23,7 @@ cfg_if::cfg_if! {
         pub mod probes;
         mod proxy_header;
         mod request_body;
+        pub mod request_context;
         pub mod status;
         pub mod unary;
     }

@@ -19,7 +19,7 @@ use tower_http::cors::{AllowOrigin, CorsLayer};
 
 use crate::{
     admission::{Refused, log_refusal},
-    file_route,
+    file_route, request_context,
 };
 
 /// How long a browser may remember what it was told.
@@ -134,6 +134,7 @@ impl Origins {
             ["connect-protocol-version", "connect-timeout-ms", "connect-content-encoding", crate::token::DEVICE_HEADER]
                 .map(HeaderName::from_static);
         let headers = [AUTHORIZATION, CONTENT_TYPE, CONTENT_ENCODING].into_iter().chain(connect);
+        let headers = headers.chain(request_context::REQUEST_HEADERS.map(HeaderName::from_static));
         let cors = CorsLayer::new()
             .allow_origin(allowed)
             .allow_methods([Method::GET, Method::HEAD, Method::POST, Method::PUT, Method::PATCH, Method::DELETE])

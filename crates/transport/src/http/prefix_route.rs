@@ -56,7 +56,16 @@ impl Prefix {
 
 /// Whether a request for this path belongs to one of these routes.
 pub(crate) fn has(path: &str) -> bool {
-    path == FILES || Prefix::ALL.iter().any(|prefix| path.starts_with(prefix.path()))
+    prefix_of(path).is_some()
+}
+
+/// The prefix of the route that has this path.
+pub(crate) fn prefix_of(path: &str) -> Option<&'static str> {
+    Prefix::ALL
+        .into_iter()
+        .map(Prefix::path)
+        .find(|prefix| path.starts_with(*prefix))
+        .or((path == FILES).then_some(FILES))
 }
 
 /// Whether a path that no route has may still hold a secret, as behind a proxy that leaves its own prefix in place.

@@ -84,6 +84,7 @@ impl Session {
             device: self.who.device.as_str().into(),
             conversations,
             audience: audience as i32,
+            trace: None,
         })
     }
 
@@ -246,6 +247,7 @@ impl Session {
                 request: Some(request),
                 max_bytes: pull.max_bytes as u32,
                 upto_removal: true,
+                trace: None,
                 audience: if is_outside { audience as i32 } else { 0 },
             });
             self.streams.pulls += 1;

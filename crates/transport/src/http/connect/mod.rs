@@ -38,7 +38,7 @@ use super::{
     accept::OpenWrites,
     connection::{Authenticated, Backlog, late::Late},
 };
-use crate::status;
+use crate::{request_context, status};
 use codec::Codec;
 use envelope::{Answers, END, envelope, only};
 pub(crate) use error::Refused;
@@ -136,9 +136,12 @@ impl Connect {
             Ok(wanted) => wanted,
             Err(refused) => return refused.into_response(),
         };
-        let refused = |status| match &wanted {
-            Some(wanted) => wanted.refused(&status),
-            None => response::refused(status),
+        let refused = |status: Status| {
+            request_context::fail(&status);
+            match &wanted {
+                Some(wanted) => wanted.refused(&status),
+                None => response::refused(status),
+            }
         };
         if let Some(Late) = request.extensions().get() {
             return refused(Late::status());

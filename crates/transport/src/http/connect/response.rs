@@ -17,7 +17,12 @@ use stentor_proto::reason::Reason;
 use tonic::{Code, Status};
 
 use super::{CallKind, because};
-use crate::{http::connection::Unpaced, memory::Reservation, status};
+use crate::{
+    http::connection::Unpaced,
+    memory::Reservation,
+    request_context::{self, RequestContext},
+    status,
+};
 
 /// A smaller response is covered by its call's fixed cost.
 const SMALL_BYTES: usize = 4 * 1024;
@@ -51,13 +56,15 @@ impl OpenCall {
         if self.kind == CallKind::Session {
             self.memory.release();
         }
-        Ok(response.map(|body| Body::new(ResponseBody { body, call: self })))
+        let request = request_context::with_current(|request| Some(request.clone()));
+        Ok(response.map(|body| Body::new(ResponseBody { body, call: self, request })))
     }
 }
 
 struct ResponseBody {
     body: Body,
     call: OpenCall,
+    request: Option<Arc<RequestContext>>,
 }
 
 impl hyper::body::Body for ResponseBody {
@@ -68,7 +75,12 @@ impl hyper::body::Body for ResponseBody {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        let Some(frame) = ready!(Pin::new(&mut self.body).poll_frame(context)) else { return Poll::Ready(None) };
+        let Self { body, request, .. } = &mut *self;
+        let polled = match request {
+            Some(request) => request.enter(|| Pin::new(body).poll_frame(context)),
+            None => Pin::new(body).poll_frame(context),
+        };
+        let Some(frame) = ready!(polled) else { return Poll::Ready(None) };
         let frame = match frame.map(Frame::into_data) {
             Ok(Ok(data)) => self.call.charge(data).map(Frame::data),
             Ok(Err(frame)) => frame.trailers_ref().and_then(error_in).map_or(Ok(frame), Err),
@@ -76,6 +88,9 @@ impl hyper::body::Body for ResponseBody {
         };
         Poll::Ready(Some(Ok(frame.unwrap_or_else(|status| {
             self.body = Body::empty();
+            if let Some(request) = &self.request {
+                request.fail(&status);
+            }
             let mut trailers = refused(status).into_parts().0.headers;
             trailers.remove(header::CONTENT_TYPE);
             Frame::trailers(trailers)

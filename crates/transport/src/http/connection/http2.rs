@@ -112,7 +112,7 @@ fn take_turn<S: AsyncRead + AsyncWrite + Unpin>(
         if shared.caller.is_client && turns.lock().age.sheds(&request) {
             // An unfinished request needs a task that discards its rest.
             if is_grpc(request.headers()) && discard_received(request.body_mut()) {
-                late.push(respond);
+                late.push((respond, Late::grpc_response(&request)));
                 continue;
             }
             request.extensions_mut().insert(Late);
@@ -126,8 +126,8 @@ fn take_turn<S: AsyncRead + AsyncWrite + Unpin>(
         }
     }
     // Within the loop, each would be a write of its own.
-    for mut respond in late {
-        drop(respond.send_response(Late::grpc_response(), true));
+    for (mut respond, response) in late {
+        drop(respond.send_response(response, true));
     }
     Poll::Pending
 }

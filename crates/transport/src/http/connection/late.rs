@@ -13,7 +13,7 @@ use http::{HeaderValue, Request, Response, header};
 use stentor_proto::reason::Reason;
 use tonic::Status;
 
-use crate::{connect::grpc_refusal, status::from_refusal};
+use crate::{connect::grpc_refusal, request_context::RequestContext, status::from_refusal};
 
 /// Input that has waited this long is a backlog, whose age pings measure.
 const BACKLOG_AFTER: Duration = Duration::from_millis(100);
@@ -37,9 +37,15 @@ impl Late {
         from_refusal(&Reason::Overloaded.with("calls arrive faster than this node serves them"))
     }
 
-    pub(super) fn grpc_response() -> Response<()> {
+    pub(super) fn grpc_response<B>(request: &Request<B>) -> Response<()> {
+        static STATUS: LazyLock<Status> = LazyLock::new(Late::status);
         static RESPONSE: LazyLock<Response<()>> = LazyLock::new(|| grpc_refusal(Late::status()).map(drop));
-        RESPONSE.clone()
+        let mut response = RESPONSE.clone();
+        if let Some(context) = RequestContext::of(request, true) {
+            context.fail(&STATUS);
+            context.respond(&mut response);
+        }
+        response
     }
 }
 
