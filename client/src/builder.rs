@@ -29,6 +29,8 @@ use crate::{
 const COMMANDS: usize = 64;
 /// The upper bound of [`Builder::window`]. The window of a connection is smaller.
 const MAX_WINDOW: usize = 65_536;
+/// The most credit that gateways of all releases accept.
+const MAX_INBOX_BYTES: u64 = 1024 * 1024;
 
 /// The settings of a [`Client`]; see [`Client::builder`].
 #[must_use]
@@ -78,7 +80,12 @@ impl Builder {
             request_timeout: Duration::from_secs(15),
             transfer_timeout: Duration::from_secs(60),
             // Moves are gathered before the session sees them.
-            config: Config { agent, cursor_interval_ms: 0, ..Config::default() },
+            config: Config {
+                agent,
+                cursor_interval_ms: 0,
+                max_credit_bytes: limits::SESSION_MAX_CREDIT_BYTES,
+                ..Config::default()
+            },
             on_failure: None,
             host: Host::real(),
             quic_only: false,
@@ -184,9 +191,11 @@ impl Builder {
         self
     }
 
-    /// Sets how many bytes of events may be buffered for [`Client::next`]: at most 1 MiB, by default 256 KiB.
+    /// Sets how many bytes of events may be buffered for [`Client::next`]: at most 1 MiB. The default is 256 KiB,
+    /// which grows to 2 MiB while the application consumes events quickly.
     pub fn inbox_bytes(mut self, bytes: u64) -> Self {
-        self.config.credit_bytes = bytes.clamp(1_024, limits::SESSION_MAX_CREDIT_BYTES);
+        self.config.credit_bytes = bytes.clamp(1_024, MAX_INBOX_BYTES);
+        self.config.max_credit_bytes = 0;
         self
     }
 

@@ -108,7 +108,7 @@ impl Driver {
         commands: mpsc::Receiver<Command>,
         first: Option<First>,
     ) -> Self {
-        let credit_bytes = config.credit_bytes;
+        let credit_bytes = config.credit_bytes.max(config.max_credit_bytes);
         Self {
             session: Box::new(DeviceSession::new(config, dialer.seed())),
             nonce: dialer.nonce(),

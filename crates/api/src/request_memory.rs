@@ -18,12 +18,16 @@ const MIN_NODE_BYTES: u64 = 1 << 30;
 pub struct RequestMemory {
     callers: MemoryBudget,
     anonymous: MemoryBudget,
+    /// The growth of flow-control windows, for callers with a token.
+    windows: MemoryBudget,
 }
 
 impl RequestMemory {
     pub(crate) fn for_node(memory_bytes: u64) -> Self {
         let bytes = memory_bytes.max(MIN_NODE_BYTES) as usize;
-        Self { callers: MemoryBudget::new(bytes / 8), anonymous: MemoryBudget::new(bytes / 32) }
+        let windows = MemoryBudget::new(bytes / 16);
+        let callers = MemoryBudget::new(bytes / 8).with_windows(windows.clone());
+        Self { callers, anonymous: MemoryBudget::new(bytes / 32), windows }
     }
 
     /// An empty reservation of a user.
@@ -48,7 +52,8 @@ impl RequestMemory {
 
     /// Writes the metrics of a `broker` or a `gateway`.
     pub fn figures(&self, role: &str, out: &mut Figures<'_>) -> fmt::Result {
-        let budgets = [("token", self.callers.usage()), ("anonymous", self.anonymous.usage())];
+        let budgets =
+            [("token", self.callers.usage()), ("anonymous", self.anonymous.usage()), ("windows", self.windows.usage())];
         let name = |end| format!("stentor_{role}_request_memory_{end}");
         let used = budgets.map(|(budget, usage)| (budget, usage.used as u64));
         out.gauges((&name("bytes"), "budget"), "The estimated memory of open requests.", used)?;
@@ -56,7 +61,7 @@ impl RequestMemory {
         out.gauges((&name("limit_bytes"), "budget"), "The memory that open requests share.", limits)?;
         let help = "Calls that were refused because they had waited too long in their connection.";
         out.counter(&format!("stentor_{role}_late_calls"), help, late_calls())?;
-        let refusals: u64 = budgets.iter().map(|(_, usage)| usage.refusals).sum();
+        let refusals = self.callers.usage().refusals + self.anonymous.usage().refusals;
         out.counter(&name("refusals"), "Times that a caller has reached its share of that memory.", refusals)
     }
 }

@@ -48,7 +48,7 @@ pub const SESSION_NONCE_BYTES: usize = 16;
 /// Event bytes that may be sent before the first `Credit`, unless `Resume` sets another amount.
 pub const SESSION_CREDIT_BYTES: u64 = 256 * 1024;
 /// The most credit that a device can grant.
-pub const SESSION_MAX_CREDIT_BYTES: u64 = 1024 * 1024;
+pub const SESSION_MAX_CREDIT_BYTES: u64 = 2 * 1024 * 1024;
 /// Bytes queued for one device, including pages being read; beyond that, its streams fall back to catching up.
 pub const SESSION_QUEUE_BYTES: usize = 128 * 1024;
 /// Event bytes per pulled page. Several pages fit in the queue, so that one stream cannot starve the others.

@@ -13,6 +13,7 @@ pub mod memory;
 pub mod quic;
 pub mod sim;
 pub mod tls;
+mod window;
 
 pub use self::{
     address::{Address, BadAddress},

@@ -25,6 +25,7 @@ struct Ledger {
     /// By the hash of a group or of a member.
     held: HashMap<u64, usize>,
     refusals: u64,
+    windows: Option<MemoryBudget>,
 }
 
 /// A budget's figures.
@@ -42,6 +43,14 @@ impl MemoryBudget {
     /// An unused budget of `limit` bytes.
     pub fn new(limit: usize) -> Self {
         Self(Arc::new(Mutex::new(Ledger { limit, ..Ledger::default() })))
+    }
+
+    /// Lets the flow-control windows of this budget's members grow within `windows`. That budget is separate, so that unused
+    /// credit never causes the refusal of a request.
+    #[must_use]
+    pub fn with_windows(self, windows: Self) -> Self {
+        self.0.lock().windows = Some(windows);
+        self
     }
 
     /// An empty reservation for a member of a group: a user of an app, or a connection of an address.
@@ -136,6 +145,12 @@ impl Reservation {
     #[must_use]
     pub fn sibling(&self) -> Self {
         Self { budget: self.budget.clone(), owner: self.owner, bytes: 0 }
+    }
+
+    /// An empty reservation of the same owner in the budget for windows, if there is one.
+    pub(crate) fn for_window(&self) -> Option<Self> {
+        let budget = self.budget.0.lock().windows.clone()?;
+        Some(Self { budget, owner: self.owner, bytes: 0 })
     }
 
     /// The same bytes, which keep this reservation until their last slice is dropped.

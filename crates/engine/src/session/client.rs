@@ -7,6 +7,7 @@
 //! writes nothing, [`DeviceSession::poll`] until it is empty, and wait until [`DeviceSession::deadline`].
 
 mod backoff;
+mod credit;
 mod cursors;
 mod outbox;
 mod output;
@@ -56,6 +57,8 @@ pub struct Config {
     pub with_contacts: bool,
     /// Event bytes that may wait for the application: beyond it the gateway holds them back.
     pub credit_bytes: u64,
+    /// The credit grows up to this while the application consumes events quickly. By default it does not grow.
+    pub max_credit_bytes: u64,
     /// Cursor moves wait this long for others.
     pub cursor_interval_ms: u64,
     /// A silent connection is pinged after this.
@@ -80,6 +83,7 @@ impl Default for Config {
             only_listed: true,
             with_contacts: false,
             credit_bytes: limits::SESSION_CREDIT_BYTES,
+            max_credit_bytes: 0,
             cursor_interval_ms: 200,
             ping_idle_ms: 30_000,
             ping_busy_ms: 5_000,
@@ -168,7 +172,7 @@ pub struct DeviceSession<S, R> {
     in_flight: usize,
     /// Those of stuck conversations among them.
     stuck: usize,
-    credit: Credit,
+    credit: credit::Credit,
     times: Times,
     presence: Presence,
     /// See [`DeviceSession::take_retry_reason`].
@@ -187,14 +191,6 @@ struct Limits {
     run_sends: usize,
     /// The gateway enforces the address of a signal.
     addressed_signals: bool,
-}
-
-#[derive(Debug, Clone, Copy, Default)]
-struct Credit {
-    /// Came and was not consumed yet.
-    held: u64,
-    /// Was consumed and not granted again yet.
-    owed: u64,
 }
 
 /// Moments and deadlines, in ms of the caller's clock.
@@ -237,7 +233,7 @@ impl<S, R> DeviceSession<S, R> {
             outputs: VecDeque::new(),
             in_flight: 0,
             stuck: 0,
-            credit: Credit::default(),
+            credit: credit::Credit::default(),
             times: Times::default(),
             presence: Presence::default(),
             retry_reason: None,

@@ -38,6 +38,8 @@ const EVICTION_INTERVAL: Duration = Duration::from_millis(1);
 const EVICTIONS: usize = 4;
 /// The memory for streams that wait for their client without a token: refusals, pages and downloads.
 const WAITING_STREAMS_BYTES: usize = 64 * 1024 * 1024;
+/// The memory by which the windows of other nodes can grow, mostly for snapshots.
+const NODE_WINDOWS_BYTES: usize = 64 * 1024 * 1024;
 
 /// Out of file descriptors or the like: others must end first, and a tight loop would not help them.
 const AFTER_A_FAILURE: Duration = Duration::from_millis(50);
@@ -49,6 +51,7 @@ pub(crate) type ByteStream = Either<TcpStream, sim::Stream>;
 pub(crate) struct Port {
     pub(crate) writes: OpenWrites,
     pub(crate) waiting_streams: MemoryBudget,
+    pub(crate) node_windows: MemoryBudget,
     /// Counts the connections that each user's tokens protect from eviction.
     pub(crate) protected: MemoryBudget,
     pub(crate) low_priority: LowPriority,
@@ -56,8 +59,9 @@ pub(crate) struct Port {
 
 impl Port {
     pub(crate) fn new(max_connections: usize, writes: OpenWrites) -> Arc<Self> {
-        let [waiting_streams, protected] = [WAITING_STREAMS_BYTES, max_connections].map(MemoryBudget::new);
-        Arc::new(Self { writes, waiting_streams, protected, low_priority: LowPriority::new() })
+        let [waiting_streams, node_windows, protected] =
+            [WAITING_STREAMS_BYTES, NODE_WINDOWS_BYTES, max_connections].map(MemoryBudget::new);
+        Arc::new(Self { writes, waiting_streams, node_windows, protected, low_priority: LowPriority::new() })
     }
 }
 

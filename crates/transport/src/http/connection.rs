@@ -3,6 +3,7 @@
 mod http2;
 pub(crate) mod late;
 mod metered;
+mod windows;
 
 use std::{
     io,
@@ -45,7 +46,7 @@ use crate::{
     memory::{MemoryBudget, Reservation},
 };
 
-/// What a client can send of one request before it is read. Every upload fills this while its store is slow.
+/// What a client can send of one request before it is read, unless a long path makes the window grow.
 const UPLOAD_WINDOW_BYTES: u32 = 256 * 1024;
 /// How HTTP/2's preface begins. No method of HTTP/1 does.
 const PREFACE: &[u8] = b"PRI";

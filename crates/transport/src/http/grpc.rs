@@ -41,6 +41,8 @@ use crate::{
 pub(super) const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
 /// Per stream. A stream between nodes carries everything of a pair.
 pub(super) const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
+/// Per stream on a long path. It is also the largest TCP send buffer of Linux by default.
+pub(super) const MAX_STREAM_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
 /// A bundle of 32 KiB and its neighbours fit in one frame.
 pub(super) const MAX_FRAME_BYTES: u32 = 128 * 1024;
 /// File descriptors are the bound of a process (20,000); this leaves room for files.
@@ -220,10 +222,14 @@ pub fn channel(to: impl Into<Address>, tls: &ClientTls) -> Result<Channel, TlsEr
     Ok(lazy_channel(endpoint(&to)?, to, tls.clone(), NODE_CONNECT_TIMEOUT))
 }
 
-/// Like [`channel`], with timeouts for a slow link. It suits a caller that has no other node to try.
+/// Like [`channel`], with timeouts and windows for a slow or long link. It suits a caller that has no other node to try.
 pub fn slow_channel(to: impl Into<Address>, tls: &ClientTls) -> Result<Channel, TlsError> {
     let to = to.into();
-    Ok(lazy_channel(endpoint(&to)?.keep_alive_timeout(SLOW_PING_TIMEOUT), to, tls.clone(), CLIENT_CONNECT_TIMEOUT))
+    let endpoint = endpoint(&to)?
+        .keep_alive_timeout(SLOW_PING_TIMEOUT)
+        .initial_stream_window_size(MAX_STREAM_WINDOW_BYTES)
+        .initial_connection_window_size(4 * MAX_STREAM_WINDOW_BYTES);
+    Ok(lazy_channel(endpoint, to, tls.clone(), CLIENT_CONNECT_TIMEOUT))
 }
 
 fn lazy_channel(endpoint: Endpoint, to: Address, tls: ClientTls, timeout: Duration) -> Channel {

@@ -95,9 +95,10 @@ impl RequestBody {
         next.map_err(|_| Reason::Unavailable.with("the request's body was cut short or did not arrive in time"))
     }
 
-    /// Charges the bytes that arrive before they are read.
+    /// Charges the bytes that arrive before they are read, and lets the HTTP/2 window grow.
     pub fn charge_to(&self, memory: Reservation) {
         if let Some(backlog) = &self.backlog {
+            backlog.allow_window_growth(|| memory.for_window());
             backlog.charge_to(memory);
         }
     }
@@ -107,6 +108,9 @@ impl RequestBody {
     /// # Errors
     /// `BODY_TOO_LARGE` above `max_bytes`, `OVERLOADED` above the caller's share, or as [`Self::chunk`].
     pub async fn whole(mut self, max_bytes: usize, mut memory: Reservation) -> Result<Bytes, Refusal> {
+        if let Some(backlog) = &self.backlog {
+            backlog.allow_window_growth(|| memory.for_window());
+        }
         let mut whole = Vec::new();
         while whole.len().max(self.declared_bytes) <= max_bytes {
             let Some(chunk) = self.chunk().await? else { return Ok(memory.attach(whole.into())) };

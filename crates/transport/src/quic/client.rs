@@ -18,7 +18,7 @@ use quinn_proto::{
 use tokio::runtime;
 
 use super::{
-    IDLE_TIMEOUT_MS, QuicConnection, QuicError,
+    IDLE_TIMEOUT_MS, MAX_WINDOW_BYTES, QuicConnection, QuicError,
     ack_delay::AnnouncingDelay,
     driver::{Endpoint, Socket},
     few_probes, rare_acknowledgements,
@@ -29,10 +29,6 @@ use crate::{Address, bind, tls::ClientTls};
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Keeps NATs and both idle timers (30 s) from forgetting an idle device.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
-/// The device is the one that catches up: this much may be under way to it.
-const RECEIVE_BYTES: u32 = 1024 * 1024;
-/// Bytes that may wait for the gateway's acknowledgement before writing waits.
-const SEND_BYTES: u64 = 1024 * 1024;
 
 /// Connects to the gateway at `to` and finishes the handshake, within 5 s for each address of a name.
 pub async fn connect(to: impl Into<Address>, tls: &ClientTls) -> Result<QuicConnection, QuicError> {
@@ -75,9 +71,9 @@ fn transport() -> TransportConfig {
     transport
         .max_concurrent_bidi_streams(VarInt::from_u32(0))
         .max_concurrent_uni_streams(VarInt::from_u32(1))
-        .stream_receive_window(VarInt::from_u32(RECEIVE_BYTES))
-        .receive_window(VarInt::from_u32(RECEIVE_BYTES))
-        .send_window(SEND_BYTES)
+        .stream_receive_window(VarInt::from_u32(MAX_WINDOW_BYTES))
+        .receive_window(VarInt::from_u32(MAX_WINDOW_BYTES))
+        .send_window(MAX_WINDOW_BYTES.into())
         .keep_alive_interval(Some(KEEP_ALIVE))
         .max_idle_timeout(Some(IdleTimeout::from(VarInt::from_u32(IDLE_TIMEOUT_MS))))
         .datagram_receive_buffer_size(None)

@@ -1,5 +1,5 @@
 //! Reads and writes client frames on a QUIC stream or another ordered byte stream. Both halves are cancel-safe. The reader
-//! buffers at most one frame plus the stream's window.
+//! buffers at most one frame plus the connection's window.
 
 use std::{collections::VecDeque, mem, time::Duration};
 
@@ -146,8 +146,11 @@ impl FrameReader {
         self.max_request_bytes = stentor_proto::encryption::MAX_FRAME_BYTES as u32;
     }
 
-    /// Charges the frames that exceed the ordinary limit while they arrive.
+    /// Charges the frames that exceed the ordinary limit while they arrive, and lets the connection's windows grow.
     pub fn charge_to(&mut self, memory: Reservation) {
+        if let (Receive::Wire(receive), Some(account)) = (&self.receive, memory.for_window()) {
+            receive.allow_window_growth(account);
+        }
         self.memory = Some(memory);
     }
 

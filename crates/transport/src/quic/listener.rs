@@ -15,7 +15,8 @@ use quinn_proto::{
 };
 
 use super::{
-    BindError, IDLE_TIMEOUT_MS, Neighbours, QuicConnection, QuicError,
+    BASE_RECEIVE_BYTES, BASE_SEND_BYTES, BindError, IDLE_TIMEOUT_MS, MAX_WINDOW_BYTES, Neighbours, QuicConnection,
+    QuicError,
     connection::canonical,
     detour::Detours,
     driver::{self, Drivers, Endpoint, Socket},
@@ -37,12 +38,6 @@ pub struct QuicLimits {
     pub bidi_streams: u8,
     /// Streams that a device may have open towards the gateway only. HTTP/3 needs three.
     pub uni_streams: u8,
-    /// Bytes that may be under way to us on one stream. Devices send little; catching up goes the other way.
-    pub stream_receive_bytes: u32,
-    /// Bytes that may be under way to us on one connection.
-    pub receive_bytes: u32,
-    /// Bytes that may wait for a device's acknowledgement before writing waits: the bound for a slow device.
-    pub send_bytes: u32,
     /// From the first packet to the end of the handshake.
     pub handshake_timeout: Duration,
     /// The gateway's number ([`super::gateway_number`]): every connection id begins with it.
@@ -64,9 +59,6 @@ impl Default for QuicLimits {
             max_unproven_handshakes: 1_024,
             bidi_streams: 4,
             uni_streams: 3,
-            stream_receive_bytes: 16 * 1024,
-            receive_bytes: 64 * 1024,
-            send_bytes: 256 * 1024,
             handshake_timeout: Duration::from_secs(10),
             gateway: 0,
             drivers: 1,
@@ -301,9 +293,9 @@ fn transport(limits: &QuicLimits) -> TransportConfig {
     transport
         .max_concurrent_bidi_streams(VarInt::from_u32(limits.bidi_streams.into()))
         .max_concurrent_uni_streams(VarInt::from_u32(limits.uni_streams.into()))
-        .stream_receive_window(VarInt::from_u32(limits.stream_receive_bytes))
-        .receive_window(VarInt::from_u32(limits.receive_bytes))
-        .send_window(limits.send_bytes.into())
+        .stream_receive_window(VarInt::from_u32(MAX_WINDOW_BYTES))
+        .receive_window(VarInt::from_u32(BASE_RECEIVE_BYTES))
+        .send_window(BASE_SEND_BYTES)
         .max_idle_timeout(Some(IdleTimeout::from(VarInt::from_u32(IDLE_TIMEOUT_MS))))
         // Browsers begin no WebTransport without datagrams. The driver drops each as it comes.
         .datagram_receive_buffer_size(Some(DATAGRAM_BYTES));

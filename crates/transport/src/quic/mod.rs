@@ -36,6 +36,14 @@ cfg_if::cfg_if! {
 /// session on a new one, so a longer life buys nothing.
 const IDLE_TIMEOUT_MS: u32 = 30_000;
 
+/// What a device may have in flight to a gateway, until it is authenticated and its path needs more.
+const BASE_RECEIVE_BYTES: u32 = 64 * 1024;
+/// Unacknowledged bytes for a device that are not charged to a budget.
+const BASE_SEND_BYTES: u64 = 256 * 1024;
+/// 100 Mbit/s at 150 ms. In a larger window, packet loss can leave more than the 1,024 gaps at which quinn-proto closes
+/// the connection.
+const MAX_WINDOW_BYTES: u32 = 2 * 1024 * 1024;
+
 /// Packets after which the other side acknowledges at once, instead of two; before that it waits ([`ack_delay`]). With a
 /// delivery every 5 ms to each of 100 devices that was a sixth of all CPU (docs/internals/decisions.md).
 const ACKNOWLEDGE_AFTER: u32 = 10;

@@ -13,6 +13,7 @@ use tokio::{net::UdpSocket, sync::Notify, time::timeout};
 
 use super::*;
 use crate::{
+    memory::MemoryBudget,
     pki::Pki,
     tls::{ClientTls, ServerTls},
 };
@@ -167,7 +168,7 @@ async fn cancelled_reads_and_writes_lose_nothing() {
     const FRAMES: usize = 300;
     let send = async {
         for i in 0..FRAMES {
-            // Windows of 16 KiB fill at once, so most of these are dropped in the middle.
+            // Windows of 64 KiB fill at once, so most of these are dropped in the middle.
             let _ = timeout(Duration::ZERO, writer.write(&mut [frame(3_000, i as u8), frame(1, i as u8)])).await;
         }
         writer.write(&mut []).await.unwrap();
@@ -374,4 +375,79 @@ fn a_restarted_gateway_disowns_its_old_connections_at_once() {
         soon(connection.closed()).await
     });
     assert!(matches!(end, QuicError::Reset), "{end:?}");
+}
+
+/// Relays the packets between one device and `gateway`, each after 40 ms.
+async fn long_path(socket: UdpSocket, gateway: SocketAddr) {
+    let (queue, mut queued) = tokio::sync::mpsc::unbounded_channel::<(tokio::time::Instant, Vec<u8>, SocketAddr)>();
+    let receive = async {
+        let (mut device, mut packet) = (gateway, [0; 2_048]);
+        while let Ok((len, from)) = socket.recv_from(&mut packet).await {
+            device = if from == gateway { device } else { from };
+            let due = tokio::time::Instant::now() + Duration::from_millis(40);
+            queue.send((due, packet[..len].to_vec(), if from == gateway { device } else { gateway })).unwrap();
+        }
+    };
+    let send = async {
+        while let Some((due, packet, to)) = queued.recv().await {
+            tokio::time::sleep_until(due).await;
+            socket.send_to(&packet, to).await.unwrap();
+        }
+    };
+    tokio::join!(receive, send);
+}
+
+/// Sends and checks frames until some of `budget` is in use.
+async fn transfer_until_charged(mut writer: FrameWriter, reader: &mut FrameReader, budget: &MemoryBudget) {
+    let send = async {
+        for fill in (0..=u8::MAX).cycle().take_while(|_| budget.usage().used < 128 * 1024) {
+            writer.write(&mut [frame(50_000, fill)]).await.unwrap();
+        }
+        writer.finish().await;
+    };
+    let receive = async {
+        for fill in (0..=u8::MAX).cycle() {
+            let Some((_, message)) = reader.next().await.unwrap() else { break };
+            assert!(message == vec![fill; 50_000], "frame {fill}");
+        }
+    };
+    soon(async { tokio::join!(send, receive) }).await;
+}
+
+#[tokio::test]
+async fn both_windows_grow_on_a_long_path_and_their_memory_returns() {
+    let (_dir, listener, tls) = listening(QuicLimits::default());
+    let relay = crate::bind::udp(ANY).unwrap();
+    relay.set_nonblocking(true).unwrap();
+    let address = relay.local_addr().unwrap();
+    tokio::spawn(long_path(UdpSocket::from_std(relay).unwrap(), listener.local_addr()));
+    let server = async { listener.accept().await.unwrap().connect().await.unwrap() };
+    let (server, client) = soon(async { tokio::join!(server, connect(address, &tls)) }).await;
+    let (mut device_writer, mut device_reader) = client.unwrap().open().await.unwrap();
+    device_writer.write(&mut [frame(1, 0)]).await.unwrap();
+    let (writer, mut reader) = soon(server.accept_stream()).await.unwrap();
+    soon(reader.next()).await.unwrap();
+
+    let budget = MemoryBudget::new(64 << 20);
+    let until_unused = async || {
+        while budget.usage().used > 0 {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    reader.charge_to(MemoryBudget::new(1 << 20).with_windows(budget.clone()).account(0, 0));
+    transfer_until_charged(writer, &mut device_reader, &budget).await;
+    soon(until_unused()).await;
+    transfer_until_charged(device_writer, &mut reader, &budget).await;
+    drop((server, reader));
+    soon(until_unused()).await;
+}
+
+#[tokio::test]
+async fn an_unauthenticated_device_can_send_only_the_base_window() {
+    let (_dir, listener, tls) = listening(QuicLimits::default());
+    let (_server, client) = pair(&listener, &tls).await;
+    let (mut send, _receive) = client.wire().unwrap().open().await.unwrap();
+    let mut rest = [Bytes::from(vec![0; 1 << 20])];
+    send.write(&mut rest).await.unwrap();
+    assert_eq!((1 << 20) - rest[0].len(), BASE_RECEIVE_BYTES as usize);
 }

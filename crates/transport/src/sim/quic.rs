@@ -17,7 +17,7 @@ use super::{
     wire::{Backlog, Gone, Kind, Stopped, Wire},
 };
 
-/// From the device, as `QuicLimits::stream_receive_bytes`; to it, as the gateway's send window.
+/// From the device, and to it. They do not grow, so that simulations meet back-pressure.
 const WINDOWS: [usize; 2] = [16 * 1024, 256 * 1024];
 
 /// One side of a connection. Dropped by its last owner, it closes.

@@ -110,7 +110,7 @@ impl<S, R> DeviceSession<S, R> {
         resume.delivered.sort_unstable_by(|a, b| a.conversation.cmp(&b.conversation));
         from_head.sort_unstable_by(|a, b| a.conversation.cmp(&b.conversation));
         // What still waits for the application is not room; 0 would mean the gateway's default.
-        resume.credit_bytes = self.config.credit_bytes.saturating_sub(self.credit.held).max(1);
+        resume.credit_bytes = self.credit.window(&self.config).saturating_sub(self.credit.held).max(1);
         self.credit.owed = 0;
         self.control.push_back(resume.into());
         self.control.extend(from_head.into_iter().map(Into::into));

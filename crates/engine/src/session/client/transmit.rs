@@ -98,8 +98,8 @@ impl<S, R> DeviceSession<S, R> {
     }
 
     fn write_next(&mut self, now: u64, out: &mut BytesMut) -> bool {
-        if self.credit.owed > 0 && self.credit.owed >= self.config.credit_bytes / 2 {
-            ClientFrame::from(v1::Credit { bytes: std::mem::take(&mut self.credit.owed) }).encode(out);
+        if let Some(bytes) = self.credit.grant(now, &self.config) {
+            ClientFrame::from(v1::Credit { bytes }).encode(out);
             return true;
         }
         if self.times.moves_due.is_some_and(|at| at <= now) {

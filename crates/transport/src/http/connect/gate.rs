@@ -19,6 +19,7 @@ use super::{
     envelope::{PREFIX_BYTES, declared_length, envelope, is_compressed, take},
 };
 use crate::{
+    http::connection::Backlog,
     http::request_body::{COPIES, MAX_REQUEST_BYTES, cut_short, failure, gunzip, timed},
     lists,
     memory::Reservation,
@@ -112,6 +113,11 @@ impl Decoder {
             self.check_length((whole.len() + chunk.len()).saturating_sub(prefix))?;
             memory.grow(chunk.len() * COPIES).map_err(because)?;
             whole.extend_from_slice(&chunk);
+            if whole.len() > SMALL_BYTES
+                && let Some(backlog) = head.extensions.get::<Backlog>()
+            {
+                backlog.allow_window_growth(|| memory.for_window());
+            }
             self.check_length(declared_length(&whole).filter(|_| has_envelope).unwrap_or(0))?;
         }
         Ok(whole.freeze())

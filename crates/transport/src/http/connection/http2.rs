@@ -21,20 +21,21 @@ use hyper::body::{Body as _, Frame};
 use parking_lot::Mutex;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
-    time::timeout,
+    time::{Instant, timeout},
 };
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
 use super::{
-    Call, Connection, MAX_STREAMS, UPLOAD_WINDOW_BYTES,
+    Call, Connection, MAX_STREAMS,
     late::Late,
     metered::{Metered, Turns},
+    windows::{StreamWindow, Windows},
 };
 use crate::{
     http::{
         connect::is_grpc,
-        grpc::{CONNECTION_WINDOW_BYTES, MAX_FRAME_BYTES, STREAM_WINDOW_BYTES},
+        grpc::MAX_FRAME_BYTES,
         request_body::{LINGER, cut_short},
     },
     memory::Reservation,
@@ -44,8 +45,6 @@ use crate::{
 /// What a server holds for one stream whose reader is slow, before writing waits.
 const MAX_SEND_BYTES: usize = 512 * 1024;
 const MAX_HEADER_BYTES: u32 = 16 * 1024;
-/// The window of a client's connection. Its other calls continue beside 63 streams that wait with full windows.
-const CLIENT_WINDOW_BYTES: u32 = 64 * UPLOAD_WINDOW_BYTES;
 /// More cancelled calls than fit into what [`Metered`] reads before they are accepted.
 const MAX_PENDING_RESETS: usize = 16_384;
 /// The calls that a connection starts before all other tasks get their turn.
@@ -61,8 +60,12 @@ pub(super) async fn serve<S>(io: S, shared: Arc<Connection>, stop: CancellationT
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
+    let windows = Windows::new(shared.caller.is_client);
+    let mut announced = windows.sizes();
     let mut builder = Builder::new();
     builder
+        .initial_connection_window_size(announced.connection)
+        .initial_window_size(announced.stream)
         .max_header_list_size(MAX_HEADER_BYTES)
         .max_send_buffer_size(MAX_SEND_BYTES)
         .max_concurrent_streams(MAX_STREAMS)
@@ -70,14 +73,13 @@ where
         // This guard counts over a connection's whole life. `Metered` bounds the resets that wait to be written.
         .max_local_error_reset_streams(None);
     let ping_timeout = if shared.caller.is_client {
-        builder.initial_connection_window_size(CLIENT_WINDOW_BYTES).initial_window_size(UPLOAD_WINDOW_BYTES);
         CLIENT_PING_TIMEOUT
     } else {
-        builder.initial_connection_window_size(CONNECTION_WINDOW_BYTES).initial_window_size(STREAM_WINDOW_BYTES);
         builder.max_frame_size(MAX_FRAME_BYTES);
         NODE_PING_TIMEOUT
     };
     let (io, turns) = Metered::new(io);
+    turns.lock().windows = windows;
     let mut connection = builder.handshake::<_, Bytes>(io).await?;
     let mut silent = pin!(until_silent(connection.ping_pong(), ping_timeout, turns.clone()));
     let (mut stopped, mut is_stopping) = (pin!(stop.cancelled()), false);
@@ -88,6 +90,10 @@ where
         }
         if take_turn(&mut connection, &shared, &turns, context)?.is_ready() {
             return Poll::Ready(Ok(()));
+        }
+        let wanted = turns.lock().windows.sizes();
+        if announced.announce(wanted, &mut connection) {
+            context.waker().wake_by_ref();
         }
         silent.as_mut().poll(context).map(Ok)
     })
@@ -140,14 +146,18 @@ fn discard_received(frames: &mut RecvStream) -> bool {
     frames.is_end_stream()
 }
 
-/// Pings regularly, and continuously during a backlog, whose age the pings measure.
+/// Pings a new client for its round trip, then regularly, and continuously during a backlog, whose age the pings measure.
 /// Any received byte is a sign of life, since a pong waits behind a slow upload.
 async fn until_silent(pings: Option<PingPong>, ping_timeout: Duration, turns: Turns) {
     let Some(mut pings) = pings else { return };
     loop {
         // The connection's task polls this in each turn.
         let backlog = poll_fn(|_| if turns.lock().age.needs_ping() { Poll::Ready(()) } else { Poll::Pending });
-        let _ = timeout(PING_INTERVAL, backlog).await;
+        let has_rtt = turns.lock().windows.has_rtt();
+        if has_rtt {
+            let _ = timeout(PING_INTERVAL, backlog).await;
+        }
+        let sent = Instant::now();
         turns.lock().age.note_ping();
         turns.lock().has_received = false;
         let mut pong = pin!(pings.ping(Ping::opaque()));
@@ -159,6 +169,7 @@ async fn until_silent(pings: Option<PingPong>, ping_timeout: Duration, turns: Tu
             }
         }
         turns.lock().age.note_pong();
+        turns.lock().windows.record_rtt(sent.elapsed());
     }
 }
 
@@ -169,7 +180,11 @@ async fn serve_stream(
     mut respond: SendResponse<Bytes>,
 ) {
     let (mut head, mut frames) = request.into_parts();
-    let (is_head, backlog) = (head.method == Method::HEAD, Backlog::default());
+    let (is_head, backlog) = (head.method == Method::HEAD, Backlog(Arc::default(), turns.clone()));
+    if !shared.caller.is_client {
+        let node = shared.caller.address.remote_addr.map(|address| address.ip());
+        backlog.allow_window_growth(|| Some(shared.slot.port.node_windows.account(node, ())));
+    }
     head.extensions.insert(backlog.clone());
     let body = Body::new(RequestBody { backlog: backlog.clone(), window: frames.flow_control().clone() });
     let mut call = shared.begin_call();
@@ -259,8 +274,8 @@ async fn send_data(stream: &mut SendStream<Bytes>, mut data: Bytes, is_end: bool
 
 /// The received bytes of a request that its handler has not read: at most a stream's window. It is among the request's
 /// extensions.
-#[derive(Clone, Default)]
-pub(crate) struct Backlog(Arc<Mutex<Unread>>);
+#[derive(Clone)]
+pub(crate) struct Backlog(Arc<Mutex<Unread>>, Turns);
 
 #[derive(Default)]
 struct Unread {
@@ -269,6 +284,7 @@ struct Unread {
     reader: Option<Waker>,
     /// Only streaming requests and uploads have it.
     memory: Option<Reservation>,
+    window: Option<Box<StreamWindow>>,
 }
 
 impl Backlog {
@@ -279,6 +295,14 @@ impl Backlog {
             (unread.bytes, unread.end) = (BytesMut::new(), Some(Err(from_refusal(&refusal))));
         }
         unread.memory = Some(memory);
+    }
+
+    /// Lets the window follow the path at the cost of `account`, unless the whole body has arrived.
+    pub(crate) fn allow_window_growth(&self, account: impl FnOnce() -> Option<Reservation>) {
+        let mut unread = self.0.lock();
+        if unread.window.is_none() && unread.end.is_none() {
+            unread.window = account().map(|memory| Box::new(StreamWindow::new(self.1.clone(), memory)));
+        }
     }
 
     /// Takes the stream's frames from h2. The caller polls the handler afterwards. Returns the new bytes of a streaming request.
@@ -293,6 +317,9 @@ impl Backlog {
             } else {
                 unread.bytes.extend_from_slice(&data);
             }
+        }
+        if let Some(window) = &mut unread.window {
+            window.record_backlog(unread.bytes.len());
         }
         let is_ready = unread.end.is_some() || !unread.bytes.is_empty();
         if let Some(reader) = unread.reader.take_if(|_| is_ready).filter(|it| !it.will_wake(context.waker())) {
@@ -349,6 +376,9 @@ impl hyper::body::Body for RequestBody {
         if !unread.bytes.is_empty() {
             let data = std::mem::take(&mut unread.bytes).freeze();
             unread.memory.iter_mut().for_each(Reservation::release);
+            if let Some(window) = &mut unread.window {
+                window.record_read(data.len());
+            }
             let _ = window.release_capacity(data.len());
             return Poll::Ready(Some(Ok(Frame::data(data))));
         }

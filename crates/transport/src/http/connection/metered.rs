@@ -14,7 +14,7 @@ use tokio::{
     time::Instant,
 };
 
-use super::late::InputAge;
+use super::{late::InputAge, windows::Windows};
 
 const TURN_BYTES: usize = 64 * 1024;
 /// Late calls are refused, which takes a fraction of the time.
@@ -45,6 +45,7 @@ pub(super) struct Turn {
     /// Bytes have arrived since this was cleared.
     pub(super) has_received: bool,
     pub(super) age: InputAge,
+    pub(super) windows: Windows,
 }
 
 impl Turn {

@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 
-use axum::{Extension, Router, routing::get};
+use axum::{Extension, Router, extract::Path, routing::get};
 use bytes::Bytes;
 use futures_util::stream;
 use http::header::RETRY_AFTER;
@@ -42,6 +42,13 @@ fn connect_to(port: &Arc<Port>, evictable: &IdleConnections, is_client: bool) ->
             get(async |backlog: Extension<Backlog>, body: Body| {
                 backlog.charge_to(MemoryBudget::new(1 << 30).account((), ()));
                 drop(body.collect().await);
+            }),
+        )
+        .route(
+            "/budget/{mib}",
+            get(async |Path(mib): Path<usize>, backlog: Extension<Backlog>, body: Body| {
+                backlog.allow_window_growth(|| Some(MemoryBudget::new(mib << 20).account((), ())));
+                body.collect().await.unwrap().to_bytes().len().to_string()
             }),
         )
         .route("/quiet", get(async || Body::from_stream(stream::pending::<Chunk>())))
@@ -284,5 +291,47 @@ async fn a_busy_node_sheds_a_lasting_backlog_of_calls_but_no_burst_and_no_call_b
     uploads.iter_mut().for_each(|(_, body)| body.send_data(vec![0; 8 << 20].into(), true).unwrap());
     for _ in 0..5 {
         assert_eq!(refusals(&mut calls, 2, 0).await, 0, "behind uploads");
+    }
+}
+
+const RTT: Duration = Duration::from_millis(150);
+
+/// One direction of a path with a round trip of [`RTT`] and 100 Mbit/s.
+async fn carry(mut from: impl AsyncRead + Unpin, mut to: impl AsyncWrite + Unpin) {
+    let (queue, mut queued) = tokio::sync::mpsc::unbounded_channel::<(Instant, Vec<u8>)>();
+    let receive = async {
+        let (mut buffer, mut free_at) = (vec![0; 16 * 1024], Instant::now());
+        while let Ok(read @ 1..) = from.read(&mut buffer).await {
+            free_at = free_at.max(Instant::now()) + Duration::from_nanos(80 * read as u64);
+            queue.send((free_at + RTT / 2, buffer[..read].to_vec())).unwrap();
+        }
+    };
+    let send = async {
+        while let Some((due, bytes)) = queued.recv().await {
+            sleep_until(due).await;
+            let _ = to.write_all(&bytes).await;
+        }
+    };
+    tokio::join!(receive, send);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_fills_a_long_path_if_its_budget_allows() {
+    // A node uses the budget of its port.
+    for (is_client, budget_mib, expected_mbit) in [(true, 64, 75..100), (true, 0, 5..15), (false, 0, 85..100)] {
+        let (client, relay) = duplex(1 << 20);
+        let [near, far] = [relay, connect(is_client).0].map(tokio::io::split);
+        tokio::spawn(carry(near.0, far.1));
+        tokio::spawn(carry(far.0, near.1));
+        let (mut calls, connection) = h2::client::handshake(client).await.unwrap();
+        tokio::spawn(connection);
+        calls.send_request(request("/"), true).unwrap().0.await.unwrap();
+
+        let began = Instant::now();
+        let (response, mut body) = calls.send_request(request(&format!("/budget/{budget_mib}")), false).unwrap();
+        body.send_data(vec![0; 20_000_000].into(), true).unwrap();
+        assert_eq!(response.await.unwrap().body_mut().data().await.unwrap().unwrap(), "20000000");
+        let mbit = 160_000 / (began.elapsed() - RTT).as_millis();
+        assert!(expected_mbit.contains(&mbit), "{mbit} Mbit/s, client: {is_client}, budget: {budget_mib} MiB");
     }
 }

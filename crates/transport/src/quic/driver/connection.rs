@@ -26,6 +26,7 @@ use super::{
     socket::Sent,
     timers::{NEVER, Tick, Timers},
     waiting::{Half, Waiting, Woken},
+    windows::Windows,
 };
 use crate::{
     quic::ack_delay::{self, Unacknowledged},
@@ -59,6 +60,8 @@ pub(super) struct Core {
 pub(super) struct DriverState {
     pub(super) proto: quinn_proto::Connection,
     pub(super) waiting: Waiting,
+    /// Set at a gateway once the device is authenticated.
+    pub(super) windows: Option<Box<Windows>>,
     /// Why it ended. Until it is drained it may still have something to say.
     pub(super) error: Option<ConnectionError>,
     connected: bool,
@@ -97,6 +100,7 @@ impl Core {
         let state = DriverState {
             proto,
             waiting: Waiting::default(),
+            windows: None,
             error: None,
             connected: false,
             drained: false,

@@ -18,6 +18,7 @@ mod task;
 mod tests;
 mod timers;
 mod waiting;
+mod windows;
 
 pub(super) use connection::Connection;
 pub(super) use endpoint::{Endpoint, Incoming};

@@ -8,7 +8,8 @@ use std::{
 use bytes::Bytes;
 use quinn_proto::{ConnectionError, FinishError, ReadError, StreamId, VarInt, WriteError};
 
-use super::{Connection, waiting::Half};
+use super::{Connection, waiting::Half, windows::Windows};
+use crate::memory::Reservation;
 
 /// Why nothing can be written any more.
 #[derive(Debug)]
@@ -60,8 +61,12 @@ impl SendHalf {
             if let Some(error) = &state.error {
                 return (false, Poll::Ready(Err(Unwritable::Lost(error.clone()))));
             }
-            let result = match state.proto.send_stream(stream).write_chunks(chunks) {
-                Ok(written) => return (true, Poll::Ready(Ok(written.chunks))),
+            let written = match &state.windows {
+                Some(windows) => windows.write(&mut state.proto, stream, chunks),
+                None => state.proto.send_stream(stream).write_chunks(chunks).map(|written| written.chunks),
+            };
+            let result = match written {
+                Ok(count) => return (true, Poll::Ready(Ok(count))),
                 Err(WriteError::Blocked) => {
                     state.waiting.wait(Half::Send, stream, context.waker());
                     // What fills the windows must not wait.
@@ -136,6 +141,13 @@ impl ReceiveHalf {
         self.connection.0.set_busy(busy);
     }
 
+    /// Lets both windows of the connection grow at the cost of `account`.
+    pub(in crate::quic) fn allow_window_growth(&self, account: Reservation) {
+        self.connection.0.look(|state| {
+            state.windows.get_or_insert_with(|| Box::new(Windows::new(account)));
+        });
+    }
+
     fn poll_read(&mut self, context: &Context<'_>, chunks: &mut [Bytes]) -> Poll<Result<Option<usize>, Unreadable>> {
         let Self { connection, stream, ended } = self;
         connection.0.act_if(|state| {
@@ -156,6 +168,9 @@ impl ReceiveHalf {
                     // It has ended, and all of it was read.
                     Err(_) => *ended = Some(Ok(())),
                 }
+            }
+            if let (Some(windows), Some(read)) = (&mut state.windows, chunks.get(..count)) {
+                transmit |= windows.record_read(&mut state.proto, read);
             }
             if (1..chunks.len()).contains(&count) && ended.is_none() && state.error.is_none() {
                 // That was all, so the next call need not look again.
