@@ -12,6 +12,7 @@ step "WebAssembly module is current" scripts/wasm.sh check
 step "one feature set" scripts/features.sh
 step "Dockerfile's Rust version" scripts/oldest-rust.sh tag
 step "ignored tests and features have soak steps" python3 tests/soak/covered.py
+step "lints of C" cc -c -o /dev/null -O1 -Wall -Wextra -Werror chaos/src/cluster/table/shim.c
 scripts/lint-scripts.sh || failed=$((failed + 1))
 scripts/phones.sh check || failed=$((failed + 1))
 step dependencies scripts/deny.sh

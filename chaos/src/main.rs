@@ -2,15 +2,24 @@
 
 #![forbid(unsafe_code)]
 
-use std::{path::PathBuf, process::ExitCode};
+use std::{path::PathBuf, process::ExitCode, time::Duration};
 
-use clap::Parser;
-use stentor_chaos::cluster::{ClusterError, Kind, Report, Scenario, find};
+use clap::{
+    Parser, Subcommand,
+    builder::{PossibleValue, PossibleValuesParser},
+};
+use futures_util::{StreamExt, stream};
+use stentor_chaos::cluster::{
+    ClusterError, Gateways, Kind, Scenario, find,
+    table::{self, Outcome, Row},
+};
 
-/// Kills real processes of Stentor under load, and judges what clients were promised.
+/// Breaks real processes of Stentor under load, and judges what clients were promised.
 #[derive(Debug, Parser)]
 #[command(version)]
 struct Args {
+    #[command(subcommand)]
+    mode: Option<Mode>,
     /// Which runs, in this order; all but those with splits if none is named.
     #[arg(value_enum)]
     runs: Vec<Kind>,
@@ -25,14 +34,58 @@ struct Args {
     #[arg(long)]
     faults: Option<u64>,
     /// Decides what is left to chance, as far as processes let it.
-    #[arg(long, default_value_t = 1)]
+    #[arg(long, global = true, default_value_t = 1)]
     seed: u64,
     /// The binary under test; otherwise the one that was built beside this one.
-    #[arg(long, env = "STENTOR_BIN")]
+    #[arg(long, global = true, env = "STENTOR_BIN")]
     stentor: Option<PathBuf>,
     /// One report a line on stdout.
-    #[arg(long)]
+    #[arg(long, global = true)]
     json: bool,
+    /// Where `table` and `remote` write their page of timelines.
+    #[arg(long, global = true, default_value = "chaos.html")]
+    page: PathBuf,
+}
+
+#[derive(Debug, Subcommand)]
+enum Mode {
+    /// Runs the fault table: one lasting fault per row, each on a new cluster.
+    Table {
+        /// Which rows; all but skipped-fsync, which must fail, if none is named.
+        #[arg(value_parser = PossibleValuesParser::new(known_rows().map(|it| PossibleValue::new(it.name).help(it.what))))]
+        rows: Vec<String>,
+        /// How long each fault lasts.
+        #[arg(long, default_value_t = 35, value_parser = clap::value_parser!(u64).range(5..=80_000))]
+        seconds: u64,
+        /// Rows that run at the same time.
+        #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..))]
+        jobs: u8,
+    },
+    /// Runs the workload and the oracle against a cluster while you inject the faults.
+    Remote {
+        /// A gateway; repeat it for several.
+        #[arg(long, required = true, value_name = "HOST:PORT")]
+        server: Vec<String>,
+        /// The cluster's certificate authority; otherwise those that this machine trusts.
+        #[arg(long)]
+        ca: Option<PathBuf>,
+        /// An app for tests. The workload writes as its users user-0 to user-3.
+        #[arg(long)]
+        app: String,
+        /// A private key of that app (PEM), whose name without extension is its key id.
+        #[arg(long)]
+        signing_key: PathBuf,
+        /// How long the workload runs. End your faults before that.
+        #[arg(long, default_value_t = 300, value_parser = clap::value_parser!(u64).range(1..=80_000))]
+        seconds: u64,
+    },
+    /// What `table` starts in a row's namespaces.
+    #[command(hide = true)]
+    Row { name: String, seconds: u64 },
+}
+
+fn known_rows() -> impl Iterator<Item = Row> {
+    Row::all().into_iter().chain([Row::skipped_fsync()])
 }
 
 #[tokio::main]
@@ -40,7 +93,7 @@ async fn main() -> ExitCode {
     let args = Args::parse();
     // So that Ctrl-C takes the cluster down too: its end is in a drop.
     let outcome = tokio::select! {
-        outcome = all(&args) => outcome,
+        outcome = Box::pin(run(&args)) => outcome,
         _ = tokio::signal::ctrl_c() => Err(ClusterError::Interrupted),
     };
     match outcome {
@@ -53,12 +106,51 @@ async fn main() -> ExitCode {
     }
 }
 
-async fn all(args: &Args) -> Result<bool, ClusterError> {
-    let binary = match &args.stentor {
-        Some(named) if named.is_file() => named.clone(),
-        Some(named) => return Err(ClusterError::NoBinary(named.clone())),
-        None => find()?,
+async fn run(args: &Args) -> Result<bool, ClusterError> {
+    let binary = || match &args.stentor {
+        Some(named) if named.is_file() => Ok(named.clone()),
+        Some(named) => Err(ClusterError::NoBinary(named.clone())),
+        None => find(),
     };
+    match &args.mode {
+        None => scenarios(args, binary()?).await,
+        Some(Mode::Table { rows, seconds, jobs }) => {
+            let named = known_rows().filter(|row| rows.iter().any(|name| name == row.name));
+            let (rows, binary) = (if rows.is_empty() { Row::all() } else { named.collect() }, binary()?);
+            let outcomes = stream::iter(&rows).map(|row| row.run(&binary, args.seed, *seconds));
+            publish(args, outcomes.buffered(usize::from(*jobs))).await
+        }
+        Some(Mode::Remote { server, ca, app, signing_key, seconds }) => {
+            let gateways = Gateways::new(server.clone(), ca.as_deref(), app, signing_key)?;
+            let end = async {
+                eprintln!("the workload runs for {seconds} s");
+                tokio::time::sleep(Duration::from_secs(*seconds)).await;
+            };
+            // The seed names the conversations, which must be new.
+            publish(args, stream::iter([table::remote(gateways, rand::random(), end).await?])).await
+        }
+        Some(Mode::Row { name, seconds }) => {
+            let Some(row) = known_rows().find(|row| row.name == name) else { return Ok(false) };
+            print(&row.run_here(binary()?, args.seed, Duration::from_secs(*seconds)).await?, true);
+            Ok(true)
+        }
+    }
+}
+
+/// Prints each outcome as it comes, and writes the page.
+async fn publish(args: &Args, outcomes: impl stream::Stream<Item = Outcome>) -> Result<bool, ClusterError> {
+    if !args.json {
+        println!("{}", Outcome::HEADER);
+    }
+    let outcomes: Vec<Outcome> = outcomes.inspect(|outcome| print(outcome, args.json)).collect().await;
+    let page = args.page.display().to_string();
+    std::fs::write(&args.page, Outcome::page(&outcomes))
+        .map_err(|source| ClusterError::Io { what: page.clone(), source })?;
+    eprintln!("the timelines are in {page}");
+    Ok(outcomes.iter().all(|outcome| outcome.violations.is_empty()))
+}
+
+async fn scenarios(args: &Args, binary: PathBuf) -> Result<bool, ClusterError> {
     let runs = if args.runs.is_empty() { Kind::ALL.to_vec() } else { args.runs.clone() };
     let mut ok = true;
     for kind in runs {
@@ -77,9 +169,9 @@ async fn all(args: &Args) -> Result<bool, ClusterError> {
     Ok(ok)
 }
 
-fn print(report: &Report, json: bool) {
+fn print(report: &(impl serde::Serialize + ToString), json: bool) {
     match serde_json::to_string(report) {
         Ok(line) if json => println!("{line}"),
-        _ => print!("{report}"),
+        _ => println!("{}", report.to_string().trim_end()),
     }
 }

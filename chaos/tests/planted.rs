@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use stentor_broker::StoreTuning;
 use stentor_chaos::{
-    sim::{Fault, Plan, Report, Schedule, Side, Step, run},
+    sim::{Fault, Plan, Report, Schedule, Side, Step, lasting_faults, run},
     workload,
 };
 use stentor_engine::planted::{Bug, plant};
@@ -161,4 +161,28 @@ fn a_vote_that_is_not_persisted_is_found_by_entries_that_differ() {
     let plan = busy(schedule);
     let forgetful = Plan { disks: DiskFaults { votes_forgotten: true, ..DiskFaults::default() }, ..plan.clone() };
     found("VoteNotPersisted", "agreement", &plan, |seed| run(seed, &forgetful));
+}
+
+fn lasting(fault: &str) -> Plan {
+    lasting_faults().into_iter().find(|(name, _)| *name == fault).unwrap().1
+}
+
+/// The pause outlasts an election, but not the reader's connection.
+#[test]
+fn an_ignored_lease_is_found_by_a_pause() {
+    let watch_on = Fault::SlowDisk { broker: 0, sync: Duration::ZERO, lasts: s(6) };
+    let faults = vec![Fault::Pause { broker: 1, lasts: ms(4_300) }, watch_on];
+    found_bug(Bug::IgnoredLease, "I9", &Plan::monitored(faults, Default::default()));
+}
+
+#[test]
+fn a_latched_readiness_is_found_to_be_untrue() {
+    found_bug(Bug::LatchedReadiness, "T", &lasting("zone cut off"));
+}
+
+#[test]
+fn a_leader_that_never_steps_down_is_found_to_stop_its_shard() {
+    for fault in ["hung disk", "hung reads", "leader at 700 ms"] {
+        found_bug(Bug::StubbornLeader, "L2", &lasting(fault));
+    }
 }

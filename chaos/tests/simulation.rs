@@ -16,7 +16,7 @@ use std::{
 };
 
 use stentor_chaos::{
-    sim::{Aim, Fault, Plan, Report, Schedule, SplitStep, Step, Victim, run},
+    sim::{Aim, Fault, Plan, Report, Schedule, SplitStep, Step, Victim, lasting_faults, run},
     workload,
 };
 use stentor_transport::sim::Death;
@@ -196,4 +196,16 @@ fn clusters_that_grow_and_replace_their_brokers_keep_every_promise() {
         reports.filter(|report| !report.violations.is_empty()).map(|report| report.to_string()).collect()
     });
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn a_cluster_serves_and_tells_the_truth_while_a_fault_lasts() {
+    let mut wrong = Vec::new();
+    for (name, plan) in lasting_faults() {
+        let failed = seeds_or(0..1).map(|seed| run(seed, &plan)).filter(|report| !report.violations.is_empty());
+        wrong.extend(failed.map(|report| format!("{name}: {report}")));
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    let (_, plan) = &lasting_faults()[1];
+    assert_eq!(run(0, plan).hash, run(0, plan).hash, "a run with gossip does not repeat");
 }

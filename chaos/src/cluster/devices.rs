@@ -1,7 +1,7 @@
-//! SDK sessions with the test cluster's gateways. Tokens are signed with its development key, so this is only for
-//! clusters that the test has started.
+//! SDK sessions with a cluster's gateways. Tokens are signed with a key of the app.
 
 use std::{
+    path::Path,
     sync::Arc,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
@@ -18,10 +18,10 @@ const TOKEN_LIFETIME: Duration = Duration::from_secs(24 * 3_600);
 const CONNECT_WITHIN: Duration = Duration::from_secs(10);
 
 /// The gateways of a cluster.
-#[derive(Debug)]
-pub(super) struct Gateways {
-    addresses: Vec<String>,
-    tls: ClientTls,
+#[derive(Clone)]
+pub struct Gateways {
+    pub(super) addresses: Vec<String>,
+    pub(super) tls: ClientTls,
     app: AppId,
     kid: String,
     private_key: String,
@@ -30,13 +30,21 @@ pub(super) struct Gateways {
 impl Gateways {
     pub(super) fn of(processes: &Processes) -> Result<Self, ClusterError> {
         let file = processes.file()?;
+        let addresses = file.nodes.iter().filter_map(|node| Some(node.quic?.to_string())).collect();
+        Self::new(addresses, Some(&file.ca), &file.app, &file.signing_key.private_key)
+    }
+
+    /// The name of the key's file, without its extension, is the key id.
+    ///
+    /// # Errors
+    /// The certificate authority, the app's name or the key cannot be used.
+    pub fn new(addresses: Vec<String>, ca: Option<&Path>, app: &str, key: &Path) -> Result<Self, ClusterError> {
         let config = |error: String| ClusterError::Client(ClientError::Config(error));
-        let key = &file.signing_key.private_key;
         Ok(Self {
-            addresses: file.nodes.iter().filter_map(|node| node.quic.clone()).collect(),
-            tls: ClientTls::public(&file.ca).map_err(|error| config(error.to_string()))?,
-            app: AppId::new(&file.app).map_err(|error| config(error.to_string()))?,
-            kid: file.signing_key.kid,
+            addresses,
+            tls: ca.map_or_else(ClientTls::system, ClientTls::public).map_err(|error| config(error.to_string()))?,
+            app: AppId::new(app).map_err(|error| config(error.to_string()))?,
+            kid: key.file_stem().unwrap_or_default().to_string_lossy().into(),
             private_key: std::fs::read_to_string(key).map_err(ClusterError::io(key.display().to_string()))?,
         })
     }
@@ -48,7 +56,7 @@ impl Gateways {
         Ok(builder.feed(group)?.max_entries(1_000))
     }
 
-    fn token(&self, device: &Device) -> Result<String, ClientError> {
+    pub(super) fn token(&self, device: &Device) -> Result<String, ClientError> {
         let bad = |error: stentor_proto::ids::BadId| ClientError::Config(error.to_string());
         let expires = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default() + TOKEN_LIFETIME;
         let claims = Claims {

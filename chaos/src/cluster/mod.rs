@@ -12,8 +12,10 @@ mod processes;
 mod report;
 mod scenario;
 mod splits;
+pub mod table;
 
 pub use binary::find;
+pub use devices::Gateways;
 pub use error::ClusterError;
 pub use report::{Fault, Report, Splits};
 pub use scenario::{Kind, Scenario};

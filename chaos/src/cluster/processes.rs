@@ -1,6 +1,10 @@
 //! Controls a cluster of the test harness without blocking, and reports failures as errors. Dropping it kills the nodes.
 
-use std::{path::PathBuf, process::Stdio};
+use std::{
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    process::Stdio,
+};
 
 use serde::Deserialize;
 use stentor_testkit::Folder;
@@ -22,13 +26,16 @@ pub(super) struct ClusterFile {
 pub(super) struct Node {
     pub(super) name: String,
     pub(super) role: String,
-    pub(super) quic: Option<String>,
+    pub(super) pid: Option<i32>,
+    pub(super) api: Option<SocketAddr>,
+    pub(super) peer: Option<SocketAddr>,
+    pub(super) quic: Option<SocketAddr>,
+    pub(super) http: Option<SocketAddr>,
 }
 
 /// A development key of it.
 #[derive(Debug, Clone, Deserialize)]
 pub(super) struct SigningKey {
-    pub(super) kid: String,
     pub(super) private_key: PathBuf,
 }
 
@@ -39,10 +46,15 @@ pub(super) struct Processes(Folder);
 impl Processes {
     /// Three brokers and two gateways.
     pub(super) async fn up(binary: PathBuf, shards: u32) -> Result<Self, ClusterError> {
+        Self::with_brokers(binary, 3, shards).await
+    }
+
+    pub(super) async fn with_brokers(binary: PathBuf, brokers: u8, shards: u32) -> Result<Self, ClusterError> {
+        let (brokers, shards) = (brokers.to_string(), shards.to_string());
         let folder = tempfile::Builder::new().prefix("stentor-chaos-").tempdir();
         let folder = folder.map_err(ClusterError::io("a folder for the cluster"))?;
         let processes = Self(Folder::new(binary, folder.path().to_owned(), folder));
-        processes.run(&["cluster", "up", "--brokers", "3", "--gateways", "2", "--shards", &shards.to_string()]).await?;
+        processes.run(&["cluster", "up", "--brokers", &brokers, "--gateways", "2", "--shards", &shards]).await?;
         Ok(processes)
     }
 
@@ -81,6 +93,14 @@ impl Processes {
         let output = self.command(arguments).stdin(Stdio::null()).output().await;
         let output = output.map_err(ClusterError::io("start the binary"))?;
         Ok((output.status.success(), String::from_utf8_lossy(&output.stdout).into_owned()))
+    }
+
+    pub(super) fn dir(&self) -> &Path {
+        self.0.path()
+    }
+
+    pub(super) fn log(&self, node: &str) -> String {
+        self.0.log(node)
     }
 
     pub(super) fn file(&self) -> Result<ClusterFile, ClusterError> {

@@ -1,6 +1,7 @@
 //! The invariants of docs/internals/architecture.md. A check is a pure function from the history that clients observed
 //! to its violations.
 
+pub mod availability;
 mod i10_device_order;
 mod i1_lost;
 mod i2_dense;

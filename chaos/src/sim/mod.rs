@@ -7,6 +7,7 @@ mod background;
 mod cluster;
 mod commits;
 mod feed;
+mod lasting;
 mod nemesis;
 mod rtc;
 mod run;
@@ -15,6 +16,7 @@ mod splits;
 mod wrong_clock_tests;
 
 pub use cluster::Cluster;
+pub use lasting::lasting_faults;
 pub use nemesis::{Fault, Schedule, Side, Step};
 pub use run::{Plan, Report, run};
 pub use splits::{Aim, SplitStep, Victim};

@@ -1,6 +1,6 @@
 //! Fault schedules: drawn from a seed, printed and executed. Every fault ends by itself or by [`Schedule::heal`].
 
-use std::{collections::BTreeSet, fmt, time::Duration};
+use std::{collections::BTreeSet, fmt, net::IpAddr, time::Duration};
 
 use rand::{Rng, rngs::StdRng, seq::IndexedRandom};
 use stentor_raft_store::DiskError;
@@ -57,6 +57,33 @@ pub enum Fault {
     Bridge {
         /// Who can.
         middle: usize,
+        /// For how long.
+        lasts: Duration,
+    },
+    /// The link between two hosts is slow or cut, both ways.
+    Link {
+        /// One.
+        one: IpAddr,
+        /// The other.
+        other: IpAddr,
+        /// `None`: it is cut.
+        round_trip: Option<Duration>,
+        /// For how long.
+        lasts: Duration,
+    },
+    /// A broker's tasks stand still, and nothing leaves its host.
+    Pause {
+        /// Which.
+        broker: usize,
+        /// For how long.
+        lasts: Duration,
+    },
+    /// A broker's disk loads no rows.
+    HungDisk {
+        /// Which.
+        broker: usize,
+        /// Its fsyncs hang too.
+        syncs: bool,
         /// For how long.
         lasts: Duration,
     },
@@ -217,7 +244,7 @@ impl Schedule {
         let any = random.random_range(0..brokers.max(1));
         let other = (any + random.random_range(1..brokers.max(2))) % brokers.max(1);
         let lasts = ms(random, 500, 6_000);
-        match random.random_range(0..118) {
+        match random.random_range(0..138) {
             0..25 => {
                 let down = ms(random, 20, 4_000);
                 // One, a minority, a majority, all.
@@ -249,6 +276,16 @@ impl Schedule {
                 Fault::DiskFails { broker: any, operation, error, down, wiped: random.random_range(0..3) == 0 }
             }
             104..112 => Fault::Restart { broker: any, down: ms(random, 0, 3_000) },
+            118..128 => {
+                let longest_ms = if random.random_range(0..10) == 0 { 60_000 } else { 6_000 };
+                Fault::Pause { broker: any, lasts: ms(random, 500, longest_ms) }
+            }
+            128..133 => Fault::HungDisk { broker: any, syncs: random.random(), lasts: 2 * lasts },
+            133.. => {
+                let one = if random.random() { Cluster::broker_ip(other) } else { Cluster::gateway_ip(0) };
+                let round_trip = random.random::<bool>().then(|| ms(random, 350, 2_000));
+                Fault::Link { one, other: Cluster::broker_ip(any), round_trip, lasts: 2 * lasts }
+            }
             _ => Fault::Clock { broker: any, skew_ms: random.random_range(-600_000..=600_000) },
         }
     }
@@ -297,9 +334,10 @@ impl Fault {
                 tokio::time::sleep(down).await;
                 cluster.start_broker(broker).await;
             }
-            Self::Partition { side, lasts } => {
-                last(&cluster, across(&cluster, &side), lasts).await;
-            }
+            Self::Partition { side, lasts } => last(&cluster, across(&cluster, &side), lasts).await,
+            Self::Link { one, other, round_trip, lasts } => link(&cluster, (one, other), round_trip, lasts).await,
+            Self::Pause { broker, lasts } => pause(&cluster, broker, lasts).await,
+            Self::HungDisk { broker, syncs, lasts } => hang(&cluster, broker, syncs, lasts).await,
             Self::OneWay { from, to, lasts } => {
                 let cut = (Cluster::broker_ip(from), Cluster::broker_ip(to));
                 last(&cluster, BTreeSet::from([cut]), lasts).await;
@@ -347,6 +385,28 @@ impl Fault {
     }
 }
 
+async fn link(cluster: &Cluster, (one, other): (IpAddr, IpAddr), round_trip: Option<Duration>, lasts: Duration) {
+    let directions = [(one, other), (other, one)];
+    let Some(round_trip) = round_trip else { return last(cluster, directions.into(), lasts).await };
+    let set = |delay| directions.iter().for_each(|&(from, to)| cluster.network().set_delay(from, to, delay));
+    set(round_trip / 2);
+    tokio::time::sleep(lasts).await;
+    set(Duration::ZERO);
+}
+
+/// Its gRPC handlers and its gossip keep running, as if they were the first threads to continue.
+async fn pause(cluster: &Cluster, broker: usize, lasts: Duration) {
+    let (tasks, from) = (cluster.tasks(broker), Cluster::broker_ip(broker));
+    tasks.freeze();
+    last(cluster, cluster.hosts().map(|to| (from, to)).collect(), lasts).await;
+    tasks.resume();
+}
+
+async fn hang(cluster: &Cluster, broker: usize, syncs: bool, lasts: Duration) {
+    cluster.disk(broker).iter().for_each(|disk| disk.hang(lasts, syncs));
+    tokio::time::sleep(lasts).await;
+}
+
 async fn absence(cluster: &Cluster, broker: usize, lasts: Duration, wiped: bool) {
     cluster.set_absent(broker, true);
     cluster.crash_broker(broker, Death::Power);
@@ -385,7 +445,7 @@ async fn next_vote(cluster: &Cluster, brokers: &[usize]) -> Option<usize> {
     tokio::time::timeout(PATIENCE, voters.join_next()).await.ok()??.ok()?
 }
 
-type Cuts = BTreeSet<(std::net::IpAddr, std::net::IpAddr)>;
+type Cuts = BTreeSet<(IpAddr, IpAddr)>;
 
 fn across(cluster: &Cluster, side: &Side) -> Cuts {
     let brokers = (0..cluster.brokers()).map(|n| (Cluster::broker_ip(n), side.brokers.contains(&n)));

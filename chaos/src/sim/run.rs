@@ -15,6 +15,8 @@ use tokio::{
 
 use super::{Aim, Cluster, Fault, Schedule, background::Background, commits::Commits, feed::Feed, rtc::Calls, splits};
 use crate::{
+    invariants::availability::Expected,
+    monitor::Monitor,
     oracle::{Device, Judged, Recorder, Verdict, judge},
     workload::{self, Connect, Workload},
 };
@@ -54,6 +56,8 @@ pub struct Plan {
     pub chaos: Duration,
     /// The faults; drawn from the seed when there are none here.
     pub schedule: Option<Schedule>,
+    /// What must hold while those faults last. With it, the nodes gossip and a monitor watches them.
+    pub expected: Option<Expected>,
     /// The splits in a drawn schedule, each with a crash at one of its steps.
     pub splits: usize,
     /// In a drawn schedule, one broker is down for most of the time.
@@ -94,6 +98,7 @@ impl Default for Plan {
             store: StoreTuning { expire_every_ms: 2_000, ..StoreTuning::default() },
             chaos,
             schedule: None,
+            expected: None,
             splits: 0,
             has_absence: false,
             upgrades: false,
@@ -281,6 +286,7 @@ async fn chaos(
     let feed = OptionFuture::from(plan.background.then(|| Feed::begin(cluster, Cluster::app()))).await;
     let feed = feed.transpose().map_err(|error| format!("the feed cannot be opened: {error}"))?;
     let probes = probes(cluster).await?;
+    let monitor = OptionFuture::from(plan.expected.map(|_| Box::pin(cluster.monitor()))).await.transpose()?;
     let workload = workload::Plan { seed, ..plan.workload.clone() };
     let begun = Workload::begin(workload, cluster.clone(), recorder.clone()).await;
     let mut workload = begun.map_err(|error| format!("the workload cannot begin: {error}"))?;
@@ -295,16 +301,14 @@ async fn chaos(
     let commits = commits.transpose().map_err(|error| format!("commits cannot begin: {error}"))?;
     let committing = OptionFuture::from(commits.as_ref().map(|commits| Box::pin(commits.run(seed))));
     let nemesis = async {
-        schedule.carry_out(cluster).await;
-        Schedule::heal(cluster).await;
-        let progressed = progress(cluster, &probes).await;
+        let found = Box::pin(faults(cluster, schedule, &probes, monitor.zip(plan.expected))).await;
         if plan.splits > 0 {
             Box::pin(splits::at_least_one(cluster, seed, plan)).await;
         }
-        progressed
+        found
     };
-    let ((), _, _, _, progressed) = tokio::join!(workload.run(), others, calling, committing, nemesis);
-    violations.extend(progressed.err().map(|error| format!("L: no progress {PROGRESS:?} after healing: {error}")));
+    let ((), _, _, _, found) = tokio::join!(workload.run(), others, calling, committing, nemesis);
+    violations.extend(found);
     let missing = workload.settle(SETTLE).await;
     violations.extend(missing.into_iter().map(|missing| format!("L: {missing}")));
     if let Some(feed) = feed {
@@ -335,6 +339,26 @@ async fn chaos(
         violations.push(format!("L: {error}"));
     }
     Ok(calls.iter().flat_map(Calls::reached).chain(commits.iter().flat_map(Commits::reached)).collect())
+}
+
+/// Injects the faults and heals them. Returns the violations of L, and those that a monitor has found.
+async fn faults(
+    cluster: &Cluster,
+    schedule: &Schedule,
+    probes: &[ConversationId],
+    monitor: Option<(Monitor, Expected)>,
+) -> Vec<String> {
+    let ((), samples) = match &monitor {
+        Some((monitor, _)) => monitor.during(cluster, schedule.carry_out(cluster)).await,
+        None => (schedule.carry_out(cluster).await, Default::default()),
+    };
+    Schedule::heal(cluster).await;
+    let stalled = progress(cluster, probes).await.err();
+    let mut found = Vec::from_iter(stalled.map(|error| format!("L: no progress {PROGRESS:?} after healing: {error}")));
+    if let Some((monitor, expected)) = monitor {
+        found.extend(monitor.verdict(cluster, &samples, expected).await);
+    }
+    found
 }
 
 fn prober(n: usize) -> Device {

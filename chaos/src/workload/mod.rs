@@ -28,7 +28,7 @@ use std::{
 
 use parking_lot::Mutex;
 use stentor_client::{Client, ClientError, ConversationId, Create, MemoryCursors, UserId};
-use tokio::task::JoinSet;
+use tokio::{task::JoinSet, time::Instant};
 
 use self::actor::Actor;
 pub(crate) use self::answers::outcome;
@@ -66,8 +66,8 @@ pub(crate) struct Stage<C> {
     pub(crate) said: said::Said,
     /// The devices begin no further operation.
     pub(crate) is_stopped: AtomicBool,
-    /// The longest time from a send to its answer.
-    pub(crate) longest_send: Mutex<Duration>,
+    /// The beginning and the latency of each send.
+    pub(crate) sends: Mutex<Vec<(Instant, Duration)>>,
 }
 
 /// A workload on its way.
@@ -96,8 +96,8 @@ impl<C: Connect> Workload<C> {
         let places = (0..plan.conversations).map(place).collect::<Result<_, ClientError>>()?;
         let users = plan.users().map(|name| Ok((Arc::clone(&name), UserId::new(&*name).map_err(bad)?)));
         let users = users.collect::<Result<_, ClientError>>()?;
-        let (said, is_stopped, longest_send) = Default::default();
-        let stage = Arc::new(Stage { plan, connect, recorder, places, users, said, is_stopped, longest_send });
+        let (said, is_stopped, sends) = Default::default();
+        let stage = Arc::new(Stage { plan, connect, recorder, places, users, said, is_stopped, sends });
         let mut dice = Dice::new(stage.plan.seed).fork("actors");
         let mut actors = Vec::new();
         for device in stage.plan.devices() {
@@ -156,7 +156,12 @@ impl<C: Connect> Workload<C> {
 
     /// The longest time that a send has waited for its answer.
     pub fn longest_send(&self) -> Duration {
-        *self.stage.longest_send.lock()
+        self.stage.sends.lock().iter().map(|(_, latency)| *latency).max().unwrap_or_default()
+    }
+
+    /// The beginning and the latency of each send.
+    pub fn sends(&self) -> Vec<(Instant, Duration)> {
+        self.stage.sends.lock().clone()
     }
 
     /// When all is healed: gives every device a new session, reads every conversation whole, and waits until every device

@@ -44,8 +44,7 @@ impl Send {
             actor.waiting.spawn(async move {
                 let Asked { operation, answer } = asked;
                 let answer = timeout_at(until, answer).await;
-                let mut longest = stage.longest_send.lock();
-                *longest = began.elapsed().max(*longest);
+                stage.sends.lock().push((began, began.elapsed()));
                 if let Ok(answer) = answer {
                     if let Ok(sent) = &answer {
                         let message = said::Message { seq: sent.seq.0, by, is_poll: self.is_poll };

@@ -12,7 +12,7 @@ use stentor_gateway::{BrokerAddress, GatewayConfig};
 use stentor_proto::{
     Bytes,
     ids::{AppId, BrokerId, DeviceId, UserId},
-    v1::{EraseUserRequest, admin_client::AdminClient},
+    v1::{EraseUserRequest, TransferLeaderRequest, admin_client::AdminClient},
 };
 use stentor_transport::{
     Host,
@@ -24,7 +24,11 @@ use stentor_transport::{
 use tempfile::TempDir;
 
 use super::{Cluster, WALL_MS};
-use crate::{oracle::Device, workload::Connect};
+use crate::{
+    monitor::{Endpoints, Monitor},
+    oracle::Device,
+    workload::Connect,
+};
 
 const APP: &str = "chaos";
 const KID: &str = "sim";
@@ -50,6 +54,10 @@ fn keys() -> &'static Keys {
         };
         made().unwrap_or_else(|error| unreachable!("no certificates for a simulation: {error}"))
     })
+}
+
+fn device_ip(n: usize) -> IpAddr {
+    IpAddr::V4(Ipv4Addr::new(10, 0, 3, n as u8 + 1))
 }
 
 impl Cluster {
@@ -149,13 +157,40 @@ impl Cluster {
         Some((AdminClient::new(channel), request))
     }
 
+    /// Makes broker-2 the leader of the meta shard and of shard 2, and starts a monitor.
+    pub(in crate::sim) async fn monitor(&self) -> Result<Monitor, String> {
+        for shard in [0, 2] {
+            let request = TransferLeaderRequest { shard, broker: "broker-2".into() };
+            let (mut admin, request) = self.admin(0, request).ok_or("no admin client")?;
+            admin.transfer_leader(request).await.map_err(|status| status.to_string())?;
+        }
+        let device = Device::new("monitor", "api");
+        let channel = |ip, port| self.device_host(&device).channel(SocketAddr::new(ip, port), &keys().client).ok();
+        let endpoints = Endpoints {
+            gateways: (0..self.gateways()).filter_map(|n| channel(Self::gateway_ip(n), PORTS[3])).collect(),
+            brokers: (0..self.brokers()).filter_map(|n| channel(Self::broker_ip(n), PORTS[1])).collect(),
+            app: APP.into(),
+            token: self.token(&device, false).map_err(|error| error.to_string())?,
+            shards: self.0.shards as usize,
+        };
+        // The nodes find each other by gossip, and the shards park.
+        tokio::time::sleep(Duration::from_secs(8)).await;
+        Monitor::begin(endpoints, self).await
+    }
+
+    /// The addresses of all nodes and devices.
+    pub(in crate::sim) fn hosts(&self) -> impl Iterator<Item = IpAddr> + use<> {
+        let devices = (0..self.0.devices.lock().len()).map(device_ip);
+        (0..self.brokers()).map(Self::broker_ip).chain((0..self.gateways()).map(Self::gateway_ip)).chain(devices)
+    }
+
     /// A device's machine; each has one for the whole run.
     fn device_host(&self, device: &Device) -> Host {
         let mut devices = self.0.devices.lock();
         if let Some((_, host)) = devices.iter().find(|(known, _)| known == device) {
             return host.clone();
         }
-        let host = self.0.network.boot(IpAddr::V4(Ipv4Addr::new(10, 0, 3, devices.len() as u8 + 1)));
+        let host = self.0.network.boot(device_ip(devices.len()));
         devices.push((device.clone(), host.clone()));
         host
     }

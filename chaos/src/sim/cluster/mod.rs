@@ -15,7 +15,7 @@ use stentor_broker::{Broker, Environment, Place, ReadyError, StartError, StoreTu
 use stentor_engine::rules::LEVEL_4;
 use stentor_gateway::Gateway;
 use stentor_proto::internal::ShardPlacement;
-use stentor_raft_store::{DiskError, MemoryDisk};
+use stentor_raft_store::{DiskError, MemoryDisk, Pause};
 use stentor_transport::{
     Host,
     sim::{Death, Network, Transcript},
@@ -38,6 +38,8 @@ const LOOK: Duration = Duration::from_millis(10);
 struct BrokerPlace {
     disk: MemoryDisk,
     running: Option<Broker>,
+    /// Of its latest start.
+    tasks: Pause,
     /// Counts starts and crashes, so that a late restart finds out that it is too late.
     life: u64,
     /// Its disk was told to fail: then it need not start.
@@ -89,10 +91,14 @@ impl Cluster {
     pub(super) async fn start(seed: u64, plan: &Plan, transcript: Transcript) -> Result<Self, String> {
         let network = Network::new(seed, WALL_MS, transcript.clone());
         tokio::spawn(network.clone().run());
+        if plan.expected.is_some() {
+            network.enable_datagrams();
+        }
         let (private_key, public_key) = token::key_of_seed([7; 32]).map_err(|e| e.to_string())?;
         let place = |n: usize| BrokerPlace {
             disk: MemoryDisk::new(seed.wrapping_mul(31).wrapping_add(n as u64)),
             running: None,
+            tasks: Pause::default(),
             life: 0,
             failing: false,
             excused: None,
@@ -181,6 +187,15 @@ impl Cluster {
         self.0.brokers.lock().get(n).map(|place| place.disk.clone())
     }
 
+    /// The switch of a broker's tasks.
+    pub(super) fn tasks(&self, n: usize) -> Pause {
+        self.0.brokers.lock()[n].tasks.clone()
+    }
+
+    pub(super) fn is_gateway_ready(&self, n: usize) -> bool {
+        self.0.gateways.lock()[n].as_ref().is_some_and(Gateway::is_ready)
+    }
+
     /// Where broker `n` is, from 0.
     pub fn broker_ip(n: usize) -> IpAddr {
         IpAddr::V4(Ipv4Addr::new(10, 0, 1, n as u8 + 1))
@@ -237,6 +252,7 @@ impl Cluster {
             brokers.get_mut(n).filter(|place| place.running.is_none() && place.life % 2 == 0 && !place.is_absent).map(
                 |place| {
                     place.life += 1;
+                    place.tasks = Pause::default();
                     (place.disk.clone(), place.life, place.is_old.then_some(LEVEL_4))
                 },
             )
@@ -246,7 +262,12 @@ impl Cluster {
         let host = self.0.network.boot(Self::broker_ip(n));
         let observer = Some(self.observer(n, life));
         let environment = Environment { host, place: Place::Memory(disk), observer, level, ..Environment::default() };
-        match stentor_broker::start_in(environment, self.broker_config(n)).await {
+        match Pause::control(
+            Some(self.tasks(n)),
+            Box::pin(stentor_broker::start_in(environment, self.broker_config(n))),
+        )
+        .await
+        {
             Ok(broker) => self.put_back(n, life, broker),
             Err(_) if self.0.brokers.lock().get(n).is_none_or(|place| place.life != life) => {}
             Err(error) => self.not_started(n, life, &error),

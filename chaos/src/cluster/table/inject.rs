@@ -1,0 +1,212 @@
+//! The cluster of one row, and the actions that break and heal it.
+
+use std::{io, path::PathBuf, sync::Arc, time::Duration};
+
+use rustix::process::{Pid, Signal, kill_process};
+use tokio::time::{Instant, sleep};
+
+use super::{
+    Host, Row, clients,
+    machine::{self, Knob},
+    switch::{Path, Switch},
+};
+use crate::{
+    cluster::{
+        ClusterError,
+        devices::Gateways,
+        processes::{Node, Processes},
+    },
+    workload::Dice,
+};
+
+pub(super) const SHARDS: usize = 3;
+/// How long a starting broker runs before [`Action::Interrupt`] strikes. Its snapshots take longer.
+const INTERRUPT_AFTER: Duration = Duration::from_millis(1_500);
+
+/// One step of a fault.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Action {
+    /// Milliseconds.
+    Wait(u64),
+    Kill(&'static [Host]),
+    PowerLoss(&'static [Host]),
+    Start(&'static [Host]),
+    Restart(Host),
+    /// Starts the first broker, and kills the second while the first catches up.
+    Interrupt(Host, Host),
+    Pause(Host),
+    Resume(Host),
+    /// Both directions between two sets of hosts.
+    Link(&'static [Host], &'static [Host], Path),
+    OneWay(&'static [Host], &'static [Host], Path),
+    Set(&'static [Host], Knob, i64),
+    Damage {
+        node: Host,
+        file: &'static str,
+        truncates: bool,
+    },
+    /// Removes the file by which brokers notice a lost end of their log.
+    ForgetSyncedPosition,
+    /// A broker must find its damage and stop. It then starts with an empty directory, as its message advises.
+    Rebuild(Host),
+    /// Tries to make a broker the leader of shard 2.
+    Lead(Host),
+    /// A command of the binary.
+    Run(&'static str),
+    Storm(usize),
+    /// They stay until the fault ends.
+    SlowConsumers(usize),
+    BadFrames,
+}
+
+pub(super) struct Lab {
+    pub(super) processes: Processes,
+    pub(super) gateways: Gateways,
+    pub(super) nodes: Vec<Host>,
+    switch: Arc<Switch>,
+}
+
+fn names(nodes: &[Host]) -> Vec<String> {
+    nodes.iter().map(Host::to_string).collect()
+}
+
+fn failed(error: io::Error) -> ClusterError {
+    ClusterError::io("inject a fault")(error)
+}
+
+impl Lab {
+    pub(super) async fn up(binary: PathBuf, row: &Row, dice: Dice) -> Result<Self, ClusterError> {
+        let switch = Switch::start(dice).map_err(failed)?;
+        let nodes: Vec<_> = (1..=row.brokers).map(Host::broker).chain([1, 2].map(Host::gateway)).collect();
+        nodes.iter().try_for_each(|node| machine::reset(*node)).map_err(failed)?;
+        let processes = Processes::with_brokers(binary, row.brokers, SHARDS as u32).await?;
+        let lab = Self { gateways: Gateways::of(&processes)?, processes, nodes, switch };
+        for &host in &lab.nodes {
+            let Node { api, peer, quic, http, .. } = lab.node(host)?;
+            lab.switch.rules.lock().ports.extend([api, peer, quic, http].iter().flatten().map(|it| (it.port(), host)));
+        }
+        if row.has_short_logs {
+            lab.shorten_logs(&lab.nodes[..row.brokers.into()]).await?;
+        }
+        for (shard, broker) in [(0, 2), (1, 1), (2, 2), (3, 3)].into_iter().filter(|_| row.brokers == 3) {
+            lab.run(&format!("admin transfer-leader {shard} broker-{broker}")).await?;
+        }
+        Ok(lab)
+    }
+
+    async fn shorten_logs(&self, brokers: &[Host]) -> Result<(), ClusterError> {
+        self.kill(brokers).await?;
+        for broker in brokers {
+            let path = self.processes.dir().join(format!("config/{broker}.toml"));
+            let text = std::fs::read_to_string(&path).map_err(failed)?;
+            let store = "[store]\ncheckpoint_interval_ms = 1000\nkeep_log_bytes = 64\n";
+            std::fs::write(path, format!("snapshot_bytes_per_s = 100000\n{text}\n{store}")).map_err(failed)?;
+        }
+        self.processes.start_all(&names(brokers)).await
+    }
+
+    pub(super) fn node(&self, host: Host) -> Result<Node, ClusterError> {
+        let node = self.processes.file()?.nodes.into_iter().find(|node| node.name == host.to_string());
+        node.ok_or_else(|| failed(io::ErrorKind::NotFound.into()))
+    }
+
+    fn data_dir(&self, broker: Host) -> PathBuf {
+        self.processes.dir().join(broker.to_string())
+    }
+
+    pub(super) async fn run(&self, command: &str) -> Result<String, ClusterError> {
+        self.processes.run(&command.split(' ').collect::<Vec<_>>()).await
+    }
+
+    /// `until`: when the fault ends.
+    pub(super) async fn inject(&self, action: Action, until: Instant, dice: &mut Dice) -> Result<(), ClusterError> {
+        match action {
+            Action::Wait(ms) => sleep(Duration::from_millis(ms)).await,
+            Action::Kill(nodes) => self.kill(nodes).await?,
+            Action::PowerLoss(nodes) => {
+                self.kill(nodes).await?;
+                nodes.iter().try_for_each(|node| machine::lose_power(&self.data_dir(*node), dice)).map_err(failed)?;
+            }
+            Action::Start(nodes) => self.processes.start_all(&names(nodes)).await?,
+            Action::Restart(node) => {
+                self.run(&format!("cluster stop {node}")).await?;
+                self.run(&format!("cluster start {node}")).await?;
+            }
+            Action::Interrupt(started, killed) => {
+                let _ = tokio::time::timeout(INTERRUPT_AFTER, self.run(&format!("cluster start {started}"))).await;
+                self.kill(&[killed]).await?;
+            }
+            Action::Pause(node) => self.signal(node, Signal::STOP)?,
+            Action::Resume(node) => self.signal(node, Signal::CONT)?,
+            Action::Link(one, other, path) => {
+                self.set_paths(one, other, path);
+                self.set_paths(other, one, path);
+            }
+            Action::OneWay(from, to, path) => self.set_paths(from, to, path),
+            Action::Set(nodes, knob, value) => {
+                nodes.iter().try_for_each(|node| machine::set(*node, knob, value)).map_err(failed)?;
+            }
+            Action::Damage { node, file, truncates } => {
+                machine::damage(&self.data_dir(node), file, truncates, dice).map_err(failed)?;
+            }
+            Action::ForgetSyncedPosition => {
+                let files = self.nodes.iter().map(|node| self.data_dir(*node).join("synced"));
+                files.filter(|file| file.exists()).try_for_each(std::fs::remove_file).map_err(failed)?;
+            }
+            Action::Rebuild(node) => self.rebuild(node).await?,
+            Action::Lead(broker) => {
+                let command = format!("admin transfer-leader 2 {broker}");
+                let _ = tokio::time::timeout(Duration::from_secs(3), self.run(&command)).await;
+            }
+            Action::Run(command) => drop(self.run(command).await?),
+            Action::Storm(devices) => clients::storm(&self.gateways, devices).await?,
+            Action::SlowConsumers(devices) => clients::slow_consumers(&self.gateways, devices, until).await?,
+            Action::BadFrames => clients::bad_frames(&self.gateways, dice).await.map_err(failed)?,
+        }
+        Ok(())
+    }
+
+    fn set_paths(&self, from: &[Host], to: &[Host], path: Path) {
+        let pairs = from.iter().flat_map(|from| to.iter().map(|to| (*from, *to))).filter(|(from, to)| from != to);
+        self.switch.rules.lock().paths.extend(pairs.map(|pair| (pair, path)));
+    }
+
+    /// The row has a PID namespace of its own, so no other process can have the number.
+    fn signal(&self, node: Host, signal: Signal) -> Result<(), ClusterError> {
+        self.node(node)?.pid.and_then(Pid::from_raw).into_iter().for_each(|pid| _ = kill_process(pid, signal));
+        Ok(())
+    }
+
+    async fn kill(&self, nodes: &[Host]) -> Result<(), ClusterError> {
+        self.processes.kill_at_once(&names(nodes))?;
+        for node in names(nodes) {
+            self.processes.kill(&node).await?;
+        }
+        Ok(())
+    }
+
+    async fn rebuild(&self, broker: Host) -> Result<(), ClusterError> {
+        let name = broker.to_string();
+        if self.processes.start(&name).await.is_ok() {
+            // Damage in a table shows when it is read.
+            self.processes.ask(&["admin", "verify"]).await?;
+            self.kill(&[broker]).await?;
+            let _ = self.processes.start(&name).await;
+        }
+        if !self.processes.log(&name).contains(stentor_raft_store::REBUILD) {
+            return Err(failed(io::Error::other(format!("{name} has not found its damage"))));
+        }
+        std::fs::remove_dir_all(self.data_dir(broker)).map_err(failed)?;
+        self.processes.start(&name).await
+    }
+
+    /// Ends all faults, and waits until every node is ready.
+    pub(super) async fn heal(&self) -> Result<(), ClusterError> {
+        self.switch.rules.lock().paths.clear();
+        for &node in &self.nodes {
+            machine::reset(node).map_err(failed)?;
+            self.signal(node, Signal::CONT)?;
+        }
+        self.processes.start_all(&names(&self.nodes)).await
+    }
+}

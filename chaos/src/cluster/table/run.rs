@@ -1,0 +1,172 @@
+//! Runs one row inside its namespaces, or the workload alone against a remote cluster.
+
+use std::{net::SocketAddr, path::PathBuf, time::Duration};
+
+use futures_util::future::join_all;
+use serde_json::Value;
+use stentor_transport::{grpc, probe};
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::{
+    Host, Outcome, Row,
+    inject::{Action, Lab, SHARDS},
+};
+use crate::{
+    cluster::{ClusterError, devices::Gateways},
+    invariants::availability::{Diagnosis, SERVES_WITHIN},
+    monitor::{Endpoints, Monitor, Monitored},
+    oracle::{Device, Recorder},
+    workload::{Dice, Plan, Workload},
+};
+
+/// The workload runs this long before the fault, so that shards park and logs fill.
+const WARM_UP: Duration = Duration::from_secs(4);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
+const SETTLE_WITHIN: Duration = Duration::from_secs(30);
+/// The checks of `doctor` that blame a node, link, disk or clock.
+const BLAMING_CHECKS: [&str; 4] = ["nodes", "links", "disk_latency", "clocks"];
+
+fn plan(seed: u64) -> Plan {
+    Plan { operations: u64::MAX, users: 4, conversations: 9, pause: Duration::from_millis(400), ..Plan::small(seed) }
+}
+
+/// Runs the workload and the oracle against any cluster until `end`, while its operator injects the faults.
+///
+/// # Errors
+/// The workload cannot begin.
+pub async fn remote(gateways: Gateways, seed: u64, end: impl Future) -> Result<Outcome, ClusterError> {
+    let recorder = Recorder::new();
+    let mut workload = Workload::begin(plan(seed), gateways, recorder.clone()).await?;
+    let (began, mut outcome) = (Instant::now(), Outcome::new("remote", "the operator's faults"));
+    workload.run_during(end).await;
+    outcome.violations.extend(workload.settle(SETTLE_WITHIN).await);
+    Ok(outcome.judged(&recorder.history(), began, &workload.sends()))
+}
+
+impl Row {
+    /// Runs the row in this process, which [`Self::run`] has started.
+    ///
+    /// # Errors
+    /// The cluster or the workload cannot begin.
+    pub async fn run_here(&self, binary: PathBuf, seed: u64, lasts: Duration) -> Result<Outcome, ClusterError> {
+        let (mut dice, recorder) = (Dice::new(seed), Recorder::new());
+        let mut lab = Lab::up(binary, self, dice.fork("switch")).await?;
+        let monitor = Monitor::begin(lab.endpoints()?, &lab.gateways).await;
+        let monitor = monitor.map_err(std::io::Error::other).map_err(ClusterError::io("start the monitor"))?;
+        let mut workload = Workload::begin(plan(seed), lab.gateways.clone(), recorder.clone()).await?;
+        let (began, mut outcome) = (Instant::now(), Outcome::new(self.name, self.what));
+        let faults = async {
+            sleep(WARM_UP).await;
+            let (terms, from) = (lab.terms().await, began.elapsed());
+            let fault = self.inject(&lab, (began, Instant::now() + lasts), &mut dice, &mut outcome);
+            let (injected, samples) = Box::pin(monitor.during(&lab, fault)).await;
+            outcome.fault_ms = Some([from, began.elapsed()].map(|time| time.as_millis() as u64));
+            outcome.named_ms = samples.named_after(self.expected).map(|after| after.as_millis() as u64);
+            outcome.violations.extend(injected.and(lab.heal().await).err().map(|error| format!("L: {error}")));
+            outcome.violations.extend(monitor.verdict(&lab, &samples, self.expected).await);
+            if self.is_calm && (terms.is_empty() || terms != lab.terms().await) {
+                outcome.violations.push("T: there was an election without a cause".into());
+            }
+        };
+        Box::pin(workload.run_during(faults)).await;
+        outcome.violations.extend(workload.settle(SETTLE_WITHIN).await.iter().map(|missing| format!("L: {missing}")));
+        outcome.violations.extend(lab.run("admin verify").await.err().map(|error| format!("I4: {error}")));
+        if self.expected.serves && workload.longest_send() > SERVES_WITHIN {
+            outcome.violations.push(format!("L2: a device's send took {:.1?}", workload.longest_send()));
+        }
+        let mut outcome = outcome.judged(&recorder.history(), began, &workload.sends());
+        outcome.kept = (!outcome.violations.is_empty()).then(|| lab.processes.keep());
+        Ok(outcome)
+    }
+
+    async fn inject(
+        &self,
+        lab: &Lab,
+        (began, until): (Instant, Instant),
+        dice: &mut Dice,
+        outcome: &mut Outcome,
+    ) -> Result<(), ClusterError> {
+        let Outcome { marks, violations, .. } = outcome;
+        let actions = async {
+            loop {
+                for &action in &self.actions {
+                    if !matches!(action, Action::Wait(_) | Action::BadFrames) {
+                        marks.push((began.elapsed().as_millis() as u64, format!("{action:?}")));
+                    }
+                    lab.inject(action, until, dice).await?;
+                }
+                if !self.repeats || Instant::now() >= until {
+                    sleep_until(until).await;
+                    return Ok(());
+                }
+            }
+        };
+        let readiness = async {
+            while self.is_calm && violations.is_empty() && Instant::now() < until {
+                let ready = join_all(lab.nodes.iter().map(|node| lab.is_node_ready(*node))).await;
+                let unready = lab.nodes.iter().zip(ready).filter(|(_, is_ready)| !is_ready);
+                violations.extend(unready.map(|(node, _)| format!("T: {node} was not ready without a cause")));
+                sleep(Duration::from_millis(250)).await;
+            }
+        };
+        tokio::join!(actions, readiness).0
+    }
+}
+
+fn json_lines(printed: &str) -> Vec<Value> {
+    printed.lines().flat_map(serde_json::from_str).collect()
+}
+
+impl Lab {
+    fn endpoints(&self) -> Result<Endpoints, ClusterError> {
+        let file = self.processes.file()?;
+        // Calls must outlast the pause of their node.
+        let channel = |addr: Option<SocketAddr>| grpc::slow_channel(addr?, &self.gateways.tls).ok();
+        Ok(Endpoints {
+            gateways: file.nodes.iter().filter_map(|node| channel(node.quic)).collect(),
+            brokers: file.nodes.iter().filter_map(|node| channel(node.api)).collect(),
+            token: self.gateways.token(&Device::new("monitor", "api"))?,
+            app: file.app,
+            shards: SHARDS,
+        })
+    }
+
+    async fn terms(&self) -> Vec<Value> {
+        let shards = json_lines(&self.run("admin shards --json").await.unwrap_or_default());
+        shards.iter().map(|shard| shard["term"].clone()).collect()
+    }
+
+    async fn probe(&self, node: Host, path: &str) -> Option<String> {
+        probe::get(self.node(node).ok()?.http?, path, PROBE_TIMEOUT).await.ok()
+    }
+
+    async fn is_node_ready(&self, node: Host) -> bool {
+        self.probe(node, "/readyz").await.is_some()
+    }
+
+    /// Whether a ready node's metrics count shards without a quorum.
+    async fn counts_lost_shards(&self, node: Host) -> bool {
+        let counts =
+            |line: &str| line.starts_with("stentor") && line.contains("without_quorum ") && !line.ends_with(" 0");
+        self.is_node_ready(node).await && self.probe(node, "/metrics").await.is_some_and(|it| it.lines().any(counts))
+    }
+}
+
+impl Monitored for Lab {
+    async fn is_ready(&self, gateway: usize) -> bool {
+        self.is_node_ready(Host::gateway(gateway as u8 + 1)).await
+    }
+
+    async fn diagnose(&self) -> Option<Diagnosis> {
+        let metrics = join_all(self.nodes.iter().map(|node| self.counts_lost_shards(*node)));
+        let (doctor, metrics) = tokio::join!(self.processes.ask(&["doctor", "--json"]), metrics);
+        let findings = json_lines(&doctor.ok()?.1);
+        let majority = findings.iter().find(|finding| finding["check"] == "majority")?;
+        let blames = |it: &&Value| it["state"] != "ok" && BLAMING_CHECKS.iter().any(|check| it["check"] == *check);
+        let figures = findings.iter().filter(blames).filter_map(|finding| finding["figure"].as_str());
+        Some(Diagnosis {
+            complaints: figures.flat_map(|figure| figure.split("; ")).map(String::from).collect(),
+            calls_shards_lost: majority["state"] != "ok" || metrics.contains(&true),
+        })
+    }
+}
