@@ -11,7 +11,8 @@ use crate::support::{Cluster, eventually, with_token};
 async fn found(cluster: &Cluster, prefix: &str, limit: u32) -> Vec<String> {
     let (token, mut ids, mut after) = (cluster.token("operator", None, true), Vec::new(), String::new());
     loop {
-        let asked = with_token(FindConversationsRequest { prefix: prefix.into(), after, limit }, &token);
+        let asked =
+            with_token(FindConversationsRequest { prefix: prefix.into(), after, limit, allow_partial: false }, &token);
         let page = AdminClient::new(cluster.api(0)).find_conversations(asked).await.unwrap().into_inner();
         ids.extend(page.conversations.into_iter().map(|shown| shown.conversation));
         after = page.next;

@@ -32,7 +32,12 @@ impl Client {
 
     /// Lists the user's invitations to groups and channels, paged like [`Client::list`].
     pub async fn invitations(&self, after: &str, limit: u32) -> Result<rpc::ListInvitationsResponse> {
-        self.call::<users::ListInvitations>(rpc::ListInvitationsRequest { after: after.into(), limit }).await
+        self.call::<users::ListInvitations>(rpc::ListInvitationsRequest {
+            after: after.into(),
+            limit,
+            allow_partial: false,
+        })
+        .await
     }
 
     /// Accepts or declines an invitation.

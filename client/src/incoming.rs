@@ -95,6 +95,14 @@ pub enum Incoming {
     /// The client has received everything that happened while the device was offline. A new stream from the head can begin
     /// later: [`Self::State`] marks its start.
     UpToDate,
+    /// [`Incoming::UpToDate`] waits for unavailable shards. Their streams continue by themselves, and all others work.
+    #[non_exhaustive]
+    StreamsDelayed {
+        /// At most 100 of their conversations.
+        conversations: Vec<ConversationId>,
+        /// The number of all of them.
+        count: u32,
+    },
     /// A conversation's stream has ended, for example because the user was removed or the conversation does not exist.
     Ended {
         /// The conversation.

@@ -9,13 +9,20 @@ use crate::{
 impl Client {
     /// Finds users by name or id, paged like [`Client::list`].
     pub async fn search_users(&self, query: &str, after: &str, limit: u32) -> Result<rpc::SearchUsersResponse> {
-        self.call::<users::Search>(rpc::SearchUsersRequest { query: query.into(), after: after.into(), limit }).await
+        self.call::<users::Search>(rpc::SearchUsersRequest {
+            query: query.into(),
+            after: after.into(),
+            limit,
+            allow_partial: false,
+        })
+        .await
     }
 
     /// Reads up to 100 profiles. Their later changes arrive as [`crate::Incoming::ProfilesChanged`] until the connection
     /// ends: call it again after each [`crate::Incoming::Connected`].
     pub async fn watch_profiles(&self, users: &[UserId]) -> Result<rpc::WatchProfilesResponse> {
-        let request = rpc::WatchProfilesRequest { users: users.iter().map(ToString::to_string).collect() };
+        let request =
+            rpc::WatchProfilesRequest { users: users.iter().map(ToString::to_string).collect(), allow_partial: false };
         self.call::<users::WatchProfiles>(request).await
     }
 

@@ -233,7 +233,12 @@ impl Shared {
                         continue;
                     }
                 }
-                Incoming::UpToDate | Incoming::Connected { .. } | Incoming::Disconnected { .. } if crowded => {
+                Incoming::StreamsDelayed { .. }
+                | Incoming::UpToDate
+                | Incoming::Connected { .. }
+                | Incoming::Disconnected { .. }
+                    if crowded =>
+                {
                     // Of these only the last counts.
                     let same = |(other, _): &(Incoming, u64)| discriminant(other) == discriminant(&item);
                     let earlier = inbox.items.iter().position(same);

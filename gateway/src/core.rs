@@ -290,6 +290,11 @@ impl Core {
         self.at(place, |shard, slot, _| shard.may_rest(slot, at, inbox)).unwrap_or(false)
     }
 
+    /// See [`Shard::is_registered`].
+    pub(crate) fn is_registered(&self, place: Place) -> bool {
+        self.at(place, |shard, slot, _| shard.is_registered(slot)).unwrap_or(false)
+    }
+
     /// See [`Shard::rests_at`].
     pub(crate) fn rests_at(&self, place: Place, inbox: &Inbox) -> Option<Seq> {
         self.at(place, |shard, slot, _| shard.rests_at(slot, inbox))?

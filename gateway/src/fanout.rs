@@ -302,6 +302,10 @@ impl Fanout {
         }
     }
 
+    pub(crate) fn is_registered(&self, slot: Slot) -> bool {
+        self.get(slot).is_some_and(|watched| watched.registered)
+    }
+
     /// Whether a topic is wanted here that has no interest, and none is asked for.
     pub(crate) fn lacks_interest(&self, slot: Slot) -> bool {
         self.get(slot).is_some_and(|watched| !watched.registered && !watched.refused && watched.asked == 0)

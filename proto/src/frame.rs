@@ -134,6 +134,7 @@ frames!(
         Expired = 210,
         ContactsChanged = 213,
         SignalRefused = 214,
+        StreamsDelayed = 215,
     }
 );
 

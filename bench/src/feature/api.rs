@@ -49,7 +49,7 @@ impl Caller {
         let token = |user| target.token(&UserId::new(user).map_err(BenchError::cluster)?, "bench");
         // Another user's call reads none of the measured rows.
         let other = Self::new(target, gateway(target)?, &token("nobody")?)?;
-        other.call::<users::CountUnread>(&v1::CountUnreadRequest {}).await?;
+        other.call::<users::CountUnread>(&v1::CountUnreadRequest::default()).await?;
         Ok(Self { channel: other.channel, ..Self::new(target, gateway(target)?, &token(user)?)? })
     }
 

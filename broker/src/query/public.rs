@@ -142,7 +142,7 @@ impl Query for ListPublicRequest {
                 picture: details.picture.unwrap_or_default(),
             });
         }
-        Ok(ListPublicResponse { conversations, next })
+        Ok(ListPublicResponse { conversations, next, partial: false })
     }
 }
 

@@ -8,6 +8,8 @@ mod cluster;
 mod commits;
 mod feed;
 mod lasting;
+#[cfg(test)]
+mod lost_shard_tests;
 mod nemesis;
 mod rtc;
 mod run;

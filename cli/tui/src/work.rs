@@ -177,8 +177,12 @@ impl Work {
     /// The released type of a conversation does not say whether it is encrypted, so that is a separate input.
     async fn list(&self) -> Result<(Vec<Conversation>, bool), ClientError> {
         let (mut all, mut request) = (Vec::new(), rpc::ListRequest::default());
+        request.allow_partial = true;
         loop {
             let page = self.client.call::<rpc::conversations::List>(request.clone()).await?;
+            if page.partial {
+                let _ = self.inputs.send(Input::Done("some conversations are unavailable right now".into())).await;
+            }
             let encrypted = page.conversations.iter().filter(|listed| listed.encrypted);
             let encrypted = encrypted.filter_map(|listed| ConversationId::new(&listed.conversation).ok()).collect();
             let _ = self.inputs.send(Input::Encrypted(encrypted)).await;

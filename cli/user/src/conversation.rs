@@ -13,7 +13,7 @@ use stentor_cli_core::{
     context,
     event_line::{details, short, span},
     failure::Failure,
-    listing::{all_conversations, all_participants},
+    listing::{all_participants, check_complete, list_conversations},
     output::Output,
     route::Route,
     session,
@@ -161,9 +161,10 @@ fn changed(output: Output, conversation: &str, answer: v1::ParticipantResponse, 
 }
 
 async fn list_all(api: &Api, archived: Option<bool>, output: Output) -> Result<(), Failure> {
-    let mut all = all_conversations(api, archived).await?;
+    let (mut all, is_partial) = list_conversations(api, archived, true).await?;
     all.sort_by_key(|conversation| Reverse(conversation.newest_ms));
-    print(output, &all, true)
+    print(output, &all, true)?;
+    check_complete(is_partial)
 }
 
 /// Prints conversations; those of a list with what only that tells.

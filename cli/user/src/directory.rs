@@ -8,7 +8,9 @@ use std::{
 
 use clap::{Args, Subcommand};
 use serde_json::json;
-use stentor_cli_core::{api::Api, args::ContextArgs, context, failure::Failure, output::Output, text::one_line};
+use stentor_cli_core::{
+    api::Api, args::ContextArgs, context, failure::Failure, listing::check_complete, output::Output, text::one_line,
+};
 use stentor_proto::{
     method::{conversations, users},
     v1::{
@@ -70,7 +72,13 @@ pub struct Owner {
 
 pub(crate) async fn search(args: DirectoryArgs, output: Output) -> Result<(), Failure> {
     let api = Api::new(&context::api(&args.context)?)?;
-    let mut request = SearchUsersRequest { query: args.words.join(" "), after: String::new(), limit: args.limit };
+    let mut request = SearchUsersRequest {
+        query: args.words.join(" "),
+        after: String::new(),
+        limit: args.limit,
+        allow_partial: true,
+    };
+    let mut is_partial = false;
     while request.limit > 0 {
         let page = api.call::<users::Search>(request.clone()).await?;
         for FoundUser { user, name, picture, bot } in &page.users {
@@ -81,6 +89,7 @@ pub(crate) async fn search(args: DirectoryArgs, output: Output) -> Result<(), Fa
             let mark = if *bot { "  (bot)" } else { "" };
             output.result(&value, one_line(&format!("{user}  {name}{mark}")).trim_end())?;
         }
+        is_partial |= page.partial;
         if page.exact_id_only && page.users.is_empty() {
             output.notice("this app's directory finds exact ids only");
         }
@@ -89,7 +98,7 @@ pub(crate) async fn search(args: DirectoryArgs, output: Output) -> Result<(), Fa
         }
         (request.after, request.limit) = (page.next, request.limit.saturating_sub(page.users.len() as u32));
     }
-    Ok(())
+    check_complete(is_partial)
 }
 
 pub(crate) async fn avatar(verb: AvatarVerb, output: Output) -> Result<(), Failure> {

@@ -8,6 +8,7 @@ use stentor_cli_core::{
     context,
     event_line::moment,
     failure::Failure,
+    listing::check_complete,
     output::Output,
     route::Route,
     text::{clip, one_line},
@@ -42,10 +43,11 @@ pub struct InboxArgs {
 pub(crate) async fn run(args: InboxArgs, output: Output) -> Result<(), Failure> {
     let api = Api::new(&context::api(&args.context)?)?;
     if args.count {
-        let total = api.call::<users::CountUnread>(CountUnreadRequest {}).await?;
+        let total = api.call::<users::CountUnread>(CountUnreadRequest { allow_partial: true }).await?;
         let UnreadTotal { conversations, messages, more_messages, .. } = total;
         let value = json!({ "conversations": conversations, "messages": messages, "more_messages": more_messages });
-        return output.result(&value, &total_line(total));
+        output.result(&value, &total_line(total))?;
+        return check_complete(total.partial);
     }
     let route = Route::about(&api, &args.context, None).await;
     let listed = list(&route, &args, output).await;
@@ -53,7 +55,7 @@ pub(crate) async fn run(args: InboxArgs, output: Output) -> Result<(), Failure> 
 }
 
 async fn list(route: &Route<'_>, args: &InboxArgs, output: Output) -> Result<(), Failure> {
-    let (mut entries, mut after) = (Vec::new(), String::new());
+    let (mut entries, mut after, mut is_partial) = (Vec::new(), String::new(), false);
     let total = loop {
         let limit = args.limit.saturating_sub(entries.len() as u32);
         let page = route
@@ -61,20 +63,24 @@ async fn list(route: &Route<'_>, args: &InboxArgs, output: Output) -> Result<(),
                 after,
                 limit,
                 archived: args.archived,
+                allow_partial: Some(true),
                 ..InboxRequest::default()
             })
             .await?;
         entries.extend(page.entries);
+        is_partial |= page.partial;
         if page.next.is_empty() || entries.len() >= args.limit as usize {
             break page.unread.unwrap_or_default();
         }
         after = page.next;
     };
     if output.json() {
-        return entries.into_iter().try_for_each(|entry| output.value(&value(entry)));
+        entries.into_iter().try_for_each(|entry| output.value(&value(entry)))?;
+        return check_complete(is_partial);
     }
     output.table(&["conversation", "activity", "unread", "last message"], entries.into_iter().map(row))?;
-    output.text(&total_line(total))
+    output.text(&total_line(total))?;
+    check_complete(is_partial)
 }
 
 fn total_line(UnreadTotal { conversations, messages, more_messages, .. }: UnreadTotal) -> String {

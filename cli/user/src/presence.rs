@@ -113,7 +113,12 @@ pub(crate) async fn run(args: PresenceArgs, output: Output) -> Result<(), Failur
     }
     args.users.iter().try_for_each(|user| UserId::new(user).map(drop))?;
     args.conversations.iter().try_for_each(|id| ConversationId::new(id).map(drop))?;
-    let mut request = GetPresenceRequest { conversations: args.conversations, users: args.users, keep_alive: false };
+    let mut request = GetPresenceRequest {
+        conversations: args.conversations,
+        users: args.users,
+        keep_alive: false,
+        allow_partial: false,
+    };
     if request == GetPresenceRequest::default() {
         request.users = partners(&api).await?;
     }
@@ -154,7 +159,7 @@ async fn watch(api: &Api, request: &GetPresenceRequest, output: Output) -> Resul
         let mut told = api.retry(Retry::Read, |channel| changes(api.clone(), channel, request.clone())).await?;
         loop {
             match told.message().await {
-                Ok(Some(GetPresenceResponse { users })) => {
+                Ok(Some(GetPresenceResponse { users, .. })) => {
                     for user in users {
                         output.result(&value(&user), &line(&user))?;
                     }

@@ -28,7 +28,7 @@ pub(crate) async fn run(verb: ProfileVerb, output: Output) -> Result<(), Failure
 
 async fn show(api: &Api, users: Vec<String>, output: Output) -> Result<(), Failure> {
     users.iter().try_for_each(|user| UserId::new(user).map(drop))?;
-    let mut request = GetProfilesRequest { users };
+    let mut request = GetProfilesRequest { users, allow_partial: false };
     loop {
         let told = api.call::<users::GetProfiles>(request.clone()).await?;
         told.profiles.iter().try_for_each(|profile| print(profile, output))?;

@@ -7,6 +7,7 @@ use stentor_cli_core::{
     args::{ContextArgs, timestamp},
     event_line,
     failure::Failure,
+    listing::check_complete,
     output::Output,
     session::{self, Need},
     text::one_line,
@@ -64,6 +65,7 @@ pub(crate) async fn run(args: SearchArgs, output: Output) -> Result<(), Failure>
     // For the server, 0 is no bound.
     (request.from_ms, request.before_ms) = (args.since.unwrap_or(0), args.before.map_or(0, |ms| ms.max(1)));
     (request.has_file, request.newest_first) = (args.has_file, args.newest_first);
+    request.allow_partial = true;
     let only = ConversationId::new(&request.conversation).ok();
     let session = Box::pin(session::connect_with(&args.context, 1, Need::For(only.as_ref().as_slice()))).await?;
     #[cfg(feature = "encryption")]
@@ -71,6 +73,7 @@ pub(crate) async fn run(args: SearchArgs, output: Output) -> Result<(), Failure>
         Box::pin(session.client.keys().catch_up()).await.map_err(session::failure)?;
     }
     let (mut left, mut is_building, mut heading) = (args.limit, false, request.conversation.clone());
+    let mut is_partial = false;
     loop {
         request.limit = left.min(PAGE);
         let page = session.client.call::<search::Messages>(request.clone()).await.map_err(session::failure)?;
@@ -82,6 +85,7 @@ pub(crate) async fn run(args: SearchArgs, output: Output) -> Result<(), Failure>
             event_line::print(output, &session.client, &conversation, &event).await?;
         }
         (left, is_building) = (left.saturating_sub(page.hits.len() as u32), is_building || page.building);
+        is_partial |= page.partial;
         request.after = page.next;
         if left == 0 || request.after.is_empty() {
             break;
@@ -97,7 +101,7 @@ pub(crate) async fn run(args: SearchArgs, output: Output) -> Result<(), Failure>
         (false, true) => {}
     }
     session.close().await;
-    Ok(())
+    check_complete(is_partial)
 }
 
 /// The hits as the SDK's events, which the printer of `history` takes. One that was deleted meanwhile is left out.

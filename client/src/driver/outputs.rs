@@ -56,6 +56,7 @@ impl Driver {
                     self.notify(Incoming::State { conversation, head, delivered, read });
                 }
                 Output::UpToDate => self.notify(Incoming::UpToDate),
+                Output::Delayed(delayed) => self.notify(streams_delayed(&delayed)),
                 Output::Presence(users) => self.notify(Incoming::Presence { users: list(users) }),
                 Output::PresenceEnded(refusal) => self.notify(Incoming::PresenceEnded { refusal: refusal.into() }),
                 Output::Contacts(_) => {}
@@ -214,4 +215,9 @@ fn cursors_moved(moved: v1::CursorsMoved) -> Incoming {
         delivered: cursors(moved.delivered),
         read: cursors(moved.read),
     }
+}
+
+fn streams_delayed(delayed: &v1::StreamsDelayed) -> Incoming {
+    let conversations = delayed.conversations.iter().filter_map(|id| ConversationId::new(id).ok()).collect();
+    Incoming::StreamsDelayed { conversations, count: delayed.count }
 }

@@ -241,7 +241,12 @@ pub(super) fn inbox(tx: &Tx, scope: &Scope, request: &v1::InboxRequest) -> Sql<O
     };
     let last = all.get(limit - 1).filter(|_| all.len() > limit);
     let next = last.map(|it| format!("{LOCAL_PAGE}{}:{}", it.entry.activity_ms, it.key().1)).unwrap_or_default();
-    Ok(Some(v1::InboxResponse { entries: all.into_iter().take(limit).map(|it| it.entry).collect(), next, unread }))
+    Ok(Some(v1::InboxResponse {
+        entries: all.into_iter().take(limit).map(|it| it.entry).collect(),
+        next,
+        unread,
+        partial: false,
+    }))
 }
 
 pub(super) fn list(tx: &Tx, scope: &Scope, request: &v1::ListRequest) -> Sql<Option<v1::ListResponse>> {
@@ -254,7 +259,11 @@ pub(super) fn list(tx: &Tx, scope: &Scope, request: &v1::ListRequest) -> Sql<Opt
     let limit = if request.limit == 0 { usize::MAX } else { request.limit as usize };
     let last = all.get(limit - 1).filter(|_| all.len() > limit);
     let next = last.map(|it| format!("{LOCAL_PAGE}{}", it.key().1)).unwrap_or_default();
-    Ok(Some(v1::ListResponse { conversations: all.into_iter().take(limit).map(|it| it.conversation).collect(), next }))
+    Ok(Some(v1::ListResponse {
+        conversations: all.into_iter().take(limit).map(|it| it.conversation).collect(),
+        next,
+        partial: false,
+    }))
 }
 
 /// Copies the fields that a message has in both `EventHeader` and `Event`.

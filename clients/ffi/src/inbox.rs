@@ -119,16 +119,18 @@ fn entry(entry: rpc::InboxEntry, me: &str) -> InboxEntry {
     }
 }
 
-/// Returns the inbox, and when it changes without an event.
-async fn read(client: &Client, filter: InboxFilter, limit: usize) -> Result<(Inbox, Option<u64>)> {
+/// Returns the inbox, when it changes without an event, and whether it is partial.
+async fn read(client: &Client, filter: InboxFilter, limit: usize) -> Result<(Inbox, Option<u64>, bool)> {
     let mut request = rpc::InboxRequest::default();
     (request.unread, request.favourites) = (filter == InboxFilter::Unread, filter == InboxFilter::Favourites);
     (request.archived, request.requests) = (filter == InboxFilter::Archived, filter == InboxFilter::Requests);
-    let (mut inbox, mut changes_ms) = (Inbox::default(), None);
+    request.allow_partial = Some(true);
+    let (mut inbox, mut changes_ms, mut is_partial) = (Inbox::default(), None, false);
     // Pages can be shorter than their limit.
     for _ in 0..limit {
         request.limit = (limit - inbox.conversations.len()).min(PAGE) as u32;
         let page = client.call::<rpc::conversations::Inbox>(request.clone()).await?;
+        is_partial |= page.partial;
         let (total, me) = (page.unread.unwrap_or_default(), client.identity().map_or("", |me| me.user.as_str()));
         (inbox.unread_conversations, inbox.unread_messages) = (count(total.conversations), count(total.messages));
         for listed in page.entries {
@@ -148,7 +150,7 @@ async fn read(client: &Client, filter: InboxFilter, limit: usize) -> Result<(Inb
             break;
         }
     }
-    Ok((inbox, changes_ms))
+    Ok((inbox, changes_ms, is_partial))
 }
 
 struct States {
@@ -169,7 +171,7 @@ impl States {
             let Some(read_at) = self.read_at else {
                 self.read_at = Some(Instant::now());
                 match read(&self.core.client.local(), self.filter, self.limit).await {
-                    Ok((stored, _)) => return Ok(stored),
+                    Ok((stored, ..)) => return Ok(stored),
                     Err(_) => continue,
                 }
             };
@@ -183,8 +185,14 @@ impl States {
             self.changed.mark_unchanged();
             self.read_at = Some(Instant::now());
             match read(&self.core.client, self.filter, self.limit).await.map_err(|error| error.failure()) {
-                Ok((inbox, changes_ms)) => {
+                Ok((mut inbox, changes_ms, is_partial)) => {
                     self.wait = changes_ms.map(until);
+                    if is_partial {
+                        self.wait = Some(self.wait.map_or(RETRY_AFTER, |wait| wait.min(RETRY_AFTER)));
+                        // The store has these entries now, and the last known ones of the unavailable shards.
+                        let stored = read(&self.core.client.local(), self.filter, self.limit).await;
+                        inbox = stored.map_or(inbox, |(stored, ..)| stored);
+                    }
                     if self.last.as_ref() != Some(&inbox) {
                         return Ok(inbox);
                     }

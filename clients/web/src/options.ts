@@ -70,6 +70,8 @@ export type Status =
       url?: string;
       transport: Transport;
       upToDate: boolean;
+      /** Set while `upToDate` waits only for unavailable shards: up to 100 of their conversations. */
+      delayed?: string[];
       identity?: Identity;
       clockOffsetMs?: number;
       encryption?: EncryptionMode;

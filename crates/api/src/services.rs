@@ -10,7 +10,7 @@ use tokio::sync::watch;
 
 use crate::{
     AuditQueue, PushChecks, PushTester, Queues, RateLimiter, Receipts, RequestMemory, RtcCounters, SearchRoute,
-    handlers::groups::Acks,
+    handlers::{groups::Acks, partial::Outages},
     overload::{Gate, ShedCounters},
     screening::{self, Screener},
 };
@@ -57,6 +57,7 @@ pub struct Services {
     /// The same, except on brokers: they call no server that a user names.
     pub push_tester: OnceLock<Arc<dyn PushTester>>,
     pub(crate) acks: Acks,
+    pub(crate) outages: Outages,
     pub(crate) sends: Gate,
     pub(crate) audit: AuditQueue,
     pub(crate) counters: Counters,
@@ -85,6 +86,7 @@ impl Services {
             push_checks: OnceLock::new(),
             push_tester: OnceLock::new(),
             acks: Acks::default(),
+            outages: Outages::default(),
             sends: Gate::new(Policy::SENDS, "sends", &counters.shed),
             audit: AuditQueue::default(),
             counters,

@@ -64,7 +64,7 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
         conversations::ListPublic => h.list_public(claims, request, via.max_bytes_or(limits::PAGE_BYTES)),
         conversations::Show => h.show(claims, request),
         conversations::List => h.list(claims, request, via.max_bytes_or(usize::MAX)),
-        conversations::Inbox => h.inbox(claims, request, via.max_bytes_or(4 * limits::PAGE_BYTES)),
+        conversations::Inbox => inbox(h, claims, request, via),
         conversations::Delete => h.delete_conversation(claims, request),
         conversations::Clear => h.clear(claims, request),
         conversations::Update => h.update(claims, request),
@@ -299,6 +299,19 @@ fn forward<'a, M: Method>(h: &'a Handlers, claims: &'a Claims, call: Call, _: Vi
             decode_response(h.forward::<M>(claims, request.encode_to_vec().into()).await?)
         }),
     }
+}
+
+/// Released device SDKs would overwrite their stored entries with `unavailable` ones. After a refusal they keep them.
+async fn inbox(
+    h: &Handlers,
+    claims: &Claims,
+    mut request: v1::InboxRequest,
+    via: Via,
+) -> Result<v1::InboxResponse, Refusal> {
+    if matches!(via, Via::Frame(_)) {
+        request.allow_partial.get_or_insert(false);
+    }
+    h.inbox(claims, request, via.max_bytes_or(4 * limits::PAGE_BYTES)).await
 }
 
 /// A session serves this method itself, because it keeps the watch.

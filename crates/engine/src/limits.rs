@@ -55,6 +55,8 @@ pub const SESSION_QUEUE_BYTES: usize = 128 * 1024;
 pub const SESSION_PAGE_BYTES: usize = 32 * 1024;
 /// Page reads in flight per session.
 pub const SESSION_PULLS: usize = 4;
+/// How long a resume, or a read that may be partial, waits for a shard before it reports it. Longer than an election.
+pub const PARTIAL_AFTER_MS: u64 = 4_000;
 /// Bytes of a signal's body: enough for a voice call's offer with its candidates.
 pub const SIGNAL_BYTES: usize = 16 * 1024;
 /// Signals queued per session, at the device or the gateway; further ones are dropped.

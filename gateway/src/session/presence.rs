@@ -124,7 +124,7 @@ impl Session {
         match (asked, told) {
             (Some(id), Ok(all)) => self.respond(id, response::Result::Presence(all)),
             (Some(id), Err(refusal)) => self.respond(id, response::Result::Refusal(refusal)),
-            (None, Ok(GetPresenceResponse { users })) => self.out.push(v1::PresenceChanged { users }),
+            (None, Ok(GetPresenceResponse { users, .. })) => self.out.push(v1::PresenceChanged { users }),
             // The device watches again with its next connection, or when it likes.
             (None, Err(refusal)) => tracing::debug!(user = %self.who.user, reason = refusal.reason, "watches no more"),
         }

@@ -22,6 +22,7 @@ use crate::fanout::{Place, Topic, grow};
 
 mod crowd;
 mod deliver;
+mod resume;
 mod screen;
 
 /// Where a stream begins.
@@ -49,14 +50,6 @@ struct Stream {
     /// The user's list says that he was added (again) by this event: if the stream ends at a removal before it, it
     /// begins again.
     added: Seq,
-}
-
-/// A resume under way.
-#[derive(Debug, Default)]
-struct Resume {
-    conversations: u32,
-    pending: u32,
-    listing: bool,
 }
 
 /// Streams that have ended and may stand in a queue for each that has not.
@@ -99,13 +92,15 @@ pub(super) struct Streams {
     asking: BTreeSet<ShardId>,
     hungry: VecDeque<u32>,
     pulls: usize,
+    /// A page was refused with `UNAVAILABLE`.
+    has_met_outage: bool,
     /// (when, stream), in order; every pause is of the same length.
     later: VecDeque<(u64, u32)>,
     pub(super) list: Listing,
     crowd: Option<Box<crowd::Crowd>>,
     /// Set if the caller has asked for `ContactsChanged`: the last one that was sent, if any.
     pub(super) contacts: Option<Option<v1::ContactsChanged>>,
-    resume: Option<Resume>,
+    resume: Option<Box<resume::Resume>>,
     /// Conversations of the list that have no cursor begin at their heads, as long as the list is new.
     from_head: bool,
     /// Where the streams of a caller stood that ended with his removal: no cursor is kept for him elsewhere.
@@ -114,7 +109,8 @@ pub(super) struct Streams {
 
 impl Streams {
     pub(super) fn due_ms(&self) -> Option<u64> {
-        self.later.front().map(|&(at, _)| at).into_iter().chain(self.list.due_ms()).min()
+        let check_ms = self.resume.as_ref().and_then(|resume| resume.check_ms);
+        self.later.front().map(|&(at, _)| at).into_iter().chain(self.list.due_ms()).chain(check_ms).min()
     }
 
     fn count(&self) -> usize {
@@ -181,7 +177,7 @@ impl Session {
     pub(super) fn resume(&mut self, resume: v1::Resume) {
         self.credit.resume(resume.credit_bytes);
         self.streams.contacts = resume.with_contacts.then_some(None);
-        self.streams.resume = Some(Resume { listing: !resume.only_listed, ..Resume::default() });
+        self.begin_resume(!resume.only_listed, true);
         for cursor in &resume.delivered {
             self.begin(&cursor.conversation, From::After(Seq(cursor.seq)), true, (0, 0));
         }
@@ -195,7 +191,7 @@ impl Session {
     /// The same for a caller without a device, who may want one conversation only.
     pub(super) fn resume_for_caller(&mut self, request: &v1::SubscribeRequest) {
         let only = !request.conversation.is_empty();
-        self.streams.resume = Some(Resume { listing: !only, ..Resume::default() });
+        self.begin_resume(!only, request.with_delayed);
         self.streams.from_head = request.from_head;
         self.streams.contacts = request.with_contacts.then_some(None);
         self.streams.left = Some(BTreeMap::new());
@@ -496,6 +492,7 @@ impl Session {
 
     /// What rested is tried again.
     pub(super) fn retry_streams(&mut self, now_ms: u64) {
+        self.check_delayed(now_ms);
         while self.streams.later.front().is_some_and(|&(at, _)| at <= now_ms) {
             let Some((_, id)) = self.streams.later.pop_front() else { break };
             let Some(stream) = self.streams.streams.get_mut(&id) else { continue };
@@ -511,14 +508,6 @@ impl Session {
         }
     }
 
-    /// The whole list has come once.
-    pub(super) fn listed(&mut self) {
-        if let Some(resume) = &mut self.streams.resume {
-            resume.listing = false;
-        }
-        self.check_up_to_date();
-    }
-
     fn check_target(&mut self, id: u32) {
         let Some(stream) = self.streams.streams.get_mut(&id) else { return };
         let reached = stream.target.is_some_and(|target| stream.delivery.delivered() >= target);
@@ -530,12 +519,6 @@ impl Session {
             resume.pending -= 1;
         }
         self.check_up_to_date();
-    }
-
-    fn check_up_to_date(&mut self) {
-        if let Some(resume) = self.streams.resume.take_if(|resume| resume.pending == 0 && !resume.listing) {
-            self.out.push(v1::UpToDate { conversations: resume.conversations });
-        }
     }
 }
 

@@ -158,6 +158,7 @@ impl Subscription {
                 SubscribeResponse { contacts: Some(changed), ..Default::default() }
             }
             ServerFrame::UpToDate(_) => SubscribeResponse { up_to_date: true, ..Default::default() },
+            ServerFrame::StreamsDelayed(delayed) => SubscribeResponse { delayed: Some(delayed), ..Default::default() },
             ServerFrame::GoAway(_) => return Err(Reason::Draining.refusal()),
             ServerFrame::Fatal(fatal) => return Err(fatal.refusal.unwrap_or_else(|| Reason::Internal.refusal())),
             other => {

@@ -72,6 +72,11 @@ impl Shard {
         self.fanout.told(slot) == Some(at) && inbox.before(self.fanout.place(slot)).is_none()
     }
 
+    /// Whether the current leader has confirmed the interest in a topic.
+    pub(crate) fn is_registered(&self, slot: Slot) -> bool {
+        self.fanout.is_registered(slot)
+    }
+
     /// Where a stream that rests stands.
     pub(crate) fn rests_at(&self, slot: Slot, inbox: &Inbox) -> Option<Seq> {
         inbox.before(self.fanout.place(slot)).or_else(|| self.fanout.told(slot))

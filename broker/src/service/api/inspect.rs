@@ -1,7 +1,7 @@
 //! Lists and locates an app's conversations and users. A replica that did not respond is not shown as having an event.
 
 use futures_util::{StreamExt, TryStreamExt, future::join_all, stream};
-use stentor_api::Cluster;
+use stentor_api::{Cluster, Handlers};
 use stentor_engine::{
     gossip::device_hash,
     rules::{LEVEL_4, LEVEL_5},
@@ -48,7 +48,7 @@ pub(super) async fn find(
     admin: &Claims,
     asked: FindConversationsRequest,
 ) -> Result<FindConversationsResponse, Refusal> {
-    let calls = &api.handlers();
+    let calls = &api.handlers().allowing_partial(asked.allow_partial);
     calls.check_level(LEVEL_4)?;
     let limit = if asked.limit == 0 { PAGE } else { asked.limit.min(PAGE) };
     // The cursor of 0.2.0 is only the last id.
@@ -57,8 +57,9 @@ pub(super) async fn find(
         let slots = api.slots().origin(Slot::of(admin.app.as_str(), &asked.after).0);
         (!asked.after.is_empty()).then(|| ListCursor { slots, after: asked.after.clone() })
     });
-    let ask = |part| find_in(api, admin, part, (asked.prefix.clone(), limit));
-    let (mut pages, mut found) = (stream::iter(calls.list_parts(from)?).map(ask).buffered(AT_ONCE), Vec::new());
+    let ask = |part| find_in(api, calls, admin, part, (asked.prefix.clone(), limit));
+    let (mut pages, mut found) =
+        (stream::iter(calls.list_parts(from)?).map(ask).buffered(calls.concurrency(AT_ONCE)), Vec::new());
     while found.len() < limit as usize
         && let Some(page) = pages.try_next().await?
     {
@@ -72,22 +73,25 @@ pub(super) async fn find(
     // As in a list, of which everything was read.
     let show = |conversation| calls.describe(admin, ShowRequest { conversation, linearizable: false }, Some(u64::MAX));
     let conversations = stream::iter(ids).map(show).buffered(AT_ONCE).try_collect().await?;
-    Ok(FindConversationsResponse { conversations, next })
+    Ok(FindConversationsResponse { conversations, next, partial: calls.is_partial() })
 }
 
 /// The first ids of a part of the list, each as the cursor behind it. After a split the part is in several shards.
 async fn find_in(
     api: &Api,
+    calls: &Handlers,
     admin: &Claims,
     ListCursor { slots, after }: ListCursor,
     (prefix, limit): (String, u32),
 ) -> Result<Vec<ListCursor>, Refusal> {
-    let what = lookup::What::Directory(FindConversationsRequest { prefix, after, limit });
+    let what = lookup::What::Directory(FindConversationsRequest { prefix, after, limit, allow_partial: false });
     let ask = |shard: ShardId, part: Slots| {
-        listed(api, Lookup { slots: slots::stated(&part), ..question(admin, shard, what.clone()) })
+        let lookup = Lookup { slots: slots::stated(&part), ..question(admin, shard, what.clone()) };
+        calls.if_available(shard, move || listed(api, lookup.clone()))
     };
-    let pages = api.handlers().each_shard(slots.clone(), ask).await?;
-    let mut ids: Vec<_> = pages.into_iter().flat_map(|page| page.conversations).map(|it| it.conversation).collect();
+    let pages = calls.each_shard(slots.clone(), ask).await?;
+    let mut ids: Vec<_> =
+        pages.into_iter().flatten().flat_map(|page| page.conversations).map(|it| it.conversation).collect();
     ids.sort_unstable();
     Ok(ids.into_iter().take(limit as usize).map(|after| ListCursor { slots: slots.clone(), after }).collect())
 }

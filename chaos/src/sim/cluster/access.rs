@@ -7,7 +7,7 @@ use std::{
 };
 
 use stentor_broker::{AppConfig, Bootstrap, BrokerConfig, KeyConfig, PeerConfig};
-use stentor_client::{Client, ClientError, MemoryCursors};
+use stentor_client::{Builder, Client, ClientError, MemoryCursors};
 use stentor_gateway::{BrokerAddress, GatewayConfig};
 use stentor_proto::{
     Bytes,
@@ -195,6 +195,15 @@ impl Cluster {
         host
     }
 
+    /// The settings of a device that prefers this gateway.
+    pub(in crate::sim) fn client(&self, device: &Device, gateway: usize) -> Result<Builder, ClientError> {
+        let (count, host, token) = (self.gateways().max(1), self.device_host(device), self.token(device, false)?);
+        let builder = Client::builder().host(host).tls(keys().client.clone()).token(token);
+        // All of them, so that the SDK can go elsewhere by itself; which comes first is the caller's wish.
+        let order = (0..count).map(|n| SocketAddr::new(Self::gateway_ip((gateway + n) % count), PORTS[3]));
+        Ok(order.fold(builder, |builder, addr| builder.gateway(addr)).connect_timeout(Duration::from_secs(5)))
+    }
+
     fn token(&self, device: &Device, admin: bool) -> Result<String, ClientError> {
         let bad = |error: String| ClientError::Config(error);
         let claims = Claims {
@@ -215,14 +224,6 @@ impl Connect for Cluster {
         cursors: Arc<MemoryCursors>,
         gateway: usize,
     ) -> Result<Client, ClientError> {
-        let (count, host, token) = (self.gateways().max(1), self.device_host(device), self.token(device, false)?);
-        let builder = Client::builder().host(host).tls(keys().client.clone()).token(token).cursors(cursors);
-        // All of them, so that the SDK can go elsewhere by itself; which comes first is the caller's wish.
-        let order = (0..count).map(|n| SocketAddr::new(Self::gateway_ip((gateway + n) % count), PORTS[3]));
-        order
-            .fold(builder, |builder, addr| builder.gateway(addr))
-            .connect_timeout(Duration::from_secs(5))
-            .connect()
-            .await
+        self.client(device, gateway)?.cursors(cursors).connect().await
     }
 }

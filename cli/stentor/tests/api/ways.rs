@@ -491,7 +491,7 @@ async fn presence(client: &Client, call: &str, request: &Value) -> Answer {
     let conversations =
         asked.conversations.iter().map(|conversation| id(conversation)).collect::<Result<Vec<_>, _>>()?;
     let users = refused(client.presence(&conversations, &users(&asked.users)?).await)?;
-    Ok(named(&v1::GetPresenceResponse { users: list_of(users) }))
+    Ok(named(&v1::GetPresenceResponse { users: list_of(users), partial: false }))
 }
 
 /// What belongs to the user himself.
@@ -506,7 +506,7 @@ async fn own(client: &Client, call: &str, request: &Value) -> Answer {
             let asked: v1::GetProfilesRequest = read(request);
             let users: Vec<_> = asked.users.iter().map(|user| UserId::new(user).unwrap()).collect();
             let profiles = refused(client.profiles(&users).await)?;
-            Ok(named(&v1::GetProfilesResponse { profiles: list_of(profiles), left: Vec::new() }))
+            Ok(named(&v1::GetProfilesResponse { profiles: list_of(profiles), left: Vec::new(), partial: false }))
         }
         "Users/SetView" => {
             let asked: v1::SetViewRequest = read(request);

@@ -90,7 +90,7 @@ impl Device {
             let is_plain = vault::find(&self.context, &conversation).await?.is_none_or(|row| seq < row.from_seq);
             page.hits.extend((is_plain && !known.contains(&(conversation, seq))).then_some(hit));
         }
-        (page.next, page.building) = (of_server.next, of_server.building);
+        (page.next, page.building, page.partial) = (of_server.next, of_server.building, of_server.partial);
         if newest_first {
             page.hits.sort_by_key(|hit| Reverse(hit.event.as_ref().map(|event| event.time_ms)));
         }

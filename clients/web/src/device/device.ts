@@ -286,6 +286,7 @@ export class Device implements Port {
         for (const presence of output.users) this.#presence.set(presence.user, presence);
         break;
       case "gateways":
+      case "delayed":
       case "goAway":
       case "leave":
       case "final":

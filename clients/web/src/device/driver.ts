@@ -249,7 +249,10 @@ export class Driver {
           encryption: output.welcome.encryption,
         });
       } else if (output.type === "upToDate" && this.status.state === "online") {
-        this.#tell({ ...this.status, upToDate: true });
+        const { delayed: _, ...status } = this.status;
+        this.#tell({ ...status, upToDate: true });
+      } else if (output.type === "delayed" && this.status.state === "online") {
+        this.#tell({ ...this.status, delayed: output.conversations });
       } else if (output.type === "gateways" && link && output.gateways.length) {
         this.dialer.learn(link.url, output.gateways);
       } else if (output.type === "goAway") {

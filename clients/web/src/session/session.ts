@@ -308,6 +308,9 @@ export class Session {
         if (this.config.withReadPositions && frame.read.length)
           this.outputs.push({ type: "readStored", read: frame.read });
         break;
+      case "stentor.v1.StreamsDelayed":
+        this.outputs.push({ type: "delayed", conversations: frame.conversations });
+        break;
       case "stentor.v1.UpToDate":
         this.outputs.push({ type: "upToDate" });
         break;

@@ -54,6 +54,7 @@ export type Output =
   | { type: "welcome"; welcome: Welcome }
   | { type: "gateways"; gateways: string[] }
   /** The moment to look for another gateway has come. */
+  | { type: "delayed"; conversations: string[] }
   | { type: "goAway" }
   /** All answers have come that will: the connection may end. */
   | { type: "leave" }

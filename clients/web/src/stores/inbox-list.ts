@@ -14,6 +14,8 @@ export interface InboxSnapshot {
   readonly items: readonly InboxItem[];
   readonly isLoaded: boolean;
   readonly hasMore: boolean;
+  /** Some shards are unavailable: their conversations are missing or outdated. The inbox tries again by itself. */
+  readonly isPartial?: boolean;
   /** Why the last load failed. The inbox tries again by itself. */
   readonly error: StentorError | undefined;
 }
@@ -23,7 +25,13 @@ export interface InboxListStore extends ReadableStore<InboxSnapshot> {
   readonly more: () => Promise<void>;
 }
 
-export const NOT_LOADED: InboxSnapshot = { items: [], isLoaded: false, hasMore: false, error: undefined };
+export const NOT_LOADED: InboxSnapshot = {
+  items: [],
+  isLoaded: false,
+  hasMore: false,
+  isPartial: false,
+  error: undefined,
+};
 
 type Place = Pick<InboxItem, "activityMs" | "id">;
 
@@ -68,12 +76,12 @@ export class InboxList implements InboxListStore {
     return !this.next || this.#rank(item) < 2 ** 32 || (!!this.#end && byActivity(item, this.#end) <= 0);
   }
 
-  publish(known: InboxItem[], error: StentorError | undefined): void {
+  publish(known: InboxItem[], error: StentorError | undefined, isPartial: boolean): void {
     const before = this.getSnapshot();
     const items = known.filter((item) => this.has(item));
     items.sort((a, b) => this.#rank(a) - this.#rank(b) || byActivity(a, b));
     const [isLoaded, hasMore] = [this.next !== undefined, !!this.next];
-    this.cell.set(stable(before, { items: stable(before.items, items), isLoaded, hasMore, error }));
+    this.cell.set(stable(before, { items: stable(before.items, items), isLoaded, hasMore, isPartial, error }));
   }
 
   #rank(item: InboxItem): number {

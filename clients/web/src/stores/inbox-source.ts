@@ -33,13 +33,18 @@ export async function readPage(client: Source, query: InboxQuery): Promise<Inbox
   return create(InboxResponseSchema, { entries });
 }
 
-/** The entries of those of these conversations that the user is in. */
-export async function readEntries(client: Source, conversations: string[]): Promise<InboxEntry[]> {
+/** The entries of those of these conversations that the user is in. With `onPartial`, unavailable shards are skipped. */
+export async function readEntries(
+  client: Source,
+  conversations: string[],
+  onPartial?: () => void,
+): Promise<InboxEntry[]> {
   const entries: InboxEntry[] = [];
   try {
     // Pages could miss a conversation that moves up meanwhile, so the rest is asked for by name.
     for (let rest = conversations; rest.length; ) {
-      const page = await readPage(client, { conversations: rest, limit: PAGE });
+      const page = await readPage(client, { conversations: rest, limit: PAGE, allowPartial: !!onPartial });
+      if (page.partial) onPartial?.();
       const got = new Set(page.entries.map(({ conversation }) => conversation?.conversation));
       entries.push(...page.entries);
       rest = page.next && got.size ? rest.filter((id) => !got.has(id)) : [];
@@ -48,6 +53,6 @@ export async function readEntries(client: Source, conversations: string[]): Prom
   } catch (error) {
     if (Object(error).reason !== "BAD_ID") throw error;
     if (conversations.length === 1) return [];
-    return (await Promise.all(conversations.map((id) => readEntries(client, [id])))).flat();
+    return (await Promise.all(conversations.map((id) => readEntries(client, [id], onPartial)))).flat();
   }
 }

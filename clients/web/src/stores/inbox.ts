@@ -67,6 +67,8 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
   /** During a reload: the conversations that no page has had yet. */
   #unseen = new Set<string>();
   #error: StentorError | undefined;
+  /** Partial responses since the last complete reload. */
+  #partials = 0;
   #clockOffsetMs = 0;
   #isStarted = false;
   #willPublish = false;
@@ -236,7 +238,7 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
   /** Something has happened in a conversation that is not loaded. A backlog can touch thousands, so it causes a reload. */
   #discover(id: string): void {
     const { status } = this.client;
-    if (status.state === "online" && status.upToDate) this.#markStale(id);
+    if (status.state === "online" && (status.upToDate || status.delayed)) this.#markStale(id);
     else this.#later("reload", DELAY_MS.catchUp, () => this.#reload());
     this.#recountSoon();
   }
@@ -251,7 +253,8 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
     if (!always && !this.#lists.unread.next) return;
     this.#later("total", DELAY_MS.total, () =>
       this.#queue("total", async () => {
-        this.#total = await this.client.countUnread({});
+        this.#total = await this.client.countUnread({ allowPartial: true });
+        if (this.#total.partial) this.#retryPartial();
       }),
     );
   }
@@ -328,10 +331,16 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
   }
 
   async #page(query: InboxQuery, after = "", limit = PAGE): Promise<InboxResponse> {
-    const call = (): Promise<InboxResponse> => readPage(this.client, { ...query, after, limit });
+    const call = (): Promise<InboxResponse> => readPage(this.client, { ...query, after, limit, allowPartial: true });
     const page = await this.#read(call, ({ entries }) => entries);
     this.#total = page.unread;
+    if (page.partial) this.#retryPartial();
     return page;
+  }
+
+  #retryPartial(): void {
+    this.#partials++;
+    this.#later("reload", DELAY_MS.retry, () => this.#reload());
   }
 
   #readStale(): Promise<void> {
@@ -339,16 +348,16 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
       const all = [...this.#stale];
       this.#stale.clear();
       while (all.length) {
-        const ids = all.splice(0, PAGE);
+        const [ids, partials] = [all.splice(0, PAGE), this.#partials];
         const store = (entries: InboxEntry[]): InboxEntry[] => {
           const found = new Set(entries.map(({ conversation }) => conversation?.conversation));
-          for (const id of ids) if (!found.has(id)) this.#put(id, undefined);
+          for (const id of ids) if (!found.has(id) && partials === this.#partials) this.#put(id, undefined);
           // The entry can arrive before the notice that a request was made or answered.
           const isRequest = (id: string): boolean => !!this.#items.get(id)?.conversation.view?.request;
           if (ids.some(isRequest) || entries.some((it) => it.conversation?.view?.request)) this.#recountSoon(true);
           return entries;
         };
-        await this.#read(() => readEntries(this.client, ids), store);
+        await this.#read(() => readEntries(this.client, ids, () => this.#retryPartial()), store);
       }
     });
   }
@@ -357,6 +366,7 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
     this.#cancel("reload");
     return this.#queue("reload", async () => {
       const { all, unread, archived, requests, spaces } = this.#lists;
+      const partials = this.#partials;
       this.#unseen = new Set(this.#items.keys());
       await this.#reloadList(all);
       for (let [after, more] = ["", !!all.next]; more; more = !!after)
@@ -376,6 +386,7 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
       }
       for (const [id, cell] of this.#cells) if (cell.isActive && !this.#items.has(id)) this.#markStale(id);
       this.#error = undefined;
+      if (partials === this.#partials) this.#partials = 0;
     });
   }
 
@@ -418,7 +429,7 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
     this.#changed.clear();
     for (const id of changed) this.#cells.get(id)?.set(this.#items.get(id));
     if (changed.length) this.emit("change", changed);
-    for (const list of Object.values(this.#lists)) list.publish(known, this.#error);
+    for (const list of Object.values(this.#lists)) list.publish(known, this.#error, this.#partials > 0);
     this.#unread.set(stable(this.#unread.getSnapshot(), this.#count()));
     if (this.#lists.unread.getSnapshot().items.length) this.#later("check", DELAY_MS.check, () => this.#check());
   }
@@ -428,6 +439,6 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
     if (this.#lists.unread.next !== "") return { conversations, messages: Number(messages), moreMessages, requests };
     const counted = this.#lists.unread.getSnapshot().items.filter(({ conversation }) => !conversation.view?.muted);
     const sum = counted.reduce((sum, { unread }) => sum + unread, 0);
-    return { conversations: counted.length, messages: sum, moreMessages: false, requests };
+    return { conversations: counted.length, messages: sum, moreMessages: this.#partials > 0, requests };
   }
 }

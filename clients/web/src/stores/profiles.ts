@@ -86,7 +86,10 @@ export class ProfileStore extends Emitter<{ change: [user: string] }> {
 
   async #fetch(users: string[], watch: boolean): Promise<boolean> {
     try {
-      const { profiles, left } = await (watch ? this.client.watchProfiles : this.client.getProfiles)({ users });
+      const { profiles, left } = await (watch ? this.client.watchProfiles : this.client.getProfiles)({
+        users,
+        allowPartial: true,
+      });
       for (const profile of profiles) this.#set(profile);
       for (const { user } of watch ? profiles : []) this.#watched.add(user);
       for (const user of left) this.#wanted.add(user);

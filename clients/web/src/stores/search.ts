@@ -23,7 +23,8 @@ export function searchInbox(inbox: InboxStore, profiles: ProfileStore, text: str
     );
     const [isLoaded, error] = [parts.some((part) => part.isLoaded), parts.find((part) => part.error)?.error];
     const hasMore = parts.some((part) => part.hasMore || !part.isLoaded);
-    cell.set(stable(before, { items, isLoaded, hasMore, error }));
+    const isPartial = parts.some((part) => part.isPartial);
+    cell.set(stable(before, { items, isLoaded, hasMore, isPartial, error }));
   };
   let [isDue, isLoading] = [false, false];
   const load = async (): Promise<void> => {

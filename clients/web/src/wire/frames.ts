@@ -52,6 +52,7 @@ const OF_GATEWAY = {
   210: pb.ExpiredSchema,
   213: pb.ContactsChangedSchema,
   214: pb.SignalRefusedSchema,
+  215: pb.StreamsDelayedSchema,
 } as const;
 
 export type GatewayFrame = MessageShape<(typeof OF_GATEWAY)[keyof typeof OF_GATEWAY]>;

@@ -160,8 +160,19 @@ impl Handlers {
         self.describe(claims, ShowRequest { conversation: id.into(), linearizable: false }, None).await
     }
 
-    /// A page of the caller's conversations, all of them or none. His shard knows which; what they are now is asked of each
-    /// one's own shard.
+    /// As [`Self::describe`]; `None` if this call skips the conversation's shard.
+    pub async fn describe_if_available(
+        &self,
+        claims: &Claims,
+        conversation: String,
+        read: Option<u64>,
+    ) -> Result<Option<Conversation>, Refusal> {
+        let shard = self.shard_of(&claims.app, &conversation)?;
+        let request = ShowRequest { conversation, linearizable: false };
+        self.if_available(shard, || self.describe(claims, request.clone(), read)).await
+    }
+
+    /// A page of the caller's conversations. The user's shard lists them, and their own shards describe them.
     pub async fn list(
         &self,
         claims: &Claims,
@@ -170,6 +181,7 @@ impl Handlers {
     ) -> Result<ListResponse, Refusal> {
         request.limit = if request.limit == 0 { limits::LIST_PAGE } else { request.limit.min(limits::LIST_PAGE) };
         let archived = request.archived;
+        let handlers = &self.allowing_partial(request.allow_partial);
         // Without it a shard lists everything, as sessions need.
         if *request.request.get_or_insert_default() {
             self.check_level(stentor_engine::rules::LEVEL_5)?;
@@ -182,15 +194,15 @@ impl Handlers {
         };
         let listed = state.conversations.into_iter().filter(is_wanted);
         let shows = listed.map(|UserConversationState { conversation, read, view, .. }| async move {
-            let shown = self.describe(claims, ShowRequest { conversation, linearizable: false }, Some(read)).await?;
-            Ok::<_, Refusal>(Conversation { view, ..as_listed(shown, read) })
+            let shown = handlers.describe_if_available(claims, conversation, Some(read)).await?;
+            Ok::<_, Refusal>(shown.map(|shown| Conversation { view, ..as_listed(shown, read) }))
         });
-        let mut shown = stream::iter(shows).buffered(SHOWS_AT_ONCE);
+        let mut shown = stream::iter(shows).buffered(handlers.concurrency(SHOWS_AT_ONCE));
         let mut conversations = Vec::new();
         while let Some(shown) = shown.next().await {
             match shown {
-                Ok(listed) if is_hidden(listed.view.as_ref(), listed.last_message_seq, listed.last_call_seq) => {}
-                Ok(conversation) => conversations.push(conversation),
+                Ok(Some(listed)) if is_hidden(listed.view.as_ref(), listed.last_message_seq, listed.last_call_seq) => {}
+                Ok(conversation) => conversations.extend(conversation),
                 Err(refusal) if is_gone(&refusal) => {}
                 // Half a list must not look like a whole one.
                 Err(refusal) => return Err(refusal),
@@ -198,7 +210,7 @@ impl Handlers {
         }
         let listed: Vec<&mut Conversation> = conversations.iter_mut().collect();
         self.drop_blocked_mentions(claims, listed).await?;
-        Ok(fitting(ListResponse { conversations, next: state.next }, max_bytes))
+        Ok(fitting(ListResponse { conversations, next: state.next, partial: handlers.is_partial() }, max_bytes))
     }
 }
 

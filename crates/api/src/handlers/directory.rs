@@ -47,17 +47,24 @@ impl Handlers {
             exact_id_only: directory == Some(Directory::ExactId),
             without_names: self.hides_field(claims, "@name"),
         };
-        let NamesResponse { mut matches, incomplete } = self.best_matches(claims, &asked).await?;
+        let handlers = self.allowing_partial(request.allow_partial);
+        let NamesResponse { mut matches, incomplete } = handlers.best_matches(claims, &asked).await?;
         let mut next = matches.get(limit + SPARE - 1).map(cursor).unwrap_or_default();
         matches.retain(|found| {
             let user = UserId::new(&found.user).map(|user| Claims { user, ..claims.clone() });
             user.is_ok_and(|user| self.cluster.check_suspension(&user).is_ok())
         });
-        let users = self.found_users(claims, &matches[..limit.min(matches.len())], max_bytes).await?;
+        let users = handlers.found_users(claims, &matches[..limit.min(matches.len())], max_bytes).await?;
         if users.len() < matches.len() {
             next = matches[..users.len()].last().map(cursor).unwrap_or_default();
         }
-        Ok(SearchUsersResponse { users, next, exact_id_only: asked.exact_id_only, incomplete })
+        Ok(SearchUsersResponse {
+            users,
+            next,
+            exact_id_only: asked.exact_id_only,
+            incomplete,
+            partial: handlers.is_partial(),
+        })
     }
 
     /// The first `limit` matches of all shards together.
@@ -83,9 +90,13 @@ impl Handlers {
         let (mut found, mut bytes) = (Vec::new(), 0);
         let mut users: Vec<String> = matches.iter().map(|it| it.user.clone()).collect();
         let mut profiles = BTreeMap::new();
-        // Each round reads at least one profile. There is a second one only for very large profiles.
+        // There is a second round only for very large profiles.
         while !users.is_empty() {
-            let page = self.profiles(claims, GetProfilesRequest { users }, usize::MAX).await?;
+            let page = self.profiles(claims, GetProfilesRequest { users, allow_partial: false }, usize::MAX).await?;
+            if page.profiles.is_empty() {
+                // The shards of the remaining users were skipped.
+                break;
+            }
             profiles.extend(page.profiles.into_iter().filter_map(|read| Some((read.user, read.profile?))));
             users = page.left;
         }

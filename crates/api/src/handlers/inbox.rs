@@ -34,6 +34,8 @@ struct Ranked {
     /// Without the draft and the lists of seqs.
     view: Option<ConversationView>,
     activity: ConversationActivity,
+    /// Its shard did not respond, so `activity` is empty.
+    is_unavailable: bool,
 }
 
 impl Ranked {
@@ -61,8 +63,8 @@ impl Ranked {
     fn passes(&self, filters: &InboxRequest) -> bool {
         self.is_in(filters.requests)
             && self.is_archived() == filters.archived
-            && (!filters.spaces || self.activity.is_space)
-            && (!filters.unread || self.is_unread())
+            && (!filters.spaces || self.activity.is_space || self.is_unavailable)
+            && (!filters.unread || self.is_unread() || self.is_unavailable)
             && (!filters.favourites || self.view.as_ref().is_some_and(|view| view.favourite > 0))
     }
 
@@ -79,6 +81,18 @@ impl Handlers {
         request: InboxRequest,
         max_bytes: usize,
     ) -> Result<InboxResponse, Refusal> {
+        let handlers = self.allowing_partial(request.allow_partial.unwrap_or(request.conversations.is_empty()));
+        handlers.inbox_page(claims, request, max_bytes).await
+    }
+
+    async fn inbox_page(
+        &self,
+        claims: &Claims,
+        request: InboxRequest,
+        max_bytes: usize,
+    ) -> Result<InboxResponse, Refusal> {
+        // A caller who does not know `partial` would take a missing conversation for a deleted one.
+        let with_placeholders = request.allow_partial.is_none();
         let after = parse_cursor(&request.after)?;
         let limit = if request.limit == 0 { limits::INBOX_PAGE } else { request.limit.min(limits::LIST_PAGE) } as usize;
         let claims = &Claims { admin: false, ..claims.clone() };
@@ -86,7 +100,11 @@ impl Handlers {
         let mut all =
             if is_named { self.named(claims, &request).await? } else { self.ranked(claims, request.spaces).await? };
         // The wanted conversations come first, each group in the order of the inbox.
-        let is_wanted = |it: &Ranked| (is_named || it.passes(&request)) && after.is_none_or(|after| it.order() > after);
+        let is_wanted = |it: &Ranked| {
+            (with_placeholders || !it.is_unavailable)
+                && (is_named || it.passes(&request))
+                && after.is_none_or(|after| it.order() > after)
+        };
         let wanted = all.iter().filter(|it| is_wanted(it)).count();
         all.sort_by_cached_key(|it| !is_wanted(it));
         let count = wanted.min(limit);
@@ -98,18 +116,24 @@ impl Handlers {
         for (listed, described) in all.iter_mut().zip(described) {
             settle(listed, described.as_ref());
             let view = views.remove(&listed.id);
-            page.push(described.map(|described| self.entry(claims, listed, described, view)).transpose()?);
+            let is_unavailable = listed.is_unavailable || self.has_skipped(&claims.app, &listed.id);
+            page.push(match described {
+                Some(described) => Some(self.entry(claims, listed, described, view)?),
+                None => (with_placeholders && is_unavailable).then(|| placeholder(listed, view)),
+            });
         }
         let kept = fit(&mut page, max_bytes.saturating_sub(TRAILER_BYTES));
         let next = all[..kept].last().filter(|_| kept < wanted).map(Ranked::cursor).unwrap_or_default();
         let unread = if is_named { None } else { Some(self.total(claims, all).await?) };
-        Ok(InboxResponse { entries: page.into_iter().take(kept).flatten().collect(), next, unread })
+        let entries = page.into_iter().take(kept).flatten().collect();
+        Ok(InboxResponse { entries, next, unread, partial: self.is_partial() })
     }
 
     /// The caller's unread total.
-    pub async fn count_unread(&self, claims: &Claims, _: CountUnreadRequest) -> Result<UnreadTotal, Refusal> {
+    pub async fn count_unread(&self, claims: &Claims, request: CountUnreadRequest) -> Result<UnreadTotal, Refusal> {
         let claims = &Claims { admin: false, ..claims.clone() };
-        self.total(claims, self.ranked(claims, false).await?).await
+        let handlers = self.allowing_partial(request.allow_partial);
+        handlers.total(claims, handlers.ranked(claims, false).await?).await
     }
 
     /// All pages of the caller's list.
@@ -125,10 +149,12 @@ impl Handlers {
         }
     }
 
-    /// All conversations of the caller that are not hidden, in the order of the inbox. It fails if one shard does.
+    /// All conversations of the caller that are not hidden, in the order of the inbox.
     async fn ranked(&self, claims: &Claims, find_spaces: bool) -> Result<Vec<Ranked>, Refusal> {
         let mut all = self.rank(claims, self.all_listed(claims).await?, find_spaces).await?;
-        all.retain(|it| !is_hidden(it.view.as_ref(), it.activity.last_message_seq, it.activity.last_call_seq));
+        all.retain(|it| {
+            it.is_unavailable || !is_hidden(it.view.as_ref(), it.activity.last_message_seq, it.activity.last_call_seq)
+        });
         Ok(all)
     }
 
@@ -189,16 +215,21 @@ impl Handlers {
         mut conversations: Vec<InboxListed>,
         find_spaces: bool,
     ) -> Result<Vec<Ranked>, Refusal> {
+        let Some(first) = conversations.first() else { return Ok(Vec::new()) };
+        let shard = self.shard_of(&claims.app, &first.conversation)?;
         let views: Vec<_> = conversations.iter_mut().map(|listed| listed.view.take()).collect();
         let request = ActivityRequest { conversations, find_spaces };
         let slots = slots::of_ids(claims.app.as_str(), request.conversations.iter().map(|it| &it.conversation));
-        let activities = self.query_slots::<Activity>(claims, slots, &request).await?.activities;
+        let found = self.if_available(shard, || self.query_slots::<Activity>(claims, slots.clone(), &request)).await?;
+        let is_unavailable = found.is_none();
+        let activities = found.map_or_else(|| vec![ConversationActivity::default(); views.len()], |it| it.activities);
         let all = request.conversations.into_iter().zip(views).zip(activities);
-        let all = all.map(|((listed, view), activity)| Ranked { id: listed.conversation, view, activity });
-        Ok(all.filter(|it| it.activity.is_participant).collect())
+        let all =
+            all.map(|((listed, view), activity)| Ranked { id: listed.conversation, view, activity, is_unavailable });
+        Ok(all.filter(|it| it.activity.is_participant || is_unavailable).collect())
     }
 
-    /// Describes these conversations; `None` for one that the caller has lost since.
+    /// Describes these conversations; `None` for one that the caller has lost since, or whose shard was skipped.
     async fn entries(
         &self,
         claims: &Claims,
@@ -218,9 +249,10 @@ impl Handlers {
         let unread = (!activity.is_lower_bound).then_some(activity.unread);
         let (read, head) = (activity.read, activity.head);
         let request = InboxEntryRequest { conversation: id.clone(), read, unread, with_last_message, head };
-        match self.query::<Entry>(claims, id, &request).await {
+        let shard = self.shard_of(&claims.app, id)?;
+        match self.if_available(shard, || self.query::<Entry>(claims, id, &request)).await {
             Err(refusal) if is_gone(&refusal) => Ok(None),
-            described => described.map(Some),
+            described => described,
         }
     }
 
@@ -255,6 +287,7 @@ impl Handlers {
             last_call,
             activity_ms: listed.activity.time_ms,
             vanishes_ms: described.vanishes_ms,
+            unavailable: false,
         })
     }
 
@@ -270,9 +303,16 @@ impl Handlers {
             requests,
             conversations: all.iter().filter(|it| it.is_unread()).count() as u32,
             messages: all.iter().map(|it| it.activity.unread).sum(),
-            more_messages: all.iter().any(|it| it.activity.is_lower_bound),
+            partial: self.is_partial(),
+            more_messages: self.is_partial() || all.iter().any(|it| it.activity.is_lower_bound),
         })
     }
+}
+
+/// The entry of a conversation whose shard is unavailable.
+fn placeholder(listed: &Ranked, view: Option<ConversationView>) -> InboxEntry {
+    let conversation = Some(Conversation { conversation: listed.id.clone(), view, ..Conversation::default() });
+    InboxEntry { conversation, activity_ms: listed.activity.time_ms, unavailable: true, ..InboxEntry::default() }
 }
 
 /// Replaces a count with that of the conversation's description.

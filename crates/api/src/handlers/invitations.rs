@@ -26,18 +26,21 @@ impl Handlers {
         if !request.after.is_empty() {
             stentor_proto::ids::ConversationId::from_field("after", &request.after)?;
         }
+        let handlers = self.allowing_partial(request.allow_partial);
         let index = self.social(claims, claims.user.as_str(), Query::Invitations(request)).await?;
-        let lookups: Vec<_> = index.entries.into_iter().map(|entry| self.invitation(claims, entry)).collect();
-        let (mut results, mut invitations) = (stream::iter(lookups).buffered(AT_ONCE), Vec::new());
+        let lookups: Vec<_> = index.entries.into_iter().map(|entry| handlers.invitation(claims, entry)).collect();
+        let (mut results, mut invitations) =
+            (stream::iter(lookups).buffered(handlers.concurrency(AT_ONCE)), Vec::new());
         while let Some(invitation) = results.try_next().await? {
             invitations.extend(invitation);
         }
-        Ok(ListInvitationsResponse { invitations, next: index.next })
+        Ok(ListInvitationsResponse { invitations, next: index.next, partial: handlers.is_partial() })
     }
 
     async fn invitation(&self, claims: &Claims, entry: InvitationEntry) -> Result<Option<ReceivedInvitation>, Refusal> {
-        let conversation = entry.conversation.clone();
-        Ok(self.social(claims, &conversation, Query::Invitation(entry)).await?.invitation)
+        let shard = self.shard_of(&claims.app, &entry.conversation)?;
+        let read = || self.social(claims, &entry.conversation, Query::Invitation(entry.clone()));
+        Ok(self.if_available(shard, read).await?.and_then(|found| found.invitation))
     }
 
     /// Accepts or declines the caller's invitation.

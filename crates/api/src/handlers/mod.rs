@@ -22,6 +22,7 @@ mod invitations;
 mod keys;
 mod messages;
 mod mini_apps;
+pub(crate) mod partial;
 mod passwords;
 mod payments;
 mod pipeline;
@@ -78,12 +79,14 @@ pub struct Handlers {
     pub(crate) cluster: Arc<dyn Cluster>,
     /// For whom the addresses of files are signed, and who is behind an audited act; see [`Self::for_call`].
     pub(crate) caller: Option<Arc<Caller>>,
+    /// Set for a call that may skip shards; see [`Self::allowing_partial`].
+    availability: Option<Arc<partial::Availability>>,
 }
 
 impl Handlers {
     /// The handlers of a node.
     pub fn new(cluster: Arc<dyn Cluster>) -> Self {
-        Self { cluster, caller: None }
+        Self { cluster, caller: None, availability: None }
     }
 
     /// The cluster, as this node reaches it.
@@ -171,7 +174,8 @@ impl Handlers {
         for (shard, conversations) in self.batches(&claims.app, ids, limits::HEADS_PER_QUERY)? {
             let (app, user, device) = (claims.app.to_string(), claims.user.to_string(), device.to_owned());
             let heads = Heads { id: 0, shard: shard.0, app, user, device, conversations, audience: 0, trace: None };
-            states.extend(self.cluster.heads(heads).await?.into_iter().map(|it| (it.conversation.clone(), it)));
+            let found = self.if_available(shard, || self.cluster.heads(heads.clone())).await?;
+            states.extend(found.into_iter().flatten().map(|it| (it.conversation.clone(), it)));
         }
         Ok(states)
     }
@@ -179,7 +183,7 @@ impl Handlers {
     /// Where a conversation stands for the caller.
     async fn state(&self, claims: &Claims, conversation: &ConversationId) -> Result<ConversationState, Refusal> {
         let state = self.states(claims, &device(claims), vec![conversation.to_string()]).await?.into_values().next();
-        let state = state.ok_or_else(|| Reason::Internal.refusal())?;
+        let state = state.ok_or_else(|| if self.is_partial() { Reason::Unavailable } else { Reason::Internal })?;
         match state.refusal {
             Some(refusal) => Err(refusal),
             None => Ok(state),

@@ -35,9 +35,11 @@ pub(crate) type Shown = (UserPresence, Option<u64>);
 impl Handlers {
     /// Tells who is here.
     pub async fn presence(&self, claims: &Claims, request: GetPresenceRequest) -> Result<GetPresenceResponse, Refusal> {
-        let users = self.visible(claims, &request).await?;
-        let shown = self.look_at(claims, users.into_iter()).await?;
-        Ok(GetPresenceResponse { users: shown.into_iter().map(|(user, _)| user).collect() })
+        let handlers = self.allowing_partial(request.allow_partial);
+        let users = handlers.visible(claims, &request).await?;
+        let shown = handlers.look_at(claims, users.into_iter()).await?;
+        let users = shown.into_iter().map(|(user, _)| user).collect();
+        Ok(GetPresenceResponse { users, partial: handlers.is_partial() })
     }
 
     /// Sets what others see of the caller.
@@ -79,14 +81,17 @@ impl Handlers {
         let at_most = |field, count, max| Reason::TooManyParticipants.at_most(field, count, max, "entries");
         at_most("users", request.users.len(), MOST_USERS)?;
         at_most("conversations", request.conversations.len(), MOST_CONVERSATIONS)?;
-        let named =
+        let mut named =
             request.users.iter().map(|user| UserId::from_field("users", user)).collect::<Result<BTreeSet<_>, _>>()?;
         let (mut all, mut large) = (BTreeSet::new(), Vec::new());
         for conversation in &request.conversations {
             let conversation = ConversationId::from_field("conversations", conversation)?;
-            match self.members(claims, &conversation).await? {
-                Some(members) => all.extend(members),
-                None => large.push(conversation),
+            let shard = self.shard_of(&claims.app, conversation.as_str())?;
+            let members = self.if_available(shard, || self.members(claims, &conversation)).await?;
+            match members {
+                Some(Some(members)) => all.extend(members),
+                Some(None) => large.push(conversation),
+                None => {}
             }
         }
         if let Some(conversation) = large.first().filter(|_| named.is_empty()) {
@@ -95,7 +100,8 @@ impl Handlers {
         }
         let strangers: Vec<UserId> = named.difference(&all).filter(|user| **user != claims.user).cloned().collect();
         if !claims.admin {
-            self.check_known(claims, strangers, &large).await?;
+            let unverified = self.check_known(claims, strangers, &large).await?;
+            named.retain(|user| !unverified.contains(user));
         }
         all.extend(named);
         at_most("conversations` and `users", all.len(), MOST_USERS).map(|()| all)
@@ -131,7 +137,13 @@ impl Handlers {
     }
 
     /// Refuses users who are not in one of these conversations, have no direct one with the caller and are no contacts.
-    async fn check_known(&self, claims: &Claims, users: Vec<UserId>, large: &[ConversationId]) -> Result<(), Refusal> {
+    /// If this call has skipped a shard that could tell, it returns them instead.
+    async fn check_known(
+        &self,
+        claims: &Claims,
+        users: Vec<UserId>,
+        large: &[ConversationId],
+    ) -> Result<BTreeSet<UserId>, Refusal> {
         let mut left: BTreeSet<UserId> = users.into_iter().collect();
         for conversation in large {
             let asked: Vec<_> = left.iter().cloned().map(|user| self.takes_part(claims, user, conversation)).collect();
@@ -151,9 +163,9 @@ impl Handlers {
                 left.remove(contact.as_str());
             }
         }
-        match left.first() {
+        match left.first().filter(|_| !self.is_partial()) {
             Some(user) => Err(Reason::NotAParticipant.with(format!("you have no conversation with {user}"))),
-            None => Ok(()),
+            None => Ok(left),
         }
     }
 
@@ -183,16 +195,21 @@ impl Handlers {
         let seen = self.cluster.gossip().look_up(claims.app.as_str(), &ids).await?;
         let looks: Vec<_> =
             users.into_iter().zip(seen).map(|(user, seen)| self.look_at_one(claims, user, seen)).collect();
-        let shown: Vec<_> = stream::iter(looks).buffered(AT_ONCE).collect().await;
-        shown.into_iter().collect()
+        let shown: Vec<_> = stream::iter(looks).buffered(self.concurrency(AT_ONCE)).collect().await;
+        shown.into_iter().filter_map(Result::transpose).collect()
     }
 
-    async fn look_at_one(&self, claims: &Claims, user: UserId, mut seen: Seen) -> Result<Shown, Refusal> {
+    /// `None` if a shard was skipped: it may know that the user hides from the caller.
+    async fn look_at_one(&self, claims: &Claims, user: UserId, mut seen: Seen) -> Result<Option<Shown>, Refusal> {
+        let shard = self.shard_of(&claims.app, user.as_str())?;
         if !seen.is_here() {
             let of = Claims { user: user.clone(), device: None, ..claims.clone() };
             let what = lookup::What::Presence(LastPresence {});
-            match self.cluster.lookup(self.question(&of, user.as_str(), what)?).await {
-                Ok(lookup_done::Result::Presence(last)) => remember(&mut seen, last),
+            let question = self.question(&of, user.as_str(), what)?;
+            let found = self.if_available(shard, || self.cluster.lookup(question.clone())).await;
+            match found {
+                Ok(None) => return Ok(None),
+                Ok(Some(lookup_done::Result::Presence(last))) => remember(&mut seen, last),
                 Ok(_) => return Err(Reason::Internal.refusal()),
                 // A broker of an earlier release does not know.
                 Err(refusal) if refusal.reason == Reason::Malformed.code() => {}
@@ -202,13 +219,19 @@ impl Handlers {
         let to_others = !claims.admin && user != claims.user;
         if let Some(status) = seen.status.as_mut().filter(|status| status.blocks && to_others) {
             // He hides from whom he blocks.
-            status.hidden |= self.blocks(claims, &user, &claims.user).await?;
+            let blocks = self.if_available(shard, || self.blocks(claims, &user, &claims.user)).await?;
+            let Some(blocks) = blocks else { return Ok(None) };
+            status.hidden |= blocks;
         }
-        if to_others && self.awaits_acceptance(claims, &user).await? {
-            seen.status.get_or_insert_default().hidden = true;
+        if to_others {
+            match self.awaits_acceptance(claims, &user).await? {
+                Some(true) => seen.status.get_or_insert_default().hidden = true,
+                Some(false) => {}
+                None => return Ok(None),
+            }
         }
         let now_ms = self.cluster.host().wall_ms();
-        Ok((seen.shown(user.as_str(), now_ms, to_others), seen.ends_ms(now_ms)))
+        Ok(Some((seen.shown(user.as_str(), now_ms, to_others), seen.ends_ms(now_ms))))
     }
 }
 

@@ -85,8 +85,9 @@ impl Handlers {
         if request.users.is_empty() {
             return Ok(WatchProfilesResponse::default());
         }
-        let page = self.profiles(claims, GetProfilesRequest { users: request.users }, max_bytes).await?;
-        Ok(WatchProfilesResponse { profiles: page.profiles, left: page.left })
+        let WatchProfilesRequest { users, allow_partial } = request;
+        let page = self.profiles(claims, GetProfilesRequest { users, allow_partial }, max_bytes).await?;
+        Ok(WatchProfilesResponse { profiles: page.profiles, left: page.left, partial: page.partial })
     }
 }
 

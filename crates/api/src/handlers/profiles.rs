@@ -94,8 +94,9 @@ impl Handlers {
             request.users.push(claims.user.to_string());
         }
         Reason::TooManyParticipants.at_most("users", request.users.len(), MOST_USERS, "entries")?;
-        let found = super::splits::regrouped(|| self.profiles_by_shard(claims, &request.users)).await?;
-        Ok(fitting(request.users, found, max_bytes))
+        let handlers = self.allowing_partial(request.allow_partial);
+        let found = super::splits::regrouped(|| handlers.profiles_by_shard(claims, &request.users)).await?;
+        Ok(GetProfilesResponse { partial: handlers.is_partial(), ..fitting(request.users, found, max_bytes) })
     }
 
     async fn profiles_by_shard(
@@ -108,9 +109,11 @@ impl Handlers {
             let user = UserId::from_field("users", user)?;
             by_shard.entry(self.shard_of(&claims.app, user.as_str())?).or_default().insert(user.to_string());
         }
-        let asked = by_shard.into_values().map(|users| self.profiles_of(claims, users.into_iter().collect()));
+        let asked =
+            by_shard.into_iter().map(|(shard, users)| self.profiles_of(claims, shard, users.into_iter().collect()));
         let asked: Vec<_> = asked.collect();
-        let (mut found, mut answers) = (BTreeMap::new(), stream::iter(asked).buffer_unordered(AT_ONCE));
+        let (mut found, mut answers) =
+            (BTreeMap::new(), stream::iter(asked).buffer_unordered(self.concurrency(AT_ONCE)));
         while let Some(told) = answers.next().await {
             found.extend(told?.into_iter().map(|told| (told.user.clone(), told)));
         }
@@ -118,10 +121,16 @@ impl Handlers {
     }
 
     /// Profiles of users of one shard.
-    async fn profiles_of(&self, claims: &Claims, users: Vec<String>) -> Result<Vec<UserProfile>, Refusal> {
+    async fn profiles_of(
+        &self,
+        claims: &Claims,
+        shard: ShardId,
+        users: Vec<String>,
+    ) -> Result<Vec<UserProfile>, Refusal> {
         let slots = slots::of_ids(claims.app.as_str(), &users);
-        let mut profiles =
-            self.query_slots::<GetProfiles>(claims, slots, &GetProfilesRequest { users }).await?.profiles;
+        let request = GetProfilesRequest { users, allow_partial: false };
+        let found = self.if_available(shard, || self.query_slots::<GetProfiles>(claims, slots.clone(), &request));
+        let mut profiles = found.await?.unwrap_or_default().profiles;
         if let Some(policy) = self.cluster.app_config(&claims.app).policy.as_ref().filter(|_| !claims.admin) {
             for found in &mut profiles {
                 found.profile.take_if(|profile| {

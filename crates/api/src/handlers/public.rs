@@ -56,10 +56,11 @@ impl Handlers {
         let mut parts = self.list_parts(parse_cursor(&request.after)?)?;
         let next = parts.get(SHARDS_PER_CALL).map(ToString::to_string).unwrap_or_default();
         parts.truncate(SHARDS_PER_CALL);
+        let handlers = &self.allowing_partial(request.allow_partial);
         let ask = |ListCursor { slots, after }| {
-            self.list_part(claims, slots, ListPublicRequest { after, limit, ..request.clone() })
+            handlers.list_part(claims, slots, ListPublicRequest { after, limit, ..request.clone() })
         };
-        let mut pages = stream::iter(parts).map(ask).buffered(SHARDS_AT_ONCE);
+        let mut pages = stream::iter(parts).map(ask).buffered(handlers.concurrency(SHARDS_AT_ONCE));
         let (mut conversations, mut bytes) = (Vec::new(), 0);
         while let Some((slots, page)) = pages.try_next().await? {
             let cursor = |after: String| ListCursor { slots: slots.clone(), after }.to_string();
@@ -68,14 +69,18 @@ impl Handlers {
                 let id = found.conversation.clone();
                 conversations.push(found);
                 if conversations.len() == limit as usize || bytes >= max_bytes {
-                    return Ok(ListPublicResponse { conversations, next: cursor(id) });
+                    return Ok(ListPublicResponse { conversations, next: cursor(id), partial: handlers.is_partial() });
                 }
             }
             if !page.next.is_empty() {
-                return Ok(ListPublicResponse { conversations, next: cursor(page.next) });
+                return Ok(ListPublicResponse {
+                    conversations,
+                    next: cursor(page.next),
+                    partial: handlers.is_partial(),
+                });
             }
         }
-        Ok(ListPublicResponse { conversations, next })
+        Ok(ListPublicResponse { conversations, next, partial: handlers.is_partial() })
     }
 
     /// A page of the conversations in these slots, ordered by id. After a split they are in several shards.
@@ -96,7 +101,7 @@ fn merged(pages: Vec<ListPublicResponse>) -> ListPublicResponse {
     let mut conversations: Vec<_> = pages.into_iter().flat_map(|page| page.conversations).collect();
     conversations.retain(|found| next.is_empty() || found.conversation <= next);
     conversations.sort_by(|a, b| a.conversation.cmp(&b.conversation));
-    ListPublicResponse { conversations, next }
+    ListPublicResponse { conversations, next, partial: false }
 }
 
 fn parse_cursor(after: &str) -> Result<Option<ListCursor>, Refusal> {

@@ -147,11 +147,14 @@ impl Handlers {
     }
 
     /// Whether the caller's message request to a user is pending, in an app that has message requests.
-    pub(super) async fn awaits_acceptance(&self, claims: &Claims, user: &UserId) -> Result<bool, Refusal> {
+    /// `None` if this call skips the shard of their conversation.
+    pub(super) async fn awaits_acceptance(&self, claims: &Claims, user: &UserId) -> Result<Option<bool>, Refusal> {
         if self.reach(claims).1 != Reach::Consent {
-            return Ok(false);
+            return Ok(Some(false));
         }
-        self.has_requested(claims, ConversationId::direct(&claims.user, user).as_str()).await
+        let direct = ConversationId::direct(&claims.user, user);
+        let shard = self.shard_of(&claims.app, direct.as_str())?;
+        self.if_available(shard, || self.has_requested(claims, direct.as_str())).await
     }
 
     /// What each of these users has stored about the caller. Call it within [`regrouped`].

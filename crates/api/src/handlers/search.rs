@@ -170,8 +170,13 @@ impl Handlers {
 
     async fn visible_by_shard(&self, claims: &Claims, ids: &[String]) -> Result<Vec<VisibleSeqs>, Refusal> {
         let batches = self.batches(&claims.app, ids, Visible::CONVERSATIONS)?.into_iter();
-        let queries: Vec<_> = batches.map(|(_, ids)| self.ask_visible(claims, ids, Audience::Unspecified)).collect();
+        let queries: Vec<_> = batches.map(|(shard, ids)| self.visible_in(claims, shard, ids)).collect();
         stream::iter(queries).buffer_unordered(QUERIES_AT_ONCE).try_concat().await
+    }
+
+    async fn visible_in(&self, claims: &Claims, shard: ShardId, ids: Vec<String>) -> Result<Vec<VisibleSeqs>, Refusal> {
+        let read = || self.ask_visible(claims, ids.clone(), Audience::Unspecified);
+        Ok(self.if_available(shard, read).await?.unwrap_or_default())
     }
 
     async fn ask_visible(
@@ -229,7 +234,9 @@ impl Handlers {
             let asked = seqs[..seqs.len().min(limits::LIST_PAGE as usize)].to_vec();
             let last = asked.last().copied().unwrap_or(first);
             let request = HistoryRequest { seqs: asked, ..HistoryRequest::default() };
-            let (page, newer_seq) = self.searchable(claims, conversation, request).await?;
+            let shard = self.shard_of(&claims.app, conversation)?;
+            let found = self.if_available(shard, || self.searchable(claims, conversation, request.clone())).await?;
+            let (page, newer_seq) = found.unwrap_or_default();
             let handled = if newer_seq > 0 { newer_seq.max(first) } else { last };
             seqs.retain(|&seq| seq > handled);
             all.events.extend(page.events);

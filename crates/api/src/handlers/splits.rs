@@ -140,9 +140,10 @@ impl Handlers {
     ) -> Result<Vec<M::Response>, Refusal> {
         let lookup = self.query_lookup(claims, claims.user.as_str(), M::PATH, request.encode_to_vec().into())?;
         let ask = |shard: ShardId, part: Slots| {
-            self.run_query(Lookup { shard: shard.0, slots: slots::stated(&part), ..lookup.clone() })
+            let lookup = Lookup { shard: shard.0, slots: slots::stated(&part), ..lookup.clone() };
+            self.if_available(shard, move || self.run_query(lookup.clone()))
         };
-        self.each_shard(slots, ask).await?.into_iter().map(decode_response).collect()
+        self.each_shard(slots, ask).await?.into_iter().flatten().map(decode_response).collect()
     }
 
     /// Divides ids into batches of at most `size` that share a shard. Call it within [`regrouped`].

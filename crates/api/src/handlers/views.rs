@@ -125,7 +125,8 @@ mod tests {
     fn a_list_goes_on_where_there_was_no_more_room() {
         let draft = |bytes: usize| Some(ConversationView { draft: "x".repeat(bytes), ..ConversationView::default() });
         let listed = |id: &str| Conversation { conversation: id.into(), view: draft(100), ..Conversation::default() };
-        let page = || ListResponse { conversations: ["a", "b", "c"].map(listed).into(), next: "d".into() };
+        let page =
+            || ListResponse { conversations: ["a", "b", "c"].map(listed).into(), next: "d".into(), partial: false };
         let told = |max_bytes| {
             let page = fitting(page(), max_bytes);
             (page.conversations.len(), page.next)

@@ -19,7 +19,10 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 use tokio::time::{Instant, sleep_until};
 
-use super::{Handlers, presence::MOST_CONVERSATIONS};
+use super::{
+    Handlers,
+    presence::{MOST_CONVERSATIONS, MOST_USERS},
+};
 
 /// What is told at a time, and how long nothing more is told after it.
 const USERS_AT_ONCE: usize = 50;
@@ -29,6 +32,8 @@ const LOOK_AGAIN: Duration = Duration::from_secs(60);
 
 /// How often the versions of the watched conversations are compared.
 const VERSION_POLL: Duration = Duration::from_secs(10);
+/// The pause before the users of unavailable shards are read again.
+const RETRY_DELAY: Duration = Duration::from_secs(3);
 
 /// Everybody at first, then who has changed. It ends with the refusal that ended it.
 pub type PresenceChanges = Pin<Box<dyn Stream<Item = Result<GetPresenceResponse, Refusal>> + Send>>;
@@ -42,6 +47,11 @@ struct Watching {
     told: BTreeMap<String, UserPresence>,
     /// Who has changed, or may have.
     waiting: BTreeSet<UserId>,
+    /// Users who wait for an unavailable shard until `retry_at`.
+    deferred: BTreeSet<UserId>,
+    retry_at: Option<Instant>,
+    /// Whether the last check of visibility has skipped a shard.
+    is_partial: bool,
     /// What users have set ends by itself.
     ends_ms: BTreeMap<String, u64>,
     look_at: Instant,
@@ -63,6 +73,9 @@ impl Handlers {
             users: BTreeSet::new(),
             told: BTreeMap::new(),
             waiting: BTreeSet::new(),
+            deferred: BTreeSet::new(),
+            retry_at: None,
+            is_partial: false,
             ends_ms: BTreeMap::new(),
             look_at: now,
             versions: Vec::new(),
@@ -85,7 +98,7 @@ impl Watching {
         self.watch.until_known().await?;
         self.waiting.clear();
         let users = self.tell(self.users.clone()).await?;
-        Ok(GetPresenceResponse { users })
+        Ok(self.response(users))
     }
 
     async fn next(&mut self) -> Result<GetPresenceResponse, Refusal> {
@@ -99,9 +112,13 @@ impl Watching {
             let users = self.tell(some).await?;
             if !users.is_empty() {
                 self.tell_at = Instant::now() + PAUSE;
-                return Ok(GetPresenceResponse { users });
+                return Ok(self.response(users));
             }
         }
+    }
+
+    fn response(&self, users: Vec<UserPresence>) -> GetPresenceResponse {
+        GetPresenceResponse { users, partial: self.is_partial || !self.deferred.is_empty() }
     }
 
     /// Until somebody has changed, or may have.
@@ -112,11 +129,14 @@ impl Watching {
             .values()
             .min()
             .map(|end| Instant::now() + Duration::from_millis(end.saturating_sub(now_ms) + 1));
-        let due = end.map_or(self.poll_at, |end| end.min(self.poll_at));
+        let due = end.into_iter().chain(self.retry_at).fold(self.poll_at, Instant::min);
         let changed = tokio::select! {
             changed = self.watch.changed() => changed,
             () = sleep_until(due) => BTreeSet::new(),
         };
+        if self.retry_at.take_if(|at| *at <= Instant::now()).is_some() {
+            self.waiting.append(&mut self.deferred);
+        }
         let own = |key: &str| UserId::new(key.split_once('/')?.1).ok();
         self.waiting.extend(changed.iter().filter_map(|key| own(key)));
         let now_ms = self.handlers.cluster.host().wall_ms();
@@ -135,9 +155,10 @@ impl Watching {
     /// Whether a watched conversation has another version than at the last call.
     async fn has_changed(&mut self) -> bool {
         self.poll_at = Instant::now() + VERSION_POLL;
-        let mut versions = Vec::new();
+        let (handlers, mut versions) = (self.handlers.allowing_partial(true), Vec::new());
         for conversation in self.request.conversations.iter().take(MOST_CONVERSATIONS) {
-            versions.push(self.handlers.describe_id(&self.claims, conversation).await.ok().map(|shown| shown.version));
+            let shown = handlers.describe_if_available(&self.claims, conversation.clone(), None).await;
+            versions.push(shown.ok().flatten().map(|shown| shown.version));
         }
         std::mem::replace(&mut self.versions, versions) != self.versions
     }
@@ -145,7 +166,8 @@ impl Watching {
     /// Finds out whom the request is about now.
     async fn look(&mut self) -> Result<(), Refusal> {
         self.look_at = Instant::now() + LOOK_AGAIN;
-        let users = match self.handlers.visible(&self.claims, &self.request).await {
+        let handlers = self.handlers.allowing_partial(true);
+        let mut users = match handlers.visible(&self.claims, &self.request).await {
             Ok(users) => users,
             // For now it stays as it was, unless it has not begun.
             Err(refusal) if refusal.retryable && !self.users.is_empty() => {
@@ -154,6 +176,14 @@ impl Watching {
             }
             Err(refusal) => return Err(refusal),
         };
+        self.is_partial = handlers.is_partial();
+        if self.is_partial {
+            // The skipped shards may still allow the users who are missing now.
+            self.look_at = Instant::now();
+            let missing: Vec<UserId> = self.users.difference(&users).cloned().collect();
+            let room = MOST_USERS.saturating_sub(users.len());
+            users.extend(missing.into_iter().take(room));
+        }
         self.watch.set(users.iter().map(|user| user_key(self.claims.app.as_str(), user.as_str())).collect());
         self.waiting.extend(users.difference(&self.users).cloned());
         self.told.retain(|told, _| users.contains(told.as_str()));
@@ -165,7 +195,8 @@ impl Watching {
     /// Those of these users who appear otherwise than they were told.
     async fn tell(&mut self, users: BTreeSet<UserId>) -> Result<Vec<UserPresence>, Refusal> {
         let users = users.into_iter().filter(|user| self.users.contains(user)).collect::<Vec<_>>();
-        let shown = match self.handlers.look_at(&self.claims, users.iter().cloned()).await {
+        let handlers = self.handlers.allowing_partial(true);
+        let shown = match handlers.look_at(&self.claims, users.iter().cloned()).await {
             Ok(shown) => shown,
             Err(refusal) if refusal.retryable && !self.told.is_empty() => {
                 self.waiting.extend(users);
@@ -174,8 +205,13 @@ impl Watching {
             }
             Err(refusal) => return Err(refusal),
         };
+        if handlers.is_partial() {
+            self.deferred.extend(users);
+            self.retry_at.get_or_insert(Instant::now() + RETRY_DELAY);
+        }
         let mut changed = Vec::new();
         for (user, ends_ms) in shown {
+            self.deferred.remove(user.user.as_str());
             match ends_ms {
                 Some(ends_ms) => drop(self.ends_ms.insert(user.user.clone(), ends_ms)),
                 None => drop(self.ends_ms.remove(&user.user)),

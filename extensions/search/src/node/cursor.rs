@@ -18,7 +18,8 @@ pub(super) struct Sealer {
 
 impl Sealer {
     pub(super) fn new(gossip_keys: &[Bytes], claims: &Claims, request: &SearchRequest) -> Self {
-        let search = SearchRequest { after: String::new(), limit: 0, ..request.clone() }.encode_to_vec();
+        let search =
+            SearchRequest { after: String::new(), limit: 0, allow_partial: false, ..request.clone() }.encode_to_vec();
         let context = [format!("search cursor\0{}\0{}\0", claims.app, claims.user).as_bytes(), &search[..]].concat();
         let derive = |secret: &Bytes| {
             let key = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), &context);

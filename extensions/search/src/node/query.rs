@@ -41,6 +41,7 @@ pub(super) async fn run(
     request: &SearchRequest,
     max_bytes: usize,
 ) -> Result<SearchResponse, Refusal> {
+    let handlers = &handlers.allowing_partial(request.allow_partial && request.conversation.is_empty());
     let cluster = handlers.cluster();
     let limit = if request.limit == 0 { DEFAULT_LIMIT } else { request.limit.min(limits::LIST_PAGE) as usize };
     let sealer = Sealer::new(&cluster.gossip().keys(), claims, request);
@@ -66,7 +67,7 @@ pub(super) async fn run(
         Some(cursor) => sealer.seal(cursor, cluster.host().random()).ok_or(Reason::SearchUnavailable)?,
         None => String::new(),
     };
-    Ok(SearchResponse { hits, next, building: !is_built })
+    Ok(SearchResponse { hits, next, building: !is_built, partial: handlers.is_partial() })
 }
 
 type HiddenRanges = BTreeMap<ConversationId, Vec<HiddenSeqs>>;
@@ -127,7 +128,7 @@ impl Finder<'_> {
                         return Ok((hits, last));
                     }
                     hits.push(hit);
-                } else {
+                } else if !self.handlers.is_partial() {
                     self.node.metrics.dropped_hits.inc();
                 }
                 last = Some(cursor);

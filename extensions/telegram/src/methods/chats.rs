@@ -32,7 +32,7 @@ async fn names(call: &Call<'_>, users: Vec<String>) -> Result<BTreeMap<String, S
     if users.is_empty() {
         return Ok(BTreeMap::new());
     }
-    let profiles = call.api::<users::GetProfiles>(GetProfilesRequest { users }).await?.profiles;
+    let profiles = call.api::<users::GetProfiles>(GetProfilesRequest { users, allow_partial: false }).await?.profiles;
     Ok(profiles.into_iter().filter_map(|it| Some((it.user, it.profile?.name?))).collect())
 }
 

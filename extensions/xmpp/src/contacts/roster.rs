@@ -169,10 +169,11 @@ async fn read_names(session: &Session) -> Result<(), Refusal> {
         let users = unnamed.split_off(unnamed.len().saturating_sub(PROFILES_PER_CALL));
         let watches = session.contacts.lock().roster.watched_profiles < MAX_WATCHED_PROFILES;
         let (profiles, left) = if watches {
-            let page = read::<users::WatchProfiles>(session, WatchProfilesRequest { users }).await?;
+            let page =
+                read::<users::WatchProfiles>(session, WatchProfilesRequest { users, allow_partial: false }).await?;
             (page.profiles, page.left)
         } else {
-            let page = read::<users::GetProfiles>(session, GetProfilesRequest { users }).await?;
+            let page = read::<users::GetProfiles>(session, GetProfilesRequest { users, allow_partial: false }).await?;
             (page.profiles, page.left)
         };
         if !profiles.is_empty() {

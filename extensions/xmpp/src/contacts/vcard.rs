@@ -31,8 +31,12 @@ pub(super) async fn iq(session: &Session, iq: &Iq<'_>) -> IqResult {
 
 /// The avatar is empty unless the picture is an uploaded one.
 async fn profile(session: &Session, user: &str) -> Result<(Profile, Avatar), Refusal> {
-    let found =
-        session.call_with_retries::<users::GetProfiles>(GetProfilesRequest { users: vec![user.to_owned()] }).await?;
+    let found = session
+        .call_with_retries::<users::GetProfiles>(GetProfilesRequest {
+            users: vec![user.to_owned()],
+            allow_partial: false,
+        })
+        .await?;
     let profile = found.profiles.into_iter().find_map(|found| found.profile).unwrap_or_default();
     if !profile.picture().starts_with("avatar:") {
         return Ok((profile, Avatar::default()));

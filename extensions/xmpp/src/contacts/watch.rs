@@ -49,7 +49,12 @@ impl Selection {
 
     fn request(&self) -> GetPresenceRequest {
         let conversations = self.rooms.iter().map(|(conversation, _)| conversation.clone()).collect();
-        GetPresenceRequest { conversations, users: self.users().into_iter().cloned().collect(), keep_alive: false }
+        GetPresenceRequest {
+            conversations,
+            users: self.users().into_iter().cloned().collect(),
+            keep_alive: false,
+            allow_partial: false,
+        }
     }
 }
 

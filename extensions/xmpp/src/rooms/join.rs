@@ -244,7 +244,8 @@ async fn read_presence(session: &Session, id: &ConversationId, mut users: Vec<St
     if listing != Listing::Sample {
         users.clear();
     }
-    let request = v1::GetPresenceRequest { conversations: vec![id.to_string()], users, keep_alive: false };
+    let request =
+        v1::GetPresenceRequest { conversations: vec![id.to_string()], users, keep_alive: false, allow_partial: false };
     if let Ok(found) = session.call_with_retries::<presence::Get>(request).await {
         with_room(session, id, |room| events::set_presence(session, room, &found.users));
     }

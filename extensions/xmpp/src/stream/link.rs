@@ -139,7 +139,7 @@ impl Link {
             Gateways(_) => self.is_draining = true,
             GoAway => self.must_leave = true,
             // A dropped ticket tells its handler that the outcome is unknown.
-            Abandoned { .. } | Lost { .. } | Signaled { .. } | Welcome(_) | Leave | Final(_) => {}
+            Abandoned { .. } | Lost { .. } | Signaled { .. } | Welcome(_) | Delayed(_) | Leave | Final(_) => {}
         }
         None
     }

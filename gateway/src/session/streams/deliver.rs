@@ -227,6 +227,12 @@ impl Session {
             let max_bytes = limits::SESSION_PAGE_BYTES.min(self.credit.left());
             let Some(stream) = self.streams.streams.get_mut(&id) else { continue };
             let Some(pull) = stream.delivery.pull(max_bytes) else { continue };
+            // Streams without a leader would hold all of the session's page reads until those time out.
+            if self.streams.has_met_outage && !self.core.is_registered(stream.place) {
+                let step = stream.delivery.refused(Reason::Unavailable);
+                self.carry_out(id, step, None);
+                continue;
+            }
             let request = v1::HistoryRequest {
                 conversation: stream.conversation.as_str().into(),
                 after_seq: Some(pull.after_seq.0),
@@ -265,6 +271,7 @@ impl Session {
             other => {
                 let refusal = unexpected(other);
                 let reason = Reason::from_code(&refusal.reason).unwrap_or(Reason::Internal);
+                self.streams.has_met_outage |= reason == Reason::Unavailable;
                 let step = stream.delivery.refused(reason);
                 return self.carry_out(id, step, None);
             }

@@ -129,9 +129,15 @@ export class Choice {
     const { client, people } = this.chat;
     try {
       const asked = isId(query) ? query : [...query].slice(0, QUERY_CHARACTERS).join("");
-      const { users, next, exactIdOnly } = await client.searchUsers({ query: asked, after });
+      const { users, next, exactIdOnly, partial } = await client.searchUsers({
+        query: asked,
+        after,
+        allowPartial: true,
+      });
       for (const found of users) people.suggest(found);
-      return { query, users: users.map(({ user }) => user), next, directory: exactIdOnly ? "ids" : "whole" };
+      const page = { query, users: users.map(({ user }) => user), next };
+      if (partial) return { ...page, directory: "failed", problem: t.people.partial };
+      return { ...page, directory: exactIdOnly ? "ids" : "whole" };
     } catch (error) {
       const none = { query, users: [], next: "" };
       const isOff = ["DIRECTORY_OFF", "NOT_BUILT"].includes(Object(error).reason);

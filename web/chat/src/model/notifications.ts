@@ -40,7 +40,8 @@ class Notifier {
     const { chat } = this;
     const status = chat.status.value;
     // What a page finds when it is opened is no news.
-    const isNews = chat.isListed.value && (document.hidden || (status.state === "online" && status.upToDate));
+    const isNews =
+      chat.isListed.value && (document.hidden || (status.state === "online" && (status.upToDate || !!status.delayed)));
     const isAudible = sound.value === "on" && canChime();
     const isSuppressed = event.silent || (event.fields["stentor.push_silent"] ?? "false") !== "false";
     if (!isNews || isSuppressed || event.sender === chat.user || !(isAudible || isNotifying())) return;

@@ -27,6 +27,7 @@ export interface Results {
   hits: SearchHit[];
   next: string;
   building: boolean;
+  partial: boolean;
 }
 
 /** The last word may be unfinished, so it is searched as a prefix. */
@@ -133,7 +134,14 @@ export class MessageSearch {
 
   async #load(after: string | undefined): Promise<void> {
     const [turn, { conversation }, { from, to, ...filters }] = [this.#turn, this, this.filters.peek()];
-    const request = { ...filters, conversation, query: queryOf(this.text.peek()), after, limit: PAGE };
+    const request = {
+      ...filters,
+      conversation,
+      query: queryOf(this.text.peek()),
+      after,
+      limit: PAGE,
+      allowPartial: true,
+    };
     [this.state.value, this.problem.value] = ["searching", ""];
     this.#timer = setTimeout(() => (this.state.value = "slow"), SLOW_MS);
     try {
@@ -143,8 +151,9 @@ export class MessageSearch {
       const known = after ? (this.results.peek()?.hits ?? []) : [];
       const keys = new Set(known.map(keyOf));
       const hits = [...known, ...page.hits.filter((hit) => !keys.has(keyOf(hit)))];
+      const partial = page.partial || !!(after && this.results.peek()?.partial);
       batch(() => {
-        this.results.value = { hits, next: page.next, building: page.building };
+        this.results.value = { hits, next: page.next, building: page.building, partial };
         this.#cancel();
       });
     } catch (error) {

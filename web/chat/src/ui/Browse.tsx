@@ -19,17 +19,19 @@ interface Listing {
   query: string;
   found: PublicConversation[];
   next: string;
+  partial?: boolean;
 }
 
-async function extended(client: Client, { query, found, next }: Listing): Promise<Listing> {
+async function extended(client: Client, { query, found, next, partial }: Listing): Promise<Listing> {
   const added: PublicConversation[] = [];
   let after = next;
   for (let call = 0; call < CALLS && !added.length && (after || !call); call++) {
-    const page = await client.listPublic({ query, after, limit: ROWS });
+    const page = await client.listPublic({ query, after, limit: ROWS, allowPartial: true });
+    partial ||= page.partial;
     added.push(...page.conversations);
     after = page.next;
   }
-  return { query, found: [...found, ...added.sort((a, b) => b.participants - a.participants)], next: after };
+  return { query, found: [...found, ...added.sort((a, b) => b.participants - a.participants)], next: after, partial };
 }
 
 export function Browse({ chat, onClose }: { chat: Chat; onClose: () => void }): VNode {
@@ -38,7 +40,8 @@ export function Browse({ chat, onClose }: { chat: Chat; onClose: () => void }): 
   const { current: load } = useRef(async (from: Listing): Promise<void> => {
     try {
       const loaded = await extended(chat.client, from);
-      if (from.query === text.value.trim()) [listing.value, problem.value] = [loaded, ""];
+      if (from.query === text.value.trim())
+        [listing.value, problem.value] = [loaded, loaded.partial ? t.list.partial : ""];
     } catch (error) {
       problem.value = sentence(error);
     }

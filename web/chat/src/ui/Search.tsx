@@ -182,6 +182,7 @@ function Results({ search }: { search: MessageSearch }): VNode {
   const note = isDone ? (hits.length ? t.search.found(hits.length) : t.search.nothing) : results ? "" : t.search.hint;
   return (
     <div ref={list} class="hits" onScroll={fill}>
+      {results?.partial && <p class="note building">{t.list.partial}</p>}
       {results?.building && <p class="note building">{t.search.building}</p>}
       <ul aria-label={t.search.results} aria-busy={state !== "idle"}>
         {hits.map((hit, at) => (

@@ -99,6 +99,11 @@ function Rooms({ chat }: { chat: Chat }): VNode {
         ))}
       </div>
       <Requests chat={chat} />
+      {shown.isPartial && (
+        <p role="status" class="note">
+          {t.list.partial}
+        </p>
+      )}
       {words && (
         <button type="button" class="plain offer" onClick={() => openSearch(chat, words)}>
           <Icon name="search" />
@@ -113,7 +118,9 @@ function Rooms({ chat }: { chat: Chat }): VNode {
         {rooms.slice(0, rows.value).map((room, at) => (
           <Row key={room.id} room={room} isFirst={at === 0} isOpen={room === chat.current.value} />
         ))}
-        {rooms.length <= rows.value && <End chat={chat} shown={shown} isEmpty={!rooms.length} isSearch={!!words} />}
+        {rooms.length <= rows.value && (
+          <End chat={chat} shown={shown} isEmpty={!rooms.length && !shown.isPartial} isSearch={!!words} />
+        )}
       </ul>
     </>
   );

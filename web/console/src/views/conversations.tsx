@@ -36,13 +36,14 @@ function Found({ prefix }: { prefix: string }): VNode {
   const pages = usePages();
   const { after } = pages;
   const found = usePoll(
-    (options) => admin.findConversations({ prefix, after, limit: PAGE }, options),
+    (options) => admin.findConversations({ prefix, after, limit: PAGE, allowPartial: true }, options),
     [after],
     SEARCH_EVERY_MS,
   );
   return (
     <div class="card">
       {prefix && !found.value && <a href={href("conversations", prefix)}>Open this id without a search</a>}
+      {found.value?.partial && <p role="status">The conversations of unavailable shards are missing.</p>}
       <Loaded from={found}>
         {(page) => (
           <Table

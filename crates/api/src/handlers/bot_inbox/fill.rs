@@ -196,8 +196,12 @@ impl Handlers {
             updates.iter().flat_map(|update| users_of(update, claims.user.as_str())).collect();
         let (users, mut names) = (Vec::from_iter(users), BTreeMap::new());
         for users in users.chunks(MOST_USERS) {
-            let found =
-                Box::pin(self.profiles(claims, GetProfilesRequest { users: users.to_vec() }, usize::MAX)).await?;
+            let found = Box::pin(self.profiles(
+                claims,
+                GetProfilesRequest { users: users.to_vec(), allow_partial: false },
+                usize::MAX,
+            ))
+            .await?;
             names.extend(found.profiles.into_iter().filter_map(|it| Some((it.user, it.profile?.name?))));
         }
         for update in updates {

@@ -186,7 +186,8 @@ impl Handlers {
     /// The display names of up to 100 users, as other users see them.
     pub async fn push_names(&self, app: &AppId, users: Vec<String>) -> Result<BTreeMap<String, String>, Refusal> {
         let claims = Claims { admin: false, ..reader(app)? };
-        let found = self.profiles(&claims, GetProfilesRequest { users }, usize::MAX).await?.profiles;
+        let found =
+            self.profiles(&claims, GetProfilesRequest { users, allow_partial: false }, usize::MAX).await?.profiles;
         Ok(found.into_iter().filter_map(|it| Some((it.user, it.profile?.name?))).collect())
     }
 

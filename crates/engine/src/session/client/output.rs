@@ -79,6 +79,8 @@ pub enum Output<S, R> {
     },
     /// Everything that moved while the device was away has come.
     UpToDate,
+    /// Some streams wait for unavailable shards, and the others are up to date.
+    Delayed(v1::StreamsDelayed),
     /// No more of this conversation, and why.
     Ended {
         /// Which conversation.

@@ -31,6 +31,7 @@ impl<S, R> DeviceSession<S, R> {
             (Phase::Open, ServerFrame::Events(events)) => self.events(events)?,
             (Phase::Open, ServerFrame::ConversationState(state)) => self.state(now, state),
             (Phase::Open, ServerFrame::UpToDate(_)) => self.outputs.push_back(Output::UpToDate),
+            (Phase::Open, ServerFrame::StreamsDelayed(delayed)) => self.outputs.push_back(Output::Delayed(delayed)),
             (Phase::Open, ServerFrame::Sent(sent)) => self.sent(now, &sent),
             (Phase::Open, ServerFrame::SendRefused(refused)) => self.send_refused(now, refused),
             (Phase::Open, ServerFrame::Response(response)) => self.response(now, response),

@@ -7,6 +7,7 @@ export const list = {
   find: "Find a conversation",
   filters: { all: "All", unread: "Unread", archived: "Archived" },
   searching: "Searching…",
+  partial: "Some conversations are unavailable right now.",
   noConversations: "No conversations here.",
   listFailed: (cause: string): string => `Conversations could not be loaded. ${cause}`,
   choose: "Choose a conversation, or start one.",

@@ -24,6 +24,7 @@ export const people = {
   searching: "Searching…",
   nobodyFound: "Nobody with this name or id was found.",
   nobodyElse: "There is nobody else to choose.",
+  partial: "Some people cannot be found right now.",
   exactIdsOnly: "To find somebody new here, enter their exact id.",
   useId: (id: string): string => `Use the id “${isolated(id)}” anyway`,
   idUnknown: "No active user has it. Whoever signs in with it later gets your messages.",

@@ -9,6 +9,7 @@ export const list: Catalogue["list"] = {
   find: "查找会话",
   filters: { all: "全部", unread: "未读", archived: "已归档" },
   searching: "正在搜索…",
+  partial: "部分会话暂时不可用。",
   noConversations: "这里没有会话。",
   listFailed: (cause) => `无法加载会话。${cause}`,
   choose: "选择一个会话，或新建一个。",

@@ -24,6 +24,7 @@ export const people: Catalogue["people"] = {
   searching: "正在搜索…",
   nobodyFound: "没有找到使用该名称或 ID 的用户。",
   nobodyElse: "没有其他可选的用户。",
+  partial: "部分用户暂时搜不到。",
   exactIdsOnly: "要查找新的用户，请输入对方完整的 ID。",
   useId: (id) => `仍然使用 ID“${isolated(id)}”`,
   idUnknown: "目前没有用户使用该 ID。以后用它登录的人会收到你的消息。",
