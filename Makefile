@@ -8,7 +8,7 @@ DIST = "$$CARGO_TARGET_DIR/dist/stentor"
 SOURCE_ENV = export STENTOR_PREBUILT=0 && . scripts/env.sh
 
 .PHONY: help setup dev build run test test-rust test-clients one web wasm reference deploy-check release verify fix \
-  bench peers soak soak-list chaos web-figures sizing sizing-measure
+  bench peers soak soak-list chaos fault-table web-figures sizing sizing-measure
 help:
 	@echo "make run            build, start a cluster, replay real conversations (ARGS=--exit: then end)"
 	@echo "make dev            build the binary quickly, as bin/stentor"
@@ -84,7 +84,7 @@ soak-list:
 	@$(SOAK) --only $@ -- $(ARGS)
 
 web-figures sizing-measure: export STENTOR_WRITE_DOCS = 1
-chaos web-figures sizing-measure: setup
+chaos fault-table web-figures sizing-measure: setup
 	@$(SOAK) --only $@ -- $(ARGS)
 
 sizing:

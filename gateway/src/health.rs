@@ -54,7 +54,7 @@ fn look(core: &Core, health: &mut Health) {
     let news = health.look(core.now_ms(), silent, core.without_quorum());
     core.metrics.shards_without_quorum.set(health.lost_shards().len() as i64);
     core.lose(|shard| health.explain(shard, |broker| core.broker_name(broker)));
-    core.links.uplinks.publish_faults(&core.metrics.faults, |broker| core.broker_name(broker));
+    core.links.uplinks.publish_faults(|broker| core.broker_name(broker));
     let away = health.silent(|broker| core.broker_name(broker));
     news.iter().for_each(|news| tell(core, news, &away));
 }

@@ -59,7 +59,7 @@ fn look(node: &Node, has_begun: bool) {
     drop(health);
     news.iter().for_each(|news| tell(node, news, &away));
     if has_begun {
-        node.uplinks.publish_faults(&node.metrics.faults, |broker| node.name_of(broker));
+        node.uplinks.publish_faults(|broker| node.name_of(broker));
     }
     let known = std::cell::LazyCell::new(|| node.gossip.nodes());
     node.reports.prune(|name| known.iter().any(|known| known.card.name == name));

@@ -45,6 +45,9 @@ struct Progress {
 /// Runs until the broker stops.
 pub(crate) async fn run(node: Arc<Node>) {
     let (mut stalls_ms, mut leaderships) = (VecDeque::new(), BTreeMap::new());
+    for cause in [Cause::Disk, Cause::Links, Cause::Stuck, Cause::Cordon] {
+        node.metrics.step_downs.get_or_create(&[("cause", cause.name())]).inc_by(0);
+    }
     loop {
         node.heartbeats.notified().await;
         let stall_ms = node.store.disk_stall_ms(ROUND_MS);

@@ -137,7 +137,7 @@ impl Node {
         services.push_checks = environment.push_checks.map(Into::into).unwrap_or_default();
         let report = NodeReport { name: config.name.clone(), broker: config.broker.0, ..NodeReport::default() };
         Arc::new(Self {
-            uplinks: Uplinks::new(environment.host.clone(), report),
+            uplinks: Uplinks::new(environment.host.clone(), report, metrics.faults.clone()),
             reports: Reports::default(),
             pause: Pause::current(),
             levels: Arc::new(Levels::new(environment.level)),

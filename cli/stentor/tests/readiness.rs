@@ -1,4 +1,5 @@
 //! Tests `/readyz` of brokers that return: with an empty directory, and with a replica that has moved away meanwhile.
+//! Also tests the cordon.
 
 use std::{fs, process::Stdio};
 
@@ -60,4 +61,28 @@ async fn a_broker_gives_up_a_replica_that_moved_while_it_was_away() {
     // Only the meta shard is left.
     cluster.until(from, "stentor_broker_hosted_replicas", |replicas| replicas == 1.0).await;
     assert_eq!(cluster.metrics(from)["stentor_broker_shards_without_quorum"], 0.0);
+}
+
+#[test]
+fn a_cordoned_broker_leads_only_what_no_other_can_also_after_a_restart() {
+    let cluster = Processes::up(1, 6);
+    let admin = |command: &str| {
+        let args: Vec<_> = ["admin"].into_iter().chain(command.split(' ')).chain(["--json"]).collect();
+        cluster.run(&args, b"")
+    };
+    let leads_all = |broker: &str| admin("shards").rows().iter().all(|shard| shard["leader"] == broker);
+    assert_eq!(admin("cordon nobody").error()["reason"], "UNKNOWN_BROKER");
+    for broker in ["broker-1", "broker-2"] {
+        wait_until("the broker leads nothing", || admin(&format!("cordon {broker}")).code == 0);
+    }
+    cluster.node("kill", "broker-2");
+    cluster.node("start", "broker-2");
+    wait_until("the cordon is back", || admin("status").rows()[0]["nodes"][1]["cordoned"] == true);
+    admin("rebalance").well();
+    wait_until("the third broker leads", || leads_all("broker-3"));
+
+    cluster.node("kill", "broker-3");
+    wait_until("the cordoned brokers lead", || admin("status").code == 0);
+    admin("cordon broker-2 --undo").well();
+    wait_until("the uncordoned broker leads", || leads_all("broker-2"));
 }

@@ -50,6 +50,7 @@ pub struct Uplinks {
     /// The report without links and clock.
     own: Mutex<NodeReport>,
     published: Mutex<Vec<NodeFault>>,
+    gauges: FaultGauges,
 }
 
 struct Path {
@@ -76,9 +77,11 @@ impl PathState {
 
 impl Uplinks {
     /// `own` has the node's name.
-    pub fn new(host: Host, own: NodeReport) -> Arc<Self> {
+    pub fn new(host: Host, own: NodeReport, gauges: FaultGauges) -> Arc<Self> {
+        // A family without a series would be missing from the scrape.
+        gauges.get_or_create(&[("kind", "clock".into()), ("peer", String::new())]).set(0);
         let (paths, published) = Default::default();
-        Arc::new(Self { host, origin: Instant::now(), paths, own: Mutex::new(own), published })
+        Arc::new(Self { host, origin: Instant::now(), paths, own: Mutex::new(own), published, gauges })
     }
 
     /// Adds the path to a broker until the result is dropped.
@@ -112,17 +115,17 @@ impl Uplinks {
     }
 
     /// Updates the node's metric of faults, and logs those that have begun or ended.
-    pub fn publish_faults(&self, gauges: &FaultGauges, name: impl Fn(BrokerId) -> String) {
+    pub fn publish_faults(&self, name: impl Fn(BrokerId) -> String) {
         let labels = |fault: &NodeFault| [("kind", fault.kind.clone()), ("peer", fault.peer.clone())];
         let lacks = |all: &[NodeFault], it: &NodeFault| all.iter().all(|other| labels(other) != labels(it));
         let now = faults::of(&self.report(), name);
         let before = std::mem::replace(&mut *self.published.lock(), now.clone());
         for fault in before.iter().filter(|fault| lacks(&now, fault)) {
-            gauges.remove(&labels(fault));
+            self.gauges.get_or_create(&labels(fault)).set(0);
             tracing::info!(target: NEWS, event = "fault_ended", kind = fault.kind, "ended: {}", fault.text);
         }
         for fault in now.iter().filter(|fault| lacks(&before, fault)) {
-            gauges.get_or_create(&labels(fault)).set(1);
+            self.gauges.get_or_create(&labels(fault)).set(1);
             tracing::info!(target: NEWS, event = "fault", kind = fault.kind, "{}", fault.text);
         }
     }

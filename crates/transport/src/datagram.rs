@@ -124,7 +124,8 @@ mod tests {
         let bind = |salt| Datagrams::bind((Ipv4Addr::LOCALHOST, 0).into(), [salt; SALT_BYTES]).unwrap();
         let (from, to) = (bind(1), [bind(2), bind(3)]);
         // Before its runtime has looked at a socket it sends nothing.
-        from.socket.writable().await.unwrap();
+        let Socket::Real(socket) = &from.socket else { unreachable!() };
+        socket.writable().await.unwrap();
         from.send(&KEY, b"hello", &to.each_ref().map(Datagrams::local_addr));
         for to in &to {
             let mut buffer = [0; MAX_BYTES];

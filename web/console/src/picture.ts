@@ -43,7 +43,8 @@ export function tellsReplicas(shard: ShardStatus): boolean {
 
 export function nodeState(status: StatusResponse, node: NodeStatus): State {
   if (node.state !== "up") return { tone: "bad", text: node.state };
-  if (!node.draining) return { tone: "good", text: "up" };
+  if (node.faults.length > 0) return { tone: "warn", text: "degraded" };
+  if (!node.draining) return node.cordoned ? { tone: "plain", text: "cordoned" } : { tone: "good", text: "up" };
   const isEmpty = node.role === "broker" && heldBy(status, node.name).length === 0;
   return isEmpty ? { tone: "plain", text: "drained" } : { tone: "warn", text: "draining" };
 }

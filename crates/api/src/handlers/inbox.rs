@@ -82,10 +82,10 @@ impl Handlers {
         max_bytes: usize,
     ) -> Result<InboxResponse, Refusal> {
         let handlers = self.allowing_partial(request.allow_partial.unwrap_or(request.conversations.is_empty()));
-        handlers.inbox_page(claims, request, max_bytes).await
+        handlers.user_inbox_page(claims, request, max_bytes).await
     }
 
-    async fn inbox_page(
+    async fn user_inbox_page(
         &self,
         claims: &Claims,
         request: InboxRequest,

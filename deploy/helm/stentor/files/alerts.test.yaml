@@ -89,6 +89,38 @@ tests:
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 2m, exp_samples: [{labels: '{alertname="StentorShardsWithoutLeader"}', value: 1}]}
 
+  - name: one gateway is cut off while all shards work
+    interval: 30s
+    input_series:
+      - {series: 'stentor_gateway_shards_without_quorum{namespace="chat",instance="g1"}', values: "5x20"}
+      - {series: 'stentor_gateway_faults{namespace="chat",instance="g1",kind="cut_off"}', values: "1x20"}
+      - {series: 'stentor_gateway_shards_without_quorum{namespace="chat",instance="g2"}', values: "0x20"}
+      - {series: 'stentor_broker_led_shards{namespace="chat",instance="b1"}', values: "5x20"}
+      - {series: 'stentor_broker_cluster_shards{namespace="chat",instance="b1"}', values: "5x20"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 6m, exp_samples: [{labels: '{alertname="StentorNodeCutOff"}', value: 1}]}
+
+  - name: a link is relayed
+    interval: 30s
+    input_series:
+      - {series: 'stentor_worker_faults{namespace="chat",instance="w1",kind="link_relayed",peer="broker-2"}', values: "1x20"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 6m, exp_samples: [{labels: '{alertname="StentorLinkBad"}', value: 1}]}
+
+  - name: a disk hangs
+    interval: 30s
+    input_series:
+      - {series: 'stentor_broker_faults{namespace="chat",instance="b1",kind="disk_stalled"}', values: "1x20"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 6m, exp_samples: [{labels: '{alertname="StentorDiskStalled"}', value: 1}]}
+
+  - name: a gateway's clock is wrong
+    interval: 30s
+    input_series:
+      - {series: 'stentor_gateway_faults{namespace="chat",instance="g1",kind="clock"}', values: "1x20"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 6m, exp_samples: [{labels: '{alertname="StentorEdgeClockOff"}', value: 1}]}
+
   - name: a node that was there is gone
     interval: 30s
     input_series:

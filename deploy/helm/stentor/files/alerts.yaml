@@ -4,7 +4,11 @@ groups:
   - name: stentor-cluster
     rules:
       - alert: StentorShardsWithoutLeader
-        expr: max by (namespace) (stentor_broker_shards_without_quorum or stentor_gateway_shards_without_quorum) > 0
+        # A node that is cut off does not count while all shards are led and a gateway reaches them.
+        expr: >-
+          max by (namespace) (stentor_broker_shards_without_quorum or stentor_gateway_shards_without_quorum) > 0
+          unless (sum by (namespace) (stentor_broker_led_shards) >= max by (namespace) (stentor_broker_cluster_shards)
+            and min by (namespace) (stentor_gateway_shards_without_quorum) == 0)
         for: 30s
         labels:
           severity: critical
@@ -32,6 +36,53 @@ groups:
           summary: A broker is away
           description: "{{ $value }} brokers have not answered the others for 3 minutes. After the loss of one more, shards may have no majority."
           runbook_url: docs/operations/runbook.md#stentorbrokermissing
+
+      - alert: StentorLinkBad
+        expr: >-
+          stentor_broker_faults{kind=~"link_relayed|link_slow"} > 0
+          or stentor_gateway_faults{kind=~"link_relayed|link_slow"} > 0
+          or stentor_worker_faults{kind=~"link_relayed|link_slow"} > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: A link between two nodes is broken or slow
+          description: "The link from {{ $labels.instance }} to {{ $labels.peer }} has been {{ $labels.kind }} for 2 minutes."
+          runbook_url: docs/operations/runbook.md#stentorlinkbad
+
+      - alert: StentorNodeCutOff
+        expr: >-
+          stentor_gateway_faults{kind="cut_off"} > 0
+          or stentor_worker_faults{kind="cut_off"} > 0
+        for: 30s
+        labels:
+          severity: warning
+        annotations:
+          summary: A gateway or worker is cut off from brokers
+          description: "{{ $labels.instance }} is not ready, and has left its work to the others."
+          runbook_url: docs/operations/runbook.md#stentornodecutoff
+
+      - alert: StentorDiskStalled
+        expr: stentor_broker_faults{kind="disk_stalled"} > 0
+        for: 15s
+        labels:
+          severity: critical
+        annotations:
+          summary: A broker's disk does not respond
+          description: "A disk operation of {{ $labels.instance }} has missed its deadline. Its shards survive no further fault."
+          runbook_url: docs/operations/runbook.md#stentordiskstalled
+
+      - alert: StentorEdgeClockOff
+        expr: >-
+          stentor_gateway_faults{kind="clock"} > 0
+          or stentor_worker_faults{kind="clock"} > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A gateway's or worker's clock is wrong
+          description: "The clock of {{ $labels.instance }} is more than 5 s from the cluster's time."
+          runbook_url: docs/operations/runbook.md#stentoredgeclockoff
 
       - alert: StentorShardsUnderReplicated
         expr: sum by (namespace) (stentor_broker_under_replicated_shards) > 0

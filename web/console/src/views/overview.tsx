@@ -137,6 +137,13 @@ function Node({ node }: { node: NodeStatus }): VNode {
       <Facts of={{ ...figures, Version: node.version || "–" }} />
       {held.length > 0 && <Held broker={name} shards={held} />}
       {offMs > CLOCK_OFF_MS && <p class="note warn">Its clock differs by {number(offMs)} ms.</p>}
+      {node.faults
+        .filter(({ kind }) => kind !== "clock")
+        .map(({ kind, peer, text }) => (
+          <p key={kind + peer} class="note warn">
+            Fault: {text}.
+          </p>
+        ))}
     </article>
   );
 }
