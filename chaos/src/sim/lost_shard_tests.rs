@@ -66,9 +66,9 @@ impl Setup {
             let admin = Claims { user: user("bob"), admin: true, ..ann.clone() };
             let profile = Some(v1::Profile { name: Some("Somebody".into()), ..Default::default() });
             handlers.update_profile(&admin, v1::UpdateProfileRequest { user: id.clone(), profile }).await.unwrap();
-            let mut update = v1::UpdateRequest { conversation: id.clone(), ..Default::default() };
-            update.details.get_or_insert_default().public = Some(true);
-            handlers.update(&admin, update).await.unwrap();
+            let mut update = v1::SetPermissionsRequest { conversation: id.clone(), ..Default::default() };
+            update.permissions.get_or_insert_default().public = Some(true);
+            handlers.set_permissions(&admin, update).await.unwrap();
         }
         sleep(SETTLE).await;
         let pairs = (0..5).flat_map(|a| (0..a).map(move |b| [a, b]));

@@ -685,6 +685,12 @@ func (s AdminService) Shards(ctx context.Context, request *stentorv1.ShardsReque
 	return call(ctx, s.client, "/stentor.v1.Admin/Shards", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ShardsResponse))
 }
 
+// Cordon calls Admin/Cordon. Moves all leaders off a broker and keeps them off, unless no other replica can lead. Its
+// replicas stay.
+func (s AdminService) Cordon(ctx context.Context, request *stentorv1.CordonRequest) (*stentorv1.CordonResponse, error) {
+	return call(ctx, s.client, "/stentor.v1.Admin/Cordon", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.CordonResponse))
+}
+
 // TransferLeader calls Admin/TransferLeader. Makes a broker the leader of a shard.
 func (s AdminService) TransferLeader(ctx context.Context, request *stentorv1.TransferLeaderRequest) (*stentorv1.TransferLeaderResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/TransferLeader", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.TransferLeaderResponse))

@@ -1538,6 +1538,7 @@ type SubscribeRequest struct {
 	KeepAlive         bool                   `protobuf:"varint,5,opt,name=keep_alive,json=keepAlive,proto3" json:"keep_alive,omitempty"`                             // send an empty response after 20 s without any, so that proxies keep the stream
 	WithErasures      bool                   `protobuf:"varint,150,opt,name=with_erasures,json=withErasures,proto3" json:"with_erasures,omitempty"`                  // as in HistoryRequest; also report `first_seq`
 	WithContacts      bool                   `protobuf:"varint,130,opt,name=with_contacts,json=withContacts,proto3" json:"with_contacts,omitempty"`                  // also stream `contacts`; MALFORMED together with `conversation`
+	WithDelayed       bool                   `protobuf:"varint,670,opt,name=with_delayed,json=withDelayed,proto3" json:"with_delayed,omitempty"`                     // also stream `delayed`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1635,6 +1636,13 @@ func (x *SubscribeRequest) GetWithContacts() bool {
 	return false
 }
 
+func (x *SubscribeRequest) GetWithDelayed() bool {
+	if x != nil {
+		return x.WithDelayed
+	}
+	return false
+}
+
 // To resume a broken stream, subscribe again with the last seq of each conversation as its cursor.
 type SubscribeResponse struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -1650,6 +1658,7 @@ type SubscribeResponse struct {
 	Read          uint64              `protobuf:"varint,170,opt,name=read,proto3" json:"read,omitempty"`        // the caller's read cursor has moved here, on any device
 	Receipts      []*ReceivedPosition `protobuf:"bytes,171,rep,name=receipts,proto3" json:"receipts,omitempty"` // other participants' receipts, in conversations of up to 100
 	Signal        *Signaled           `protobuf:"bytes,172,opt,name=signal,proto3" json:"signal,omitempty"`
+	Delayed       *StreamsDelayed     `protobuf:"bytes,670,opt,name=delayed,proto3" json:"delayed,omitempty"` // only with `with_delayed`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1757,6 +1766,13 @@ func (x *SubscribeResponse) GetReceipts() []*ReceivedPosition {
 func (x *SubscribeResponse) GetSignal() *Signaled {
 	if x != nil {
 		return x.Signal
+	}
+	return nil
+}
+
+func (x *SubscribeResponse) GetDelayed() *StreamsDelayed {
+	if x != nil {
+		return x.Delayed
 	}
 	return nil
 }
@@ -2398,9 +2414,10 @@ func (x *PreviewResponse) GetLeaders() []*Move {
 
 type FindConversationsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"` // conversation id prefix
-	After         string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`   // `next` of the previous page
-	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`  // at most 100; 0 means 100
+	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`                                    // conversation id prefix
+	After         string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`                                      // `next` of the previous page
+	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`                                     // at most 100; 0 means 100
+	AllowPartial  bool                   `protobuf:"varint,670,opt,name=allow_partial,json=allowPartial,proto3" json:"allow_partial,omitempty"` // skip unavailable shards instead of failing, and set `partial`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2456,10 +2473,18 @@ func (x *FindConversationsRequest) GetLimit() uint32 {
 	return 0
 }
 
+func (x *FindConversationsRequest) GetAllowPartial() bool {
+	if x != nil {
+		return x.AllowPartial
+	}
+	return false
+}
+
 type FindConversationsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversations []*Conversation        `protobuf:"bytes,1,rep,name=conversations,proto3" json:"conversations,omitempty"`
-	Next          string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"` // empty on the last page
+	Next          string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`          // empty on the last page
+	Partial       bool                   `protobuf:"varint,670,opt,name=partial,proto3" json:"partial,omitempty"` // a shard was unavailable, so what is missing may still exist
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2506,6 +2531,13 @@ func (x *FindConversationsResponse) GetNext() string {
 		return x.Next
 	}
 	return ""
+}
+
+func (x *FindConversationsResponse) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
 }
 
 type InspectConversationRequest struct {
@@ -6156,6 +6188,8 @@ type NodeStatus struct {
 	Disk          *DiskStatus            `protobuf:"bytes,85,opt,name=disk,proto3" json:"disk,omitempty"`                               // of a broker that responded; unset before 0.3.0
 	AheadMs       *int64                 `protobuf:"zigzag64,11,opt,name=ahead_ms,json=aheadMs,proto3,oneof" json:"ahead_ms,omitempty"` // clock offset from the responding broker
 	Consumers     []string               `protobuf:"bytes,320,rep,name=consumers,proto3" json:"consumers,omitempty"`                    // the kinds of feed consumers that a gateway or worker runs
+	Faults        []*NodeFault           `protobuf:"bytes,660,rep,name=faults,proto3" json:"faults,omitempty"`
+	Cordoned      bool                   `protobuf:"varint,661,opt,name=cordoned,proto3" json:"cordoned,omitempty"` // see Cordon
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6279,6 +6313,20 @@ func (x *NodeStatus) GetConsumers() []string {
 		return x.Consumers
 	}
 	return nil
+}
+
+func (x *NodeStatus) GetFaults() []*NodeFault {
+	if x != nil {
+		return x.Faults
+	}
+	return nil
+}
+
+func (x *NodeStatus) GetCordoned() bool {
+	if x != nil {
+		return x.Cordoned
+	}
+	return false
 }
 
 type DiskStatus struct {
@@ -6689,15 +6737,174 @@ func (x *StatusResponse) GetTimeMs() uint64 {
 	return 0
 }
 
+// A fault that a node has observed.
+type NodeFault struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "link_down", "link_relayed", "link_slow", "disk_stalled", "disk_slow", "clock" or "cut_off". More may be added.
+	Kind          string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Peer          string `protobuf:"bytes,2,opt,name=peer,proto3" json:"peer,omitempty"` // of a link: the broker at its other end
+	Text          string `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"` // for people
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeFault) Reset() {
+	*x = NodeFault{}
+	mi := &file_stentor_v1_api_proto_msgTypes[89]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeFault) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeFault) ProtoMessage() {}
+
+func (x *NodeFault) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[89]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeFault.ProtoReflect.Descriptor instead.
+func (*NodeFault) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{89}
+}
+
+func (x *NodeFault) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *NodeFault) GetPeer() string {
+	if x != nil {
+		return x.Peer
+	}
+	return ""
+}
+
+func (x *NodeFault) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+type CordonRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Broker        string                 `protobuf:"bytes,1,opt,name=broker,proto3" json:"broker,omitempty"`
+	Undo          bool                   `protobuf:"varint,2,opt,name=undo,proto3" json:"undo,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CordonRequest) Reset() {
+	*x = CordonRequest{}
+	mi := &file_stentor_v1_api_proto_msgTypes[90]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CordonRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CordonRequest) ProtoMessage() {}
+
+func (x *CordonRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[90]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CordonRequest.ProtoReflect.Descriptor instead.
+func (*CordonRequest) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{90}
+}
+
+func (x *CordonRequest) GetBroker() string {
+	if x != nil {
+		return x.Broker
+	}
+	return ""
+}
+
+func (x *CordonRequest) GetUndo() bool {
+	if x != nil {
+		return x.Undo
+	}
+	return false
+}
+
+type CordonResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Leaders       uint32                 `protobuf:"varint,1,opt,name=leaders,proto3" json:"leaders,omitempty"` // the shards that the broker still leads
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CordonResponse) Reset() {
+	*x = CordonResponse{}
+	mi := &file_stentor_v1_api_proto_msgTypes[91]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CordonResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CordonResponse) ProtoMessage() {}
+
+func (x *CordonResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[91]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CordonResponse.ProtoReflect.Descriptor instead.
+func (*CordonResponse) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{91}
+}
+
+func (x *CordonResponse) GetLeaders() uint32 {
+	if x != nil {
+		return x.Leaders
+	}
+	return 0
+}
+
 type ShardsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Broker        string                 `protobuf:"bytes,660,opt,name=broker,proto3" json:"broker,omitempty"` // asks this broker through the one that is called
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShardsRequest) Reset() {
 	*x = ShardsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[89]
+	mi := &file_stentor_v1_api_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6709,7 +6916,7 @@ func (x *ShardsRequest) String() string {
 func (*ShardsRequest) ProtoMessage() {}
 
 func (x *ShardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[89]
+	mi := &file_stentor_v1_api_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6722,7 +6929,14 @@ func (x *ShardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardsRequest.ProtoReflect.Descriptor instead.
 func (*ShardsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{89}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{92}
+}
+
+func (x *ShardsRequest) GetBroker() string {
+	if x != nil {
+		return x.Broker
+	}
+	return ""
 }
 
 type ShardsResponse struct {
@@ -6730,13 +6944,14 @@ type ShardsResponse struct {
 	Shards        []*ShardStatus         `protobuf:"bytes,1,rep,name=shards,proto3" json:"shards,omitempty"`
 	TimeMs        uint64                 `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
 	Disk          *DiskStatus            `protobuf:"bytes,85,opt,name=disk,proto3" json:"disk,omitempty"`
+	Broker        string                 `protobuf:"bytes,660,opt,name=broker,proto3" json:"broker,omitempty"` // whose replicas these are
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShardsResponse) Reset() {
 	*x = ShardsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[90]
+	mi := &file_stentor_v1_api_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6748,7 +6963,7 @@ func (x *ShardsResponse) String() string {
 func (*ShardsResponse) ProtoMessage() {}
 
 func (x *ShardsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[90]
+	mi := &file_stentor_v1_api_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6761,7 +6976,7 @@ func (x *ShardsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardsResponse.ProtoReflect.Descriptor instead.
 func (*ShardsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{90}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ShardsResponse) GetShards() []*ShardStatus {
@@ -6785,6 +7000,13 @@ func (x *ShardsResponse) GetDisk() *DiskStatus {
 	return nil
 }
 
+func (x *ShardsResponse) GetBroker() string {
+	if x != nil {
+		return x.Broker
+	}
+	return ""
+}
+
 type TransferLeaderRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
@@ -6795,7 +7017,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[91]
+	mi := &file_stentor_v1_api_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6807,7 +7029,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[91]
+	mi := &file_stentor_v1_api_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6820,7 +7042,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{91}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *TransferLeaderRequest) GetShard() uint32 {
@@ -6846,7 +7068,7 @@ type TransferLeaderResponse struct {
 
 func (x *TransferLeaderResponse) Reset() {
 	*x = TransferLeaderResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[92]
+	mi := &file_stentor_v1_api_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6858,7 +7080,7 @@ func (x *TransferLeaderResponse) String() string {
 func (*TransferLeaderResponse) ProtoMessage() {}
 
 func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[92]
+	mi := &file_stentor_v1_api_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6871,7 +7093,7 @@ func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{92}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *TransferLeaderResponse) GetLeader() string {
@@ -6891,7 +7113,7 @@ type VerifyLocalRequest struct {
 
 func (x *VerifyLocalRequest) Reset() {
 	*x = VerifyLocalRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[93]
+	mi := &file_stentor_v1_api_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6903,7 +7125,7 @@ func (x *VerifyLocalRequest) String() string {
 func (*VerifyLocalRequest) ProtoMessage() {}
 
 func (x *VerifyLocalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[93]
+	mi := &file_stentor_v1_api_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6916,7 +7138,7 @@ func (x *VerifyLocalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyLocalRequest.ProtoReflect.Descriptor instead.
 func (*VerifyLocalRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{93}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *VerifyLocalRequest) GetAt() []*ShardPosition {
@@ -6945,7 +7167,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[94]
+	mi := &file_stentor_v1_api_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6957,7 +7179,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[94]
+	mi := &file_stentor_v1_api_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6970,7 +7192,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{94}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ScrubRequest) GetForce() bool {
@@ -7010,7 +7232,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[95]
+	mi := &file_stentor_v1_api_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7022,7 +7244,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[95]
+	mi := &file_stentor_v1_api_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7035,7 +7257,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{95}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ScrubResponse) GetBrokers() []*ScrubBacklog {
@@ -7057,7 +7279,7 @@ type ScrubBacklog struct {
 
 func (x *ScrubBacklog) Reset() {
 	*x = ScrubBacklog{}
-	mi := &file_stentor_v1_api_proto_msgTypes[96]
+	mi := &file_stentor_v1_api_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7069,7 +7291,7 @@ func (x *ScrubBacklog) String() string {
 func (*ScrubBacklog) ProtoMessage() {}
 
 func (x *ScrubBacklog) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[96]
+	mi := &file_stentor_v1_api_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7082,7 +7304,7 @@ func (x *ScrubBacklog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubBacklog.ProtoReflect.Descriptor instead.
 func (*ScrubBacklog) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{96}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ScrubBacklog) GetName() string {
@@ -7123,7 +7345,7 @@ type ShardPosition struct {
 
 func (x *ShardPosition) Reset() {
 	*x = ShardPosition{}
-	mi := &file_stentor_v1_api_proto_msgTypes[97]
+	mi := &file_stentor_v1_api_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7135,7 +7357,7 @@ func (x *ShardPosition) String() string {
 func (*ShardPosition) ProtoMessage() {}
 
 func (x *ShardPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[97]
+	mi := &file_stentor_v1_api_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7148,7 +7370,7 @@ func (x *ShardPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardPosition.ProtoReflect.Descriptor instead.
 func (*ShardPosition) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{97}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ShardPosition) GetShard() uint32 {
@@ -7179,7 +7401,7 @@ type ReplicaReport struct {
 
 func (x *ReplicaReport) Reset() {
 	*x = ReplicaReport{}
-	mi := &file_stentor_v1_api_proto_msgTypes[98]
+	mi := &file_stentor_v1_api_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7191,7 +7413,7 @@ func (x *ReplicaReport) String() string {
 func (*ReplicaReport) ProtoMessage() {}
 
 func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[98]
+	mi := &file_stentor_v1_api_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7204,7 +7426,7 @@ func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReport.ProtoReflect.Descriptor instead.
 func (*ReplicaReport) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{98}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ReplicaReport) GetShard() uint32 {
@@ -7261,7 +7483,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_stentor_v1_api_proto_msgTypes[99]
+	mi := &file_stentor_v1_api_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7273,7 +7495,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[99]
+	mi := &file_stentor_v1_api_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7286,7 +7508,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{99}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Problem) GetKind() string {
@@ -7329,7 +7551,7 @@ type VerifyLocalResponse struct {
 
 func (x *VerifyLocalResponse) Reset() {
 	*x = VerifyLocalResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[100]
+	mi := &file_stentor_v1_api_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7341,7 +7563,7 @@ func (x *VerifyLocalResponse) String() string {
 func (*VerifyLocalResponse) ProtoMessage() {}
 
 func (x *VerifyLocalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[100]
+	mi := &file_stentor_v1_api_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7354,7 +7576,7 @@ func (x *VerifyLocalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyLocalResponse.ProtoReflect.Descriptor instead.
 func (*VerifyLocalResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{100}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *VerifyLocalResponse) GetNode() string {
@@ -7393,7 +7615,7 @@ type GetAppConfigRequest struct {
 
 func (x *GetAppConfigRequest) Reset() {
 	*x = GetAppConfigRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[101]
+	mi := &file_stentor_v1_api_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7405,7 +7627,7 @@ func (x *GetAppConfigRequest) String() string {
 func (*GetAppConfigRequest) ProtoMessage() {}
 
 func (x *GetAppConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[101]
+	mi := &file_stentor_v1_api_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7418,7 +7640,7 @@ func (x *GetAppConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAppConfigRequest.ProtoReflect.Descriptor instead.
 func (*GetAppConfigRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{101}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{104}
 }
 
 // Refused with MALFORMED, with OPERATOR_ONLY for a change of `limits`, and with NOT_BUILT below apply level 5.
@@ -7431,7 +7653,7 @@ type SetAppConfigRequest struct {
 
 func (x *SetAppConfigRequest) Reset() {
 	*x = SetAppConfigRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[102]
+	mi := &file_stentor_v1_api_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7443,7 +7665,7 @@ func (x *SetAppConfigRequest) String() string {
 func (*SetAppConfigRequest) ProtoMessage() {}
 
 func (x *SetAppConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[102]
+	mi := &file_stentor_v1_api_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7456,7 +7678,7 @@ func (x *SetAppConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAppConfigRequest.ProtoReflect.Descriptor instead.
 func (*SetAppConfigRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{102}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *SetAppConfigRequest) GetConfig() *AppConfig {
@@ -7479,7 +7701,7 @@ type AppConfig struct {
 
 func (x *AppConfig) Reset() {
 	*x = AppConfig{}
-	mi := &file_stentor_v1_api_proto_msgTypes[103]
+	mi := &file_stentor_v1_api_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7491,7 +7713,7 @@ func (x *AppConfig) String() string {
 func (*AppConfig) ProtoMessage() {}
 
 func (x *AppConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[103]
+	mi := &file_stentor_v1_api_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7504,7 +7726,7 @@ func (x *AppConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppConfig.ProtoReflect.Descriptor instead.
 func (*AppConfig) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{103}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *AppConfig) GetPolicy() *Policy {
@@ -7544,7 +7766,7 @@ type EncryptionPolicy struct {
 
 func (x *EncryptionPolicy) Reset() {
 	*x = EncryptionPolicy{}
-	mi := &file_stentor_v1_api_proto_msgTypes[104]
+	mi := &file_stentor_v1_api_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7556,7 +7778,7 @@ func (x *EncryptionPolicy) String() string {
 func (*EncryptionPolicy) ProtoMessage() {}
 
 func (x *EncryptionPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[104]
+	mi := &file_stentor_v1_api_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7569,7 +7791,7 @@ func (x *EncryptionPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncryptionPolicy.ProtoReflect.Descriptor instead.
 func (*EncryptionPolicy) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{104}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *EncryptionPolicy) GetMode() EncryptionMode {
@@ -7610,7 +7832,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_stentor_v1_api_proto_msgTypes[105]
+	mi := &file_stentor_v1_api_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7622,7 +7844,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[105]
+	mi := &file_stentor_v1_api_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7635,7 +7857,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{105}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Policy) GetBackendCreatesGroups() bool {
@@ -7788,7 +8010,7 @@ type TokenRules struct {
 
 func (x *TokenRules) Reset() {
 	*x = TokenRules{}
-	mi := &file_stentor_v1_api_proto_msgTypes[106]
+	mi := &file_stentor_v1_api_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7800,7 +8022,7 @@ func (x *TokenRules) String() string {
 func (*TokenRules) ProtoMessage() {}
 
 func (x *TokenRules) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[106]
+	mi := &file_stentor_v1_api_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7813,7 +8035,7 @@ func (x *TokenRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenRules.ProtoReflect.Descriptor instead.
 func (*TokenRules) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{106}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *TokenRules) GetIssuer() string {
@@ -7907,7 +8129,7 @@ type AppLimits struct {
 
 func (x *AppLimits) Reset() {
 	*x = AppLimits{}
-	mi := &file_stentor_v1_api_proto_msgTypes[107]
+	mi := &file_stentor_v1_api_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7919,7 +8141,7 @@ func (x *AppLimits) String() string {
 func (*AppLimits) ProtoMessage() {}
 
 func (x *AppLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[107]
+	mi := &file_stentor_v1_api_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7932,7 +8154,7 @@ func (x *AppLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppLimits.ProtoReflect.Descriptor instead.
 func (*AppLimits) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{107}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *AppLimits) GetStorageBytes() uint64 {
@@ -7981,7 +8203,7 @@ type Safeguards struct {
 
 func (x *Safeguards) Reset() {
 	*x = Safeguards{}
-	mi := &file_stentor_v1_api_proto_msgTypes[108]
+	mi := &file_stentor_v1_api_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7993,7 +8215,7 @@ func (x *Safeguards) String() string {
 func (*Safeguards) ProtoMessage() {}
 
 func (x *Safeguards) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[108]
+	mi := &file_stentor_v1_api_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8006,7 +8228,7 @@ func (x *Safeguards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safeguards.ProtoReflect.Descriptor instead.
 func (*Safeguards) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{108}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *Safeguards) GetIsolateApps() bool {
@@ -8031,7 +8253,7 @@ type GetSafeguardsRequest struct {
 
 func (x *GetSafeguardsRequest) Reset() {
 	*x = GetSafeguardsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[109]
+	mi := &file_stentor_v1_api_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8043,7 +8265,7 @@ func (x *GetSafeguardsRequest) String() string {
 func (*GetSafeguardsRequest) ProtoMessage() {}
 
 func (x *GetSafeguardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[109]
+	mi := &file_stentor_v1_api_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8056,7 +8278,7 @@ func (x *GetSafeguardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSafeguardsRequest.ProtoReflect.Descriptor instead.
 func (*GetSafeguardsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{109}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{112}
 }
 
 // An unset field stays as it is. Refused with NO_OPERATOR, and with NOT_BUILT below apply level 5.
@@ -8070,7 +8292,7 @@ type SetSafeguardsRequest struct {
 
 func (x *SetSafeguardsRequest) Reset() {
 	*x = SetSafeguardsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[110]
+	mi := &file_stentor_v1_api_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8082,7 +8304,7 @@ func (x *SetSafeguardsRequest) String() string {
 func (*SetSafeguardsRequest) ProtoMessage() {}
 
 func (x *SetSafeguardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[110]
+	mi := &file_stentor_v1_api_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8095,7 +8317,7 @@ func (x *SetSafeguardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSafeguardsRequest.ProtoReflect.Descriptor instead.
 func (*SetSafeguardsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{110}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *SetSafeguardsRequest) GetIsolateApps() bool {
@@ -8125,7 +8347,7 @@ type SuspendUserRequest struct {
 
 func (x *SuspendUserRequest) Reset() {
 	*x = SuspendUserRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[111]
+	mi := &file_stentor_v1_api_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8137,7 +8359,7 @@ func (x *SuspendUserRequest) String() string {
 func (*SuspendUserRequest) ProtoMessage() {}
 
 func (x *SuspendUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[111]
+	mi := &file_stentor_v1_api_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8150,7 +8372,7 @@ func (x *SuspendUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspendUserRequest.ProtoReflect.Descriptor instead.
 func (*SuspendUserRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{111}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *SuspendUserRequest) GetUser() string {
@@ -8183,7 +8405,7 @@ type SuspendUserResponse struct {
 
 func (x *SuspendUserResponse) Reset() {
 	*x = SuspendUserResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[112]
+	mi := &file_stentor_v1_api_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8195,7 +8417,7 @@ func (x *SuspendUserResponse) String() string {
 func (*SuspendUserResponse) ProtoMessage() {}
 
 func (x *SuspendUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[112]
+	mi := &file_stentor_v1_api_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8208,7 +8430,7 @@ func (x *SuspendUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspendUserResponse.ProtoReflect.Descriptor instead.
 func (*SuspendUserResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{112}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *SuspendUserResponse) GetSuspension() *Suspension {
@@ -8229,7 +8451,7 @@ type Suspension struct {
 
 func (x *Suspension) Reset() {
 	*x = Suspension{}
-	mi := &file_stentor_v1_api_proto_msgTypes[113]
+	mi := &file_stentor_v1_api_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8241,7 +8463,7 @@ func (x *Suspension) String() string {
 func (*Suspension) ProtoMessage() {}
 
 func (x *Suspension) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[113]
+	mi := &file_stentor_v1_api_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8254,7 +8476,7 @@ func (x *Suspension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspension.ProtoReflect.Descriptor instead.
 func (*Suspension) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{113}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Suspension) GetUser() string {
@@ -8289,7 +8511,7 @@ type ListSuspensionsRequest struct {
 
 func (x *ListSuspensionsRequest) Reset() {
 	*x = ListSuspensionsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[114]
+	mi := &file_stentor_v1_api_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8301,7 +8523,7 @@ func (x *ListSuspensionsRequest) String() string {
 func (*ListSuspensionsRequest) ProtoMessage() {}
 
 func (x *ListSuspensionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[114]
+	mi := &file_stentor_v1_api_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8314,7 +8536,7 @@ func (x *ListSuspensionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSuspensionsRequest.ProtoReflect.Descriptor instead.
 func (*ListSuspensionsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{114}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ListSuspensionsRequest) GetUser() string {
@@ -8348,7 +8570,7 @@ type ListSuspensionsResponse struct {
 
 func (x *ListSuspensionsResponse) Reset() {
 	*x = ListSuspensionsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[115]
+	mi := &file_stentor_v1_api_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8360,7 +8582,7 @@ func (x *ListSuspensionsResponse) String() string {
 func (*ListSuspensionsResponse) ProtoMessage() {}
 
 func (x *ListSuspensionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[115]
+	mi := &file_stentor_v1_api_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8373,7 +8595,7 @@ func (x *ListSuspensionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSuspensionsResponse.ProtoReflect.Descriptor instead.
 func (*ListSuspensionsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{115}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ListSuspensionsResponse) GetSuspensions() []*Suspension {
@@ -8402,7 +8624,7 @@ type ListUsersRequest struct {
 
 func (x *ListUsersRequest) Reset() {
 	*x = ListUsersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[116]
+	mi := &file_stentor_v1_api_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8414,7 +8636,7 @@ func (x *ListUsersRequest) String() string {
 func (*ListUsersRequest) ProtoMessage() {}
 
 func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[116]
+	mi := &file_stentor_v1_api_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8427,7 +8649,7 @@ func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersRequest.ProtoReflect.Descriptor instead.
 func (*ListUsersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{116}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ListUsersRequest) GetPrefix() string {
@@ -8461,7 +8683,7 @@ type ListUsersResponse struct {
 
 func (x *ListUsersResponse) Reset() {
 	*x = ListUsersResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[117]
+	mi := &file_stentor_v1_api_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8473,7 +8695,7 @@ func (x *ListUsersResponse) String() string {
 func (*ListUsersResponse) ProtoMessage() {}
 
 func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[117]
+	mi := &file_stentor_v1_api_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8486,7 +8708,7 @@ func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersResponse.ProtoReflect.Descriptor instead.
 func (*ListUsersResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{117}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ListUsersResponse) GetUsers() []*ListedUser {
@@ -8514,7 +8736,7 @@ type ListedUser struct {
 
 func (x *ListedUser) Reset() {
 	*x = ListedUser{}
-	mi := &file_stentor_v1_api_proto_msgTypes[118]
+	mi := &file_stentor_v1_api_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8526,7 +8748,7 @@ func (x *ListedUser) String() string {
 func (*ListedUser) ProtoMessage() {}
 
 func (x *ListedUser) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[118]
+	mi := &file_stentor_v1_api_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8539,7 +8761,7 @@ func (x *ListedUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedUser.ProtoReflect.Descriptor instead.
 func (*ListedUser) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{118}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ListedUser) GetUser() string {
@@ -8573,7 +8795,7 @@ type GetHoldRequest struct {
 
 func (x *GetHoldRequest) Reset() {
 	*x = GetHoldRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[119]
+	mi := &file_stentor_v1_api_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8585,7 +8807,7 @@ func (x *GetHoldRequest) String() string {
 func (*GetHoldRequest) ProtoMessage() {}
 
 func (x *GetHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[119]
+	mi := &file_stentor_v1_api_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8598,7 +8820,7 @@ func (x *GetHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHoldRequest.ProtoReflect.Descriptor instead.
 func (*GetHoldRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{119}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *GetHoldRequest) GetConversation() string {
@@ -8619,7 +8841,7 @@ type GetHoldResponse struct {
 
 func (x *GetHoldResponse) Reset() {
 	*x = GetHoldResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[120]
+	mi := &file_stentor_v1_api_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8631,7 +8853,7 @@ func (x *GetHoldResponse) String() string {
 func (*GetHoldResponse) ProtoMessage() {}
 
 func (x *GetHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[120]
+	mi := &file_stentor_v1_api_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8644,7 +8866,7 @@ func (x *GetHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHoldResponse.ProtoReflect.Descriptor instead.
 func (*GetHoldResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{120}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *GetHoldResponse) GetHeld() bool {
@@ -8685,7 +8907,7 @@ type Rates struct {
 
 func (x *Rates) Reset() {
 	*x = Rates{}
-	mi := &file_stentor_v1_api_proto_msgTypes[121]
+	mi := &file_stentor_v1_api_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8697,7 +8919,7 @@ func (x *Rates) String() string {
 func (*Rates) ProtoMessage() {}
 
 func (x *Rates) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[121]
+	mi := &file_stentor_v1_api_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8710,7 +8932,7 @@ func (x *Rates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rates.ProtoReflect.Descriptor instead.
 func (*Rates) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{121}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *Rates) GetSends() *RateLimit {
@@ -8780,7 +9002,7 @@ type RateLimit struct {
 
 func (x *RateLimit) Reset() {
 	*x = RateLimit{}
-	mi := &file_stentor_v1_api_proto_msgTypes[122]
+	mi := &file_stentor_v1_api_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8792,7 +9014,7 @@ func (x *RateLimit) String() string {
 func (*RateLimit) ProtoMessage() {}
 
 func (x *RateLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[122]
+	mi := &file_stentor_v1_api_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8805,7 +9027,7 @@ func (x *RateLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RateLimit.ProtoReflect.Descriptor instead.
 func (*RateLimit) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{122}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *RateLimit) GetPerMinute() uint64 {
@@ -8831,7 +9053,7 @@ type GetAppUsageRequest struct {
 
 func (x *GetAppUsageRequest) Reset() {
 	*x = GetAppUsageRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[123]
+	mi := &file_stentor_v1_api_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8843,7 +9065,7 @@ func (x *GetAppUsageRequest) String() string {
 func (*GetAppUsageRequest) ProtoMessage() {}
 
 func (x *GetAppUsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[123]
+	mi := &file_stentor_v1_api_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8856,7 +9078,7 @@ func (x *GetAppUsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAppUsageRequest.ProtoReflect.Descriptor instead.
 func (*GetAppUsageRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{123}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{126}
 }
 
 type AppUsage struct {
@@ -8871,7 +9093,7 @@ type AppUsage struct {
 
 func (x *AppUsage) Reset() {
 	*x = AppUsage{}
-	mi := &file_stentor_v1_api_proto_msgTypes[124]
+	mi := &file_stentor_v1_api_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8883,7 +9105,7 @@ func (x *AppUsage) String() string {
 func (*AppUsage) ProtoMessage() {}
 
 func (x *AppUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[124]
+	mi := &file_stentor_v1_api_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8896,7 +9118,7 @@ func (x *AppUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppUsage.ProtoReflect.Descriptor instead.
 func (*AppUsage) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{124}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *AppUsage) GetStorageBytes() uint64 {
@@ -8940,7 +9162,7 @@ type RequestContactRequest struct {
 
 func (x *RequestContactRequest) Reset() {
 	*x = RequestContactRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[125]
+	mi := &file_stentor_v1_api_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8952,7 +9174,7 @@ func (x *RequestContactRequest) String() string {
 func (*RequestContactRequest) ProtoMessage() {}
 
 func (x *RequestContactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[125]
+	mi := &file_stentor_v1_api_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8965,7 +9187,7 @@ func (x *RequestContactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestContactRequest.ProtoReflect.Descriptor instead.
 func (*RequestContactRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{125}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *RequestContactRequest) GetUser() string {
@@ -9001,7 +9223,7 @@ type AnswerContactRequest struct {
 
 func (x *AnswerContactRequest) Reset() {
 	*x = AnswerContactRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[126]
+	mi := &file_stentor_v1_api_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9013,7 +9235,7 @@ func (x *AnswerContactRequest) String() string {
 func (*AnswerContactRequest) ProtoMessage() {}
 
 func (x *AnswerContactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[126]
+	mi := &file_stentor_v1_api_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9026,7 +9248,7 @@ func (x *AnswerContactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerContactRequest.ProtoReflect.Descriptor instead.
 func (*AnswerContactRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{126}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *AnswerContactRequest) GetUser() string {
@@ -9060,7 +9282,7 @@ type RemoveContactRequest struct {
 
 func (x *RemoveContactRequest) Reset() {
 	*x = RemoveContactRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[127]
+	mi := &file_stentor_v1_api_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9072,7 +9294,7 @@ func (x *RemoveContactRequest) String() string {
 func (*RemoveContactRequest) ProtoMessage() {}
 
 func (x *RemoveContactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[127]
+	mi := &file_stentor_v1_api_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9085,7 +9307,7 @@ func (x *RemoveContactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveContactRequest.ProtoReflect.Descriptor instead.
 func (*RemoveContactRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{127}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *RemoveContactRequest) GetUser() string {
@@ -9111,7 +9333,7 @@ type ContactResponse struct {
 
 func (x *ContactResponse) Reset() {
 	*x = ContactResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[128]
+	mi := &file_stentor_v1_api_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9123,7 +9345,7 @@ func (x *ContactResponse) String() string {
 func (*ContactResponse) ProtoMessage() {}
 
 func (x *ContactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[128]
+	mi := &file_stentor_v1_api_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9136,7 +9358,7 @@ func (x *ContactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContactResponse.ProtoReflect.Descriptor instead.
 func (*ContactResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{128}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{131}
 }
 
 type ListContactsRequest struct {
@@ -9151,7 +9373,7 @@ type ListContactsRequest struct {
 
 func (x *ListContactsRequest) Reset() {
 	*x = ListContactsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[129]
+	mi := &file_stentor_v1_api_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9163,7 +9385,7 @@ func (x *ListContactsRequest) String() string {
 func (*ListContactsRequest) ProtoMessage() {}
 
 func (x *ListContactsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[129]
+	mi := &file_stentor_v1_api_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9176,7 +9398,7 @@ func (x *ListContactsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListContactsRequest.ProtoReflect.Descriptor instead.
 func (*ListContactsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{129}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ListContactsRequest) GetOwner() string {
@@ -9217,7 +9439,7 @@ type ListContactsResponse struct {
 
 func (x *ListContactsResponse) Reset() {
 	*x = ListContactsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[130]
+	mi := &file_stentor_v1_api_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9229,7 +9451,7 @@ func (x *ListContactsResponse) String() string {
 func (*ListContactsResponse) ProtoMessage() {}
 
 func (x *ListContactsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[130]
+	mi := &file_stentor_v1_api_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9242,7 +9464,7 @@ func (x *ListContactsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListContactsResponse.ProtoReflect.Descriptor instead.
 func (*ListContactsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{130}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ListContactsResponse) GetContacts() []*Contact {
@@ -9270,7 +9492,7 @@ type Contact struct {
 
 func (x *Contact) Reset() {
 	*x = Contact{}
-	mi := &file_stentor_v1_api_proto_msgTypes[131]
+	mi := &file_stentor_v1_api_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9282,7 +9504,7 @@ func (x *Contact) String() string {
 func (*Contact) ProtoMessage() {}
 
 func (x *Contact) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[131]
+	mi := &file_stentor_v1_api_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9295,7 +9517,7 @@ func (x *Contact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contact.ProtoReflect.Descriptor instead.
 func (*Contact) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{131}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *Contact) GetUser() string {
@@ -9321,15 +9543,16 @@ func (x *Contact) GetSinceMs() uint64 {
 
 type ListInvitationsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	After         string                 `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`  // `next` of the previous page
-	Limit         uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"` // at most 50; 0 means 50
+	After         string                 `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`                                      // `next` of the previous page
+	Limit         uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`                                     // at most 50; 0 means 50
+	AllowPartial  bool                   `protobuf:"varint,670,opt,name=allow_partial,json=allowPartial,proto3" json:"allow_partial,omitempty"` // skip unavailable shards instead of failing, and set `partial`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListInvitationsRequest) Reset() {
 	*x = ListInvitationsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[132]
+	mi := &file_stentor_v1_api_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9341,7 +9564,7 @@ func (x *ListInvitationsRequest) String() string {
 func (*ListInvitationsRequest) ProtoMessage() {}
 
 func (x *ListInvitationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[132]
+	mi := &file_stentor_v1_api_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9354,7 +9577,7 @@ func (x *ListInvitationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitationsRequest.ProtoReflect.Descriptor instead.
 func (*ListInvitationsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{132}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ListInvitationsRequest) GetAfter() string {
@@ -9371,17 +9594,25 @@ func (x *ListInvitationsRequest) GetLimit() uint32 {
 	return 0
 }
 
+func (x *ListInvitationsRequest) GetAllowPartial() bool {
+	if x != nil {
+		return x.AllowPartial
+	}
+	return false
+}
+
 type ListInvitationsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Invitations   []*ReceivedInvitation  `protobuf:"bytes,1,rep,name=invitations,proto3" json:"invitations,omitempty"`
-	Next          string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"` // empty on the last page; an earlier page can have fewer entries than `limit`
+	Next          string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`          // empty on the last page; an earlier page can have fewer entries than `limit`
+	Partial       bool                   `protobuf:"varint,670,opt,name=partial,proto3" json:"partial,omitempty"` // a shard was unavailable, so what is missing may still exist
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListInvitationsResponse) Reset() {
 	*x = ListInvitationsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[133]
+	mi := &file_stentor_v1_api_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9393,7 +9624,7 @@ func (x *ListInvitationsResponse) String() string {
 func (*ListInvitationsResponse) ProtoMessage() {}
 
 func (x *ListInvitationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[133]
+	mi := &file_stentor_v1_api_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9406,7 +9637,7 @@ func (x *ListInvitationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitationsResponse.ProtoReflect.Descriptor instead.
 func (*ListInvitationsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{133}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ListInvitationsResponse) GetInvitations() []*ReceivedInvitation {
@@ -9423,6 +9654,13 @@ func (x *ListInvitationsResponse) GetNext() string {
 	return ""
 }
 
+func (x *ListInvitationsResponse) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
 type ReceivedInvitation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -9435,7 +9673,7 @@ type ReceivedInvitation struct {
 
 func (x *ReceivedInvitation) Reset() {
 	*x = ReceivedInvitation{}
-	mi := &file_stentor_v1_api_proto_msgTypes[134]
+	mi := &file_stentor_v1_api_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9447,7 +9685,7 @@ func (x *ReceivedInvitation) String() string {
 func (*ReceivedInvitation) ProtoMessage() {}
 
 func (x *ReceivedInvitation) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[134]
+	mi := &file_stentor_v1_api_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9460,7 +9698,7 @@ func (x *ReceivedInvitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceivedInvitation.ProtoReflect.Descriptor instead.
 func (*ReceivedInvitation) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{134}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ReceivedInvitation) GetConversation() string {
@@ -9502,7 +9740,7 @@ type AnswerInvitationRequest struct {
 
 func (x *AnswerInvitationRequest) Reset() {
 	*x = AnswerInvitationRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[135]
+	mi := &file_stentor_v1_api_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9514,7 +9752,7 @@ func (x *AnswerInvitationRequest) String() string {
 func (*AnswerInvitationRequest) ProtoMessage() {}
 
 func (x *AnswerInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[135]
+	mi := &file_stentor_v1_api_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9527,7 +9765,7 @@ func (x *AnswerInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerInvitationRequest.ProtoReflect.Descriptor instead.
 func (*AnswerInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{135}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *AnswerInvitationRequest) GetConversation() string {
@@ -9553,7 +9791,7 @@ type AnswerInvitationResponse struct {
 
 func (x *AnswerInvitationResponse) Reset() {
 	*x = AnswerInvitationResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[136]
+	mi := &file_stentor_v1_api_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9565,7 +9803,7 @@ func (x *AnswerInvitationResponse) String() string {
 func (*AnswerInvitationResponse) ProtoMessage() {}
 
 func (x *AnswerInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[136]
+	mi := &file_stentor_v1_api_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9578,7 +9816,7 @@ func (x *AnswerInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerInvitationResponse.ProtoReflect.Descriptor instead.
 func (*AnswerInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{136}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *AnswerInvitationResponse) GetSeq() uint64 {
@@ -9599,7 +9837,7 @@ type WithdrawInvitationRequest struct {
 
 func (x *WithdrawInvitationRequest) Reset() {
 	*x = WithdrawInvitationRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[137]
+	mi := &file_stentor_v1_api_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9611,7 +9849,7 @@ func (x *WithdrawInvitationRequest) String() string {
 func (*WithdrawInvitationRequest) ProtoMessage() {}
 
 func (x *WithdrawInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[137]
+	mi := &file_stentor_v1_api_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9624,7 +9862,7 @@ func (x *WithdrawInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawInvitationRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{137}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *WithdrawInvitationRequest) GetConversation() string {
@@ -9649,7 +9887,7 @@ type WithdrawInvitationResponse struct {
 
 func (x *WithdrawInvitationResponse) Reset() {
 	*x = WithdrawInvitationResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[138]
+	mi := &file_stentor_v1_api_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9661,7 +9899,7 @@ func (x *WithdrawInvitationResponse) String() string {
 func (*WithdrawInvitationResponse) ProtoMessage() {}
 
 func (x *WithdrawInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[138]
+	mi := &file_stentor_v1_api_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9674,7 +9912,7 @@ func (x *WithdrawInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawInvitationResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{138}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{141}
 }
 
 // Needs the invite permission (PERMISSION_DENIED).
@@ -9689,7 +9927,7 @@ type ListInvitedRequest struct {
 
 func (x *ListInvitedRequest) Reset() {
 	*x = ListInvitedRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[139]
+	mi := &file_stentor_v1_api_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9701,7 +9939,7 @@ func (x *ListInvitedRequest) String() string {
 func (*ListInvitedRequest) ProtoMessage() {}
 
 func (x *ListInvitedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[139]
+	mi := &file_stentor_v1_api_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9714,7 +9952,7 @@ func (x *ListInvitedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitedRequest.ProtoReflect.Descriptor instead.
 func (*ListInvitedRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{139}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ListInvitedRequest) GetConversation() string {
@@ -9748,7 +9986,7 @@ type ListInvitedResponse struct {
 
 func (x *ListInvitedResponse) Reset() {
 	*x = ListInvitedResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[140]
+	mi := &file_stentor_v1_api_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9760,7 +9998,7 @@ func (x *ListInvitedResponse) String() string {
 func (*ListInvitedResponse) ProtoMessage() {}
 
 func (x *ListInvitedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[140]
+	mi := &file_stentor_v1_api_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9773,7 +10011,7 @@ func (x *ListInvitedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitedResponse.ProtoReflect.Descriptor instead.
 func (*ListInvitedResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{140}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ListInvitedResponse) GetUsers() []*InvitedUser {
@@ -9803,7 +10041,7 @@ type InvitedUser struct {
 
 func (x *InvitedUser) Reset() {
 	*x = InvitedUser{}
-	mi := &file_stentor_v1_api_proto_msgTypes[141]
+	mi := &file_stentor_v1_api_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9815,7 +10053,7 @@ func (x *InvitedUser) String() string {
 func (*InvitedUser) ProtoMessage() {}
 
 func (x *InvitedUser) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[141]
+	mi := &file_stentor_v1_api_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9828,7 +10066,7 @@ func (x *InvitedUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvitedUser.ProtoReflect.Descriptor instead.
 func (*InvitedUser) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{141}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *InvitedUser) GetUser() string {
@@ -9877,7 +10115,7 @@ type AnswerMessageRequestRequest struct {
 
 func (x *AnswerMessageRequestRequest) Reset() {
 	*x = AnswerMessageRequestRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[142]
+	mi := &file_stentor_v1_api_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9889,7 +10127,7 @@ func (x *AnswerMessageRequestRequest) String() string {
 func (*AnswerMessageRequestRequest) ProtoMessage() {}
 
 func (x *AnswerMessageRequestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[142]
+	mi := &file_stentor_v1_api_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9902,7 +10140,7 @@ func (x *AnswerMessageRequestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerMessageRequestRequest.ProtoReflect.Descriptor instead.
 func (*AnswerMessageRequestRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{142}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *AnswerMessageRequestRequest) GetConversation() string {
@@ -9927,7 +10165,7 @@ type AnswerMessageRequestResponse struct {
 
 func (x *AnswerMessageRequestResponse) Reset() {
 	*x = AnswerMessageRequestResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[143]
+	mi := &file_stentor_v1_api_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9939,7 +10177,7 @@ func (x *AnswerMessageRequestResponse) String() string {
 func (*AnswerMessageRequestResponse) ProtoMessage() {}
 
 func (x *AnswerMessageRequestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[143]
+	mi := &file_stentor_v1_api_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9952,7 +10190,7 @@ func (x *AnswerMessageRequestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerMessageRequestResponse.ProtoReflect.Descriptor instead.
 func (*AnswerMessageRequestResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{143}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{146}
 }
 
 // Allowed for admins, owners and both users of a direct conversation (PERMISSION_DENIED). Refused with NOT_BUILT below
@@ -9966,7 +10204,7 @@ type ListPinsRequest struct {
 
 func (x *ListPinsRequest) Reset() {
 	*x = ListPinsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[144]
+	mi := &file_stentor_v1_api_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9978,7 +10216,7 @@ func (x *ListPinsRequest) String() string {
 func (*ListPinsRequest) ProtoMessage() {}
 
 func (x *ListPinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[144]
+	mi := &file_stentor_v1_api_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9991,7 +10229,7 @@ func (x *ListPinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPinsRequest.ProtoReflect.Descriptor instead.
 func (*ListPinsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{144}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *ListPinsRequest) GetConversation() string {
@@ -10010,7 +10248,7 @@ type ListPinsResponse struct {
 
 func (x *ListPinsResponse) Reset() {
 	*x = ListPinsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[145]
+	mi := &file_stentor_v1_api_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10022,7 +10260,7 @@ func (x *ListPinsResponse) String() string {
 func (*ListPinsResponse) ProtoMessage() {}
 
 func (x *ListPinsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[145]
+	mi := &file_stentor_v1_api_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10035,7 +10273,7 @@ func (x *ListPinsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPinsResponse.ProtoReflect.Descriptor instead.
 func (*ListPinsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{145}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ListPinsResponse) GetPins() []*PinnedMessage {
@@ -10055,7 +10293,7 @@ type PinnedMessage struct {
 
 func (x *PinnedMessage) Reset() {
 	*x = PinnedMessage{}
-	mi := &file_stentor_v1_api_proto_msgTypes[146]
+	mi := &file_stentor_v1_api_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10067,7 +10305,7 @@ func (x *PinnedMessage) String() string {
 func (*PinnedMessage) ProtoMessage() {}
 
 func (x *PinnedMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[146]
+	mi := &file_stentor_v1_api_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10080,7 +10318,7 @@ func (x *PinnedMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PinnedMessage.ProtoReflect.Descriptor instead.
 func (*PinnedMessage) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{146}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *PinnedMessage) GetSeq() uint64 {
@@ -10111,13 +10349,16 @@ type InboxRequest struct {
 	// Only these, also if they are archived, hidden or requests; those that the caller is not in are left out. The
 	// response has no total.
 	Conversations []string `protobuf:"bytes,282,rep,name=conversations,proto3" json:"conversations,omitempty"`
+	// While a shard is unavailable, true leaves out its conversations, and false fails the call. Unset returns them as
+	// `unavailable` entries; but on a device's connection, or with `conversations`, it means false.
+	AllowPartial  *bool `protobuf:"varint,670,opt,name=allow_partial,json=allowPartial,proto3,oneof" json:"allow_partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InboxRequest) Reset() {
 	*x = InboxRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[147]
+	mi := &file_stentor_v1_api_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10129,7 +10370,7 @@ func (x *InboxRequest) String() string {
 func (*InboxRequest) ProtoMessage() {}
 
 func (x *InboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[147]
+	mi := &file_stentor_v1_api_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10142,7 +10383,7 @@ func (x *InboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboxRequest.ProtoReflect.Descriptor instead.
 func (*InboxRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{147}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *InboxRequest) GetRequests() bool {
@@ -10201,18 +10442,26 @@ func (x *InboxRequest) GetConversations() []string {
 	return nil
 }
 
+func (x *InboxRequest) GetAllowPartial() bool {
+	if x != nil && x.AllowPartial != nil {
+		return *x.AllowPartial
+	}
+	return false
+}
+
 type InboxResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Entries       []*InboxEntry          `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"` // by `activity_ms`, the latest first, then by id
-	Next          string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`       // empty on the last page
-	Unread        *UnreadTotal           `protobuf:"bytes,3,opt,name=unread,proto3" json:"unread,omitempty"`   // the same on all pages and for both values of `archived`
+	Entries       []*InboxEntry          `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`    // by `activity_ms`, the latest first, then by id
+	Next          string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`          // empty on the last page
+	Unread        *UnreadTotal           `protobuf:"bytes,3,opt,name=unread,proto3" json:"unread,omitempty"`      // the same on all pages and for both values of `archived`
+	Partial       bool                   `protobuf:"varint,670,opt,name=partial,proto3" json:"partial,omitempty"` // a shard was unavailable, so what is missing may still exist
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InboxResponse) Reset() {
 	*x = InboxResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[148]
+	mi := &file_stentor_v1_api_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10224,7 +10473,7 @@ func (x *InboxResponse) String() string {
 func (*InboxResponse) ProtoMessage() {}
 
 func (x *InboxResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[148]
+	mi := &file_stentor_v1_api_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10237,7 +10486,7 @@ func (x *InboxResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboxResponse.ProtoReflect.Descriptor instead.
 func (*InboxResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{148}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *InboxResponse) GetEntries() []*InboxEntry {
@@ -10261,6 +10510,13 @@ func (x *InboxResponse) GetUnread() *UnreadTotal {
 	return nil
 }
 
+func (x *InboxResponse) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
 type InboxEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in a list, except that sending counts as reading: `read` is at least the seq of the caller's last message.
@@ -10270,13 +10526,14 @@ type InboxEntry struct {
 	// When the next message after `read` vanishes; 0: none does. No event tells of it, so read the entry again then.
 	VanishesMs    uint64 `protobuf:"varint,280,opt,name=vanishes_ms,json=vanishesMs,proto3" json:"vanishes_ms,omitempty"`
 	LastCall      *Event `protobuf:"bytes,500,opt,name=last_call,json=lastCall,proto3" json:"last_call,omitempty"` // the start or end of the latest call, if it is newer than `last_message`
+	Unavailable   bool   `protobuf:"varint,670,opt,name=unavailable,proto3" json:"unavailable,omitempty"`          // its shard did not respond: `conversation` has only the id and the view
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InboxEntry) Reset() {
 	*x = InboxEntry{}
-	mi := &file_stentor_v1_api_proto_msgTypes[149]
+	mi := &file_stentor_v1_api_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10288,7 +10545,7 @@ func (x *InboxEntry) String() string {
 func (*InboxEntry) ProtoMessage() {}
 
 func (x *InboxEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[149]
+	mi := &file_stentor_v1_api_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10301,7 +10558,7 @@ func (x *InboxEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboxEntry.ProtoReflect.Descriptor instead.
 func (*InboxEntry) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{149}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *InboxEntry) GetConversation() *Conversation {
@@ -10339,15 +10596,23 @@ func (x *InboxEntry) GetLastCall() *Event {
 	return nil
 }
 
+func (x *InboxEntry) GetUnavailable() bool {
+	if x != nil {
+		return x.Unavailable
+	}
+	return false
+}
+
 type CountUnreadRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	AllowPartial  bool                   `protobuf:"varint,670,opt,name=allow_partial,json=allowPartial,proto3" json:"allow_partial,omitempty"` // skip unavailable shards instead of failing, and set `partial`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CountUnreadRequest) Reset() {
 	*x = CountUnreadRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[150]
+	mi := &file_stentor_v1_api_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10359,7 +10624,7 @@ func (x *CountUnreadRequest) String() string {
 func (*CountUnreadRequest) ProtoMessage() {}
 
 func (x *CountUnreadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[150]
+	mi := &file_stentor_v1_api_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10372,7 +10637,14 @@ func (x *CountUnreadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountUnreadRequest.ProtoReflect.Descriptor instead.
 func (*CountUnreadRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{150}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{153}
+}
+
+func (x *CountUnreadRequest) GetAllowPartial() bool {
+	if x != nil {
+		return x.AllowPartial
+	}
+	return false
 }
 
 // Muted, archived and hidden conversations are not counted.
@@ -10381,14 +10653,15 @@ type UnreadTotal struct {
 	Requests      uint32                 `protobuf:"varint,130,opt,name=requests,proto3" json:"requests,omitempty"`         // message requests that are not declined; the other counts leave requests out
 	Conversations uint32                 `protobuf:"varint,1,opt,name=conversations,proto3" json:"conversations,omitempty"` // with unread messages, or marked as unread
 	Messages      uint64                 `protobuf:"varint,2,opt,name=messages,proto3" json:"messages,omitempty"`
-	MoreMessages  bool                   `protobuf:"varint,3,opt,name=more_messages,json=moreMessages,proto3" json:"more_messages,omitempty"` // `messages` is a lower bound; `conversations` is exact in any case
+	MoreMessages  bool                   `protobuf:"varint,3,opt,name=more_messages,json=moreMessages,proto3" json:"more_messages,omitempty"` // `messages` is a lower bound; `conversations` is exact unless `partial` is set
+	Partial       bool                   `protobuf:"varint,670,opt,name=partial,proto3" json:"partial,omitempty"`                             // a shard was unavailable, so `conversations` and `messages` are lower bounds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UnreadTotal) Reset() {
 	*x = UnreadTotal{}
-	mi := &file_stentor_v1_api_proto_msgTypes[151]
+	mi := &file_stentor_v1_api_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10400,7 +10673,7 @@ func (x *UnreadTotal) String() string {
 func (*UnreadTotal) ProtoMessage() {}
 
 func (x *UnreadTotal) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[151]
+	mi := &file_stentor_v1_api_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10413,7 +10686,7 @@ func (x *UnreadTotal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreadTotal.ProtoReflect.Descriptor instead.
 func (*UnreadTotal) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{151}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *UnreadTotal) GetRequests() uint32 {
@@ -10444,6 +10717,13 @@ func (x *UnreadTotal) GetMoreMessages() bool {
 	return false
 }
 
+func (x *UnreadTotal) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
 // Needs the owner role or an admin token (PERMISSION_DENIED). Refused with LEGAL_HOLD.
 type DeleteConversationRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -10455,7 +10735,7 @@ type DeleteConversationRequest struct {
 
 func (x *DeleteConversationRequest) Reset() {
 	*x = DeleteConversationRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[152]
+	mi := &file_stentor_v1_api_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10467,7 +10747,7 @@ func (x *DeleteConversationRequest) String() string {
 func (*DeleteConversationRequest) ProtoMessage() {}
 
 func (x *DeleteConversationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[152]
+	mi := &file_stentor_v1_api_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10480,7 +10760,7 @@ func (x *DeleteConversationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteConversationRequest.ProtoReflect.Descriptor instead.
 func (*DeleteConversationRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{152}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *DeleteConversationRequest) GetConversation() string {
@@ -10508,7 +10788,7 @@ type DeleteConversationResponse struct {
 
 func (x *DeleteConversationResponse) Reset() {
 	*x = DeleteConversationResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[153]
+	mi := &file_stentor_v1_api_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10520,7 +10800,7 @@ func (x *DeleteConversationResponse) String() string {
 func (*DeleteConversationResponse) ProtoMessage() {}
 
 func (x *DeleteConversationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[153]
+	mi := &file_stentor_v1_api_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10533,7 +10813,7 @@ func (x *DeleteConversationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteConversationResponse.ProtoReflect.Descriptor instead.
 func (*DeleteConversationResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{153}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *DeleteConversationResponse) GetFinished() bool {
@@ -10556,7 +10836,7 @@ type ClearRequest struct {
 
 func (x *ClearRequest) Reset() {
 	*x = ClearRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[154]
+	mi := &file_stentor_v1_api_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10568,7 +10848,7 @@ func (x *ClearRequest) String() string {
 func (*ClearRequest) ProtoMessage() {}
 
 func (x *ClearRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[154]
+	mi := &file_stentor_v1_api_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10581,7 +10861,7 @@ func (x *ClearRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearRequest.ProtoReflect.Descriptor instead.
 func (*ClearRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{154}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ClearRequest) GetConversation() string {
@@ -10614,7 +10894,7 @@ type ClearResponse struct {
 
 func (x *ClearResponse) Reset() {
 	*x = ClearResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[155]
+	mi := &file_stentor_v1_api_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10626,7 +10906,7 @@ func (x *ClearResponse) String() string {
 func (*ClearResponse) ProtoMessage() {}
 
 func (x *ClearResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[155]
+	mi := &file_stentor_v1_api_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10639,7 +10919,7 @@ func (x *ClearResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearResponse.ProtoReflect.Descriptor instead.
 func (*ClearResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{155}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *ClearResponse) GetClearedSeq() uint64 {
@@ -10661,7 +10941,7 @@ type DeleteForMeRequest struct {
 
 func (x *DeleteForMeRequest) Reset() {
 	*x = DeleteForMeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[156]
+	mi := &file_stentor_v1_api_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10673,7 +10953,7 @@ func (x *DeleteForMeRequest) String() string {
 func (*DeleteForMeRequest) ProtoMessage() {}
 
 func (x *DeleteForMeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[156]
+	mi := &file_stentor_v1_api_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10686,7 +10966,7 @@ func (x *DeleteForMeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteForMeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteForMeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{156}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *DeleteForMeRequest) GetConversation() string {
@@ -10711,7 +10991,7 @@ type DeleteForMeResponse struct {
 
 func (x *DeleteForMeResponse) Reset() {
 	*x = DeleteForMeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[157]
+	mi := &file_stentor_v1_api_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10723,7 +11003,7 @@ func (x *DeleteForMeResponse) String() string {
 func (*DeleteForMeResponse) ProtoMessage() {}
 
 func (x *DeleteForMeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[157]
+	mi := &file_stentor_v1_api_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10736,7 +11016,7 @@ func (x *DeleteForMeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteForMeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteForMeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{157}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{160}
 }
 
 type SignalResponse struct {
@@ -10747,7 +11027,7 @@ type SignalResponse struct {
 
 func (x *SignalResponse) Reset() {
 	*x = SignalResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[158]
+	mi := &file_stentor_v1_api_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10759,7 +11039,7 @@ func (x *SignalResponse) String() string {
 func (*SignalResponse) ProtoMessage() {}
 
 func (x *SignalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[158]
+	mi := &file_stentor_v1_api_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10772,7 +11052,7 @@ func (x *SignalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalResponse.ProtoReflect.Descriptor instead.
 func (*SignalResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{158}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{161}
 }
 
 // A batch has 1 to 500 items (MALFORMED) and is not atomic. It is refused with ADMIN_ONLY for a user's token, and with
@@ -10788,7 +11068,7 @@ type SendBatchRequest struct {
 
 func (x *SendBatchRequest) Reset() {
 	*x = SendBatchRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[159]
+	mi := &file_stentor_v1_api_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10800,7 +11080,7 @@ func (x *SendBatchRequest) String() string {
 func (*SendBatchRequest) ProtoMessage() {}
 
 func (x *SendBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[159]
+	mi := &file_stentor_v1_api_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10813,7 +11093,7 @@ func (x *SendBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendBatchRequest.ProtoReflect.Descriptor instead.
 func (*SendBatchRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{159}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *SendBatchRequest) GetSends() []*BatchSend {
@@ -10847,7 +11127,7 @@ type BatchSend struct {
 
 func (x *BatchSend) Reset() {
 	*x = BatchSend{}
-	mi := &file_stentor_v1_api_proto_msgTypes[160]
+	mi := &file_stentor_v1_api_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10859,7 +11139,7 @@ func (x *BatchSend) String() string {
 func (*BatchSend) ProtoMessage() {}
 
 func (x *BatchSend) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[160]
+	mi := &file_stentor_v1_api_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10872,7 +11152,7 @@ func (x *BatchSend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchSend.ProtoReflect.Descriptor instead.
 func (*BatchSend) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{160}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *BatchSend) GetMessage() *Send {
@@ -10900,7 +11180,7 @@ type DeleteBatchRequest struct {
 
 func (x *DeleteBatchRequest) Reset() {
 	*x = DeleteBatchRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[161]
+	mi := &file_stentor_v1_api_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10912,7 +11192,7 @@ func (x *DeleteBatchRequest) String() string {
 func (*DeleteBatchRequest) ProtoMessage() {}
 
 func (x *DeleteBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[161]
+	mi := &file_stentor_v1_api_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10925,7 +11205,7 @@ func (x *DeleteBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBatchRequest.ProtoReflect.Descriptor instead.
 func (*DeleteBatchRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{161}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *DeleteBatchRequest) GetMessages() []*BatchDelete {
@@ -10952,7 +11232,7 @@ type BatchDelete struct {
 
 func (x *BatchDelete) Reset() {
 	*x = BatchDelete{}
-	mi := &file_stentor_v1_api_proto_msgTypes[162]
+	mi := &file_stentor_v1_api_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10964,7 +11244,7 @@ func (x *BatchDelete) String() string {
 func (*BatchDelete) ProtoMessage() {}
 
 func (x *BatchDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[162]
+	mi := &file_stentor_v1_api_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10977,7 +11257,7 @@ func (x *BatchDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchDelete.ProtoReflect.Descriptor instead.
 func (*BatchDelete) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{162}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *BatchDelete) GetConversation() string {
@@ -11006,7 +11286,7 @@ type ChangeParticipantsRequest struct {
 
 func (x *ChangeParticipantsRequest) Reset() {
 	*x = ChangeParticipantsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[163]
+	mi := &file_stentor_v1_api_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11018,7 +11298,7 @@ func (x *ChangeParticipantsRequest) String() string {
 func (*ChangeParticipantsRequest) ProtoMessage() {}
 
 func (x *ChangeParticipantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[163]
+	mi := &file_stentor_v1_api_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11031,7 +11311,7 @@ func (x *ChangeParticipantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeParticipantsRequest.ProtoReflect.Descriptor instead.
 func (*ChangeParticipantsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{163}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ChangeParticipantsRequest) GetConversation() string {
@@ -11066,7 +11346,7 @@ type ParticipantChange struct {
 
 func (x *ParticipantChange) Reset() {
 	*x = ParticipantChange{}
-	mi := &file_stentor_v1_api_proto_msgTypes[164]
+	mi := &file_stentor_v1_api_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11078,7 +11358,7 @@ func (x *ParticipantChange) String() string {
 func (*ParticipantChange) ProtoMessage() {}
 
 func (x *ParticipantChange) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[164]
+	mi := &file_stentor_v1_api_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11091,7 +11371,7 @@ func (x *ParticipantChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParticipantChange.ProtoReflect.Descriptor instead.
 func (*ParticipantChange) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{164}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ParticipantChange) GetUser() string {
@@ -11126,7 +11406,7 @@ type BatchResponse struct {
 
 func (x *BatchResponse) Reset() {
 	*x = BatchResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[165]
+	mi := &file_stentor_v1_api_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11138,7 +11418,7 @@ func (x *BatchResponse) String() string {
 func (*BatchResponse) ProtoMessage() {}
 
 func (x *BatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[165]
+	mi := &file_stentor_v1_api_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11151,7 +11431,7 @@ func (x *BatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResponse.ProtoReflect.Descriptor instead.
 func (*BatchResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{165}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *BatchResponse) GetResults() []*BatchResult {
@@ -11178,7 +11458,7 @@ type BatchResult struct {
 
 func (x *BatchResult) Reset() {
 	*x = BatchResult{}
-	mi := &file_stentor_v1_api_proto_msgTypes[166]
+	mi := &file_stentor_v1_api_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11190,7 +11470,7 @@ func (x *BatchResult) String() string {
 func (*BatchResult) ProtoMessage() {}
 
 func (x *BatchResult) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[166]
+	mi := &file_stentor_v1_api_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11203,7 +11483,7 @@ func (x *BatchResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResult.ProtoReflect.Descriptor instead.
 func (*BatchResult) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{166}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *BatchResult) GetSeq() uint64 {
@@ -11223,17 +11503,18 @@ func (x *BatchResult) GetRefusal() *Refusal {
 // Refused with MALFORMED (`after` is invalid, or `prefix` is longer than an id), and with NOT_BUILT below apply level 5.
 type ListPublicRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"` // conversation id prefix
-	After         string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`   // `next` of the previous page; empty for the first page
-	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`  // at most 100; 0 means 100
-	Query         string                 `protobuf:"bytes,260,opt,name=query,proto3" json:"query,omitempty"` // only those whose title or id matches, as in SearchUsersRequest
+	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`                                    // conversation id prefix
+	After         string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`                                      // `next` of the previous page; empty for the first page
+	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`                                     // at most 100; 0 means 100
+	Query         string                 `protobuf:"bytes,260,opt,name=query,proto3" json:"query,omitempty"`                                    // only those whose title or id matches, as in SearchUsersRequest
+	AllowPartial  bool                   `protobuf:"varint,670,opt,name=allow_partial,json=allowPartial,proto3" json:"allow_partial,omitempty"` // skip unavailable shards instead of failing, and set `partial`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListPublicRequest) Reset() {
 	*x = ListPublicRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[167]
+	mi := &file_stentor_v1_api_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11245,7 +11526,7 @@ func (x *ListPublicRequest) String() string {
 func (*ListPublicRequest) ProtoMessage() {}
 
 func (x *ListPublicRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[167]
+	mi := &file_stentor_v1_api_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11258,7 +11539,7 @@ func (x *ListPublicRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPublicRequest.ProtoReflect.Descriptor instead.
 func (*ListPublicRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{167}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *ListPublicRequest) GetPrefix() string {
@@ -11289,17 +11570,25 @@ func (x *ListPublicRequest) GetQuery() string {
 	return ""
 }
 
+func (x *ListPublicRequest) GetAllowPartial() bool {
+	if x != nil {
+		return x.AllowPartial
+	}
+	return false
+}
+
 type ListPublicResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversations []*PublicConversation  `protobuf:"bytes,1,rep,name=conversations,proto3" json:"conversations,omitempty"` // shard by shard, without those that have banned the caller
 	Next          string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`                   // empty on the last page; an earlier page can be short or empty
+	Partial       bool                   `protobuf:"varint,670,opt,name=partial,proto3" json:"partial,omitempty"`          // a shard was unavailable, so what is missing may still exist
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListPublicResponse) Reset() {
 	*x = ListPublicResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[168]
+	mi := &file_stentor_v1_api_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11311,7 +11600,7 @@ func (x *ListPublicResponse) String() string {
 func (*ListPublicResponse) ProtoMessage() {}
 
 func (x *ListPublicResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[168]
+	mi := &file_stentor_v1_api_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11324,7 +11613,7 @@ func (x *ListPublicResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPublicResponse.ProtoReflect.Descriptor instead.
 func (*ListPublicResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{168}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ListPublicResponse) GetConversations() []*PublicConversation {
@@ -11341,6 +11630,13 @@ func (x *ListPublicResponse) GetNext() string {
 	return ""
 }
 
+func (x *ListPublicResponse) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
 type PublicConversation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -11354,7 +11650,7 @@ type PublicConversation struct {
 
 func (x *PublicConversation) Reset() {
 	*x = PublicConversation{}
-	mi := &file_stentor_v1_api_proto_msgTypes[169]
+	mi := &file_stentor_v1_api_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11366,7 +11662,7 @@ func (x *PublicConversation) String() string {
 func (*PublicConversation) ProtoMessage() {}
 
 func (x *PublicConversation) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[169]
+	mi := &file_stentor_v1_api_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11379,7 +11675,7 @@ func (x *PublicConversation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublicConversation.ProtoReflect.Descriptor instead.
 func (*PublicConversation) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{169}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *PublicConversation) GetConversation() string {
@@ -11424,15 +11720,16 @@ type SearchUsersRequest struct {
 	// At most 256 bytes; empty: everybody. Each word must begin a word of the name, or each a word of the id. Case, accents
 	// and punctuation are ignored. Scripts without spaces, such as Chinese, match anywhere.
 	Query         string `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
-	After         string `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`  // `next` of the previous page; empty for the first page
-	Limit         uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"` // at most 50; 0 means 20
+	After         string `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`                                      // `next` of the previous page; empty for the first page
+	Limit         uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`                                     // at most 50; 0 means 20
+	AllowPartial  bool   `protobuf:"varint,670,opt,name=allow_partial,json=allowPartial,proto3" json:"allow_partial,omitempty"` // skip unavailable shards instead of failing, and set `partial`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SearchUsersRequest) Reset() {
 	*x = SearchUsersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[170]
+	mi := &file_stentor_v1_api_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11444,7 +11741,7 @@ func (x *SearchUsersRequest) String() string {
 func (*SearchUsersRequest) ProtoMessage() {}
 
 func (x *SearchUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[170]
+	mi := &file_stentor_v1_api_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11457,7 +11754,7 @@ func (x *SearchUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchUsersRequest.ProtoReflect.Descriptor instead.
 func (*SearchUsersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{170}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *SearchUsersRequest) GetQuery() string {
@@ -11481,6 +11778,13 @@ func (x *SearchUsersRequest) GetLimit() uint32 {
 	return 0
 }
 
+func (x *SearchUsersRequest) GetAllowPartial() bool {
+	if x != nil {
+		return x.AllowPartial
+	}
+	return false
+}
+
 type SearchUsersResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The user with exactly this id first, then matches of the name, then matches of the id.
@@ -11488,13 +11792,14 @@ type SearchUsersResponse struct {
 	Next          string       `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`                                     // empty on the last page; an earlier page can be short or empty
 	ExactIdOnly   bool         `protobuf:"varint,3,opt,name=exact_id_only,json=exactIdOnly,proto3" json:"exact_id_only,omitempty"` // the policy allows no search by name
 	Incomplete    bool         `protobuf:"varint,4,opt,name=incomplete,proto3" json:"incomplete,omitempty"`                        // a shard has more users than it can search; their exact ids still work
+	Partial       bool         `protobuf:"varint,670,opt,name=partial,proto3" json:"partial,omitempty"`                            // a shard was unavailable, so what is missing may still exist
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SearchUsersResponse) Reset() {
 	*x = SearchUsersResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[171]
+	mi := &file_stentor_v1_api_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11506,7 +11811,7 @@ func (x *SearchUsersResponse) String() string {
 func (*SearchUsersResponse) ProtoMessage() {}
 
 func (x *SearchUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[171]
+	mi := &file_stentor_v1_api_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11519,7 +11824,7 @@ func (x *SearchUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchUsersResponse.ProtoReflect.Descriptor instead.
 func (*SearchUsersResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{171}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *SearchUsersResponse) GetUsers() []*FoundUser {
@@ -11550,6 +11855,13 @@ func (x *SearchUsersResponse) GetIncomplete() bool {
 	return false
 }
 
+func (x *SearchUsersResponse) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
 type FoundUser struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
@@ -11562,7 +11874,7 @@ type FoundUser struct {
 
 func (x *FoundUser) Reset() {
 	*x = FoundUser{}
-	mi := &file_stentor_v1_api_proto_msgTypes[172]
+	mi := &file_stentor_v1_api_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11574,7 +11886,7 @@ func (x *FoundUser) String() string {
 func (*FoundUser) ProtoMessage() {}
 
 func (x *FoundUser) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[172]
+	mi := &file_stentor_v1_api_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11587,7 +11899,7 @@ func (x *FoundUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundUser.ProtoReflect.Descriptor instead.
 func (*FoundUser) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{172}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *FoundUser) GetUser() string {
@@ -11623,13 +11935,14 @@ func (x *FoundUser) GetBot() bool {
 type WatchProfilesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Users         []string               `protobuf:"bytes,1,rep,name=users,proto3" json:"users,omitempty"`
+	AllowPartial  bool                   `protobuf:"varint,670,opt,name=allow_partial,json=allowPartial,proto3" json:"allow_partial,omitempty"` // skip unavailable shards instead of failing, and set `partial`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchProfilesRequest) Reset() {
 	*x = WatchProfilesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[173]
+	mi := &file_stentor_v1_api_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11641,7 +11954,7 @@ func (x *WatchProfilesRequest) String() string {
 func (*WatchProfilesRequest) ProtoMessage() {}
 
 func (x *WatchProfilesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[173]
+	mi := &file_stentor_v1_api_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11654,7 +11967,7 @@ func (x *WatchProfilesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchProfilesRequest.ProtoReflect.Descriptor instead.
 func (*WatchProfilesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{173}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *WatchProfilesRequest) GetUsers() []string {
@@ -11664,17 +11977,25 @@ func (x *WatchProfilesRequest) GetUsers() []string {
 	return nil
 }
 
+func (x *WatchProfilesRequest) GetAllowPartial() bool {
+	if x != nil {
+		return x.AllowPartial
+	}
+	return false
+}
+
 type WatchProfilesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Profiles      []*UserProfile         `protobuf:"bytes,1,rep,name=profiles,proto3" json:"profiles,omitempty"` // as in GetProfilesResponse
 	Left          []string               `protobuf:"bytes,2,rep,name=left,proto3" json:"left,omitempty"`
+	Partial       bool                   `protobuf:"varint,670,opt,name=partial,proto3" json:"partial,omitempty"` // `left` has users of unavailable shards; wait before requesting them again
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchProfilesResponse) Reset() {
 	*x = WatchProfilesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[174]
+	mi := &file_stentor_v1_api_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11686,7 +12007,7 @@ func (x *WatchProfilesResponse) String() string {
 func (*WatchProfilesResponse) ProtoMessage() {}
 
 func (x *WatchProfilesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[174]
+	mi := &file_stentor_v1_api_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11699,7 +12020,7 @@ func (x *WatchProfilesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchProfilesResponse.ProtoReflect.Descriptor instead.
 func (*WatchProfilesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{174}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *WatchProfilesResponse) GetProfiles() []*UserProfile {
@@ -11716,6 +12037,13 @@ func (x *WatchProfilesResponse) GetLeft() []string {
 	return nil
 }
 
+func (x *WatchProfilesResponse) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
 // Sets the profile's `picture` to `avatar:<hash>`. Any other change of `picture` removes the image. Refused as
 // UpdateProfile is, with BAD_AVATAR, or with NOT_BUILT below apply level 5.
 type SetUserAvatarRequest struct {
@@ -11728,7 +12056,7 @@ type SetUserAvatarRequest struct {
 
 func (x *SetUserAvatarRequest) Reset() {
 	*x = SetUserAvatarRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[175]
+	mi := &file_stentor_v1_api_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11740,7 +12068,7 @@ func (x *SetUserAvatarRequest) String() string {
 func (*SetUserAvatarRequest) ProtoMessage() {}
 
 func (x *SetUserAvatarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[175]
+	mi := &file_stentor_v1_api_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11753,7 +12081,7 @@ func (x *SetUserAvatarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUserAvatarRequest.ProtoReflect.Descriptor instead.
 func (*SetUserAvatarRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{175}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *SetUserAvatarRequest) GetUser() string {
@@ -11782,7 +12110,7 @@ type SetConversationAvatarRequest struct {
 
 func (x *SetConversationAvatarRequest) Reset() {
 	*x = SetConversationAvatarRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[176]
+	mi := &file_stentor_v1_api_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11794,7 +12122,7 @@ func (x *SetConversationAvatarRequest) String() string {
 func (*SetConversationAvatarRequest) ProtoMessage() {}
 
 func (x *SetConversationAvatarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[176]
+	mi := &file_stentor_v1_api_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11807,7 +12135,7 @@ func (x *SetConversationAvatarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetConversationAvatarRequest.ProtoReflect.Descriptor instead.
 func (*SetConversationAvatarRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{176}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *SetConversationAvatarRequest) GetConversation() string {
@@ -11840,7 +12168,7 @@ type SetAvatarResponse struct {
 
 func (x *SetAvatarResponse) Reset() {
 	*x = SetAvatarResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[177]
+	mi := &file_stentor_v1_api_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11852,7 +12180,7 @@ func (x *SetAvatarResponse) String() string {
 func (*SetAvatarResponse) ProtoMessage() {}
 
 func (x *SetAvatarResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[177]
+	mi := &file_stentor_v1_api_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11865,7 +12193,7 @@ func (x *SetAvatarResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAvatarResponse.ProtoReflect.Descriptor instead.
 func (*SetAvatarResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{177}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *SetAvatarResponse) GetPicture() string {
@@ -11885,7 +12213,7 @@ type GetUserAvatarRequest struct {
 
 func (x *GetUserAvatarRequest) Reset() {
 	*x = GetUserAvatarRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[178]
+	mi := &file_stentor_v1_api_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11897,7 +12225,7 @@ func (x *GetUserAvatarRequest) String() string {
 func (*GetUserAvatarRequest) ProtoMessage() {}
 
 func (x *GetUserAvatarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[178]
+	mi := &file_stentor_v1_api_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11910,7 +12238,7 @@ func (x *GetUserAvatarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUserAvatarRequest.ProtoReflect.Descriptor instead.
 func (*GetUserAvatarRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{178}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *GetUserAvatarRequest) GetUser() string {
@@ -11930,7 +12258,7 @@ type GetConversationAvatarRequest struct {
 
 func (x *GetConversationAvatarRequest) Reset() {
 	*x = GetConversationAvatarRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[179]
+	mi := &file_stentor_v1_api_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11942,7 +12270,7 @@ func (x *GetConversationAvatarRequest) String() string {
 func (*GetConversationAvatarRequest) ProtoMessage() {}
 
 func (x *GetConversationAvatarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[179]
+	mi := &file_stentor_v1_api_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11955,7 +12283,7 @@ func (x *GetConversationAvatarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConversationAvatarRequest.ProtoReflect.Descriptor instead.
 func (*GetConversationAvatarRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{179}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *GetConversationAvatarRequest) GetConversation() string {
@@ -11976,7 +12304,7 @@ type Avatar struct {
 
 func (x *Avatar) Reset() {
 	*x = Avatar{}
-	mi := &file_stentor_v1_api_proto_msgTypes[180]
+	mi := &file_stentor_v1_api_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11988,7 +12316,7 @@ func (x *Avatar) String() string {
 func (*Avatar) ProtoMessage() {}
 
 func (x *Avatar) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[180]
+	mi := &file_stentor_v1_api_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12001,7 +12329,7 @@ func (x *Avatar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Avatar.ProtoReflect.Descriptor instead.
 func (*Avatar) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{180}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *Avatar) GetPicture() string {
@@ -12036,7 +12364,7 @@ type SignOutRequest struct {
 
 func (x *SignOutRequest) Reset() {
 	*x = SignOutRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[181]
+	mi := &file_stentor_v1_api_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12048,7 +12376,7 @@ func (x *SignOutRequest) String() string {
 func (*SignOutRequest) ProtoMessage() {}
 
 func (x *SignOutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[181]
+	mi := &file_stentor_v1_api_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12061,7 +12389,7 @@ func (x *SignOutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignOutRequest.ProtoReflect.Descriptor instead.
 func (*SignOutRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{181}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *SignOutRequest) GetToken() string {
@@ -12079,7 +12407,7 @@ type SignOutResponse struct {
 
 func (x *SignOutResponse) Reset() {
 	*x = SignOutResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[182]
+	mi := &file_stentor_v1_api_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12091,7 +12419,7 @@ func (x *SignOutResponse) String() string {
 func (*SignOutResponse) ProtoMessage() {}
 
 func (x *SignOutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[182]
+	mi := &file_stentor_v1_api_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12104,7 +12432,7 @@ func (x *SignOutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignOutResponse.ProtoReflect.Descriptor instead.
 func (*SignOutResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{182}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{185}
 }
 
 // Refused with MALFORMED (`token` is not a valid token of the caller), BAD_TIME or NOT_BUILT. A user has up to 16 codes;
@@ -12120,7 +12448,7 @@ type CreateSignInCodeRequest struct {
 
 func (x *CreateSignInCodeRequest) Reset() {
 	*x = CreateSignInCodeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[183]
+	mi := &file_stentor_v1_api_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12132,7 +12460,7 @@ func (x *CreateSignInCodeRequest) String() string {
 func (*CreateSignInCodeRequest) ProtoMessage() {}
 
 func (x *CreateSignInCodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[183]
+	mi := &file_stentor_v1_api_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12145,7 +12473,7 @@ func (x *CreateSignInCodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSignInCodeRequest.ProtoReflect.Descriptor instead.
 func (*CreateSignInCodeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{183}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *CreateSignInCodeRequest) GetToken() string {
@@ -12178,7 +12506,7 @@ type CreateSignInCodeResponse struct {
 
 func (x *CreateSignInCodeResponse) Reset() {
 	*x = CreateSignInCodeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[184]
+	mi := &file_stentor_v1_api_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12190,7 +12518,7 @@ func (x *CreateSignInCodeResponse) String() string {
 func (*CreateSignInCodeResponse) ProtoMessage() {}
 
 func (x *CreateSignInCodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[184]
+	mi := &file_stentor_v1_api_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12203,7 +12531,7 @@ func (x *CreateSignInCodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSignInCodeResponse.ProtoReflect.Descriptor instead.
 func (*CreateSignInCodeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{184}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *CreateSignInCodeResponse) GetCode() string {
@@ -12224,7 +12552,7 @@ type RedeemSignInCodeRequest struct {
 
 func (x *RedeemSignInCodeRequest) Reset() {
 	*x = RedeemSignInCodeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[185]
+	mi := &file_stentor_v1_api_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12236,7 +12564,7 @@ func (x *RedeemSignInCodeRequest) String() string {
 func (*RedeemSignInCodeRequest) ProtoMessage() {}
 
 func (x *RedeemSignInCodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[185]
+	mi := &file_stentor_v1_api_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12249,7 +12577,7 @@ func (x *RedeemSignInCodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedeemSignInCodeRequest.ProtoReflect.Descriptor instead.
 func (*RedeemSignInCodeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{185}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *RedeemSignInCodeRequest) GetCode() string {
@@ -12275,7 +12603,7 @@ type RedeemSignInCodeResponse struct {
 
 func (x *RedeemSignInCodeResponse) Reset() {
 	*x = RedeemSignInCodeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[186]
+	mi := &file_stentor_v1_api_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12287,7 +12615,7 @@ func (x *RedeemSignInCodeResponse) String() string {
 func (*RedeemSignInCodeResponse) ProtoMessage() {}
 
 func (x *RedeemSignInCodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[186]
+	mi := &file_stentor_v1_api_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12300,7 +12628,7 @@ func (x *RedeemSignInCodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedeemSignInCodeResponse.ProtoReflect.Descriptor instead.
 func (*RedeemSignInCodeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{186}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *RedeemSignInCodeResponse) GetToken() string {
@@ -12337,7 +12665,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_stentor_v1_api_proto_msgTypes[187]
+	mi := &file_stentor_v1_api_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12349,7 +12677,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[187]
+	mi := &file_stentor_v1_api_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12362,7 +12690,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{187}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *File) GetId() string {
@@ -12497,7 +12825,7 @@ type FileKey struct {
 
 func (x *FileKey) Reset() {
 	*x = FileKey{}
-	mi := &file_stentor_v1_api_proto_msgTypes[188]
+	mi := &file_stentor_v1_api_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12509,7 +12837,7 @@ func (x *FileKey) String() string {
 func (*FileKey) ProtoMessage() {}
 
 func (x *FileKey) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[188]
+	mi := &file_stentor_v1_api_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12522,7 +12850,7 @@ func (x *FileKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileKey.ProtoReflect.Descriptor instead.
 func (*FileKey) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{188}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *FileKey) GetSecret() []byte {
@@ -12564,7 +12892,7 @@ type GetFilesRequest struct {
 
 func (x *GetFilesRequest) Reset() {
 	*x = GetFilesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[189]
+	mi := &file_stentor_v1_api_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12576,7 +12904,7 @@ func (x *GetFilesRequest) String() string {
 func (*GetFilesRequest) ProtoMessage() {}
 
 func (x *GetFilesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[189]
+	mi := &file_stentor_v1_api_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12589,7 +12917,7 @@ func (x *GetFilesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFilesRequest.ProtoReflect.Descriptor instead.
 func (*GetFilesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{189}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *GetFilesRequest) GetConversation() string {
@@ -12622,7 +12950,7 @@ type GetFilesResponse struct {
 
 func (x *GetFilesResponse) Reset() {
 	*x = GetFilesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[190]
+	mi := &file_stentor_v1_api_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12634,7 +12962,7 @@ func (x *GetFilesResponse) String() string {
 func (*GetFilesResponse) ProtoMessage() {}
 
 func (x *GetFilesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[190]
+	mi := &file_stentor_v1_api_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12647,7 +12975,7 @@ func (x *GetFilesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFilesResponse.ProtoReflect.Descriptor instead.
 func (*GetFilesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{190}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *GetFilesResponse) GetFiles() []*File {
@@ -12669,7 +12997,7 @@ type ListFilesRequest struct {
 
 func (x *ListFilesRequest) Reset() {
 	*x = ListFilesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[191]
+	mi := &file_stentor_v1_api_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12681,7 +13009,7 @@ func (x *ListFilesRequest) String() string {
 func (*ListFilesRequest) ProtoMessage() {}
 
 func (x *ListFilesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[191]
+	mi := &file_stentor_v1_api_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12694,7 +13022,7 @@ func (x *ListFilesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFilesRequest.ProtoReflect.Descriptor instead.
 func (*ListFilesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{191}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *ListFilesRequest) GetConversation() string {
@@ -12735,7 +13063,7 @@ type ListFilesResponse struct {
 
 func (x *ListFilesResponse) Reset() {
 	*x = ListFilesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[192]
+	mi := &file_stentor_v1_api_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12747,7 +13075,7 @@ func (x *ListFilesResponse) String() string {
 func (*ListFilesResponse) ProtoMessage() {}
 
 func (x *ListFilesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[192]
+	mi := &file_stentor_v1_api_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12760,7 +13088,7 @@ func (x *ListFilesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFilesResponse.ProtoReflect.Descriptor instead.
 func (*ListFilesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{192}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *ListFilesResponse) GetFiles() []*File {
@@ -12790,7 +13118,7 @@ type CopyFileRequest struct {
 
 func (x *CopyFileRequest) Reset() {
 	*x = CopyFileRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[193]
+	mi := &file_stentor_v1_api_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12802,7 +13130,7 @@ func (x *CopyFileRequest) String() string {
 func (*CopyFileRequest) ProtoMessage() {}
 
 func (x *CopyFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[193]
+	mi := &file_stentor_v1_api_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12815,7 +13143,7 @@ func (x *CopyFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFileRequest.ProtoReflect.Descriptor instead.
 func (*CopyFileRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{193}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *CopyFileRequest) GetConversation() string {
@@ -12866,7 +13194,7 @@ type FeedEntry struct {
 
 func (x *FeedEntry) Reset() {
 	*x = FeedEntry{}
-	mi := &file_stentor_v1_api_proto_msgTypes[194]
+	mi := &file_stentor_v1_api_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12878,7 +13206,7 @@ func (x *FeedEntry) String() string {
 func (*FeedEntry) ProtoMessage() {}
 
 func (x *FeedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[194]
+	mi := &file_stentor_v1_api_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12891,7 +13219,7 @@ func (x *FeedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedEntry.ProtoReflect.Descriptor instead.
 func (*FeedEntry) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{194}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *FeedEntry) GetId() string {
@@ -12968,7 +13296,7 @@ type GroupTokenRequest struct {
 
 func (x *GroupTokenRequest) Reset() {
 	*x = GroupTokenRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[195]
+	mi := &file_stentor_v1_api_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12980,7 +13308,7 @@ func (x *GroupTokenRequest) String() string {
 func (*GroupTokenRequest) ProtoMessage() {}
 
 func (x *GroupTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[195]
+	mi := &file_stentor_v1_api_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12993,7 +13321,7 @@ func (x *GroupTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTokenRequest.ProtoReflect.Descriptor instead.
 func (*GroupTokenRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{195}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *GroupTokenRequest) GetGroup() string {
@@ -13019,7 +13347,7 @@ type GroupTokenResponse struct {
 
 func (x *GroupTokenResponse) Reset() {
 	*x = GroupTokenResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[196]
+	mi := &file_stentor_v1_api_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13031,7 +13359,7 @@ func (x *GroupTokenResponse) String() string {
 func (*GroupTokenResponse) ProtoMessage() {}
 
 func (x *GroupTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[196]
+	mi := &file_stentor_v1_api_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13044,7 +13372,7 @@ func (x *GroupTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTokenResponse.ProtoReflect.Descriptor instead.
 func (*GroupTokenResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{196}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *GroupTokenResponse) GetToken() string {
@@ -13062,7 +13390,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[197]
+	mi := &file_stentor_v1_api_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13074,7 +13402,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[197]
+	mi := &file_stentor_v1_api_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13087,7 +13415,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{197}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{200}
 }
 
 type ListGroupsResponse struct {
@@ -13102,7 +13430,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[198]
+	mi := &file_stentor_v1_api_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13114,7 +13442,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[198]
+	mi := &file_stentor_v1_api_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13127,7 +13455,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{198}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*ConsumerStatus {
@@ -13171,7 +13499,7 @@ type ConsumerStatus struct {
 
 func (x *ConsumerStatus) Reset() {
 	*x = ConsumerStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[199]
+	mi := &file_stentor_v1_api_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13183,7 +13511,7 @@ func (x *ConsumerStatus) String() string {
 func (*ConsumerStatus) ProtoMessage() {}
 
 func (x *ConsumerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[199]
+	mi := &file_stentor_v1_api_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13196,7 +13524,7 @@ func (x *ConsumerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerStatus.ProtoReflect.Descriptor instead.
 func (*ConsumerStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{199}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *ConsumerStatus) GetName() string {
@@ -13245,7 +13573,7 @@ type ResetGroupRequest struct {
 
 func (x *ResetGroupRequest) Reset() {
 	*x = ResetGroupRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[200]
+	mi := &file_stentor_v1_api_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13257,7 +13585,7 @@ func (x *ResetGroupRequest) String() string {
 func (*ResetGroupRequest) ProtoMessage() {}
 
 func (x *ResetGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[200]
+	mi := &file_stentor_v1_api_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13270,7 +13598,7 @@ func (x *ResetGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetGroupRequest.ProtoReflect.Descriptor instead.
 func (*ResetGroupRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{200}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *ResetGroupRequest) GetGroup() string {
@@ -13295,7 +13623,7 @@ type ResetGroupResponse struct {
 
 func (x *ResetGroupResponse) Reset() {
 	*x = ResetGroupResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[201]
+	mi := &file_stentor_v1_api_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13307,7 +13635,7 @@ func (x *ResetGroupResponse) String() string {
 func (*ResetGroupResponse) ProtoMessage() {}
 
 func (x *ResetGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[201]
+	mi := &file_stentor_v1_api_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13320,7 +13648,7 @@ func (x *ResetGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetGroupResponse.ProtoReflect.Descriptor instead.
 func (*ResetGroupResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{201}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{204}
 }
 
 type DeleteGroupRequest struct {
@@ -13332,7 +13660,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[202]
+	mi := &file_stentor_v1_api_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13344,7 +13672,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[202]
+	mi := &file_stentor_v1_api_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13357,7 +13685,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{202}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *DeleteGroupRequest) GetGroup() string {
@@ -13376,7 +13704,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[203]
+	mi := &file_stentor_v1_api_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13388,7 +13716,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[203]
+	mi := &file_stentor_v1_api_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13401,7 +13729,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{203}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *DeleteGroupResponse) GetExisted() bool {
@@ -13429,7 +13757,7 @@ type PullRequest struct {
 
 func (x *PullRequest) Reset() {
 	*x = PullRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[204]
+	mi := &file_stentor_v1_api_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13441,7 +13769,7 @@ func (x *PullRequest) String() string {
 func (*PullRequest) ProtoMessage() {}
 
 func (x *PullRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[204]
+	mi := &file_stentor_v1_api_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13454,7 +13782,7 @@ func (x *PullRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullRequest.ProtoReflect.Descriptor instead.
 func (*PullRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{204}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *PullRequest) GetGroup() string {
@@ -13525,7 +13853,7 @@ type PullResponse struct {
 
 func (x *PullResponse) Reset() {
 	*x = PullResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[205]
+	mi := &file_stentor_v1_api_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13537,7 +13865,7 @@ func (x *PullResponse) String() string {
 func (*PullResponse) ProtoMessage() {}
 
 func (x *PullResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[205]
+	mi := &file_stentor_v1_api_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13550,7 +13878,7 @@ func (x *PullResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullResponse.ProtoReflect.Descriptor instead.
 func (*PullResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{205}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *PullResponse) GetEntries() []*FeedEntry {
@@ -13592,7 +13920,7 @@ type AckRequest struct {
 
 func (x *AckRequest) Reset() {
 	*x = AckRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[206]
+	mi := &file_stentor_v1_api_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13604,7 +13932,7 @@ func (x *AckRequest) String() string {
 func (*AckRequest) ProtoMessage() {}
 
 func (x *AckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[206]
+	mi := &file_stentor_v1_api_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13617,7 +13945,7 @@ func (x *AckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckRequest.ProtoReflect.Descriptor instead.
 func (*AckRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{206}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *AckRequest) GetGroup() string {
@@ -13642,7 +13970,7 @@ type AckResponse struct {
 
 func (x *AckResponse) Reset() {
 	*x = AckResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[207]
+	mi := &file_stentor_v1_api_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13654,7 +13982,7 @@ func (x *AckResponse) String() string {
 func (*AckResponse) ProtoMessage() {}
 
 func (x *AckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[207]
+	mi := &file_stentor_v1_api_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13667,7 +13995,7 @@ func (x *AckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckResponse.ProtoReflect.Descriptor instead.
 func (*AckResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{207}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{210}
 }
 
 // Selects entries of the feed. An entry must pass all three conditions.
@@ -13683,7 +14011,7 @@ type DeliveryFilter struct {
 
 func (x *DeliveryFilter) Reset() {
 	*x = DeliveryFilter{}
-	mi := &file_stentor_v1_api_proto_msgTypes[208]
+	mi := &file_stentor_v1_api_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13695,7 +14023,7 @@ func (x *DeliveryFilter) String() string {
 func (*DeliveryFilter) ProtoMessage() {}
 
 func (x *DeliveryFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[208]
+	mi := &file_stentor_v1_api_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13708,7 +14036,7 @@ func (x *DeliveryFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliveryFilter.ProtoReflect.Descriptor instead.
 func (*DeliveryFilter) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{208}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *DeliveryFilter) GetTypes() []string {
@@ -13748,7 +14076,7 @@ type WebhookSettings struct {
 
 func (x *WebhookSettings) Reset() {
 	*x = WebhookSettings{}
-	mi := &file_stentor_v1_api_proto_msgTypes[209]
+	mi := &file_stentor_v1_api_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13760,7 +14088,7 @@ func (x *WebhookSettings) String() string {
 func (*WebhookSettings) ProtoMessage() {}
 
 func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[209]
+	mi := &file_stentor_v1_api_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13773,7 +14101,7 @@ func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSettings.ProtoReflect.Descriptor instead.
 func (*WebhookSettings) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{209}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *WebhookSettings) GetUrl() string {
@@ -13839,7 +14167,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_stentor_v1_api_proto_msgTypes[210]
+	mi := &file_stentor_v1_api_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13851,7 +14179,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[210]
+	mi := &file_stentor_v1_api_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13864,7 +14192,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{210}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *Webhook) GetId() string {
@@ -13928,7 +14256,7 @@ type DeliveryStatus struct {
 
 func (x *DeliveryStatus) Reset() {
 	*x = DeliveryStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[211]
+	mi := &file_stentor_v1_api_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13940,7 +14268,7 @@ func (x *DeliveryStatus) String() string {
 func (*DeliveryStatus) ProtoMessage() {}
 
 func (x *DeliveryStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[211]
+	mi := &file_stentor_v1_api_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13953,7 +14281,7 @@ func (x *DeliveryStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliveryStatus.ProtoReflect.Descriptor instead.
 func (*DeliveryStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{211}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *DeliveryStatus) GetUnreadEntries() uint64 {
@@ -14037,7 +14365,7 @@ type CreateWebhookRequest struct {
 
 func (x *CreateWebhookRequest) Reset() {
 	*x = CreateWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[212]
+	mi := &file_stentor_v1_api_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14049,7 +14377,7 @@ func (x *CreateWebhookRequest) String() string {
 func (*CreateWebhookRequest) ProtoMessage() {}
 
 func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[212]
+	mi := &file_stentor_v1_api_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14062,7 +14390,7 @@ func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*CreateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{212}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *CreateWebhookRequest) GetSettings() *WebhookSettings {
@@ -14089,7 +14417,7 @@ type WebhookWithSecret struct {
 
 func (x *WebhookWithSecret) Reset() {
 	*x = WebhookWithSecret{}
-	mi := &file_stentor_v1_api_proto_msgTypes[213]
+	mi := &file_stentor_v1_api_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14101,7 +14429,7 @@ func (x *WebhookWithSecret) String() string {
 func (*WebhookWithSecret) ProtoMessage() {}
 
 func (x *WebhookWithSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[213]
+	mi := &file_stentor_v1_api_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14114,7 +14442,7 @@ func (x *WebhookWithSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookWithSecret.ProtoReflect.Descriptor instead.
 func (*WebhookWithSecret) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{213}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *WebhookWithSecret) GetWebhook() *Webhook {
@@ -14140,7 +14468,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[214]
+	mi := &file_stentor_v1_api_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14152,7 +14480,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[214]
+	mi := &file_stentor_v1_api_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14165,7 +14493,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{214}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *ListWebhooksRequest) GetWithStatus() bool {
@@ -14184,7 +14512,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[215]
+	mi := &file_stentor_v1_api_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14196,7 +14524,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[215]
+	mi := &file_stentor_v1_api_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14209,7 +14537,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{215}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -14231,7 +14559,7 @@ type UpdateWebhookRequest struct {
 
 func (x *UpdateWebhookRequest) Reset() {
 	*x = UpdateWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[216]
+	mi := &file_stentor_v1_api_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14243,7 +14571,7 @@ func (x *UpdateWebhookRequest) String() string {
 func (*UpdateWebhookRequest) ProtoMessage() {}
 
 func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[216]
+	mi := &file_stentor_v1_api_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14256,7 +14584,7 @@ func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*UpdateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{216}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *UpdateWebhookRequest) GetWebhook() string {
@@ -14289,7 +14617,7 @@ type RemoveWebhookRequest struct {
 
 func (x *RemoveWebhookRequest) Reset() {
 	*x = RemoveWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[217]
+	mi := &file_stentor_v1_api_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14301,7 +14629,7 @@ func (x *RemoveWebhookRequest) String() string {
 func (*RemoveWebhookRequest) ProtoMessage() {}
 
 func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[217]
+	mi := &file_stentor_v1_api_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14314,7 +14642,7 @@ func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookRequest.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{217}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *RemoveWebhookRequest) GetWebhook() string {
@@ -14333,7 +14661,7 @@ type RemoveWebhookResponse struct {
 
 func (x *RemoveWebhookResponse) Reset() {
 	*x = RemoveWebhookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[218]
+	mi := &file_stentor_v1_api_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14345,7 +14673,7 @@ func (x *RemoveWebhookResponse) String() string {
 func (*RemoveWebhookResponse) ProtoMessage() {}
 
 func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[218]
+	mi := &file_stentor_v1_api_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14358,7 +14686,7 @@ func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookResponse.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{218}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *RemoveWebhookResponse) GetRemoved() bool {
@@ -14379,7 +14707,7 @@ type RotateWebhookSecretRequest struct {
 
 func (x *RotateWebhookSecretRequest) Reset() {
 	*x = RotateWebhookSecretRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[219]
+	mi := &file_stentor_v1_api_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14391,7 +14719,7 @@ func (x *RotateWebhookSecretRequest) String() string {
 func (*RotateWebhookSecretRequest) ProtoMessage() {}
 
 func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[219]
+	mi := &file_stentor_v1_api_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14404,7 +14732,7 @@ func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecretRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{219}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *RotateWebhookSecretRequest) GetWebhook() string {
@@ -14437,7 +14765,7 @@ type TestWebhookRequest struct {
 
 func (x *TestWebhookRequest) Reset() {
 	*x = TestWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[220]
+	mi := &file_stentor_v1_api_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14449,7 +14777,7 @@ func (x *TestWebhookRequest) String() string {
 func (*TestWebhookRequest) ProtoMessage() {}
 
 func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[220]
+	mi := &file_stentor_v1_api_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14462,7 +14790,7 @@ func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookRequest.ProtoReflect.Descriptor instead.
 func (*TestWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{220}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *TestWebhookRequest) GetWebhook() string {
@@ -14484,7 +14812,7 @@ type TestWebhookResponse struct {
 
 func (x *TestWebhookResponse) Reset() {
 	*x = TestWebhookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[221]
+	mi := &file_stentor_v1_api_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14496,7 +14824,7 @@ func (x *TestWebhookResponse) String() string {
 func (*TestWebhookResponse) ProtoMessage() {}
 
 func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[221]
+	mi := &file_stentor_v1_api_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14509,7 +14837,7 @@ func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookResponse.ProtoReflect.Descriptor instead.
 func (*TestWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{221}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *TestWebhookResponse) GetDelivered() bool {
@@ -14556,7 +14884,7 @@ type DeadLetter struct {
 
 func (x *DeadLetter) Reset() {
 	*x = DeadLetter{}
-	mi := &file_stentor_v1_api_proto_msgTypes[222]
+	mi := &file_stentor_v1_api_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14568,7 +14896,7 @@ func (x *DeadLetter) String() string {
 func (*DeadLetter) ProtoMessage() {}
 
 func (x *DeadLetter) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[222]
+	mi := &file_stentor_v1_api_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14581,7 +14909,7 @@ func (x *DeadLetter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeadLetter.ProtoReflect.Descriptor instead.
 func (*DeadLetter) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{222}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *DeadLetter) GetId() string {
@@ -14644,7 +14972,7 @@ type ListDeadLettersRequest struct {
 
 func (x *ListDeadLettersRequest) Reset() {
 	*x = ListDeadLettersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[223]
+	mi := &file_stentor_v1_api_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14656,7 +14984,7 @@ func (x *ListDeadLettersRequest) String() string {
 func (*ListDeadLettersRequest) ProtoMessage() {}
 
 func (x *ListDeadLettersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[223]
+	mi := &file_stentor_v1_api_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14669,7 +14997,7 @@ func (x *ListDeadLettersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadLettersRequest.ProtoReflect.Descriptor instead.
 func (*ListDeadLettersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{223}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *ListDeadLettersRequest) GetWebhook() string {
@@ -14703,7 +15031,7 @@ type ListDeadLettersResponse struct {
 
 func (x *ListDeadLettersResponse) Reset() {
 	*x = ListDeadLettersResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[224]
+	mi := &file_stentor_v1_api_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14715,7 +15043,7 @@ func (x *ListDeadLettersResponse) String() string {
 func (*ListDeadLettersResponse) ProtoMessage() {}
 
 func (x *ListDeadLettersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[224]
+	mi := &file_stentor_v1_api_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14728,7 +15056,7 @@ func (x *ListDeadLettersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadLettersResponse.ProtoReflect.Descriptor instead.
 func (*ListDeadLettersResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{224}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *ListDeadLettersResponse) GetDeadLetters() []*DeadLetter {
@@ -14756,7 +15084,7 @@ type ResolveDeadLettersRequest struct {
 
 func (x *ResolveDeadLettersRequest) Reset() {
 	*x = ResolveDeadLettersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[225]
+	mi := &file_stentor_v1_api_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14768,7 +15096,7 @@ func (x *ResolveDeadLettersRequest) String() string {
 func (*ResolveDeadLettersRequest) ProtoMessage() {}
 
 func (x *ResolveDeadLettersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[225]
+	mi := &file_stentor_v1_api_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14781,7 +15109,7 @@ func (x *ResolveDeadLettersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveDeadLettersRequest.ProtoReflect.Descriptor instead.
 func (*ResolveDeadLettersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{225}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *ResolveDeadLettersRequest) GetWebhook() string {
@@ -14814,7 +15142,7 @@ type ResolveDeadLettersResponse struct {
 
 func (x *ResolveDeadLettersResponse) Reset() {
 	*x = ResolveDeadLettersResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[226]
+	mi := &file_stentor_v1_api_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14826,7 +15154,7 @@ func (x *ResolveDeadLettersResponse) String() string {
 func (*ResolveDeadLettersResponse) ProtoMessage() {}
 
 func (x *ResolveDeadLettersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[226]
+	mi := &file_stentor_v1_api_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14839,7 +15167,7 @@ func (x *ResolveDeadLettersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveDeadLettersResponse.ProtoReflect.Descriptor instead.
 func (*ResolveDeadLettersResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{226}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *ResolveDeadLettersResponse) GetResolved() uint32 {
@@ -14866,7 +15194,7 @@ type KafkaSink struct {
 
 func (x *KafkaSink) Reset() {
 	*x = KafkaSink{}
-	mi := &file_stentor_v1_api_proto_msgTypes[227]
+	mi := &file_stentor_v1_api_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14878,7 +15206,7 @@ func (x *KafkaSink) String() string {
 func (*KafkaSink) ProtoMessage() {}
 
 func (x *KafkaSink) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[227]
+	mi := &file_stentor_v1_api_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14891,7 +15219,7 @@ func (x *KafkaSink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaSink.ProtoReflect.Descriptor instead.
 func (*KafkaSink) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{227}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *KafkaSink) GetBrokers() []string {
@@ -14966,7 +15294,7 @@ type GetKafkaSinkRequest struct {
 
 func (x *GetKafkaSinkRequest) Reset() {
 	*x = GetKafkaSinkRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[228]
+	mi := &file_stentor_v1_api_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14978,7 +15306,7 @@ func (x *GetKafkaSinkRequest) String() string {
 func (*GetKafkaSinkRequest) ProtoMessage() {}
 
 func (x *GetKafkaSinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[228]
+	mi := &file_stentor_v1_api_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14991,7 +15319,7 @@ func (x *GetKafkaSinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKafkaSinkRequest.ProtoReflect.Descriptor instead.
 func (*GetKafkaSinkRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{228}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *GetKafkaSinkRequest) GetWithStatus() bool {
@@ -15011,7 +15339,7 @@ type GetKafkaSinkResponse struct {
 
 func (x *GetKafkaSinkResponse) Reset() {
 	*x = GetKafkaSinkResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[229]
+	mi := &file_stentor_v1_api_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15023,7 +15351,7 @@ func (x *GetKafkaSinkResponse) String() string {
 func (*GetKafkaSinkResponse) ProtoMessage() {}
 
 func (x *GetKafkaSinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[229]
+	mi := &file_stentor_v1_api_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15036,7 +15364,7 @@ func (x *GetKafkaSinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKafkaSinkResponse.ProtoReflect.Descriptor instead.
 func (*GetKafkaSinkResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{229}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *GetKafkaSinkResponse) GetSink() *KafkaSink {
@@ -15063,7 +15391,7 @@ type SetKafkaSinkRequest struct {
 
 func (x *SetKafkaSinkRequest) Reset() {
 	*x = SetKafkaSinkRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[230]
+	mi := &file_stentor_v1_api_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15075,7 +15403,7 @@ func (x *SetKafkaSinkRequest) String() string {
 func (*SetKafkaSinkRequest) ProtoMessage() {}
 
 func (x *SetKafkaSinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[230]
+	mi := &file_stentor_v1_api_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15088,7 +15416,7 @@ func (x *SetKafkaSinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKafkaSinkRequest.ProtoReflect.Descriptor instead.
 func (*SetKafkaSinkRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{230}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *SetKafkaSinkRequest) GetSink() *KafkaSink {
@@ -15113,7 +15441,7 @@ type SetKafkaSinkResponse struct {
 
 func (x *SetKafkaSinkResponse) Reset() {
 	*x = SetKafkaSinkResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[231]
+	mi := &file_stentor_v1_api_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15125,7 +15453,7 @@ func (x *SetKafkaSinkResponse) String() string {
 func (*SetKafkaSinkResponse) ProtoMessage() {}
 
 func (x *SetKafkaSinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[231]
+	mi := &file_stentor_v1_api_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15138,7 +15466,7 @@ func (x *SetKafkaSinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKafkaSinkResponse.ProtoReflect.Descriptor instead.
 func (*SetKafkaSinkResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{231}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{234}
 }
 
 type PushToken struct {
@@ -15155,7 +15483,7 @@ type PushToken struct {
 
 func (x *PushToken) Reset() {
 	*x = PushToken{}
-	mi := &file_stentor_v1_api_proto_msgTypes[232]
+	mi := &file_stentor_v1_api_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15167,7 +15495,7 @@ func (x *PushToken) String() string {
 func (*PushToken) ProtoMessage() {}
 
 func (x *PushToken) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[232]
+	mi := &file_stentor_v1_api_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15180,7 +15508,7 @@ func (x *PushToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushToken.ProtoReflect.Descriptor instead.
 func (*PushToken) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{232}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *PushToken) GetProvider() PushProvider {
@@ -15238,7 +15566,7 @@ type PushPreferences struct {
 
 func (x *PushPreferences) Reset() {
 	*x = PushPreferences{}
-	mi := &file_stentor_v1_api_proto_msgTypes[233]
+	mi := &file_stentor_v1_api_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15250,7 +15578,7 @@ func (x *PushPreferences) String() string {
 func (*PushPreferences) ProtoMessage() {}
 
 func (x *PushPreferences) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[233]
+	mi := &file_stentor_v1_api_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15263,7 +15591,7 @@ func (x *PushPreferences) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushPreferences.ProtoReflect.Descriptor instead.
 func (*PushPreferences) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{233}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *PushPreferences) GetLevel() PushLevel {
@@ -15305,7 +15633,7 @@ type QuietHours struct {
 
 func (x *QuietHours) Reset() {
 	*x = QuietHours{}
-	mi := &file_stentor_v1_api_proto_msgTypes[234]
+	mi := &file_stentor_v1_api_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15317,7 +15645,7 @@ func (x *QuietHours) String() string {
 func (*QuietHours) ProtoMessage() {}
 
 func (x *QuietHours) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[234]
+	mi := &file_stentor_v1_api_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15330,7 +15658,7 @@ func (x *QuietHours) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuietHours.ProtoReflect.Descriptor instead.
 func (*QuietHours) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{234}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *QuietHours) GetStartMinute() uint32 {
@@ -15358,7 +15686,7 @@ type PushSettings struct {
 
 func (x *PushSettings) Reset() {
 	*x = PushSettings{}
-	mi := &file_stentor_v1_api_proto_msgTypes[235]
+	mi := &file_stentor_v1_api_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15370,7 +15698,7 @@ func (x *PushSettings) String() string {
 func (*PushSettings) ProtoMessage() {}
 
 func (x *PushSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[235]
+	mi := &file_stentor_v1_api_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15383,7 +15711,7 @@ func (x *PushSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushSettings.ProtoReflect.Descriptor instead.
 func (*PushSettings) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{235}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *PushSettings) GetPreferences() *PushPreferences {
@@ -15420,7 +15748,7 @@ type PushDevice struct {
 
 func (x *PushDevice) Reset() {
 	*x = PushDevice{}
-	mi := &file_stentor_v1_api_proto_msgTypes[236]
+	mi := &file_stentor_v1_api_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15432,7 +15760,7 @@ func (x *PushDevice) String() string {
 func (*PushDevice) ProtoMessage() {}
 
 func (x *PushDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[236]
+	mi := &file_stentor_v1_api_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15445,7 +15773,7 @@ func (x *PushDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushDevice.ProtoReflect.Descriptor instead.
 func (*PushDevice) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{236}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *PushDevice) GetDevice() string {
@@ -15491,7 +15819,7 @@ type GetPushKeyRequest struct {
 
 func (x *GetPushKeyRequest) Reset() {
 	*x = GetPushKeyRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[237]
+	mi := &file_stentor_v1_api_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15503,7 +15831,7 @@ func (x *GetPushKeyRequest) String() string {
 func (*GetPushKeyRequest) ProtoMessage() {}
 
 func (x *GetPushKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[237]
+	mi := &file_stentor_v1_api_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15516,7 +15844,7 @@ func (x *GetPushKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushKeyRequest.ProtoReflect.Descriptor instead.
 func (*GetPushKeyRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{237}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{240}
 }
 
 type GetPushKeyResponse struct {
@@ -15528,7 +15856,7 @@ type GetPushKeyResponse struct {
 
 func (x *GetPushKeyResponse) Reset() {
 	*x = GetPushKeyResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[238]
+	mi := &file_stentor_v1_api_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15540,7 +15868,7 @@ func (x *GetPushKeyResponse) String() string {
 func (*GetPushKeyResponse) ProtoMessage() {}
 
 func (x *GetPushKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[238]
+	mi := &file_stentor_v1_api_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15553,7 +15881,7 @@ func (x *GetPushKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushKeyResponse.ProtoReflect.Descriptor instead.
 func (*GetPushKeyResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{238}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *GetPushKeyResponse) GetVapidKey() string {
@@ -15578,7 +15906,7 @@ type RegisterPushRequest struct {
 
 func (x *RegisterPushRequest) Reset() {
 	*x = RegisterPushRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[239]
+	mi := &file_stentor_v1_api_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15590,7 +15918,7 @@ func (x *RegisterPushRequest) String() string {
 func (*RegisterPushRequest) ProtoMessage() {}
 
 func (x *RegisterPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[239]
+	mi := &file_stentor_v1_api_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15603,7 +15931,7 @@ func (x *RegisterPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterPushRequest.ProtoReflect.Descriptor instead.
 func (*RegisterPushRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{239}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *RegisterPushRequest) GetUser() string {
@@ -15651,7 +15979,7 @@ type UnregisterPushRequest struct {
 
 func (x *UnregisterPushRequest) Reset() {
 	*x = UnregisterPushRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[240]
+	mi := &file_stentor_v1_api_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15663,7 +15991,7 @@ func (x *UnregisterPushRequest) String() string {
 func (*UnregisterPushRequest) ProtoMessage() {}
 
 func (x *UnregisterPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[240]
+	mi := &file_stentor_v1_api_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15676,7 +16004,7 @@ func (x *UnregisterPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterPushRequest.ProtoReflect.Descriptor instead.
 func (*UnregisterPushRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{240}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *UnregisterPushRequest) GetUser() string {
@@ -15703,7 +16031,7 @@ type GetPushSettingsRequest struct {
 
 func (x *GetPushSettingsRequest) Reset() {
 	*x = GetPushSettingsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[241]
+	mi := &file_stentor_v1_api_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15715,7 +16043,7 @@ func (x *GetPushSettingsRequest) String() string {
 func (*GetPushSettingsRequest) ProtoMessage() {}
 
 func (x *GetPushSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[241]
+	mi := &file_stentor_v1_api_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15728,7 +16056,7 @@ func (x *GetPushSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetPushSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{241}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *GetPushSettingsRequest) GetUser() string {
@@ -15760,7 +16088,7 @@ type SetPushPreferencesRequest struct {
 
 func (x *SetPushPreferencesRequest) Reset() {
 	*x = SetPushPreferencesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[242]
+	mi := &file_stentor_v1_api_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15772,7 +16100,7 @@ func (x *SetPushPreferencesRequest) String() string {
 func (*SetPushPreferencesRequest) ProtoMessage() {}
 
 func (x *SetPushPreferencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[242]
+	mi := &file_stentor_v1_api_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15785,7 +16113,7 @@ func (x *SetPushPreferencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPushPreferencesRequest.ProtoReflect.Descriptor instead.
 func (*SetPushPreferencesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{242}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *SetPushPreferencesRequest) GetUser() string {
@@ -15835,7 +16163,7 @@ type ExplainPushRequest struct {
 
 func (x *ExplainPushRequest) Reset() {
 	*x = ExplainPushRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[243]
+	mi := &file_stentor_v1_api_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15847,7 +16175,7 @@ func (x *ExplainPushRequest) String() string {
 func (*ExplainPushRequest) ProtoMessage() {}
 
 func (x *ExplainPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[243]
+	mi := &file_stentor_v1_api_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15860,7 +16188,7 @@ func (x *ExplainPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPushRequest.ProtoReflect.Descriptor instead.
 func (*ExplainPushRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{243}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *ExplainPushRequest) GetUser() string {
@@ -15893,7 +16221,7 @@ type ExplainPushResponse struct {
 
 func (x *ExplainPushResponse) Reset() {
 	*x = ExplainPushResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[244]
+	mi := &file_stentor_v1_api_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15905,7 +16233,7 @@ func (x *ExplainPushResponse) String() string {
 func (*ExplainPushResponse) ProtoMessage() {}
 
 func (x *ExplainPushResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[244]
+	mi := &file_stentor_v1_api_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15918,7 +16246,7 @@ func (x *ExplainPushResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPushResponse.ProtoReflect.Descriptor instead.
 func (*ExplainPushResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{244}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *ExplainPushResponse) GetDevices() []*PushDecision {
@@ -15942,7 +16270,7 @@ type PushDecision struct {
 
 func (x *PushDecision) Reset() {
 	*x = PushDecision{}
-	mi := &file_stentor_v1_api_proto_msgTypes[245]
+	mi := &file_stentor_v1_api_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15954,7 +16282,7 @@ func (x *PushDecision) String() string {
 func (*PushDecision) ProtoMessage() {}
 
 func (x *PushDecision) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[245]
+	mi := &file_stentor_v1_api_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15967,7 +16295,7 @@ func (x *PushDecision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushDecision.ProtoReflect.Descriptor instead.
 func (*PushDecision) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{245}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *PushDecision) GetDevice() string {
@@ -16026,7 +16354,7 @@ type PushAttempt struct {
 
 func (x *PushAttempt) Reset() {
 	*x = PushAttempt{}
-	mi := &file_stentor_v1_api_proto_msgTypes[246]
+	mi := &file_stentor_v1_api_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16038,7 +16366,7 @@ func (x *PushAttempt) String() string {
 func (*PushAttempt) ProtoMessage() {}
 
 func (x *PushAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[246]
+	mi := &file_stentor_v1_api_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16051,7 +16379,7 @@ func (x *PushAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushAttempt.ProtoReflect.Descriptor instead.
 func (*PushAttempt) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{246}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *PushAttempt) GetDevice() string {
@@ -16100,7 +16428,7 @@ type TestPushRequest struct {
 
 func (x *TestPushRequest) Reset() {
 	*x = TestPushRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[247]
+	mi := &file_stentor_v1_api_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16112,7 +16440,7 @@ func (x *TestPushRequest) String() string {
 func (*TestPushRequest) ProtoMessage() {}
 
 func (x *TestPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[247]
+	mi := &file_stentor_v1_api_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16125,7 +16453,7 @@ func (x *TestPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestPushRequest.ProtoReflect.Descriptor instead.
 func (*TestPushRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{247}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *TestPushRequest) GetUser() string {
@@ -16151,7 +16479,7 @@ type TestPushResponse struct {
 
 func (x *TestPushResponse) Reset() {
 	*x = TestPushResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[248]
+	mi := &file_stentor_v1_api_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16163,7 +16491,7 @@ func (x *TestPushResponse) String() string {
 func (*TestPushResponse) ProtoMessage() {}
 
 func (x *TestPushResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[248]
+	mi := &file_stentor_v1_api_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16176,7 +16504,7 @@ func (x *TestPushResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestPushResponse.ProtoReflect.Descriptor instead.
 func (*TestPushResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{248}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *TestPushResponse) GetAttempts() []*PushAttempt {
@@ -16217,7 +16545,7 @@ type PushPayload struct {
 
 func (x *PushPayload) Reset() {
 	*x = PushPayload{}
-	mi := &file_stentor_v1_api_proto_msgTypes[249]
+	mi := &file_stentor_v1_api_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16229,7 +16557,7 @@ func (x *PushPayload) String() string {
 func (*PushPayload) ProtoMessage() {}
 
 func (x *PushPayload) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[249]
+	mi := &file_stentor_v1_api_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16242,7 +16570,7 @@ func (x *PushPayload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushPayload.ProtoReflect.Descriptor instead.
 func (*PushPayload) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{249}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *PushPayload) GetApp() string {
@@ -16386,7 +16714,7 @@ type GetPushDeliveryRequest struct {
 
 func (x *GetPushDeliveryRequest) Reset() {
 	*x = GetPushDeliveryRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[250]
+	mi := &file_stentor_v1_api_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16398,7 +16726,7 @@ func (x *GetPushDeliveryRequest) String() string {
 func (*GetPushDeliveryRequest) ProtoMessage() {}
 
 func (x *GetPushDeliveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[250]
+	mi := &file_stentor_v1_api_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16411,7 +16739,7 @@ func (x *GetPushDeliveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushDeliveryRequest.ProtoReflect.Descriptor instead.
 func (*GetPushDeliveryRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{250}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{253}
 }
 
 // Unset fields are unchanged. Refused with BAD_TIME, MALFORMED or ADDRESS_DENIED.
@@ -16427,7 +16755,7 @@ type SetPushDeliveryRequest struct {
 
 func (x *SetPushDeliveryRequest) Reset() {
 	*x = SetPushDeliveryRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[251]
+	mi := &file_stentor_v1_api_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16439,7 +16767,7 @@ func (x *SetPushDeliveryRequest) String() string {
 func (*SetPushDeliveryRequest) ProtoMessage() {}
 
 func (x *SetPushDeliveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[251]
+	mi := &file_stentor_v1_api_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16452,7 +16780,7 @@ func (x *SetPushDeliveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPushDeliveryRequest.ProtoReflect.Descriptor instead.
 func (*SetPushDeliveryRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{251}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *SetPushDeliveryRequest) GetDelayMs() uint32 {
@@ -16489,7 +16817,7 @@ type PushDelivery struct {
 
 func (x *PushDelivery) Reset() {
 	*x = PushDelivery{}
-	mi := &file_stentor_v1_api_proto_msgTypes[252]
+	mi := &file_stentor_v1_api_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16501,7 +16829,7 @@ func (x *PushDelivery) String() string {
 func (*PushDelivery) ProtoMessage() {}
 
 func (x *PushDelivery) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[252]
+	mi := &file_stentor_v1_api_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16514,7 +16842,7 @@ func (x *PushDelivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushDelivery.ProtoReflect.Descriptor instead.
 func (*PushDelivery) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{252}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *PushDelivery) GetActive() bool {
@@ -16560,7 +16888,7 @@ type GetPushProvidersRequest struct {
 
 func (x *GetPushProvidersRequest) Reset() {
 	*x = GetPushProvidersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[253]
+	mi := &file_stentor_v1_api_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16572,7 +16900,7 @@ func (x *GetPushProvidersRequest) String() string {
 func (*GetPushProvidersRequest) ProtoMessage() {}
 
 func (x *GetPushProvidersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[253]
+	mi := &file_stentor_v1_api_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16585,7 +16913,7 @@ func (x *GetPushProvidersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushProvidersRequest.ProtoReflect.Descriptor instead.
 func (*GetPushProvidersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{253}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{256}
 }
 
 // A section that is not set stays as it is.
@@ -16602,7 +16930,7 @@ type SetPushProvidersRequest struct {
 
 func (x *SetPushProvidersRequest) Reset() {
 	*x = SetPushProvidersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[254]
+	mi := &file_stentor_v1_api_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16614,7 +16942,7 @@ func (x *SetPushProvidersRequest) String() string {
 func (*SetPushProvidersRequest) ProtoMessage() {}
 
 func (x *SetPushProvidersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[254]
+	mi := &file_stentor_v1_api_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16627,7 +16955,7 @@ func (x *SetPushProvidersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPushProvidersRequest.ProtoReflect.Descriptor instead.
 func (*SetPushProvidersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{254}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *SetPushProvidersRequest) GetVapid() *SetVapid {
@@ -16677,7 +17005,7 @@ type SetVapid struct {
 
 func (x *SetVapid) Reset() {
 	*x = SetVapid{}
-	mi := &file_stentor_v1_api_proto_msgTypes[255]
+	mi := &file_stentor_v1_api_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16689,7 +17017,7 @@ func (x *SetVapid) String() string {
 func (*SetVapid) ProtoMessage() {}
 
 func (x *SetVapid) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[255]
+	mi := &file_stentor_v1_api_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16702,7 +17030,7 @@ func (x *SetVapid) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVapid.ProtoReflect.Descriptor instead.
 func (*SetVapid) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{255}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *SetVapid) GetSubject() string {
@@ -16740,7 +17068,7 @@ type SetApns struct {
 
 func (x *SetApns) Reset() {
 	*x = SetApns{}
-	mi := &file_stentor_v1_api_proto_msgTypes[256]
+	mi := &file_stentor_v1_api_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16752,7 +17080,7 @@ func (x *SetApns) String() string {
 func (*SetApns) ProtoMessage() {}
 
 func (x *SetApns) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[256]
+	mi := &file_stentor_v1_api_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16765,7 +17093,7 @@ func (x *SetApns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetApns.ProtoReflect.Descriptor instead.
 func (*SetApns) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{256}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *SetApns) GetTeamId() string {
@@ -16821,7 +17149,7 @@ type SetFcm struct {
 
 func (x *SetFcm) Reset() {
 	*x = SetFcm{}
-	mi := &file_stentor_v1_api_proto_msgTypes[257]
+	mi := &file_stentor_v1_api_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16833,7 +17161,7 @@ func (x *SetFcm) String() string {
 func (*SetFcm) ProtoMessage() {}
 
 func (x *SetFcm) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[257]
+	mi := &file_stentor_v1_api_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16846,7 +17174,7 @@ func (x *SetFcm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFcm.ProtoReflect.Descriptor instead.
 func (*SetFcm) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{257}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *SetFcm) GetServiceAccount() string {
@@ -16882,7 +17210,7 @@ type PushProviders struct {
 
 func (x *PushProviders) Reset() {
 	*x = PushProviders{}
-	mi := &file_stentor_v1_api_proto_msgTypes[258]
+	mi := &file_stentor_v1_api_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16894,7 +17222,7 @@ func (x *PushProviders) String() string {
 func (*PushProviders) ProtoMessage() {}
 
 func (x *PushProviders) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[258]
+	mi := &file_stentor_v1_api_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16907,7 +17235,7 @@ func (x *PushProviders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushProviders.ProtoReflect.Descriptor instead.
 func (*PushProviders) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{258}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *PushProviders) GetWebPush() *WebPushProvider {
@@ -16941,7 +17269,7 @@ type WebPushProvider struct {
 
 func (x *WebPushProvider) Reset() {
 	*x = WebPushProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[259]
+	mi := &file_stentor_v1_api_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16953,7 +17281,7 @@ func (x *WebPushProvider) String() string {
 func (*WebPushProvider) ProtoMessage() {}
 
 func (x *WebPushProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[259]
+	mi := &file_stentor_v1_api_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16966,7 +17294,7 @@ func (x *WebPushProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebPushProvider.ProtoReflect.Descriptor instead.
 func (*WebPushProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{259}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *WebPushProvider) GetPublicKey() string {
@@ -16996,7 +17324,7 @@ type ApnsProvider struct {
 
 func (x *ApnsProvider) Reset() {
 	*x = ApnsProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[260]
+	mi := &file_stentor_v1_api_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17008,7 +17336,7 @@ func (x *ApnsProvider) String() string {
 func (*ApnsProvider) ProtoMessage() {}
 
 func (x *ApnsProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[260]
+	mi := &file_stentor_v1_api_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17021,7 +17349,7 @@ func (x *ApnsProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApnsProvider.ProtoReflect.Descriptor instead.
 func (*ApnsProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{260}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *ApnsProvider) GetTeamId() string {
@@ -17072,7 +17400,7 @@ type FcmProvider struct {
 
 func (x *FcmProvider) Reset() {
 	*x = FcmProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[261]
+	mi := &file_stentor_v1_api_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17084,7 +17412,7 @@ func (x *FcmProvider) String() string {
 func (*FcmProvider) ProtoMessage() {}
 
 func (x *FcmProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[261]
+	mi := &file_stentor_v1_api_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17097,7 +17425,7 @@ func (x *FcmProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FcmProvider.ProtoReflect.Descriptor instead.
 func (*FcmProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{261}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *FcmProvider) GetProjectId() string {
@@ -17144,16 +17472,17 @@ type SearchRequest struct {
 	FromMs        uint64 `protobuf:"varint,4,opt,name=from_ms,json=fromMs,proto3" json:"from_ms,omitempty"`       // only messages whose `time_ms` is at least this
 	BeforeMs      uint64 `protobuf:"varint,5,opt,name=before_ms,json=beforeMs,proto3" json:"before_ms,omitempty"` // only messages whose `time_ms` is below this; 0: no bound
 	HasFile       bool   `protobuf:"varint,6,opt,name=has_file,json=hasFile,proto3" json:"has_file,omitempty"`
-	NewestFirst   bool   `protobuf:"varint,7,opt,name=newest_first,json=newestFirst,proto3" json:"newest_first,omitempty"` // otherwise the best match first
-	After         string `protobuf:"bytes,8,opt,name=after,proto3" json:"after,omitempty"`                                 // `next` of the previous page; all other fields but `limit` must be unchanged
-	Limit         uint32 `protobuf:"varint,9,opt,name=limit,proto3" json:"limit,omitempty"`                                // at most 100; 0 means 20
+	NewestFirst   bool   `protobuf:"varint,7,opt,name=newest_first,json=newestFirst,proto3" json:"newest_first,omitempty"`      // otherwise the best match first
+	After         string `protobuf:"bytes,8,opt,name=after,proto3" json:"after,omitempty"`                                      // `next` of the previous page; all other fields but `limit` must be unchanged
+	Limit         uint32 `protobuf:"varint,9,opt,name=limit,proto3" json:"limit,omitempty"`                                     // at most 100; 0 means 20
+	AllowPartial  bool   `protobuf:"varint,670,opt,name=allow_partial,json=allowPartial,proto3" json:"allow_partial,omitempty"` // skip unavailable shards instead of failing, and set `partial`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SearchRequest) Reset() {
 	*x = SearchRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[262]
+	mi := &file_stentor_v1_api_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17165,7 +17494,7 @@ func (x *SearchRequest) String() string {
 func (*SearchRequest) ProtoMessage() {}
 
 func (x *SearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[262]
+	mi := &file_stentor_v1_api_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17178,7 +17507,7 @@ func (x *SearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchRequest.ProtoReflect.Descriptor instead.
 func (*SearchRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{262}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *SearchRequest) GetQuery() string {
@@ -17244,18 +17573,26 @@ func (x *SearchRequest) GetLimit() uint32 {
 	return 0
 }
 
+func (x *SearchRequest) GetAllowPartial() bool {
+	if x != nil {
+		return x.AllowPartial
+	}
+	return false
+}
+
 type SearchResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Hits          []*SearchHit           `protobuf:"bytes,1,rep,name=hits,proto3" json:"hits,omitempty"`
 	Next          string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`          // empty on the last page; an earlier page can be short or empty
 	Building      bool                   `protobuf:"varint,3,opt,name=building,proto3" json:"building,omitempty"` // the index is being built from history, so older messages can be missing
+	Partial       bool                   `protobuf:"varint,670,opt,name=partial,proto3" json:"partial,omitempty"` // a shard was unavailable, so what is missing may still exist
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SearchResponse) Reset() {
 	*x = SearchResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[263]
+	mi := &file_stentor_v1_api_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17267,7 +17604,7 @@ func (x *SearchResponse) String() string {
 func (*SearchResponse) ProtoMessage() {}
 
 func (x *SearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[263]
+	mi := &file_stentor_v1_api_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17280,7 +17617,7 @@ func (x *SearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResponse.ProtoReflect.Descriptor instead.
 func (*SearchResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{263}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *SearchResponse) GetHits() []*SearchHit {
@@ -17304,6 +17641,13 @@ func (x *SearchResponse) GetBuilding() bool {
 	return false
 }
 
+func (x *SearchResponse) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
 type SearchHit struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Conversation    string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -17317,7 +17661,7 @@ type SearchHit struct {
 
 func (x *SearchHit) Reset() {
 	*x = SearchHit{}
-	mi := &file_stentor_v1_api_proto_msgTypes[264]
+	mi := &file_stentor_v1_api_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17329,7 +17673,7 @@ func (x *SearchHit) String() string {
 func (*SearchHit) ProtoMessage() {}
 
 func (x *SearchHit) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[264]
+	mi := &file_stentor_v1_api_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17342,7 +17686,7 @@ func (x *SearchHit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchHit.ProtoReflect.Descriptor instead.
 func (*SearchHit) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{264}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *SearchHit) GetConversation() string {
@@ -17391,7 +17735,7 @@ type Highlight struct {
 
 func (x *Highlight) Reset() {
 	*x = Highlight{}
-	mi := &file_stentor_v1_api_proto_msgTypes[265]
+	mi := &file_stentor_v1_api_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17403,7 +17747,7 @@ func (x *Highlight) String() string {
 func (*Highlight) ProtoMessage() {}
 
 func (x *Highlight) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[265]
+	mi := &file_stentor_v1_api_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17416,7 +17760,7 @@ func (x *Highlight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Highlight.ProtoReflect.Descriptor instead.
 func (*Highlight) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{265}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *Highlight) GetStart() uint32 {
@@ -17441,7 +17785,7 @@ type GetSearchStatusRequest struct {
 
 func (x *GetSearchStatusRequest) Reset() {
 	*x = GetSearchStatusRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[266]
+	mi := &file_stentor_v1_api_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17453,7 +17797,7 @@ func (x *GetSearchStatusRequest) String() string {
 func (*GetSearchStatusRequest) ProtoMessage() {}
 
 func (x *GetSearchStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[266]
+	mi := &file_stentor_v1_api_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17466,7 +17810,7 @@ func (x *GetSearchStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSearchStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetSearchStatusRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{266}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{269}
 }
 
 // While apps are isolated, an app's admin gets only `state`.
@@ -17487,7 +17831,7 @@ type SearchStatus struct {
 
 func (x *SearchStatus) Reset() {
 	*x = SearchStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[267]
+	mi := &file_stentor_v1_api_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17499,7 +17843,7 @@ func (x *SearchStatus) String() string {
 func (*SearchStatus) ProtoMessage() {}
 
 func (x *SearchStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[267]
+	mi := &file_stentor_v1_api_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17512,7 +17856,7 @@ func (x *SearchStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchStatus.ProtoReflect.Descriptor instead.
 func (*SearchStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{267}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *SearchStatus) GetState() string {
@@ -17590,7 +17934,7 @@ type ChangeSearchRequest struct {
 
 func (x *ChangeSearchRequest) Reset() {
 	*x = ChangeSearchRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[268]
+	mi := &file_stentor_v1_api_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17602,7 +17946,7 @@ func (x *ChangeSearchRequest) String() string {
 func (*ChangeSearchRequest) ProtoMessage() {}
 
 func (x *ChangeSearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[268]
+	mi := &file_stentor_v1_api_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17615,7 +17959,7 @@ func (x *ChangeSearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSearchRequest.ProtoReflect.Descriptor instead.
 func (*ChangeSearchRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{268}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *ChangeSearchRequest) GetEnabled() bool {
@@ -17647,7 +17991,7 @@ type ChangeSearchResponse struct {
 
 func (x *ChangeSearchResponse) Reset() {
 	*x = ChangeSearchResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[269]
+	mi := &file_stentor_v1_api_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17659,7 +18003,7 @@ func (x *ChangeSearchResponse) String() string {
 func (*ChangeSearchResponse) ProtoMessage() {}
 
 func (x *ChangeSearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[269]
+	mi := &file_stentor_v1_api_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17672,7 +18016,7 @@ func (x *ChangeSearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSearchResponse.ProtoReflect.Descriptor instead.
 func (*ChangeSearchResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{269}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{272}
 }
 
 type GetContentChecksRequest struct {
@@ -17683,7 +18027,7 @@ type GetContentChecksRequest struct {
 
 func (x *GetContentChecksRequest) Reset() {
 	*x = GetContentChecksRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[270]
+	mi := &file_stentor_v1_api_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17695,7 +18039,7 @@ func (x *GetContentChecksRequest) String() string {
 func (*GetContentChecksRequest) ProtoMessage() {}
 
 func (x *GetContentChecksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[270]
+	mi := &file_stentor_v1_api_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17708,7 +18052,7 @@ func (x *GetContentChecksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContentChecksRequest.ProtoReflect.Descriptor instead.
 func (*GetContentChecksRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{270}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{273}
 }
 
 // What users' messages must pass. Admin tokens are exempt.
@@ -17722,7 +18066,7 @@ type ContentChecks struct {
 
 func (x *ContentChecks) Reset() {
 	*x = ContentChecks{}
-	mi := &file_stentor_v1_api_proto_msgTypes[271]
+	mi := &file_stentor_v1_api_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17734,7 +18078,7 @@ func (x *ContentChecks) String() string {
 func (*ContentChecks) ProtoMessage() {}
 
 func (x *ContentChecks) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[271]
+	mi := &file_stentor_v1_api_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17747,7 +18091,7 @@ func (x *ContentChecks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentChecks.ProtoReflect.Descriptor instead.
 func (*ContentChecks) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{271}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *ContentChecks) GetFilters() []*WordFilter {
@@ -17776,7 +18120,7 @@ type WordFilter struct {
 
 func (x *WordFilter) Reset() {
 	*x = WordFilter{}
-	mi := &file_stentor_v1_api_proto_msgTypes[272]
+	mi := &file_stentor_v1_api_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17788,7 +18132,7 @@ func (x *WordFilter) String() string {
 func (*WordFilter) ProtoMessage() {}
 
 func (x *WordFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[272]
+	mi := &file_stentor_v1_api_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17801,7 +18145,7 @@ func (x *WordFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WordFilter.ProtoReflect.Descriptor instead.
 func (*WordFilter) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{272}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{275}
 }
 
 func (x *WordFilter) GetName() string {
@@ -17835,7 +18179,7 @@ type PutWordFilterRequest struct {
 
 func (x *PutWordFilterRequest) Reset() {
 	*x = PutWordFilterRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[273]
+	mi := &file_stentor_v1_api_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17847,7 +18191,7 @@ func (x *PutWordFilterRequest) String() string {
 func (*PutWordFilterRequest) ProtoMessage() {}
 
 func (x *PutWordFilterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[273]
+	mi := &file_stentor_v1_api_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17860,7 +18204,7 @@ func (x *PutWordFilterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWordFilterRequest.ProtoReflect.Descriptor instead.
 func (*PutWordFilterRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{273}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *PutWordFilterRequest) GetFilter() *WordFilter {
@@ -17881,7 +18225,7 @@ type SendHook struct {
 
 func (x *SendHook) Reset() {
 	*x = SendHook{}
-	mi := &file_stentor_v1_api_proto_msgTypes[274]
+	mi := &file_stentor_v1_api_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17893,7 +18237,7 @@ func (x *SendHook) String() string {
 func (*SendHook) ProtoMessage() {}
 
 func (x *SendHook) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[274]
+	mi := &file_stentor_v1_api_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17906,7 +18250,7 @@ func (x *SendHook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendHook.ProtoReflect.Descriptor instead.
 func (*SendHook) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{274}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *SendHook) GetUrl() string {
@@ -17942,7 +18286,7 @@ type SetSendHookRequest struct {
 
 func (x *SetSendHookRequest) Reset() {
 	*x = SetSendHookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[275]
+	mi := &file_stentor_v1_api_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17954,7 +18298,7 @@ func (x *SetSendHookRequest) String() string {
 func (*SetSendHookRequest) ProtoMessage() {}
 
 func (x *SetSendHookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[275]
+	mi := &file_stentor_v1_api_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17967,7 +18311,7 @@ func (x *SetSendHookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSendHookRequest.ProtoReflect.Descriptor instead.
 func (*SetSendHookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{275}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{278}
 }
 
 func (x *SetSendHookRequest) GetHook() *SendHook {
@@ -18000,7 +18344,7 @@ type SetSendHookResponse struct {
 
 func (x *SetSendHookResponse) Reset() {
 	*x = SetSendHookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[276]
+	mi := &file_stentor_v1_api_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18012,7 +18356,7 @@ func (x *SetSendHookResponse) String() string {
 func (*SetSendHookResponse) ProtoMessage() {}
 
 func (x *SetSendHookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[276]
+	mi := &file_stentor_v1_api_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18025,7 +18369,7 @@ func (x *SetSendHookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSendHookResponse.ProtoReflect.Descriptor instead.
 func (*SetSendHookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{276}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{279}
 }
 
 func (x *SetSendHookResponse) GetSecret() string {
@@ -18051,7 +18395,7 @@ type ReportRequest struct {
 
 func (x *ReportRequest) Reset() {
 	*x = ReportRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[277]
+	mi := &file_stentor_v1_api_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18063,7 +18407,7 @@ func (x *ReportRequest) String() string {
 func (*ReportRequest) ProtoMessage() {}
 
 func (x *ReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[277]
+	mi := &file_stentor_v1_api_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18076,7 +18420,7 @@ func (x *ReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
 func (*ReportRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{277}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{280}
 }
 
 func (x *ReportRequest) GetConversation() string {
@@ -18129,7 +18473,7 @@ type ReportResponse struct {
 
 func (x *ReportResponse) Reset() {
 	*x = ReportResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[278]
+	mi := &file_stentor_v1_api_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18141,7 +18485,7 @@ func (x *ReportResponse) String() string {
 func (*ReportResponse) ProtoMessage() {}
 
 func (x *ReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[278]
+	mi := &file_stentor_v1_api_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18154,7 +18498,7 @@ func (x *ReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportResponse.ProtoReflect.Descriptor instead.
 func (*ReportResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{278}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{281}
 }
 
 // One call of Moderation/Report.
@@ -18171,7 +18515,7 @@ type Complaint struct {
 
 func (x *Complaint) Reset() {
 	*x = Complaint{}
-	mi := &file_stentor_v1_api_proto_msgTypes[279]
+	mi := &file_stentor_v1_api_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18183,7 +18527,7 @@ func (x *Complaint) String() string {
 func (*Complaint) ProtoMessage() {}
 
 func (x *Complaint) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[279]
+	mi := &file_stentor_v1_api_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18196,7 +18540,7 @@ func (x *Complaint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Complaint.ProtoReflect.Descriptor instead.
 func (*Complaint) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{279}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{282}
 }
 
 func (x *Complaint) GetReporter() string {
@@ -18249,7 +18593,7 @@ type Resolution struct {
 
 func (x *Resolution) Reset() {
 	*x = Resolution{}
-	mi := &file_stentor_v1_api_proto_msgTypes[280]
+	mi := &file_stentor_v1_api_proto_msgTypes[283]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18261,7 +18605,7 @@ func (x *Resolution) String() string {
 func (*Resolution) ProtoMessage() {}
 
 func (x *Resolution) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[280]
+	mi := &file_stentor_v1_api_proto_msgTypes[283]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18274,7 +18618,7 @@ func (x *Resolution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resolution.ProtoReflect.Descriptor instead.
 func (*Resolution) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{280}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{283}
 }
 
 func (x *Resolution) GetRemoveMessage() bool {
@@ -18338,7 +18682,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_stentor_v1_api_proto_msgTypes[281]
+	mi := &file_stentor_v1_api_proto_msgTypes[284]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18350,7 +18694,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[281]
+	mi := &file_stentor_v1_api_proto_msgTypes[284]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18363,7 +18707,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{281}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{284}
 }
 
 func (x *Report) GetId() uint64 {
@@ -18452,7 +18796,7 @@ type ListReportsRequest struct {
 
 func (x *ListReportsRequest) Reset() {
 	*x = ListReportsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[282]
+	mi := &file_stentor_v1_api_proto_msgTypes[285]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18464,7 +18808,7 @@ func (x *ListReportsRequest) String() string {
 func (*ListReportsRequest) ProtoMessage() {}
 
 func (x *ListReportsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[282]
+	mi := &file_stentor_v1_api_proto_msgTypes[285]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18477,7 +18821,7 @@ func (x *ListReportsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReportsRequest.ProtoReflect.Descriptor instead.
 func (*ListReportsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{282}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{285}
 }
 
 func (x *ListReportsRequest) GetResolved() bool {
@@ -18540,7 +18884,7 @@ type ListReportsResponse struct {
 
 func (x *ListReportsResponse) Reset() {
 	*x = ListReportsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[283]
+	mi := &file_stentor_v1_api_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18552,7 +18896,7 @@ func (x *ListReportsResponse) String() string {
 func (*ListReportsResponse) ProtoMessage() {}
 
 func (x *ListReportsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[283]
+	mi := &file_stentor_v1_api_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18565,7 +18909,7 @@ func (x *ListReportsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReportsResponse.ProtoReflect.Descriptor instead.
 func (*ListReportsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{283}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{286}
 }
 
 func (x *ListReportsResponse) GetReports() []*Report {
@@ -18597,7 +18941,7 @@ type CountReportsRequest struct {
 
 func (x *CountReportsRequest) Reset() {
 	*x = CountReportsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[284]
+	mi := &file_stentor_v1_api_proto_msgTypes[287]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18609,7 +18953,7 @@ func (x *CountReportsRequest) String() string {
 func (*CountReportsRequest) ProtoMessage() {}
 
 func (x *CountReportsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[284]
+	mi := &file_stentor_v1_api_proto_msgTypes[287]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18622,7 +18966,7 @@ func (x *CountReportsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountReportsRequest.ProtoReflect.Descriptor instead.
 func (*CountReportsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{284}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{287}
 }
 
 type CountReportsResponse struct {
@@ -18634,7 +18978,7 @@ type CountReportsResponse struct {
 
 func (x *CountReportsResponse) Reset() {
 	*x = CountReportsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[285]
+	mi := &file_stentor_v1_api_proto_msgTypes[288]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18646,7 +18990,7 @@ func (x *CountReportsResponse) String() string {
 func (*CountReportsResponse) ProtoMessage() {}
 
 func (x *CountReportsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[285]
+	mi := &file_stentor_v1_api_proto_msgTypes[288]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18659,7 +19003,7 @@ func (x *CountReportsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountReportsResponse.ProtoReflect.Descriptor instead.
 func (*CountReportsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{285}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{288}
 }
 
 func (x *CountReportsResponse) GetOpen() uint32 {
@@ -18679,7 +19023,7 @@ type GetReportRequest struct {
 
 func (x *GetReportRequest) Reset() {
 	*x = GetReportRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[286]
+	mi := &file_stentor_v1_api_proto_msgTypes[289]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18691,7 +19035,7 @@ func (x *GetReportRequest) String() string {
 func (*GetReportRequest) ProtoMessage() {}
 
 func (x *GetReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[286]
+	mi := &file_stentor_v1_api_proto_msgTypes[289]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18704,7 +19048,7 @@ func (x *GetReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReportRequest.ProtoReflect.Descriptor instead.
 func (*GetReportRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{286}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{289}
 }
 
 func (x *GetReportRequest) GetId() uint64 {
@@ -18727,7 +19071,7 @@ type GetReportResponse struct {
 
 func (x *GetReportResponse) Reset() {
 	*x = GetReportResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[287]
+	mi := &file_stentor_v1_api_proto_msgTypes[290]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18739,7 +19083,7 @@ func (x *GetReportResponse) String() string {
 func (*GetReportResponse) ProtoMessage() {}
 
 func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[287]
+	mi := &file_stentor_v1_api_proto_msgTypes[290]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18752,7 +19096,7 @@ func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReportResponse.ProtoReflect.Descriptor instead.
 func (*GetReportResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{287}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{290}
 }
 
 func (x *GetReportResponse) GetReport() *Report {
@@ -18791,7 +19135,7 @@ type ResolveReportRequest struct {
 
 func (x *ResolveReportRequest) Reset() {
 	*x = ResolveReportRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[288]
+	mi := &file_stentor_v1_api_proto_msgTypes[291]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18803,7 +19147,7 @@ func (x *ResolveReportRequest) String() string {
 func (*ResolveReportRequest) ProtoMessage() {}
 
 func (x *ResolveReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[288]
+	mi := &file_stentor_v1_api_proto_msgTypes[291]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18816,7 +19160,7 @@ func (x *ResolveReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveReportRequest.ProtoReflect.Descriptor instead.
 func (*ResolveReportRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{288}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{291}
 }
 
 func (x *ResolveReportRequest) GetId() uint64 {
@@ -18883,7 +19227,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_stentor_v1_api_proto_msgTypes[289]
+	mi := &file_stentor_v1_api_proto_msgTypes[292]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18895,7 +19239,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[289]
+	mi := &file_stentor_v1_api_proto_msgTypes[292]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18908,7 +19252,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{289}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{292}
 }
 
 func (x *AuditRecord) GetId() uint64 {
@@ -19020,7 +19364,7 @@ type ListAuditRecordsRequest struct {
 
 func (x *ListAuditRecordsRequest) Reset() {
 	*x = ListAuditRecordsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[290]
+	mi := &file_stentor_v1_api_proto_msgTypes[293]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19032,7 +19376,7 @@ func (x *ListAuditRecordsRequest) String() string {
 func (*ListAuditRecordsRequest) ProtoMessage() {}
 
 func (x *ListAuditRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[290]
+	mi := &file_stentor_v1_api_proto_msgTypes[293]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19045,7 +19389,7 @@ func (x *ListAuditRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditRecordsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{290}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{293}
 }
 
 func (x *ListAuditRecordsRequest) GetCluster() bool {
@@ -19122,7 +19466,7 @@ type ListAuditRecordsResponse struct {
 
 func (x *ListAuditRecordsResponse) Reset() {
 	*x = ListAuditRecordsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[291]
+	mi := &file_stentor_v1_api_proto_msgTypes[294]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19134,7 +19478,7 @@ func (x *ListAuditRecordsResponse) String() string {
 func (*ListAuditRecordsResponse) ProtoMessage() {}
 
 func (x *ListAuditRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[291]
+	mi := &file_stentor_v1_api_proto_msgTypes[294]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19147,7 +19491,7 @@ func (x *ListAuditRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditRecordsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{291}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{294}
 }
 
 func (x *ListAuditRecordsResponse) GetRecords() []*AuditRecord {
@@ -19181,7 +19525,7 @@ type SetAuditRetentionRequest struct {
 
 func (x *SetAuditRetentionRequest) Reset() {
 	*x = SetAuditRetentionRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[292]
+	mi := &file_stentor_v1_api_proto_msgTypes[295]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19193,7 +19537,7 @@ func (x *SetAuditRetentionRequest) String() string {
 func (*SetAuditRetentionRequest) ProtoMessage() {}
 
 func (x *SetAuditRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[292]
+	mi := &file_stentor_v1_api_proto_msgTypes[295]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19206,7 +19550,7 @@ func (x *SetAuditRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuditRetentionRequest.ProtoReflect.Descriptor instead.
 func (*SetAuditRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{292}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{295}
 }
 
 func (x *SetAuditRetentionRequest) GetRetentionMs() uint64 {
@@ -19224,7 +19568,7 @@ type SetAuditRetentionResponse struct {
 
 func (x *SetAuditRetentionResponse) Reset() {
 	*x = SetAuditRetentionResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[293]
+	mi := &file_stentor_v1_api_proto_msgTypes[296]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19236,7 +19580,7 @@ func (x *SetAuditRetentionResponse) String() string {
 func (*SetAuditRetentionResponse) ProtoMessage() {}
 
 func (x *SetAuditRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[293]
+	mi := &file_stentor_v1_api_proto_msgTypes[296]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19249,7 +19593,7 @@ func (x *SetAuditRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuditRetentionResponse.ProtoReflect.Descriptor instead.
 func (*SetAuditRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{293}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{296}
 }
 
 // A running call.
@@ -19272,7 +19616,7 @@ type CallState struct {
 
 func (x *CallState) Reset() {
 	*x = CallState{}
-	mi := &file_stentor_v1_api_proto_msgTypes[294]
+	mi := &file_stentor_v1_api_proto_msgTypes[297]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19284,7 +19628,7 @@ func (x *CallState) String() string {
 func (*CallState) ProtoMessage() {}
 
 func (x *CallState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[294]
+	mi := &file_stentor_v1_api_proto_msgTypes[297]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19297,7 +19641,7 @@ func (x *CallState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallState.ProtoReflect.Descriptor instead.
 func (*CallState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{294}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{297}
 }
 
 func (x *CallState) GetCall() uint64 {
@@ -19388,7 +19732,7 @@ type CallDevice struct {
 
 func (x *CallDevice) Reset() {
 	*x = CallDevice{}
-	mi := &file_stentor_v1_api_proto_msgTypes[295]
+	mi := &file_stentor_v1_api_proto_msgTypes[298]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19400,7 +19744,7 @@ func (x *CallDevice) String() string {
 func (*CallDevice) ProtoMessage() {}
 
 func (x *CallDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[295]
+	mi := &file_stentor_v1_api_proto_msgTypes[298]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19413,7 +19757,7 @@ func (x *CallDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallDevice.ProtoReflect.Descriptor instead.
 func (*CallDevice) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{295}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{298}
 }
 
 func (x *CallDevice) GetUser() string {
@@ -19455,7 +19799,7 @@ type StartCallRequest struct {
 
 func (x *StartCallRequest) Reset() {
 	*x = StartCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[296]
+	mi := &file_stentor_v1_api_proto_msgTypes[299]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19467,7 +19811,7 @@ func (x *StartCallRequest) String() string {
 func (*StartCallRequest) ProtoMessage() {}
 
 func (x *StartCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[296]
+	mi := &file_stentor_v1_api_proto_msgTypes[299]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19480,7 +19824,7 @@ func (x *StartCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartCallRequest.ProtoReflect.Descriptor instead.
 func (*StartCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{296}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{299}
 }
 
 func (x *StartCallRequest) GetConversation() string {
@@ -19553,7 +19897,7 @@ type JoinCallRequest struct {
 
 func (x *JoinCallRequest) Reset() {
 	*x = JoinCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[297]
+	mi := &file_stentor_v1_api_proto_msgTypes[300]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19565,7 +19909,7 @@ func (x *JoinCallRequest) String() string {
 func (*JoinCallRequest) ProtoMessage() {}
 
 func (x *JoinCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[297]
+	mi := &file_stentor_v1_api_proto_msgTypes[300]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19578,7 +19922,7 @@ func (x *JoinCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinCallRequest.ProtoReflect.Descriptor instead.
 func (*JoinCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{297}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{300}
 }
 
 func (x *JoinCallRequest) GetConversation() string {
@@ -19623,7 +19967,7 @@ type JoinCallResponse struct {
 
 func (x *JoinCallResponse) Reset() {
 	*x = JoinCallResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[298]
+	mi := &file_stentor_v1_api_proto_msgTypes[301]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19635,7 +19979,7 @@ func (x *JoinCallResponse) String() string {
 func (*JoinCallResponse) ProtoMessage() {}
 
 func (x *JoinCallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[298]
+	mi := &file_stentor_v1_api_proto_msgTypes[301]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19648,7 +19992,7 @@ func (x *JoinCallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinCallResponse.ProtoReflect.Descriptor instead.
 func (*JoinCallResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{298}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{301}
 }
 
 func (x *JoinCallResponse) GetCall() *CallState {
@@ -19705,7 +20049,7 @@ type IceServer struct {
 
 func (x *IceServer) Reset() {
 	*x = IceServer{}
-	mi := &file_stentor_v1_api_proto_msgTypes[299]
+	mi := &file_stentor_v1_api_proto_msgTypes[302]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19717,7 +20061,7 @@ func (x *IceServer) String() string {
 func (*IceServer) ProtoMessage() {}
 
 func (x *IceServer) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[299]
+	mi := &file_stentor_v1_api_proto_msgTypes[302]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19730,7 +20074,7 @@ func (x *IceServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IceServer.ProtoReflect.Descriptor instead.
 func (*IceServer) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{299}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{302}
 }
 
 func (x *IceServer) GetUrls() []string {
@@ -19764,7 +20108,7 @@ type LiveKitAccess struct {
 
 func (x *LiveKitAccess) Reset() {
 	*x = LiveKitAccess{}
-	mi := &file_stentor_v1_api_proto_msgTypes[300]
+	mi := &file_stentor_v1_api_proto_msgTypes[303]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19776,7 +20120,7 @@ func (x *LiveKitAccess) String() string {
 func (*LiveKitAccess) ProtoMessage() {}
 
 func (x *LiveKitAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[300]
+	mi := &file_stentor_v1_api_proto_msgTypes[303]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19789,7 +20133,7 @@ func (x *LiveKitAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveKitAccess.ProtoReflect.Descriptor instead.
 func (*LiveKitAccess) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{300}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{303}
 }
 
 func (x *LiveKitAccess) GetUrl() string {
@@ -19818,7 +20162,7 @@ type DeclineCallRequest struct {
 
 func (x *DeclineCallRequest) Reset() {
 	*x = DeclineCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[301]
+	mi := &file_stentor_v1_api_proto_msgTypes[304]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19830,7 +20174,7 @@ func (x *DeclineCallRequest) String() string {
 func (*DeclineCallRequest) ProtoMessage() {}
 
 func (x *DeclineCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[301]
+	mi := &file_stentor_v1_api_proto_msgTypes[304]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19843,7 +20187,7 @@ func (x *DeclineCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclineCallRequest.ProtoReflect.Descriptor instead.
 func (*DeclineCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{301}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{304}
 }
 
 func (x *DeclineCallRequest) GetConversation() string {
@@ -19880,7 +20224,7 @@ type LeaveCallRequest struct {
 
 func (x *LeaveCallRequest) Reset() {
 	*x = LeaveCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[302]
+	mi := &file_stentor_v1_api_proto_msgTypes[305]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19892,7 +20236,7 @@ func (x *LeaveCallRequest) String() string {
 func (*LeaveCallRequest) ProtoMessage() {}
 
 func (x *LeaveCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[302]
+	mi := &file_stentor_v1_api_proto_msgTypes[305]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19905,7 +20249,7 @@ func (x *LeaveCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveCallRequest.ProtoReflect.Descriptor instead.
 func (*LeaveCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{302}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{305}
 }
 
 func (x *LeaveCallRequest) GetConversation() string {
@@ -19947,7 +20291,7 @@ type EndCallRequest struct {
 
 func (x *EndCallRequest) Reset() {
 	*x = EndCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[303]
+	mi := &file_stentor_v1_api_proto_msgTypes[306]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19959,7 +20303,7 @@ func (x *EndCallRequest) String() string {
 func (*EndCallRequest) ProtoMessage() {}
 
 func (x *EndCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[303]
+	mi := &file_stentor_v1_api_proto_msgTypes[306]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19972,7 +20316,7 @@ func (x *EndCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndCallRequest.ProtoReflect.Descriptor instead.
 func (*EndCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{303}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{306}
 }
 
 func (x *EndCallRequest) GetConversation() string {
@@ -20002,7 +20346,7 @@ type RenewCallRequest struct {
 
 func (x *RenewCallRequest) Reset() {
 	*x = RenewCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[304]
+	mi := &file_stentor_v1_api_proto_msgTypes[307]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20014,7 +20358,7 @@ func (x *RenewCallRequest) String() string {
 func (*RenewCallRequest) ProtoMessage() {}
 
 func (x *RenewCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[304]
+	mi := &file_stentor_v1_api_proto_msgTypes[307]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20027,7 +20371,7 @@ func (x *RenewCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCallRequest.ProtoReflect.Descriptor instead.
 func (*RenewCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{304}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{307}
 }
 
 func (x *RenewCallRequest) GetConversation() string {
@@ -20067,7 +20411,7 @@ type GetCallRequest struct {
 
 func (x *GetCallRequest) Reset() {
 	*x = GetCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[305]
+	mi := &file_stentor_v1_api_proto_msgTypes[308]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20079,7 +20423,7 @@ func (x *GetCallRequest) String() string {
 func (*GetCallRequest) ProtoMessage() {}
 
 func (x *GetCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[305]
+	mi := &file_stentor_v1_api_proto_msgTypes[308]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20092,7 +20436,7 @@ func (x *GetCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCallRequest.ProtoReflect.Descriptor instead.
 func (*GetCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{305}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{308}
 }
 
 func (x *GetCallRequest) GetConversation() string {
@@ -20112,7 +20456,7 @@ type CallResponse struct {
 
 func (x *CallResponse) Reset() {
 	*x = CallResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[306]
+	mi := &file_stentor_v1_api_proto_msgTypes[309]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20124,7 +20468,7 @@ func (x *CallResponse) String() string {
 func (*CallResponse) ProtoMessage() {}
 
 func (x *CallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[306]
+	mi := &file_stentor_v1_api_proto_msgTypes[309]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20137,7 +20481,7 @@ func (x *CallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallResponse.ProtoReflect.Descriptor instead.
 func (*CallResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{306}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{309}
 }
 
 func (x *CallResponse) GetCall() *CallState {
@@ -20166,7 +20510,7 @@ type EnableEncryptionRequest struct {
 
 func (x *EnableEncryptionRequest) Reset() {
 	*x = EnableEncryptionRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[307]
+	mi := &file_stentor_v1_api_proto_msgTypes[310]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20178,7 +20522,7 @@ func (x *EnableEncryptionRequest) String() string {
 func (*EnableEncryptionRequest) ProtoMessage() {}
 
 func (x *EnableEncryptionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[307]
+	mi := &file_stentor_v1_api_proto_msgTypes[310]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20191,7 +20535,7 @@ func (x *EnableEncryptionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableEncryptionRequest.ProtoReflect.Descriptor instead.
 func (*EnableEncryptionRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{307}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{310}
 }
 
 func (x *EnableEncryptionRequest) GetConversation() string {
@@ -20227,7 +20571,7 @@ type CommitRequest struct {
 
 func (x *CommitRequest) Reset() {
 	*x = CommitRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[308]
+	mi := &file_stentor_v1_api_proto_msgTypes[311]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20239,7 +20583,7 @@ func (x *CommitRequest) String() string {
 func (*CommitRequest) ProtoMessage() {}
 
 func (x *CommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[308]
+	mi := &file_stentor_v1_api_proto_msgTypes[311]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20252,7 +20596,7 @@ func (x *CommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRequest.ProtoReflect.Descriptor instead.
 func (*CommitRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{308}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{311}
 }
 
 func (x *CommitRequest) GetConversation() string {
@@ -20314,7 +20658,7 @@ type CommitResponse struct {
 
 func (x *CommitResponse) Reset() {
 	*x = CommitResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[309]
+	mi := &file_stentor_v1_api_proto_msgTypes[312]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20326,7 +20670,7 @@ func (x *CommitResponse) String() string {
 func (*CommitResponse) ProtoMessage() {}
 
 func (x *CommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[309]
+	mi := &file_stentor_v1_api_proto_msgTypes[312]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20339,7 +20683,7 @@ func (x *CommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResponse.ProtoReflect.Descriptor instead.
 func (*CommitResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{309}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{312}
 }
 
 func (x *CommitResponse) GetSeq() uint64 {
@@ -20372,7 +20716,7 @@ type AnnotateRequest struct {
 
 func (x *AnnotateRequest) Reset() {
 	*x = AnnotateRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[310]
+	mi := &file_stentor_v1_api_proto_msgTypes[313]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20384,7 +20728,7 @@ func (x *AnnotateRequest) String() string {
 func (*AnnotateRequest) ProtoMessage() {}
 
 func (x *AnnotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[310]
+	mi := &file_stentor_v1_api_proto_msgTypes[313]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20397,7 +20741,7 @@ func (x *AnnotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnotateRequest.ProtoReflect.Descriptor instead.
 func (*AnnotateRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{310}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{313}
 }
 
 func (x *AnnotateRequest) GetConversation() string {
@@ -20455,7 +20799,7 @@ type GetGroupRequest struct {
 
 func (x *GetGroupRequest) Reset() {
 	*x = GetGroupRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[311]
+	mi := &file_stentor_v1_api_proto_msgTypes[314]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20467,7 +20811,7 @@ func (x *GetGroupRequest) String() string {
 func (*GetGroupRequest) ProtoMessage() {}
 
 func (x *GetGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[311]
+	mi := &file_stentor_v1_api_proto_msgTypes[314]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20480,7 +20824,7 @@ func (x *GetGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupRequest.ProtoReflect.Descriptor instead.
 func (*GetGroupRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{311}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{314}
 }
 
 func (x *GetGroupRequest) GetConversation() string {
@@ -20521,7 +20865,7 @@ type GetGroupResponse struct {
 
 func (x *GetGroupResponse) Reset() {
 	*x = GetGroupResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[312]
+	mi := &file_stentor_v1_api_proto_msgTypes[315]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20533,7 +20877,7 @@ func (x *GetGroupResponse) String() string {
 func (*GetGroupResponse) ProtoMessage() {}
 
 func (x *GetGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[312]
+	mi := &file_stentor_v1_api_proto_msgTypes[315]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20546,7 +20890,7 @@ func (x *GetGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupResponse.ProtoReflect.Descriptor instead.
 func (*GetGroupResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{312}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{315}
 }
 
 func (x *GetGroupResponse) GetEncryptedSeq() uint64 {
@@ -20617,7 +20961,7 @@ type WelcomeRequest struct {
 
 func (x *WelcomeRequest) Reset() {
 	*x = WelcomeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[313]
+	mi := &file_stentor_v1_api_proto_msgTypes[316]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20629,7 +20973,7 @@ func (x *WelcomeRequest) String() string {
 func (*WelcomeRequest) ProtoMessage() {}
 
 func (x *WelcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[313]
+	mi := &file_stentor_v1_api_proto_msgTypes[316]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20642,7 +20986,7 @@ func (x *WelcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WelcomeRequest.ProtoReflect.Descriptor instead.
 func (*WelcomeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{313}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{316}
 }
 
 func (x *WelcomeRequest) GetConversation() string {
@@ -20668,7 +21012,7 @@ type GetWelcomeResponse struct {
 
 func (x *GetWelcomeResponse) Reset() {
 	*x = GetWelcomeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[314]
+	mi := &file_stentor_v1_api_proto_msgTypes[317]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20680,7 +21024,7 @@ func (x *GetWelcomeResponse) String() string {
 func (*GetWelcomeResponse) ProtoMessage() {}
 
 func (x *GetWelcomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[314]
+	mi := &file_stentor_v1_api_proto_msgTypes[317]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20693,7 +21037,7 @@ func (x *GetWelcomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWelcomeResponse.ProtoReflect.Descriptor instead.
 func (*GetWelcomeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{314}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{317}
 }
 
 func (x *GetWelcomeResponse) GetWelcome() []byte {
@@ -20711,7 +21055,7 @@ type ConfirmWelcomeResponse struct {
 
 func (x *ConfirmWelcomeResponse) Reset() {
 	*x = ConfirmWelcomeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[315]
+	mi := &file_stentor_v1_api_proto_msgTypes[318]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20723,7 +21067,7 @@ func (x *ConfirmWelcomeResponse) String() string {
 func (*ConfirmWelcomeResponse) ProtoMessage() {}
 
 func (x *ConfirmWelcomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[315]
+	mi := &file_stentor_v1_api_proto_msgTypes[318]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20736,7 +21080,7 @@ func (x *ConfirmWelcomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmWelcomeResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmWelcomeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{315}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{318}
 }
 
 type ListGroupKeysRequest struct {
@@ -20748,7 +21092,7 @@ type ListGroupKeysRequest struct {
 
 func (x *ListGroupKeysRequest) Reset() {
 	*x = ListGroupKeysRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[316]
+	mi := &file_stentor_v1_api_proto_msgTypes[319]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20760,7 +21104,7 @@ func (x *ListGroupKeysRequest) String() string {
 func (*ListGroupKeysRequest) ProtoMessage() {}
 
 func (x *ListGroupKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[316]
+	mi := &file_stentor_v1_api_proto_msgTypes[319]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20773,7 +21117,7 @@ func (x *ListGroupKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupKeysRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupKeysRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{316}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{319}
 }
 
 func (x *ListGroupKeysRequest) GetConversation() string {
@@ -20793,7 +21137,7 @@ type ListGroupKeysResponse struct {
 
 func (x *ListGroupKeysResponse) Reset() {
 	*x = ListGroupKeysResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[317]
+	mi := &file_stentor_v1_api_proto_msgTypes[320]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20805,7 +21149,7 @@ func (x *ListGroupKeysResponse) String() string {
 func (*ListGroupKeysResponse) ProtoMessage() {}
 
 func (x *ListGroupKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[317]
+	mi := &file_stentor_v1_api_proto_msgTypes[320]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20818,7 +21162,7 @@ func (x *ListGroupKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupKeysResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupKeysResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{317}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{320}
 }
 
 func (x *ListGroupKeysResponse) GetChanges() uint64 {
@@ -20846,7 +21190,7 @@ type UserKeys struct {
 
 func (x *UserKeys) Reset() {
 	*x = UserKeys{}
-	mi := &file_stentor_v1_api_proto_msgTypes[318]
+	mi := &file_stentor_v1_api_proto_msgTypes[321]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20858,7 +21202,7 @@ func (x *UserKeys) String() string {
 func (*UserKeys) ProtoMessage() {}
 
 func (x *UserKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[318]
+	mi := &file_stentor_v1_api_proto_msgTypes[321]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20871,7 +21215,7 @@ func (x *UserKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserKeys.ProtoReflect.Descriptor instead.
 func (*UserKeys) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{318}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{321}
 }
 
 func (x *UserKeys) GetUser() string {
@@ -20908,7 +21252,7 @@ type DeviceKey struct {
 
 func (x *DeviceKey) Reset() {
 	*x = DeviceKey{}
-	mi := &file_stentor_v1_api_proto_msgTypes[319]
+	mi := &file_stentor_v1_api_proto_msgTypes[322]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20920,7 +21264,7 @@ func (x *DeviceKey) String() string {
 func (*DeviceKey) ProtoMessage() {}
 
 func (x *DeviceKey) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[319]
+	mi := &file_stentor_v1_api_proto_msgTypes[322]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20933,7 +21277,7 @@ func (x *DeviceKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceKey.ProtoReflect.Descriptor instead.
 func (*DeviceKey) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{319}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{322}
 }
 
 func (x *DeviceKey) GetDevice() string {
@@ -20983,7 +21327,7 @@ type ClaimKeyPackagesRequest struct {
 
 func (x *ClaimKeyPackagesRequest) Reset() {
 	*x = ClaimKeyPackagesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[320]
+	mi := &file_stentor_v1_api_proto_msgTypes[323]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20995,7 +21339,7 @@ func (x *ClaimKeyPackagesRequest) String() string {
 func (*ClaimKeyPackagesRequest) ProtoMessage() {}
 
 func (x *ClaimKeyPackagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[320]
+	mi := &file_stentor_v1_api_proto_msgTypes[323]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21008,7 +21352,7 @@ func (x *ClaimKeyPackagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimKeyPackagesRequest.ProtoReflect.Descriptor instead.
 func (*ClaimKeyPackagesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{320}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{323}
 }
 
 func (x *ClaimKeyPackagesRequest) GetConversation() string {
@@ -21043,7 +21387,7 @@ type ClaimKeyPackagesResponse struct {
 
 func (x *ClaimKeyPackagesResponse) Reset() {
 	*x = ClaimKeyPackagesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[321]
+	mi := &file_stentor_v1_api_proto_msgTypes[324]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21055,7 +21399,7 @@ func (x *ClaimKeyPackagesResponse) String() string {
 func (*ClaimKeyPackagesResponse) ProtoMessage() {}
 
 func (x *ClaimKeyPackagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[321]
+	mi := &file_stentor_v1_api_proto_msgTypes[324]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21068,7 +21412,7 @@ func (x *ClaimKeyPackagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimKeyPackagesResponse.ProtoReflect.Descriptor instead.
 func (*ClaimKeyPackagesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{321}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{324}
 }
 
 func (x *ClaimKeyPackagesResponse) GetDevices() []*DeviceKeyPackage {
@@ -21089,7 +21433,7 @@ type DeviceKeyPackage struct {
 
 func (x *DeviceKeyPackage) Reset() {
 	*x = DeviceKeyPackage{}
-	mi := &file_stentor_v1_api_proto_msgTypes[322]
+	mi := &file_stentor_v1_api_proto_msgTypes[325]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21101,7 +21445,7 @@ func (x *DeviceKeyPackage) String() string {
 func (*DeviceKeyPackage) ProtoMessage() {}
 
 func (x *DeviceKeyPackage) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[322]
+	mi := &file_stentor_v1_api_proto_msgTypes[325]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21114,7 +21458,7 @@ func (x *DeviceKeyPackage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceKeyPackage.ProtoReflect.Descriptor instead.
 func (*DeviceKeyPackage) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{322}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{325}
 }
 
 func (x *DeviceKeyPackage) GetUser() string {
@@ -21147,7 +21491,7 @@ type GetKeysRequest struct {
 
 func (x *GetKeysRequest) Reset() {
 	*x = GetKeysRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[323]
+	mi := &file_stentor_v1_api_proto_msgTypes[326]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21159,7 +21503,7 @@ func (x *GetKeysRequest) String() string {
 func (*GetKeysRequest) ProtoMessage() {}
 
 func (x *GetKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[323]
+	mi := &file_stentor_v1_api_proto_msgTypes[326]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21172,7 +21516,7 @@ func (x *GetKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKeysRequest.ProtoReflect.Descriptor instead.
 func (*GetKeysRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{323}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{326}
 }
 
 func (x *GetKeysRequest) GetUser() string {
@@ -21195,7 +21539,7 @@ type GetKeysResponse struct {
 
 func (x *GetKeysResponse) Reset() {
 	*x = GetKeysResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[324]
+	mi := &file_stentor_v1_api_proto_msgTypes[327]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21207,7 +21551,7 @@ func (x *GetKeysResponse) String() string {
 func (*GetKeysResponse) ProtoMessage() {}
 
 func (x *GetKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[324]
+	mi := &file_stentor_v1_api_proto_msgTypes[327]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21220,7 +21564,7 @@ func (x *GetKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKeysResponse.ProtoReflect.Descriptor instead.
 func (*GetKeysResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{324}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{327}
 }
 
 func (x *GetKeysResponse) GetKeys() *UserKeys {
@@ -21268,7 +21612,7 @@ type PublishKeysRequest struct {
 
 func (x *PublishKeysRequest) Reset() {
 	*x = PublishKeysRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[325]
+	mi := &file_stentor_v1_api_proto_msgTypes[328]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21280,7 +21624,7 @@ func (x *PublishKeysRequest) String() string {
 func (*PublishKeysRequest) ProtoMessage() {}
 
 func (x *PublishKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[325]
+	mi := &file_stentor_v1_api_proto_msgTypes[328]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21293,7 +21637,7 @@ func (x *PublishKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishKeysRequest.ProtoReflect.Descriptor instead.
 func (*PublishKeysRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{325}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{328}
 }
 
 func (x *PublishKeysRequest) GetExpectUserKey() []byte {
@@ -21346,7 +21690,7 @@ type PublishKeysResponse struct {
 
 func (x *PublishKeysResponse) Reset() {
 	*x = PublishKeysResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[326]
+	mi := &file_stentor_v1_api_proto_msgTypes[329]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21358,7 +21702,7 @@ func (x *PublishKeysResponse) String() string {
 func (*PublishKeysResponse) ProtoMessage() {}
 
 func (x *PublishKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[326]
+	mi := &file_stentor_v1_api_proto_msgTypes[329]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21371,7 +21715,7 @@ func (x *PublishKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishKeysResponse.ProtoReflect.Descriptor instead.
 func (*PublishKeysResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{326}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{329}
 }
 
 // Refused with WRONG_USER_KEY, UNKNOWN_DEVICE (no such device awaits approval), or BODY_TOO_LARGE above 1 KiB.
@@ -21386,7 +21730,7 @@ type ShareSecretsRequest struct {
 
 func (x *ShareSecretsRequest) Reset() {
 	*x = ShareSecretsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[327]
+	mi := &file_stentor_v1_api_proto_msgTypes[330]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21398,7 +21742,7 @@ func (x *ShareSecretsRequest) String() string {
 func (*ShareSecretsRequest) ProtoMessage() {}
 
 func (x *ShareSecretsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[327]
+	mi := &file_stentor_v1_api_proto_msgTypes[330]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21411,7 +21755,7 @@ func (x *ShareSecretsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareSecretsRequest.ProtoReflect.Descriptor instead.
 func (*ShareSecretsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{327}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{330}
 }
 
 func (x *ShareSecretsRequest) GetExpectUserKey() []byte {
@@ -21443,7 +21787,7 @@ type ShareSecretsResponse struct {
 
 func (x *ShareSecretsResponse) Reset() {
 	*x = ShareSecretsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[328]
+	mi := &file_stentor_v1_api_proto_msgTypes[331]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21455,7 +21799,7 @@ func (x *ShareSecretsResponse) String() string {
 func (*ShareSecretsResponse) ProtoMessage() {}
 
 func (x *ShareSecretsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[328]
+	mi := &file_stentor_v1_api_proto_msgTypes[331]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21468,7 +21812,7 @@ func (x *ShareSecretsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareSecretsResponse.ProtoReflect.Descriptor instead.
 func (*ShareSecretsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{328}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{331}
 }
 
 // Refused with WRONG_USER_KEY, BODY_TOO_LARGE above 256 KiB, or ARCHIVE_FULL above 64 MiB or 20,000 parts.
@@ -21483,7 +21827,7 @@ type PutArchivePartRequest struct {
 
 func (x *PutArchivePartRequest) Reset() {
 	*x = PutArchivePartRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[329]
+	mi := &file_stentor_v1_api_proto_msgTypes[332]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21495,7 +21839,7 @@ func (x *PutArchivePartRequest) String() string {
 func (*PutArchivePartRequest) ProtoMessage() {}
 
 func (x *PutArchivePartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[329]
+	mi := &file_stentor_v1_api_proto_msgTypes[332]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21508,7 +21852,7 @@ func (x *PutArchivePartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutArchivePartRequest.ProtoReflect.Descriptor instead.
 func (*PutArchivePartRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{329}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{332}
 }
 
 func (x *PutArchivePartRequest) GetExpectUserKey() []byte {
@@ -21540,7 +21884,7 @@ type PutArchivePartResponse struct {
 
 func (x *PutArchivePartResponse) Reset() {
 	*x = PutArchivePartResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[330]
+	mi := &file_stentor_v1_api_proto_msgTypes[333]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21552,7 +21896,7 @@ func (x *PutArchivePartResponse) String() string {
 func (*PutArchivePartResponse) ProtoMessage() {}
 
 func (x *PutArchivePartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[330]
+	mi := &file_stentor_v1_api_proto_msgTypes[333]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21565,7 +21909,7 @@ func (x *PutArchivePartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutArchivePartResponse.ProtoReflect.Descriptor instead.
 func (*PutArchivePartResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{330}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{333}
 }
 
 type ListArchivePartsRequest struct {
@@ -21577,7 +21921,7 @@ type ListArchivePartsRequest struct {
 
 func (x *ListArchivePartsRequest) Reset() {
 	*x = ListArchivePartsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[331]
+	mi := &file_stentor_v1_api_proto_msgTypes[334]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21589,7 +21933,7 @@ func (x *ListArchivePartsRequest) String() string {
 func (*ListArchivePartsRequest) ProtoMessage() {}
 
 func (x *ListArchivePartsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[331]
+	mi := &file_stentor_v1_api_proto_msgTypes[334]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21602,7 +21946,7 @@ func (x *ListArchivePartsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListArchivePartsRequest.ProtoReflect.Descriptor instead.
 func (*ListArchivePartsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{331}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{334}
 }
 
 func (x *ListArchivePartsRequest) GetAfter() []byte {
@@ -21622,7 +21966,7 @@ type ListArchivePartsResponse struct {
 
 func (x *ListArchivePartsResponse) Reset() {
 	*x = ListArchivePartsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[332]
+	mi := &file_stentor_v1_api_proto_msgTypes[335]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21634,7 +21978,7 @@ func (x *ListArchivePartsResponse) String() string {
 func (*ListArchivePartsResponse) ProtoMessage() {}
 
 func (x *ListArchivePartsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[332]
+	mi := &file_stentor_v1_api_proto_msgTypes[335]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21647,7 +21991,7 @@ func (x *ListArchivePartsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListArchivePartsResponse.ProtoReflect.Descriptor instead.
 func (*ListArchivePartsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{332}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{335}
 }
 
 func (x *ListArchivePartsResponse) GetParts() []*ArchivePart {
@@ -21674,7 +22018,7 @@ type ArchivePart struct {
 
 func (x *ArchivePart) Reset() {
 	*x = ArchivePart{}
-	mi := &file_stentor_v1_api_proto_msgTypes[333]
+	mi := &file_stentor_v1_api_proto_msgTypes[336]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21686,7 +22030,7 @@ func (x *ArchivePart) String() string {
 func (*ArchivePart) ProtoMessage() {}
 
 func (x *ArchivePart) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[333]
+	mi := &file_stentor_v1_api_proto_msgTypes[336]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21699,7 +22043,7 @@ func (x *ArchivePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchivePart.ProtoReflect.Descriptor instead.
 func (*ArchivePart) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{333}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{336}
 }
 
 func (x *ArchivePart) GetId() []byte {
@@ -21725,7 +22069,7 @@ type GetArchivePartRequest struct {
 
 func (x *GetArchivePartRequest) Reset() {
 	*x = GetArchivePartRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[334]
+	mi := &file_stentor_v1_api_proto_msgTypes[337]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21737,7 +22081,7 @@ func (x *GetArchivePartRequest) String() string {
 func (*GetArchivePartRequest) ProtoMessage() {}
 
 func (x *GetArchivePartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[334]
+	mi := &file_stentor_v1_api_proto_msgTypes[337]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21750,7 +22094,7 @@ func (x *GetArchivePartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetArchivePartRequest.ProtoReflect.Descriptor instead.
 func (*GetArchivePartRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{334}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{337}
 }
 
 func (x *GetArchivePartRequest) GetId() []byte {
@@ -21769,7 +22113,7 @@ type GetArchivePartResponse struct {
 
 func (x *GetArchivePartResponse) Reset() {
 	*x = GetArchivePartResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[335]
+	mi := &file_stentor_v1_api_proto_msgTypes[338]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21781,7 +22125,7 @@ func (x *GetArchivePartResponse) String() string {
 func (*GetArchivePartResponse) ProtoMessage() {}
 
 func (x *GetArchivePartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[335]
+	mi := &file_stentor_v1_api_proto_msgTypes[338]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21794,7 +22138,7 @@ func (x *GetArchivePartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetArchivePartResponse.ProtoReflect.Descriptor instead.
 func (*GetArchivePartResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{335}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{338}
 }
 
 func (x *GetArchivePartResponse) GetData() []byte {
@@ -21819,7 +22163,7 @@ type Bot struct {
 
 func (x *Bot) Reset() {
 	*x = Bot{}
-	mi := &file_stentor_v1_api_proto_msgTypes[336]
+	mi := &file_stentor_v1_api_proto_msgTypes[339]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21831,7 +22175,7 @@ func (x *Bot) String() string {
 func (*Bot) ProtoMessage() {}
 
 func (x *Bot) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[336]
+	mi := &file_stentor_v1_api_proto_msgTypes[339]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21844,7 +22188,7 @@ func (x *Bot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bot.ProtoReflect.Descriptor instead.
 func (*Bot) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{336}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{339}
 }
 
 func (x *Bot) GetUser() string {
@@ -21910,7 +22254,7 @@ type CreateBotRequest struct {
 
 func (x *CreateBotRequest) Reset() {
 	*x = CreateBotRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[337]
+	mi := &file_stentor_v1_api_proto_msgTypes[340]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21922,7 +22266,7 @@ func (x *CreateBotRequest) String() string {
 func (*CreateBotRequest) ProtoMessage() {}
 
 func (x *CreateBotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[337]
+	mi := &file_stentor_v1_api_proto_msgTypes[340]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21935,7 +22279,7 @@ func (x *CreateBotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBotRequest.ProtoReflect.Descriptor instead.
 func (*CreateBotRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{337}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{340}
 }
 
 func (x *CreateBotRequest) GetUser() string {
@@ -21983,7 +22327,7 @@ type BotWithToken struct {
 
 func (x *BotWithToken) Reset() {
 	*x = BotWithToken{}
-	mi := &file_stentor_v1_api_proto_msgTypes[338]
+	mi := &file_stentor_v1_api_proto_msgTypes[341]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21995,7 +22339,7 @@ func (x *BotWithToken) String() string {
 func (*BotWithToken) ProtoMessage() {}
 
 func (x *BotWithToken) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[338]
+	mi := &file_stentor_v1_api_proto_msgTypes[341]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22008,7 +22352,7 @@ func (x *BotWithToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotWithToken.ProtoReflect.Descriptor instead.
 func (*BotWithToken) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{338}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{341}
 }
 
 func (x *BotWithToken) GetBot() *Bot {
@@ -22034,7 +22378,7 @@ type ListBotsRequest struct {
 
 func (x *ListBotsRequest) Reset() {
 	*x = ListBotsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[339]
+	mi := &file_stentor_v1_api_proto_msgTypes[342]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22046,7 +22390,7 @@ func (x *ListBotsRequest) String() string {
 func (*ListBotsRequest) ProtoMessage() {}
 
 func (x *ListBotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[339]
+	mi := &file_stentor_v1_api_proto_msgTypes[342]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22059,7 +22403,7 @@ func (x *ListBotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBotsRequest.ProtoReflect.Descriptor instead.
 func (*ListBotsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{339}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{342}
 }
 
 func (x *ListBotsRequest) GetWithInboxes() bool {
@@ -22079,7 +22423,7 @@ type ListBotsResponse struct {
 
 func (x *ListBotsResponse) Reset() {
 	*x = ListBotsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[340]
+	mi := &file_stentor_v1_api_proto_msgTypes[343]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22091,7 +22435,7 @@ func (x *ListBotsResponse) String() string {
 func (*ListBotsResponse) ProtoMessage() {}
 
 func (x *ListBotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[340]
+	mi := &file_stentor_v1_api_proto_msgTypes[343]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22104,7 +22448,7 @@ func (x *ListBotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBotsResponse.ProtoReflect.Descriptor instead.
 func (*ListBotsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{340}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{343}
 }
 
 func (x *ListBotsResponse) GetBots() []*Bot {
@@ -22135,7 +22479,7 @@ type UpdateBotRequest struct {
 
 func (x *UpdateBotRequest) Reset() {
 	*x = UpdateBotRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[341]
+	mi := &file_stentor_v1_api_proto_msgTypes[344]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22147,7 +22491,7 @@ func (x *UpdateBotRequest) String() string {
 func (*UpdateBotRequest) ProtoMessage() {}
 
 func (x *UpdateBotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[341]
+	mi := &file_stentor_v1_api_proto_msgTypes[344]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22160,7 +22504,7 @@ func (x *UpdateBotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateBotRequest.ProtoReflect.Descriptor instead.
 func (*UpdateBotRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{341}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{344}
 }
 
 func (x *UpdateBotRequest) GetUser() string {
@@ -22208,7 +22552,7 @@ type ReplaceBotTokenRequest struct {
 
 func (x *ReplaceBotTokenRequest) Reset() {
 	*x = ReplaceBotTokenRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[342]
+	mi := &file_stentor_v1_api_proto_msgTypes[345]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22220,7 +22564,7 @@ func (x *ReplaceBotTokenRequest) String() string {
 func (*ReplaceBotTokenRequest) ProtoMessage() {}
 
 func (x *ReplaceBotTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[342]
+	mi := &file_stentor_v1_api_proto_msgTypes[345]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22233,7 +22577,7 @@ func (x *ReplaceBotTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceBotTokenRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceBotTokenRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{342}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{345}
 }
 
 func (x *ReplaceBotTokenRequest) GetUser() string {
@@ -22259,7 +22603,7 @@ type RemoveBotRequest struct {
 
 func (x *RemoveBotRequest) Reset() {
 	*x = RemoveBotRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[343]
+	mi := &file_stentor_v1_api_proto_msgTypes[346]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22271,7 +22615,7 @@ func (x *RemoveBotRequest) String() string {
 func (*RemoveBotRequest) ProtoMessage() {}
 
 func (x *RemoveBotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[343]
+	mi := &file_stentor_v1_api_proto_msgTypes[346]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22284,7 +22628,7 @@ func (x *RemoveBotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveBotRequest.ProtoReflect.Descriptor instead.
 func (*RemoveBotRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{343}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{346}
 }
 
 func (x *RemoveBotRequest) GetUser() string {
@@ -22302,7 +22646,7 @@ type RemoveBotResponse struct {
 
 func (x *RemoveBotResponse) Reset() {
 	*x = RemoveBotResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[344]
+	mi := &file_stentor_v1_api_proto_msgTypes[347]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22314,7 +22658,7 @@ func (x *RemoveBotResponse) String() string {
 func (*RemoveBotResponse) ProtoMessage() {}
 
 func (x *RemoveBotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[344]
+	mi := &file_stentor_v1_api_proto_msgTypes[347]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22327,7 +22671,7 @@ func (x *RemoveBotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveBotResponse.ProtoReflect.Descriptor instead.
 func (*RemoveBotResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{344}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{347}
 }
 
 // Refused with UNKNOWN_BOT, or with NOT_A_PARTICIPANT unless the bot is in the conversation.
@@ -22341,7 +22685,7 @@ type GetBotAddressRequest struct {
 
 func (x *GetBotAddressRequest) Reset() {
 	*x = GetBotAddressRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[345]
+	mi := &file_stentor_v1_api_proto_msgTypes[348]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22353,7 +22697,7 @@ func (x *GetBotAddressRequest) String() string {
 func (*GetBotAddressRequest) ProtoMessage() {}
 
 func (x *GetBotAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[345]
+	mi := &file_stentor_v1_api_proto_msgTypes[348]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22366,7 +22710,7 @@ func (x *GetBotAddressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBotAddressRequest.ProtoReflect.Descriptor instead.
 func (*GetBotAddressRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{345}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{348}
 }
 
 func (x *GetBotAddressRequest) GetUser() string {
@@ -22393,7 +22737,7 @@ type BotAddress struct {
 
 func (x *BotAddress) Reset() {
 	*x = BotAddress{}
-	mi := &file_stentor_v1_api_proto_msgTypes[346]
+	mi := &file_stentor_v1_api_proto_msgTypes[349]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22405,7 +22749,7 @@ func (x *BotAddress) String() string {
 func (*BotAddress) ProtoMessage() {}
 
 func (x *BotAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[346]
+	mi := &file_stentor_v1_api_proto_msgTypes[349]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22418,7 +22762,7 @@ func (x *BotAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotAddress.ProtoReflect.Descriptor instead.
 func (*BotAddress) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{346}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{349}
 }
 
 func (x *BotAddress) GetSlackPath() string {
@@ -22447,7 +22791,7 @@ type BotInbox struct {
 
 func (x *BotInbox) Reset() {
 	*x = BotInbox{}
-	mi := &file_stentor_v1_api_proto_msgTypes[347]
+	mi := &file_stentor_v1_api_proto_msgTypes[350]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22459,7 +22803,7 @@ func (x *BotInbox) String() string {
 func (*BotInbox) ProtoMessage() {}
 
 func (x *BotInbox) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[347]
+	mi := &file_stentor_v1_api_proto_msgTypes[350]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22472,7 +22816,7 @@ func (x *BotInbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotInbox.ProtoReflect.Descriptor instead.
 func (*BotInbox) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{347}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{350}
 }
 
 func (x *BotInbox) GetPending() uint64 {
@@ -22514,7 +22858,7 @@ type BotCommand struct {
 
 func (x *BotCommand) Reset() {
 	*x = BotCommand{}
-	mi := &file_stentor_v1_api_proto_msgTypes[348]
+	mi := &file_stentor_v1_api_proto_msgTypes[351]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22526,7 +22870,7 @@ func (x *BotCommand) String() string {
 func (*BotCommand) ProtoMessage() {}
 
 func (x *BotCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[348]
+	mi := &file_stentor_v1_api_proto_msgTypes[351]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22539,7 +22883,7 @@ func (x *BotCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotCommand.ProtoReflect.Descriptor instead.
 func (*BotCommand) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{348}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{351}
 }
 
 func (x *BotCommand) GetName() string {
@@ -22572,7 +22916,7 @@ type ListConversationBotsRequest struct {
 
 func (x *ListConversationBotsRequest) Reset() {
 	*x = ListConversationBotsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[349]
+	mi := &file_stentor_v1_api_proto_msgTypes[352]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22584,7 +22928,7 @@ func (x *ListConversationBotsRequest) String() string {
 func (*ListConversationBotsRequest) ProtoMessage() {}
 
 func (x *ListConversationBotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[349]
+	mi := &file_stentor_v1_api_proto_msgTypes[352]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22597,7 +22941,7 @@ func (x *ListConversationBotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConversationBotsRequest.ProtoReflect.Descriptor instead.
 func (*ListConversationBotsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{349}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{352}
 }
 
 func (x *ListConversationBotsRequest) GetConversation() string {
@@ -22616,7 +22960,7 @@ type ListConversationBotsResponse struct {
 
 func (x *ListConversationBotsResponse) Reset() {
 	*x = ListConversationBotsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[350]
+	mi := &file_stentor_v1_api_proto_msgTypes[353]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22628,7 +22972,7 @@ func (x *ListConversationBotsResponse) String() string {
 func (*ListConversationBotsResponse) ProtoMessage() {}
 
 func (x *ListConversationBotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[350]
+	mi := &file_stentor_v1_api_proto_msgTypes[353]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22641,7 +22985,7 @@ func (x *ListConversationBotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConversationBotsResponse.ProtoReflect.Descriptor instead.
 func (*ListConversationBotsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{350}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{353}
 }
 
 func (x *ListConversationBotsResponse) GetBots() []*ConversationBot {
@@ -22662,7 +23006,7 @@ type ConversationBot struct {
 
 func (x *ConversationBot) Reset() {
 	*x = ConversationBot{}
-	mi := &file_stentor_v1_api_proto_msgTypes[351]
+	mi := &file_stentor_v1_api_proto_msgTypes[354]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22674,7 +23018,7 @@ func (x *ConversationBot) String() string {
 func (*ConversationBot) ProtoMessage() {}
 
 func (x *ConversationBot) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[351]
+	mi := &file_stentor_v1_api_proto_msgTypes[354]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22687,7 +23031,7 @@ func (x *ConversationBot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConversationBot.ProtoReflect.Descriptor instead.
 func (*ConversationBot) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{351}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{354}
 }
 
 func (x *ConversationBot) GetUser() string {
@@ -22725,7 +23069,7 @@ type PressButtonRequest struct {
 
 func (x *PressButtonRequest) Reset() {
 	*x = PressButtonRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[352]
+	mi := &file_stentor_v1_api_proto_msgTypes[355]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22737,7 +23081,7 @@ func (x *PressButtonRequest) String() string {
 func (*PressButtonRequest) ProtoMessage() {}
 
 func (x *PressButtonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[352]
+	mi := &file_stentor_v1_api_proto_msgTypes[355]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22750,7 +23094,7 @@ func (x *PressButtonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PressButtonRequest.ProtoReflect.Descriptor instead.
 func (*PressButtonRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{352}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{355}
 }
 
 func (x *PressButtonRequest) GetConversation() string {
@@ -22794,7 +23138,7 @@ type InvokeRequest struct {
 
 func (x *InvokeRequest) Reset() {
 	*x = InvokeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[353]
+	mi := &file_stentor_v1_api_proto_msgTypes[356]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22806,7 +23150,7 @@ func (x *InvokeRequest) String() string {
 func (*InvokeRequest) ProtoMessage() {}
 
 func (x *InvokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[353]
+	mi := &file_stentor_v1_api_proto_msgTypes[356]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22819,7 +23163,7 @@ func (x *InvokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvokeRequest.ProtoReflect.Descriptor instead.
 func (*InvokeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{353}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{356}
 }
 
 func (x *InvokeRequest) GetConversation() string {
@@ -22859,7 +23203,7 @@ type QueuedUpdate struct {
 
 func (x *QueuedUpdate) Reset() {
 	*x = QueuedUpdate{}
-	mi := &file_stentor_v1_api_proto_msgTypes[354]
+	mi := &file_stentor_v1_api_proto_msgTypes[357]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22871,7 +23215,7 @@ func (x *QueuedUpdate) String() string {
 func (*QueuedUpdate) ProtoMessage() {}
 
 func (x *QueuedUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[354]
+	mi := &file_stentor_v1_api_proto_msgTypes[357]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22884,7 +23228,7 @@ func (x *QueuedUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueuedUpdate.ProtoReflect.Descriptor instead.
 func (*QueuedUpdate) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{354}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{357}
 }
 
 func (x *QueuedUpdate) GetUpdate() uint64 {
@@ -22907,7 +23251,7 @@ type LaunchMiniAppRequest struct {
 
 func (x *LaunchMiniAppRequest) Reset() {
 	*x = LaunchMiniAppRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[355]
+	mi := &file_stentor_v1_api_proto_msgTypes[358]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22919,7 +23263,7 @@ func (x *LaunchMiniAppRequest) String() string {
 func (*LaunchMiniAppRequest) ProtoMessage() {}
 
 func (x *LaunchMiniAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[355]
+	mi := &file_stentor_v1_api_proto_msgTypes[358]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22932,7 +23276,7 @@ func (x *LaunchMiniAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchMiniAppRequest.ProtoReflect.Descriptor instead.
 func (*LaunchMiniAppRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{355}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{358}
 }
 
 func (x *LaunchMiniAppRequest) GetConversation() string {
@@ -22973,7 +23317,7 @@ type LaunchMiniAppResponse struct {
 
 func (x *LaunchMiniAppResponse) Reset() {
 	*x = LaunchMiniAppResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[356]
+	mi := &file_stentor_v1_api_proto_msgTypes[359]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22985,7 +23329,7 @@ func (x *LaunchMiniAppResponse) String() string {
 func (*LaunchMiniAppResponse) ProtoMessage() {}
 
 func (x *LaunchMiniAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[356]
+	mi := &file_stentor_v1_api_proto_msgTypes[359]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22998,7 +23342,7 @@ func (x *LaunchMiniAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchMiniAppResponse.ProtoReflect.Descriptor instead.
 func (*LaunchMiniAppResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{356}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{359}
 }
 
 func (x *LaunchMiniAppResponse) GetUrl() string {
@@ -23029,7 +23373,7 @@ type MiniAppResultRequest struct {
 
 func (x *MiniAppResultRequest) Reset() {
 	*x = MiniAppResultRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[357]
+	mi := &file_stentor_v1_api_proto_msgTypes[360]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23041,7 +23385,7 @@ func (x *MiniAppResultRequest) String() string {
 func (*MiniAppResultRequest) ProtoMessage() {}
 
 func (x *MiniAppResultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[357]
+	mi := &file_stentor_v1_api_proto_msgTypes[360]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23054,7 +23398,7 @@ func (x *MiniAppResultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MiniAppResultRequest.ProtoReflect.Descriptor instead.
 func (*MiniAppResultRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{357}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{360}
 }
 
 func (x *MiniAppResultRequest) GetConversation() string {
@@ -23100,7 +23444,7 @@ type GetMeRequest struct {
 
 func (x *GetMeRequest) Reset() {
 	*x = GetMeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[358]
+	mi := &file_stentor_v1_api_proto_msgTypes[361]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23112,7 +23456,7 @@ func (x *GetMeRequest) String() string {
 func (*GetMeRequest) ProtoMessage() {}
 
 func (x *GetMeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[358]
+	mi := &file_stentor_v1_api_proto_msgTypes[361]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23125,7 +23469,7 @@ func (x *GetMeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMeRequest.ProtoReflect.Descriptor instead.
 func (*GetMeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{358}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{361}
 }
 
 type GetMeResponse struct {
@@ -23140,7 +23484,7 @@ type GetMeResponse struct {
 
 func (x *GetMeResponse) Reset() {
 	*x = GetMeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[359]
+	mi := &file_stentor_v1_api_proto_msgTypes[362]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23152,7 +23496,7 @@ func (x *GetMeResponse) String() string {
 func (*GetMeResponse) ProtoMessage() {}
 
 func (x *GetMeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[359]
+	mi := &file_stentor_v1_api_proto_msgTypes[362]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23165,7 +23509,7 @@ func (x *GetMeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMeResponse.ProtoReflect.Descriptor instead.
 func (*GetMeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{359}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{362}
 }
 
 func (x *GetMeResponse) GetBot() *Bot {
@@ -23209,7 +23553,7 @@ type GetUpdatesRequest struct {
 
 func (x *GetUpdatesRequest) Reset() {
 	*x = GetUpdatesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[360]
+	mi := &file_stentor_v1_api_proto_msgTypes[363]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23221,7 +23565,7 @@ func (x *GetUpdatesRequest) String() string {
 func (*GetUpdatesRequest) ProtoMessage() {}
 
 func (x *GetUpdatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[360]
+	mi := &file_stentor_v1_api_proto_msgTypes[363]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23234,7 +23578,7 @@ func (x *GetUpdatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpdatesRequest.ProtoReflect.Descriptor instead.
 func (*GetUpdatesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{360}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{363}
 }
 
 func (x *GetUpdatesRequest) GetAfter() uint64 {
@@ -23274,7 +23618,7 @@ type GetUpdatesResponse struct {
 
 func (x *GetUpdatesResponse) Reset() {
 	*x = GetUpdatesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[361]
+	mi := &file_stentor_v1_api_proto_msgTypes[364]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23286,7 +23630,7 @@ func (x *GetUpdatesResponse) String() string {
 func (*GetUpdatesResponse) ProtoMessage() {}
 
 func (x *GetUpdatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[361]
+	mi := &file_stentor_v1_api_proto_msgTypes[364]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23299,7 +23643,7 @@ func (x *GetUpdatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpdatesResponse.ProtoReflect.Descriptor instead.
 func (*GetUpdatesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{361}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{364}
 }
 
 func (x *GetUpdatesResponse) GetUpdates() []*BotUpdate {
@@ -23332,7 +23676,7 @@ type BotUpdate struct {
 
 func (x *BotUpdate) Reset() {
 	*x = BotUpdate{}
-	mi := &file_stentor_v1_api_proto_msgTypes[362]
+	mi := &file_stentor_v1_api_proto_msgTypes[365]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23344,7 +23688,7 @@ func (x *BotUpdate) String() string {
 func (*BotUpdate) ProtoMessage() {}
 
 func (x *BotUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[362]
+	mi := &file_stentor_v1_api_proto_msgTypes[365]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23357,7 +23701,7 @@ func (x *BotUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotUpdate.ProtoReflect.Descriptor instead.
 func (*BotUpdate) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{362}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{365}
 }
 
 func (x *BotUpdate) GetNumber() uint64 {
@@ -23468,7 +23812,7 @@ type SetCommandsRequest struct {
 
 func (x *SetCommandsRequest) Reset() {
 	*x = SetCommandsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[363]
+	mi := &file_stentor_v1_api_proto_msgTypes[366]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23480,7 +23824,7 @@ func (x *SetCommandsRequest) String() string {
 func (*SetCommandsRequest) ProtoMessage() {}
 
 func (x *SetCommandsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[363]
+	mi := &file_stentor_v1_api_proto_msgTypes[366]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23493,7 +23837,7 @@ func (x *SetCommandsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetCommandsRequest.ProtoReflect.Descriptor instead.
 func (*SetCommandsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{363}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{366}
 }
 
 func (x *SetCommandsRequest) GetCommands() []*BotCommand {
@@ -23511,7 +23855,7 @@ type SetCommandsResponse struct {
 
 func (x *SetCommandsResponse) Reset() {
 	*x = SetCommandsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[364]
+	mi := &file_stentor_v1_api_proto_msgTypes[367]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23523,7 +23867,7 @@ func (x *SetCommandsResponse) String() string {
 func (*SetCommandsResponse) ProtoMessage() {}
 
 func (x *SetCommandsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[364]
+	mi := &file_stentor_v1_api_proto_msgTypes[367]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23536,7 +23880,7 @@ func (x *SetCommandsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetCommandsResponse.ProtoReflect.Descriptor instead.
 func (*SetCommandsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{364}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{367}
 }
 
 // Refused with ADDRESS_DENIED or MALFORMED.
@@ -23554,7 +23898,7 @@ type SetBotWebhookRequest struct {
 
 func (x *SetBotWebhookRequest) Reset() {
 	*x = SetBotWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[365]
+	mi := &file_stentor_v1_api_proto_msgTypes[368]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23566,7 +23910,7 @@ func (x *SetBotWebhookRequest) String() string {
 func (*SetBotWebhookRequest) ProtoMessage() {}
 
 func (x *SetBotWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[365]
+	mi := &file_stentor_v1_api_proto_msgTypes[368]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23579,7 +23923,7 @@ func (x *SetBotWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBotWebhookRequest.ProtoReflect.Descriptor instead.
 func (*SetBotWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{365}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{368}
 }
 
 func (x *SetBotWebhookRequest) GetUrl() string {
@@ -23627,7 +23971,7 @@ type AllowedUpdates struct {
 
 func (x *AllowedUpdates) Reset() {
 	*x = AllowedUpdates{}
-	mi := &file_stentor_v1_api_proto_msgTypes[366]
+	mi := &file_stentor_v1_api_proto_msgTypes[369]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23639,7 +23983,7 @@ func (x *AllowedUpdates) String() string {
 func (*AllowedUpdates) ProtoMessage() {}
 
 func (x *AllowedUpdates) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[366]
+	mi := &file_stentor_v1_api_proto_msgTypes[369]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23652,7 +23996,7 @@ func (x *AllowedUpdates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowedUpdates.ProtoReflect.Descriptor instead.
 func (*AllowedUpdates) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{366}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{369}
 }
 
 func (x *AllowedUpdates) GetTypes() []string {
@@ -23670,7 +24014,7 @@ type SetBotWebhookResponse struct {
 
 func (x *SetBotWebhookResponse) Reset() {
 	*x = SetBotWebhookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[367]
+	mi := &file_stentor_v1_api_proto_msgTypes[370]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23682,7 +24026,7 @@ func (x *SetBotWebhookResponse) String() string {
 func (*SetBotWebhookResponse) ProtoMessage() {}
 
 func (x *SetBotWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[367]
+	mi := &file_stentor_v1_api_proto_msgTypes[370]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23695,7 +24039,7 @@ func (x *SetBotWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBotWebhookResponse.ProtoReflect.Descriptor instead.
 func (*SetBotWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{367}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{370}
 }
 
 // The user's connected devices get a signal of type application/vnd.stentor.bot-answer+json with the body {"update":…,
@@ -23714,7 +24058,7 @@ type BotAnswerRequest struct {
 
 func (x *BotAnswerRequest) Reset() {
 	*x = BotAnswerRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[368]
+	mi := &file_stentor_v1_api_proto_msgTypes[371]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23726,7 +24070,7 @@ func (x *BotAnswerRequest) String() string {
 func (*BotAnswerRequest) ProtoMessage() {}
 
 func (x *BotAnswerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[368]
+	mi := &file_stentor_v1_api_proto_msgTypes[371]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23739,7 +24083,7 @@ func (x *BotAnswerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotAnswerRequest.ProtoReflect.Descriptor instead.
 func (*BotAnswerRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{368}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{371}
 }
 
 func (x *BotAnswerRequest) GetConversation() string {
@@ -23792,7 +24136,7 @@ type BotAnswerResponse struct {
 
 func (x *BotAnswerResponse) Reset() {
 	*x = BotAnswerResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[369]
+	mi := &file_stentor_v1_api_proto_msgTypes[372]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23804,7 +24148,7 @@ func (x *BotAnswerResponse) String() string {
 func (*BotAnswerResponse) ProtoMessage() {}
 
 func (x *BotAnswerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[369]
+	mi := &file_stentor_v1_api_proto_msgTypes[372]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23817,7 +24161,7 @@ func (x *BotAnswerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotAnswerResponse.ProtoReflect.Descriptor instead.
 func (*BotAnswerResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{369}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{372}
 }
 
 // Connected devices get a signal of type application/vnd.stentor.stream+json with the body {"stream":…, "text":…}.
@@ -23832,7 +24176,7 @@ type StreamTextRequest struct {
 
 func (x *StreamTextRequest) Reset() {
 	*x = StreamTextRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[370]
+	mi := &file_stentor_v1_api_proto_msgTypes[373]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23844,7 +24188,7 @@ func (x *StreamTextRequest) String() string {
 func (*StreamTextRequest) ProtoMessage() {}
 
 func (x *StreamTextRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[370]
+	mi := &file_stentor_v1_api_proto_msgTypes[373]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23857,7 +24201,7 @@ func (x *StreamTextRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamTextRequest.ProtoReflect.Descriptor instead.
 func (*StreamTextRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{370}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{373}
 }
 
 func (x *StreamTextRequest) GetConversation() string {
@@ -23889,7 +24233,7 @@ type StreamTextResponse struct {
 
 func (x *StreamTextResponse) Reset() {
 	*x = StreamTextResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[371]
+	mi := &file_stentor_v1_api_proto_msgTypes[374]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23901,7 +24245,7 @@ func (x *StreamTextResponse) String() string {
 func (*StreamTextResponse) ProtoMessage() {}
 
 func (x *StreamTextResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[371]
+	mi := &file_stentor_v1_api_proto_msgTypes[374]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23914,7 +24258,7 @@ func (x *StreamTextResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamTextResponse.ProtoReflect.Descriptor instead.
 func (*StreamTextResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{371}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{374}
 }
 
 // Telegram's Bot API names users and chats by numbers. Refused with UNKNOWN_CONVERSATION if the bot has not met this one.
@@ -23927,7 +24271,7 @@ type ResolveNumberRequest struct {
 
 func (x *ResolveNumberRequest) Reset() {
 	*x = ResolveNumberRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[372]
+	mi := &file_stentor_v1_api_proto_msgTypes[375]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23939,7 +24283,7 @@ func (x *ResolveNumberRequest) String() string {
 func (*ResolveNumberRequest) ProtoMessage() {}
 
 func (x *ResolveNumberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[372]
+	mi := &file_stentor_v1_api_proto_msgTypes[375]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23952,7 +24296,7 @@ func (x *ResolveNumberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNumberRequest.ProtoReflect.Descriptor instead.
 func (*ResolveNumberRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{372}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{375}
 }
 
 func (x *ResolveNumberRequest) GetNumber() int64 {
@@ -23972,7 +24316,7 @@ type ResolveNumberResponse struct {
 
 func (x *ResolveNumberResponse) Reset() {
 	*x = ResolveNumberResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[373]
+	mi := &file_stentor_v1_api_proto_msgTypes[376]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23984,7 +24328,7 @@ func (x *ResolveNumberResponse) String() string {
 func (*ResolveNumberResponse) ProtoMessage() {}
 
 func (x *ResolveNumberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[373]
+	mi := &file_stentor_v1_api_proto_msgTypes[376]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23997,7 +24341,7 @@ func (x *ResolveNumberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNumberResponse.ProtoReflect.Descriptor instead.
 func (*ResolveNumberResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{373}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{376}
 }
 
 func (x *ResolveNumberResponse) GetConversation() string {
@@ -24025,7 +24369,7 @@ type GetCardsRequest struct {
 
 func (x *GetCardsRequest) Reset() {
 	*x = GetCardsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[374]
+	mi := &file_stentor_v1_api_proto_msgTypes[377]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24037,7 +24381,7 @@ func (x *GetCardsRequest) String() string {
 func (*GetCardsRequest) ProtoMessage() {}
 
 func (x *GetCardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[374]
+	mi := &file_stentor_v1_api_proto_msgTypes[377]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24050,7 +24394,7 @@ func (x *GetCardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCardsRequest.ProtoReflect.Descriptor instead.
 func (*GetCardsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{374}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{377}
 }
 
 func (x *GetCardsRequest) GetConversation() string {
@@ -24084,7 +24428,7 @@ type GetCardsResponse struct {
 
 func (x *GetCardsResponse) Reset() {
 	*x = GetCardsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[375]
+	mi := &file_stentor_v1_api_proto_msgTypes[378]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24096,7 +24440,7 @@ func (x *GetCardsResponse) String() string {
 func (*GetCardsResponse) ProtoMessage() {}
 
 func (x *GetCardsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[375]
+	mi := &file_stentor_v1_api_proto_msgTypes[378]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24109,7 +24453,7 @@ func (x *GetCardsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCardsResponse.ProtoReflect.Descriptor instead.
 func (*GetCardsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{375}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{378}
 }
 
 func (x *GetCardsResponse) GetCards() []*CardState {
@@ -24142,7 +24486,7 @@ type CardState struct {
 
 func (x *CardState) Reset() {
 	*x = CardState{}
-	mi := &file_stentor_v1_api_proto_msgTypes[376]
+	mi := &file_stentor_v1_api_proto_msgTypes[379]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24154,7 +24498,7 @@ func (x *CardState) String() string {
 func (*CardState) ProtoMessage() {}
 
 func (x *CardState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[376]
+	mi := &file_stentor_v1_api_proto_msgTypes[379]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24167,7 +24511,7 @@ func (x *CardState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CardState.ProtoReflect.Descriptor instead.
 func (*CardState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{376}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{379}
 }
 
 func (x *CardState) GetSeq() uint64 {
@@ -24238,7 +24582,7 @@ type TaskState struct {
 
 func (x *TaskState) Reset() {
 	*x = TaskState{}
-	mi := &file_stentor_v1_api_proto_msgTypes[377]
+	mi := &file_stentor_v1_api_proto_msgTypes[380]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24250,7 +24594,7 @@ func (x *TaskState) String() string {
 func (*TaskState) ProtoMessage() {}
 
 func (x *TaskState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[377]
+	mi := &file_stentor_v1_api_proto_msgTypes[380]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24263,7 +24607,7 @@ func (x *TaskState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskState.ProtoReflect.Descriptor instead.
 func (*TaskState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{377}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{380}
 }
 
 func (x *TaskState) GetTask() string {
@@ -24304,7 +24648,7 @@ type Attendee struct {
 
 func (x *Attendee) Reset() {
 	*x = Attendee{}
-	mi := &file_stentor_v1_api_proto_msgTypes[378]
+	mi := &file_stentor_v1_api_proto_msgTypes[381]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24316,7 +24660,7 @@ func (x *Attendee) String() string {
 func (*Attendee) ProtoMessage() {}
 
 func (x *Attendee) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[378]
+	mi := &file_stentor_v1_api_proto_msgTypes[381]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24329,7 +24673,7 @@ func (x *Attendee) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attendee.ProtoReflect.Descriptor instead.
 func (*Attendee) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{378}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{381}
 }
 
 func (x *Attendee) GetUser() string {
@@ -24362,7 +24706,7 @@ type ChangeTaskRequest struct {
 
 func (x *ChangeTaskRequest) Reset() {
 	*x = ChangeTaskRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[379]
+	mi := &file_stentor_v1_api_proto_msgTypes[382]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24374,7 +24718,7 @@ func (x *ChangeTaskRequest) String() string {
 func (*ChangeTaskRequest) ProtoMessage() {}
 
 func (x *ChangeTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[379]
+	mi := &file_stentor_v1_api_proto_msgTypes[382]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24387,7 +24731,7 @@ func (x *ChangeTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTaskRequest.ProtoReflect.Descriptor instead.
 func (*ChangeTaskRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{379}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{382}
 }
 
 func (x *ChangeTaskRequest) GetConversation() string {
@@ -24445,7 +24789,7 @@ type RespondRequest struct {
 
 func (x *RespondRequest) Reset() {
 	*x = RespondRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[380]
+	mi := &file_stentor_v1_api_proto_msgTypes[383]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24457,7 +24801,7 @@ func (x *RespondRequest) String() string {
 func (*RespondRequest) ProtoMessage() {}
 
 func (x *RespondRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[380]
+	mi := &file_stentor_v1_api_proto_msgTypes[383]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24470,7 +24814,7 @@ func (x *RespondRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RespondRequest.ProtoReflect.Descriptor instead.
 func (*RespondRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{380}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{383}
 }
 
 func (x *RespondRequest) GetConversation() string {
@@ -24512,7 +24856,7 @@ type GetCalendarFileRequest struct {
 
 func (x *GetCalendarFileRequest) Reset() {
 	*x = GetCalendarFileRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[381]
+	mi := &file_stentor_v1_api_proto_msgTypes[384]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24524,7 +24868,7 @@ func (x *GetCalendarFileRequest) String() string {
 func (*GetCalendarFileRequest) ProtoMessage() {}
 
 func (x *GetCalendarFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[381]
+	mi := &file_stentor_v1_api_proto_msgTypes[384]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24537,7 +24881,7 @@ func (x *GetCalendarFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCalendarFileRequest.ProtoReflect.Descriptor instead.
 func (*GetCalendarFileRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{381}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{384}
 }
 
 func (x *GetCalendarFileRequest) GetConversation() string {
@@ -24564,7 +24908,7 @@ type CalendarFile struct {
 
 func (x *CalendarFile) Reset() {
 	*x = CalendarFile{}
-	mi := &file_stentor_v1_api_proto_msgTypes[382]
+	mi := &file_stentor_v1_api_proto_msgTypes[385]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24576,7 +24920,7 @@ func (x *CalendarFile) String() string {
 func (*CalendarFile) ProtoMessage() {}
 
 func (x *CalendarFile) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[382]
+	mi := &file_stentor_v1_api_proto_msgTypes[385]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24589,7 +24933,7 @@ func (x *CalendarFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CalendarFile.ProtoReflect.Descriptor instead.
 func (*CalendarFile) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{382}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{385}
 }
 
 func (x *CalendarFile) GetName() string {
@@ -24624,7 +24968,7 @@ type Payment struct {
 
 func (x *Payment) Reset() {
 	*x = Payment{}
-	mi := &file_stentor_v1_api_proto_msgTypes[383]
+	mi := &file_stentor_v1_api_proto_msgTypes[386]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24636,7 +24980,7 @@ func (x *Payment) String() string {
 func (*Payment) ProtoMessage() {}
 
 func (x *Payment) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[383]
+	mi := &file_stentor_v1_api_proto_msgTypes[386]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24649,7 +24993,7 @@ func (x *Payment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Payment.ProtoReflect.Descriptor instead.
 func (*Payment) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{383}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{386}
 }
 
 func (x *Payment) GetId() string {
@@ -24735,7 +25079,7 @@ type CheckoutRequest struct {
 
 func (x *CheckoutRequest) Reset() {
 	*x = CheckoutRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[384]
+	mi := &file_stentor_v1_api_proto_msgTypes[387]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24747,7 +25091,7 @@ func (x *CheckoutRequest) String() string {
 func (*CheckoutRequest) ProtoMessage() {}
 
 func (x *CheckoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[384]
+	mi := &file_stentor_v1_api_proto_msgTypes[387]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24760,7 +25104,7 @@ func (x *CheckoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckoutRequest.ProtoReflect.Descriptor instead.
 func (*CheckoutRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{384}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{387}
 }
 
 func (x *CheckoutRequest) GetConversation() string {
@@ -24794,7 +25138,7 @@ type CheckoutResponse struct {
 
 func (x *CheckoutResponse) Reset() {
 	*x = CheckoutResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[385]
+	mi := &file_stentor_v1_api_proto_msgTypes[388]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24806,7 +25150,7 @@ func (x *CheckoutResponse) String() string {
 func (*CheckoutResponse) ProtoMessage() {}
 
 func (x *CheckoutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[385]
+	mi := &file_stentor_v1_api_proto_msgTypes[388]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24819,7 +25163,7 @@ func (x *CheckoutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckoutResponse.ProtoReflect.Descriptor instead.
 func (*CheckoutResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{385}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{388}
 }
 
 func (x *CheckoutResponse) GetPayment() *Payment {
@@ -24848,7 +25192,7 @@ type ConfirmCheckoutRequest struct {
 
 func (x *ConfirmCheckoutRequest) Reset() {
 	*x = ConfirmCheckoutRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[386]
+	mi := &file_stentor_v1_api_proto_msgTypes[389]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24860,7 +25204,7 @@ func (x *ConfirmCheckoutRequest) String() string {
 func (*ConfirmCheckoutRequest) ProtoMessage() {}
 
 func (x *ConfirmCheckoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[386]
+	mi := &file_stentor_v1_api_proto_msgTypes[389]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24873,7 +25217,7 @@ func (x *ConfirmCheckoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmCheckoutRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmCheckoutRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{386}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{389}
 }
 
 func (x *ConfirmCheckoutRequest) GetConversation() string {
@@ -24908,7 +25252,7 @@ type ListPaymentsRequest struct {
 
 func (x *ListPaymentsRequest) Reset() {
 	*x = ListPaymentsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[387]
+	mi := &file_stentor_v1_api_proto_msgTypes[390]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24920,7 +25264,7 @@ func (x *ListPaymentsRequest) String() string {
 func (*ListPaymentsRequest) ProtoMessage() {}
 
 func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[387]
+	mi := &file_stentor_v1_api_proto_msgTypes[390]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24933,7 +25277,7 @@ func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsRequest.ProtoReflect.Descriptor instead.
 func (*ListPaymentsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{387}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{390}
 }
 
 func (x *ListPaymentsRequest) GetConversation() string {
@@ -24968,7 +25312,7 @@ type ListPaymentsResponse struct {
 
 func (x *ListPaymentsResponse) Reset() {
 	*x = ListPaymentsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[388]
+	mi := &file_stentor_v1_api_proto_msgTypes[391]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24980,7 +25324,7 @@ func (x *ListPaymentsResponse) String() string {
 func (*ListPaymentsResponse) ProtoMessage() {}
 
 func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[388]
+	mi := &file_stentor_v1_api_proto_msgTypes[391]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24993,7 +25337,7 @@ func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsResponse.ProtoReflect.Descriptor instead.
 func (*ListPaymentsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{388}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{391}
 }
 
 func (x *ListPaymentsResponse) GetPayments() []*Payment {
@@ -25030,7 +25374,7 @@ type SetPaymentProviderRequest struct {
 
 func (x *SetPaymentProviderRequest) Reset() {
 	*x = SetPaymentProviderRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[389]
+	mi := &file_stentor_v1_api_proto_msgTypes[392]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25042,7 +25386,7 @@ func (x *SetPaymentProviderRequest) String() string {
 func (*SetPaymentProviderRequest) ProtoMessage() {}
 
 func (x *SetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[389]
+	mi := &file_stentor_v1_api_proto_msgTypes[392]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25055,7 +25399,7 @@ func (x *SetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPaymentProviderRequest.ProtoReflect.Descriptor instead.
 func (*SetPaymentProviderRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{389}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{392}
 }
 
 func (x *SetPaymentProviderRequest) GetName() string {
@@ -25101,7 +25445,7 @@ type GetPaymentProviderRequest struct {
 
 func (x *GetPaymentProviderRequest) Reset() {
 	*x = GetPaymentProviderRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[390]
+	mi := &file_stentor_v1_api_proto_msgTypes[393]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25113,7 +25457,7 @@ func (x *GetPaymentProviderRequest) String() string {
 func (*GetPaymentProviderRequest) ProtoMessage() {}
 
 func (x *GetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[390]
+	mi := &file_stentor_v1_api_proto_msgTypes[393]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25126,7 +25470,7 @@ func (x *GetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPaymentProviderRequest.ProtoReflect.Descriptor instead.
 func (*GetPaymentProviderRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{390}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{393}
 }
 
 type PaymentProvider struct {
@@ -25141,7 +25485,7 @@ type PaymentProvider struct {
 
 func (x *PaymentProvider) Reset() {
 	*x = PaymentProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[391]
+	mi := &file_stentor_v1_api_proto_msgTypes[394]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25153,7 +25497,7 @@ func (x *PaymentProvider) String() string {
 func (*PaymentProvider) ProtoMessage() {}
 
 func (x *PaymentProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[391]
+	mi := &file_stentor_v1_api_proto_msgTypes[394]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25166,7 +25510,7 @@ func (x *PaymentProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PaymentProvider.ProtoReflect.Descriptor instead.
 func (*PaymentProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{391}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{394}
 }
 
 func (x *PaymentProvider) GetName() string {
@@ -25256,7 +25600,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1a\n" +
 	"\breaction\x18\x02 \x01(\tR\breaction\x12\x1b\n" +
 	"\x06choice\x18\x03 \x01(\rH\x00R\x06choice\x88\x01\x01B\t\n" +
-	"\a_choice\"\xe4\x02\n" +
+	"\a_choice\"\x88\x03\n" +
 	"\x10SubscribeRequest\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x12,\n" +
 	"\acursors\x18\x02 \x03(\v2\x12.stentor.v1.CursorR\acursors\x12\x1b\n" +
@@ -25267,7 +25611,8 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\n" +
 	"keep_alive\x18\x05 \x01(\bR\tkeepAlive\x12$\n" +
 	"\rwith_erasures\x18\x96\x01 \x01(\bR\fwithErasures\x12$\n" +
-	"\rwith_contacts\x18\x82\x01 \x01(\bR\fwithContacts\"\xe8\x03\n" +
+	"\rwith_contacts\x18\x82\x01 \x01(\bR\fwithContacts\x12\"\n" +
+	"\fwith_delayed\x18\x9e\x05 \x01(\bR\vwithDelayed\"\x9f\x04\n" +
 	"\x11SubscribeResponse\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x12)\n" +
 	"\x06events\x18\x02 \x03(\v2\x11.stentor.v1.EventR\x06events\x12 \n" +
@@ -25280,7 +25625,8 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x04view\x18\x14 \x01(\v2\x1c.stentor.v1.ConversationViewR\x04view\x12\x13\n" +
 	"\x04read\x18\xaa\x01 \x01(\x04R\x04read\x129\n" +
 	"\breceipts\x18\xab\x01 \x03(\v2\x1c.stentor.v1.ReceivedPositionR\breceipts\x12-\n" +
-	"\x06signal\x18\xac\x01 \x01(\v2\x14.stentor.v1.SignaledR\x06signalB\f\n" +
+	"\x06signal\x18\xac\x01 \x01(\v2\x14.stentor.v1.SignaledR\x06signal\x125\n" +
+	"\adelayed\x18\x9e\x05 \x01(\v2\x1a.stentor.v1.StreamsDelayedR\adelayedB\f\n" +
 	"\n" +
 	"_after_seq\"(\n" +
 	"\x12ListDevicesRequest\x12\x12\n" +
@@ -25318,14 +25664,16 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x0fPreviewResponse\x12&\n" +
 	"\x05moves\x18\x01 \x03(\v2\x10.stentor.v1.MoveR\x05moves\x12\x1b\n" +
 	"\tunder_way\x18\x02 \x03(\rR\bunderWay\x12*\n" +
-	"\aleaders\x18\x03 \x03(\v2\x10.stentor.v1.MoveR\aleaders\"^\n" +
+	"\aleaders\x18\x03 \x03(\v2\x10.stentor.v1.MoveR\aleaders\"\x84\x01\n" +
 	"\x18FindConversationsRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\"o\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12$\n" +
+	"\rallow_partial\x18\x9e\x05 \x01(\bR\fallowPartial\"\x8a\x01\n" +
 	"\x19FindConversationsResponse\x12>\n" +
 	"\rconversations\x18\x01 \x03(\v2\x18.stentor.v1.ConversationR\rconversations\x12\x12\n" +
-	"\x04next\x18\x02 \x01(\tR\x04next\"V\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\x12\x19\n" +
+	"\apartial\x18\x9e\x05 \x01(\bR\apartial\"V\n" +
 	"\x1aInspectConversationRequest\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x14\n" +
 	"\x05local\x18\x02 \x01(\bR\x05local\"|\n" +
@@ -25567,7 +25915,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\talgorithm\x18\x02 \x01(\tR\talgorithm\x12$\n" +
 	"\x0epublic_key_pem\x18\x03 \x01(\tR\fpublicKeyPem\x12 \n" +
 	"\vdevelopment\x18\x04 \x01(\bR\vdevelopment\"\x0f\n" +
-	"\rStatusRequest\"\xec\x02\n" +
+	"\rStatusRequest\"\xb9\x03\n" +
 	"\n" +
 	"NodeStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
@@ -25583,7 +25931,9 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	" \x01(\bR\bdraining\x12*\n" +
 	"\x04disk\x18U \x01(\v2\x16.stentor.v1.DiskStatusR\x04disk\x12\x1e\n" +
 	"\bahead_ms\x18\v \x01(\x12H\x00R\aaheadMs\x88\x01\x01\x12\x1d\n" +
-	"\tconsumers\x18\xc0\x02 \x03(\tR\tconsumersB\v\n" +
+	"\tconsumers\x18\xc0\x02 \x03(\tR\tconsumers\x12.\n" +
+	"\x06faults\x18\x94\x05 \x03(\v2\x15.stentor.v1.NodeFaultR\x06faults\x12\x1b\n" +
+	"\bcordoned\x18\x95\x05 \x01(\bR\bcordonedB\v\n" +
 	"\t_ahead_ms\"k\n" +
 	"\n" +
 	"DiskStatus\x12\x1d\n" +
@@ -25629,12 +25979,23 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x06shards\x18\x04 \x03(\v2\x17.stentor.v1.ShardStatusR\x06shards\x12\x1b\n" +
 	"\tbackup_ms\x18\x05 \x01(\x04R\bbackupMs\x12\x1c\n" +
 	"\trestoring\x18K \x01(\bR\trestoring\x12\x17\n" +
-	"\atime_ms\x18\x06 \x01(\x04R\x06timeMs\"\x0f\n" +
-	"\rShardsRequest\"\x86\x01\n" +
+	"\atime_ms\x18\x06 \x01(\x04R\x06timeMs\"G\n" +
+	"\tNodeFault\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04peer\x18\x02 \x01(\tR\x04peer\x12\x12\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\";\n" +
+	"\rCordonRequest\x12\x16\n" +
+	"\x06broker\x18\x01 \x01(\tR\x06broker\x12\x12\n" +
+	"\x04undo\x18\x02 \x01(\bR\x04undo\"*\n" +
+	"\x0eCordonResponse\x12\x18\n" +
+	"\aleaders\x18\x01 \x01(\rR\aleaders\"(\n" +
+	"\rShardsRequest\x12\x17\n" +
+	"\x06broker\x18\x94\x05 \x01(\tR\x06broker\"\x9f\x01\n" +
 	"\x0eShardsResponse\x12/\n" +
 	"\x06shards\x18\x01 \x03(\v2\x17.stentor.v1.ShardStatusR\x06shards\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x04R\x06timeMs\x12*\n" +
-	"\x04disk\x18U \x01(\v2\x16.stentor.v1.DiskStatusR\x04disk\"E\n" +
+	"\x04disk\x18U \x01(\v2\x16.stentor.v1.DiskStatusR\x04disk\x12\x17\n" +
+	"\x06broker\x18\x94\x05 \x01(\tR\x06broker\"E\n" +
 	"\x15TransferLeaderRequest\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x16\n" +
 	"\x06broker\x18\x02 \x01(\tR\x06broker\"0\n" +
@@ -25836,13 +26197,15 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\aContact\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12.\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x18.stentor.v1.ContactStateR\x05state\x12\x19\n" +
-	"\bsince_ms\x18\x03 \x01(\x04R\asinceMs\"D\n" +
+	"\bsince_ms\x18\x03 \x01(\x04R\asinceMs\"j\n" +
 	"\x16ListInvitationsRequest\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\tR\x05after\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\rR\x05limit\"o\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\x12$\n" +
+	"\rallow_partial\x18\x9e\x05 \x01(\bR\fallowPartial\"\x8a\x01\n" +
 	"\x17ListInvitationsResponse\x12@\n" +
 	"\vinvitations\x18\x01 \x03(\v2\x1e.stentor.v1.ReceivedInvitationR\vinvitations\x12\x12\n" +
-	"\x04next\x18\x02 \x01(\tR\x04next\"\x87\x01\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\x12\x19\n" +
+	"\apartial\x18\x9e\x05 \x01(\bR\apartial\"\x87\x01\n" +
 	"\x12ReceivedInvitation\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x18\n" +
@@ -25882,7 +26245,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x04pins\x18\x01 \x03(\v2\x19.stentor.v1.PinnedMessageR\x04pins\"9\n" +
 	"\rPinnedMessage\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x16\n" +
-	"\x06hidden\x18\x02 \x01(\bR\x06hidden\"\xed\x01\n" +
+	"\x06hidden\x18\x02 \x01(\bR\x06hidden\"\xaa\x02\n" +
 	"\fInboxRequest\x12\x1b\n" +
 	"\brequests\x18\x82\x01 \x01(\bR\brequests\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\tR\x05after\x12\x14\n" +
@@ -25893,11 +26256,14 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"favourites\x18\x99\x02 \x01(\bR\n" +
 	"favourites\x12\x17\n" +
 	"\x06spaces\x18\x9b\x02 \x01(\bR\x06spaces\x12%\n" +
-	"\rconversations\x18\x9a\x02 \x03(\tR\rconversations\"\x86\x01\n" +
+	"\rconversations\x18\x9a\x02 \x03(\tR\rconversations\x12)\n" +
+	"\rallow_partial\x18\x9e\x05 \x01(\bH\x00R\fallowPartial\x88\x01\x01B\x10\n" +
+	"\x0e_allow_partial\"\xa1\x01\n" +
 	"\rInboxResponse\x120\n" +
 	"\aentries\x18\x01 \x03(\v2\x16.stentor.v1.InboxEntryR\aentries\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\x12/\n" +
-	"\x06unread\x18\x03 \x01(\v2\x17.stentor.v1.UnreadTotalR\x06unread\"\xf4\x01\n" +
+	"\x06unread\x18\x03 \x01(\v2\x17.stentor.v1.UnreadTotalR\x06unread\x12\x19\n" +
+	"\apartial\x18\x9e\x05 \x01(\bR\apartial\"\x97\x02\n" +
 	"\n" +
 	"InboxEntry\x12<\n" +
 	"\fconversation\x18\x01 \x01(\v2\x18.stentor.v1.ConversationR\fconversation\x124\n" +
@@ -25906,13 +26272,16 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"activityMs\x12 \n" +
 	"\vvanishes_ms\x18\x98\x02 \x01(\x04R\n" +
 	"vanishesMs\x12/\n" +
-	"\tlast_call\x18\xf4\x03 \x01(\v2\x11.stentor.v1.EventR\blastCall\"\x14\n" +
-	"\x12CountUnreadRequest\"\x91\x01\n" +
+	"\tlast_call\x18\xf4\x03 \x01(\v2\x11.stentor.v1.EventR\blastCall\x12!\n" +
+	"\vunavailable\x18\x9e\x05 \x01(\bR\vunavailable\":\n" +
+	"\x12CountUnreadRequest\x12$\n" +
+	"\rallow_partial\x18\x9e\x05 \x01(\bR\fallowPartial\"\xac\x01\n" +
 	"\vUnreadTotal\x12\x1b\n" +
 	"\brequests\x18\x82\x01 \x01(\rR\brequests\x12$\n" +
 	"\rconversations\x18\x01 \x01(\rR\rconversations\x12\x1a\n" +
 	"\bmessages\x18\x02 \x01(\x04R\bmessages\x12#\n" +
-	"\rmore_messages\x18\x03 \x01(\bR\fmoreMessages\"\\\n" +
+	"\rmore_messages\x18\x03 \x01(\bR\fmoreMessages\x12\x19\n" +
+	"\apartial\x18\x9e\x05 \x01(\bR\apartial\"\\\n" +
 	"\x19DeleteConversationRequest\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x1b\n" +
 	"\tclient_id\x18\x02 \x01(\tR\bclientId\"8\n" +
@@ -25957,42 +26326,48 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\arefused\x18\x02 \x01(\rR\arefused\"N\n" +
 	"\vBatchResult\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12-\n" +
-	"\arefusal\x18\x02 \x01(\v2\x13.stentor.v1.RefusalR\arefusal\"n\n" +
+	"\arefusal\x18\x02 \x01(\v2\x13.stentor.v1.RefusalR\arefusal\"\x94\x01\n" +
 	"\x11ListPublicRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x15\n" +
-	"\x05query\x18\x84\x02 \x01(\tR\x05query\"n\n" +
+	"\x05query\x18\x84\x02 \x01(\tR\x05query\x12$\n" +
+	"\rallow_partial\x18\x9e\x05 \x01(\bR\fallowPartial\"\x89\x01\n" +
 	"\x12ListPublicResponse\x12D\n" +
 	"\rconversations\x18\x01 \x03(\v2\x1e.stentor.v1.PublicConversationR\rconversations\x12\x12\n" +
-	"\x04next\x18\x02 \x01(\tR\x04next\"\xbe\x01\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\x12\x19\n" +
+	"\apartial\x18\x9e\x05 \x01(\bR\apartial\"\xbe\x01\n" +
 	"\x12PublicConversation\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x120\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1c.stentor.v1.ConversationKindR\x04kind\x12\"\n" +
 	"\fparticipants\x18\x03 \x01(\rR\fparticipants\x12\x14\n" +
 	"\x05title\x18\x04 \x01(\tR\x05title\x12\x18\n" +
-	"\apicture\x18\x05 \x01(\tR\apicture\"V\n" +
+	"\apicture\x18\x05 \x01(\tR\apicture\"|\n" +
 	"\x12SearchUsersRequest\x12\x14\n" +
 	"\x05query\x18\x01 \x01(\tR\x05query\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\"\x9a\x01\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12$\n" +
+	"\rallow_partial\x18\x9e\x05 \x01(\bR\fallowPartial\"\xb5\x01\n" +
 	"\x13SearchUsersResponse\x12+\n" +
 	"\x05users\x18\x01 \x03(\v2\x15.stentor.v1.FoundUserR\x05users\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\x12\"\n" +
 	"\rexact_id_only\x18\x03 \x01(\bR\vexactIdOnly\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x04 \x01(\bR\n" +
-	"incomplete\"`\n" +
+	"incomplete\x12\x19\n" +
+	"\apartial\x18\x9e\x05 \x01(\bR\apartial\"`\n" +
 	"\tFoundUser\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
 	"\apicture\x18\x03 \x01(\tR\apicture\x12\x11\n" +
-	"\x03bot\x18\x9c\x04 \x01(\bR\x03bot\",\n" +
+	"\x03bot\x18\x9c\x04 \x01(\bR\x03bot\"R\n" +
 	"\x14WatchProfilesRequest\x12\x14\n" +
-	"\x05users\x18\x01 \x03(\tR\x05users\"`\n" +
+	"\x05users\x18\x01 \x03(\tR\x05users\x12$\n" +
+	"\rallow_partial\x18\x9e\x05 \x01(\bR\fallowPartial\"{\n" +
 	"\x15WatchProfilesResponse\x123\n" +
 	"\bprofiles\x18\x01 \x03(\v2\x17.stentor.v1.UserProfileR\bprofiles\x12\x12\n" +
-	"\x04left\x18\x02 \x03(\tR\x04left\"@\n" +
+	"\x04left\x18\x02 \x03(\tR\x04left\x12\x19\n" +
+	"\apartial\x18\x9e\x05 \x01(\bR\apartial\"@\n" +
 	"\x14SetUserAvatarRequest\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x14\n" +
 	"\x05image\x18\x02 \x01(\fR\x05image\"u\n" +
@@ -26411,7 +26786,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\fclient_email\x18\x02 \x01(\tR\vclientEmail\x12\x15\n" +
 	"\x06key_id\x18\x03 \x01(\tR\x05keyId\x12\x1b\n" +
 	"\ttoken_url\x18\x04 \x01(\tR\btokenUrl\x12\x10\n" +
-	"\x03url\x18\x05 \x01(\tR\x03url\"\x81\x02\n" +
+	"\x03url\x18\x05 \x01(\tR\x03url\"\xa7\x02\n" +
 	"\rSearchRequest\x12\x14\n" +
 	"\x05query\x18\x01 \x01(\tR\x05query\x12\"\n" +
 	"\fconversation\x18\x02 \x01(\tR\fconversation\x12\x16\n" +
@@ -26421,11 +26796,13 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\bhas_file\x18\x06 \x01(\bR\ahasFile\x12!\n" +
 	"\fnewest_first\x18\a \x01(\bR\vnewestFirst\x12\x14\n" +
 	"\x05after\x18\b \x01(\tR\x05after\x12\x14\n" +
-	"\x05limit\x18\t \x01(\rR\x05limit\"k\n" +
+	"\x05limit\x18\t \x01(\rR\x05limit\x12$\n" +
+	"\rallow_partial\x18\x9e\x05 \x01(\bR\fallowPartial\"\x86\x01\n" +
 	"\x0eSearchResponse\x12)\n" +
 	"\x04hits\x18\x01 \x03(\v2\x15.stentor.v1.SearchHitR\x04hits\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\x12\x1a\n" +
-	"\bbuilding\x18\x03 \x01(\bR\bbuilding\"\xe7\x01\n" +
+	"\bbuilding\x18\x03 \x01(\bR\bbuilding\x12\x19\n" +
+	"\apartial\x18\x9e\x05 \x01(\bR\apartial\"\xe7\x01\n" +
 	"\tSearchHit\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x12'\n" +
 	"\x05event\x18\x02 \x01(\v2\x11.stentor.v1.EventR\x05event\x125\n" +
@@ -27228,10 +27605,11 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x05Watch\x12\x1e.stentor.v1.GetPresenceRequest\x1a\x1f.stentor.v1.GetPresenceResponse0\x012\xb6\x01\n" +
 	"\bGateways\x12E\n" +
 	"\x06Locate\x12\x19.stentor.v1.LocateRequest\x1a\x1a.stentor.v1.LocateResponse\"\x04\xc8\xf3\x18\x01\x12c\n" +
-	"\x10RedeemSignInCode\x12#.stentor.v1.RedeemSignInCodeRequest\x1a$.stentor.v1.RedeemSignInCodeResponse\"\x04\xc8\xf3\x18\x032\x891\n" +
+	"\x10RedeemSignInCode\x12#.stentor.v1.RedeemSignInCodeRequest\x1a$.stentor.v1.RedeemSignInCodeResponse\"\x04\xc8\xf3\x18\x032\xd01\n" +
 	"\x05Admin\x12E\n" +
 	"\x06Status\x12\x19.stentor.v1.StatusRequest\x1a\x1a.stentor.v1.StatusResponse\"\x04\xc8\xf3\x18\x01\x12E\n" +
-	"\x06Shards\x12\x19.stentor.v1.ShardsRequest\x1a\x1a.stentor.v1.ShardsResponse\"\x04\xc8\xf3\x18\x01\x12]\n" +
+	"\x06Shards\x12\x19.stentor.v1.ShardsRequest\x1a\x1a.stentor.v1.ShardsResponse\"\x04\xc8\xf3\x18\x01\x12E\n" +
+	"\x06Cordon\x12\x19.stentor.v1.CordonRequest\x1a\x1a.stentor.v1.CordonResponse\"\x04\xc8\xf3\x18\x02\x12]\n" +
 	"\x0eTransferLeader\x12!.stentor.v1.TransferLeaderRequest\x1a\".stentor.v1.TransferLeaderResponse\"\x04\xc8\xf3\x18\x02\x12T\n" +
 	"\vVerifyLocal\x12\x1e.stentor.v1.VerifyLocalRequest\x1a\x1f.stentor.v1.VerifyLocalResponse\"\x04\xc8\xf3\x18\x01\x12B\n" +
 	"\x05Scrub\x12\x18.stentor.v1.ScrubRequest\x1a\x19.stentor.v1.ScrubResponse\"\x04\xc8\xf3\x18\x02\x12H\n" +
@@ -27401,7 +27779,7 @@ func file_stentor_v1_api_proto_rawDescGZIP() []byte {
 }
 
 var file_stentor_v1_api_proto_enumTypes = make([]protoimpl.EnumInfo, 22)
-var file_stentor_v1_api_proto_msgTypes = make([]protoimpl.MessageInfo, 395)
+var file_stentor_v1_api_proto_msgTypes = make([]protoimpl.MessageInfo, 398)
 var file_stentor_v1_api_proto_goTypes = []any{
 	(Retry)(0),                           // 0: stentor.v1.Retry
 	(BrokerAction)(0),                    // 1: stentor.v1.BrokerAction
@@ -27514,1054 +27892,1062 @@ var file_stentor_v1_api_proto_goTypes = []any{
 	(*ShardStatus)(nil),                  // 108: stentor.v1.ShardStatus
 	(*ReplicaStatus)(nil),                // 109: stentor.v1.ReplicaStatus
 	(*StatusResponse)(nil),               // 110: stentor.v1.StatusResponse
-	(*ShardsRequest)(nil),                // 111: stentor.v1.ShardsRequest
-	(*ShardsResponse)(nil),               // 112: stentor.v1.ShardsResponse
-	(*TransferLeaderRequest)(nil),        // 113: stentor.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil),       // 114: stentor.v1.TransferLeaderResponse
-	(*VerifyLocalRequest)(nil),           // 115: stentor.v1.VerifyLocalRequest
-	(*ScrubRequest)(nil),                 // 116: stentor.v1.ScrubRequest
-	(*ScrubResponse)(nil),                // 117: stentor.v1.ScrubResponse
-	(*ScrubBacklog)(nil),                 // 118: stentor.v1.ScrubBacklog
-	(*ShardPosition)(nil),                // 119: stentor.v1.ShardPosition
-	(*ReplicaReport)(nil),                // 120: stentor.v1.ReplicaReport
-	(*Problem)(nil),                      // 121: stentor.v1.Problem
-	(*VerifyLocalResponse)(nil),          // 122: stentor.v1.VerifyLocalResponse
-	(*GetAppConfigRequest)(nil),          // 123: stentor.v1.GetAppConfigRequest
-	(*SetAppConfigRequest)(nil),          // 124: stentor.v1.SetAppConfigRequest
-	(*AppConfig)(nil),                    // 125: stentor.v1.AppConfig
-	(*EncryptionPolicy)(nil),             // 126: stentor.v1.EncryptionPolicy
-	(*Policy)(nil),                       // 127: stentor.v1.Policy
-	(*TokenRules)(nil),                   // 128: stentor.v1.TokenRules
-	(*AppLimits)(nil),                    // 129: stentor.v1.AppLimits
-	(*Safeguards)(nil),                   // 130: stentor.v1.Safeguards
-	(*GetSafeguardsRequest)(nil),         // 131: stentor.v1.GetSafeguardsRequest
-	(*SetSafeguardsRequest)(nil),         // 132: stentor.v1.SetSafeguardsRequest
-	(*SuspendUserRequest)(nil),           // 133: stentor.v1.SuspendUserRequest
-	(*SuspendUserResponse)(nil),          // 134: stentor.v1.SuspendUserResponse
-	(*Suspension)(nil),                   // 135: stentor.v1.Suspension
-	(*ListSuspensionsRequest)(nil),       // 136: stentor.v1.ListSuspensionsRequest
-	(*ListSuspensionsResponse)(nil),      // 137: stentor.v1.ListSuspensionsResponse
-	(*ListUsersRequest)(nil),             // 138: stentor.v1.ListUsersRequest
-	(*ListUsersResponse)(nil),            // 139: stentor.v1.ListUsersResponse
-	(*ListedUser)(nil),                   // 140: stentor.v1.ListedUser
-	(*GetHoldRequest)(nil),               // 141: stentor.v1.GetHoldRequest
-	(*GetHoldResponse)(nil),              // 142: stentor.v1.GetHoldResponse
-	(*Rates)(nil),                        // 143: stentor.v1.Rates
-	(*RateLimit)(nil),                    // 144: stentor.v1.RateLimit
-	(*GetAppUsageRequest)(nil),           // 145: stentor.v1.GetAppUsageRequest
-	(*AppUsage)(nil),                     // 146: stentor.v1.AppUsage
-	(*RequestContactRequest)(nil),        // 147: stentor.v1.RequestContactRequest
-	(*AnswerContactRequest)(nil),         // 148: stentor.v1.AnswerContactRequest
-	(*RemoveContactRequest)(nil),         // 149: stentor.v1.RemoveContactRequest
-	(*ContactResponse)(nil),              // 150: stentor.v1.ContactResponse
-	(*ListContactsRequest)(nil),          // 151: stentor.v1.ListContactsRequest
-	(*ListContactsResponse)(nil),         // 152: stentor.v1.ListContactsResponse
-	(*Contact)(nil),                      // 153: stentor.v1.Contact
-	(*ListInvitationsRequest)(nil),       // 154: stentor.v1.ListInvitationsRequest
-	(*ListInvitationsResponse)(nil),      // 155: stentor.v1.ListInvitationsResponse
-	(*ReceivedInvitation)(nil),           // 156: stentor.v1.ReceivedInvitation
-	(*AnswerInvitationRequest)(nil),      // 157: stentor.v1.AnswerInvitationRequest
-	(*AnswerInvitationResponse)(nil),     // 158: stentor.v1.AnswerInvitationResponse
-	(*WithdrawInvitationRequest)(nil),    // 159: stentor.v1.WithdrawInvitationRequest
-	(*WithdrawInvitationResponse)(nil),   // 160: stentor.v1.WithdrawInvitationResponse
-	(*ListInvitedRequest)(nil),           // 161: stentor.v1.ListInvitedRequest
-	(*ListInvitedResponse)(nil),          // 162: stentor.v1.ListInvitedResponse
-	(*InvitedUser)(nil),                  // 163: stentor.v1.InvitedUser
-	(*AnswerMessageRequestRequest)(nil),  // 164: stentor.v1.AnswerMessageRequestRequest
-	(*AnswerMessageRequestResponse)(nil), // 165: stentor.v1.AnswerMessageRequestResponse
-	(*ListPinsRequest)(nil),              // 166: stentor.v1.ListPinsRequest
-	(*ListPinsResponse)(nil),             // 167: stentor.v1.ListPinsResponse
-	(*PinnedMessage)(nil),                // 168: stentor.v1.PinnedMessage
-	(*InboxRequest)(nil),                 // 169: stentor.v1.InboxRequest
-	(*InboxResponse)(nil),                // 170: stentor.v1.InboxResponse
-	(*InboxEntry)(nil),                   // 171: stentor.v1.InboxEntry
-	(*CountUnreadRequest)(nil),           // 172: stentor.v1.CountUnreadRequest
-	(*UnreadTotal)(nil),                  // 173: stentor.v1.UnreadTotal
-	(*DeleteConversationRequest)(nil),    // 174: stentor.v1.DeleteConversationRequest
-	(*DeleteConversationResponse)(nil),   // 175: stentor.v1.DeleteConversationResponse
-	(*ClearRequest)(nil),                 // 176: stentor.v1.ClearRequest
-	(*ClearResponse)(nil),                // 177: stentor.v1.ClearResponse
-	(*DeleteForMeRequest)(nil),           // 178: stentor.v1.DeleteForMeRequest
-	(*DeleteForMeResponse)(nil),          // 179: stentor.v1.DeleteForMeResponse
-	(*SignalResponse)(nil),               // 180: stentor.v1.SignalResponse
-	(*SendBatchRequest)(nil),             // 181: stentor.v1.SendBatchRequest
-	(*BatchSend)(nil),                    // 182: stentor.v1.BatchSend
-	(*DeleteBatchRequest)(nil),           // 183: stentor.v1.DeleteBatchRequest
-	(*BatchDelete)(nil),                  // 184: stentor.v1.BatchDelete
-	(*ChangeParticipantsRequest)(nil),    // 185: stentor.v1.ChangeParticipantsRequest
-	(*ParticipantChange)(nil),            // 186: stentor.v1.ParticipantChange
-	(*BatchResponse)(nil),                // 187: stentor.v1.BatchResponse
-	(*BatchResult)(nil),                  // 188: stentor.v1.BatchResult
-	(*ListPublicRequest)(nil),            // 189: stentor.v1.ListPublicRequest
-	(*ListPublicResponse)(nil),           // 190: stentor.v1.ListPublicResponse
-	(*PublicConversation)(nil),           // 191: stentor.v1.PublicConversation
-	(*SearchUsersRequest)(nil),           // 192: stentor.v1.SearchUsersRequest
-	(*SearchUsersResponse)(nil),          // 193: stentor.v1.SearchUsersResponse
-	(*FoundUser)(nil),                    // 194: stentor.v1.FoundUser
-	(*WatchProfilesRequest)(nil),         // 195: stentor.v1.WatchProfilesRequest
-	(*WatchProfilesResponse)(nil),        // 196: stentor.v1.WatchProfilesResponse
-	(*SetUserAvatarRequest)(nil),         // 197: stentor.v1.SetUserAvatarRequest
-	(*SetConversationAvatarRequest)(nil), // 198: stentor.v1.SetConversationAvatarRequest
-	(*SetAvatarResponse)(nil),            // 199: stentor.v1.SetAvatarResponse
-	(*GetUserAvatarRequest)(nil),         // 200: stentor.v1.GetUserAvatarRequest
-	(*GetConversationAvatarRequest)(nil), // 201: stentor.v1.GetConversationAvatarRequest
-	(*Avatar)(nil),                       // 202: stentor.v1.Avatar
-	(*SignOutRequest)(nil),               // 203: stentor.v1.SignOutRequest
-	(*SignOutResponse)(nil),              // 204: stentor.v1.SignOutResponse
-	(*CreateSignInCodeRequest)(nil),      // 205: stentor.v1.CreateSignInCodeRequest
-	(*CreateSignInCodeResponse)(nil),     // 206: stentor.v1.CreateSignInCodeResponse
-	(*RedeemSignInCodeRequest)(nil),      // 207: stentor.v1.RedeemSignInCodeRequest
-	(*RedeemSignInCodeResponse)(nil),     // 208: stentor.v1.RedeemSignInCodeResponse
-	(*File)(nil),                         // 209: stentor.v1.File
-	(*FileKey)(nil),                      // 210: stentor.v1.FileKey
-	(*GetFilesRequest)(nil),              // 211: stentor.v1.GetFilesRequest
-	(*GetFilesResponse)(nil),             // 212: stentor.v1.GetFilesResponse
-	(*ListFilesRequest)(nil),             // 213: stentor.v1.ListFilesRequest
-	(*ListFilesResponse)(nil),            // 214: stentor.v1.ListFilesResponse
-	(*CopyFileRequest)(nil),              // 215: stentor.v1.CopyFileRequest
-	(*FeedEntry)(nil),                    // 216: stentor.v1.FeedEntry
-	(*GroupTokenRequest)(nil),            // 217: stentor.v1.GroupTokenRequest
-	(*GroupTokenResponse)(nil),           // 218: stentor.v1.GroupTokenResponse
-	(*ListGroupsRequest)(nil),            // 219: stentor.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),           // 220: stentor.v1.ListGroupsResponse
-	(*ConsumerStatus)(nil),               // 221: stentor.v1.ConsumerStatus
-	(*ResetGroupRequest)(nil),            // 222: stentor.v1.ResetGroupRequest
-	(*ResetGroupResponse)(nil),           // 223: stentor.v1.ResetGroupResponse
-	(*DeleteGroupRequest)(nil),           // 224: stentor.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),          // 225: stentor.v1.DeleteGroupResponse
-	(*PullRequest)(nil),                  // 226: stentor.v1.PullRequest
-	(*PullResponse)(nil),                 // 227: stentor.v1.PullResponse
-	(*AckRequest)(nil),                   // 228: stentor.v1.AckRequest
-	(*AckResponse)(nil),                  // 229: stentor.v1.AckResponse
-	(*DeliveryFilter)(nil),               // 230: stentor.v1.DeliveryFilter
-	(*WebhookSettings)(nil),              // 231: stentor.v1.WebhookSettings
-	(*Webhook)(nil),                      // 232: stentor.v1.Webhook
-	(*DeliveryStatus)(nil),               // 233: stentor.v1.DeliveryStatus
-	(*CreateWebhookRequest)(nil),         // 234: stentor.v1.CreateWebhookRequest
-	(*WebhookWithSecret)(nil),            // 235: stentor.v1.WebhookWithSecret
-	(*ListWebhooksRequest)(nil),          // 236: stentor.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),         // 237: stentor.v1.ListWebhooksResponse
-	(*UpdateWebhookRequest)(nil),         // 238: stentor.v1.UpdateWebhookRequest
-	(*RemoveWebhookRequest)(nil),         // 239: stentor.v1.RemoveWebhookRequest
-	(*RemoveWebhookResponse)(nil),        // 240: stentor.v1.RemoveWebhookResponse
-	(*RotateWebhookSecretRequest)(nil),   // 241: stentor.v1.RotateWebhookSecretRequest
-	(*TestWebhookRequest)(nil),           // 242: stentor.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),          // 243: stentor.v1.TestWebhookResponse
-	(*DeadLetter)(nil),                   // 244: stentor.v1.DeadLetter
-	(*ListDeadLettersRequest)(nil),       // 245: stentor.v1.ListDeadLettersRequest
-	(*ListDeadLettersResponse)(nil),      // 246: stentor.v1.ListDeadLettersResponse
-	(*ResolveDeadLettersRequest)(nil),    // 247: stentor.v1.ResolveDeadLettersRequest
-	(*ResolveDeadLettersResponse)(nil),   // 248: stentor.v1.ResolveDeadLettersResponse
-	(*KafkaSink)(nil),                    // 249: stentor.v1.KafkaSink
-	(*GetKafkaSinkRequest)(nil),          // 250: stentor.v1.GetKafkaSinkRequest
-	(*GetKafkaSinkResponse)(nil),         // 251: stentor.v1.GetKafkaSinkResponse
-	(*SetKafkaSinkRequest)(nil),          // 252: stentor.v1.SetKafkaSinkRequest
-	(*SetKafkaSinkResponse)(nil),         // 253: stentor.v1.SetKafkaSinkResponse
-	(*PushToken)(nil),                    // 254: stentor.v1.PushToken
-	(*PushPreferences)(nil),              // 255: stentor.v1.PushPreferences
-	(*QuietHours)(nil),                   // 256: stentor.v1.QuietHours
-	(*PushSettings)(nil),                 // 257: stentor.v1.PushSettings
-	(*PushDevice)(nil),                   // 258: stentor.v1.PushDevice
-	(*GetPushKeyRequest)(nil),            // 259: stentor.v1.GetPushKeyRequest
-	(*GetPushKeyResponse)(nil),           // 260: stentor.v1.GetPushKeyResponse
-	(*RegisterPushRequest)(nil),          // 261: stentor.v1.RegisterPushRequest
-	(*UnregisterPushRequest)(nil),        // 262: stentor.v1.UnregisterPushRequest
-	(*GetPushSettingsRequest)(nil),       // 263: stentor.v1.GetPushSettingsRequest
-	(*SetPushPreferencesRequest)(nil),    // 264: stentor.v1.SetPushPreferencesRequest
-	(*ExplainPushRequest)(nil),           // 265: stentor.v1.ExplainPushRequest
-	(*ExplainPushResponse)(nil),          // 266: stentor.v1.ExplainPushResponse
-	(*PushDecision)(nil),                 // 267: stentor.v1.PushDecision
-	(*PushAttempt)(nil),                  // 268: stentor.v1.PushAttempt
-	(*TestPushRequest)(nil),              // 269: stentor.v1.TestPushRequest
-	(*TestPushResponse)(nil),             // 270: stentor.v1.TestPushResponse
-	(*PushPayload)(nil),                  // 271: stentor.v1.PushPayload
-	(*GetPushDeliveryRequest)(nil),       // 272: stentor.v1.GetPushDeliveryRequest
-	(*SetPushDeliveryRequest)(nil),       // 273: stentor.v1.SetPushDeliveryRequest
-	(*PushDelivery)(nil),                 // 274: stentor.v1.PushDelivery
-	(*GetPushProvidersRequest)(nil),      // 275: stentor.v1.GetPushProvidersRequest
-	(*SetPushProvidersRequest)(nil),      // 276: stentor.v1.SetPushProvidersRequest
-	(*SetVapid)(nil),                     // 277: stentor.v1.SetVapid
-	(*SetApns)(nil),                      // 278: stentor.v1.SetApns
-	(*SetFcm)(nil),                       // 279: stentor.v1.SetFcm
-	(*PushProviders)(nil),                // 280: stentor.v1.PushProviders
-	(*WebPushProvider)(nil),              // 281: stentor.v1.WebPushProvider
-	(*ApnsProvider)(nil),                 // 282: stentor.v1.ApnsProvider
-	(*FcmProvider)(nil),                  // 283: stentor.v1.FcmProvider
-	(*SearchRequest)(nil),                // 284: stentor.v1.SearchRequest
-	(*SearchResponse)(nil),               // 285: stentor.v1.SearchResponse
-	(*SearchHit)(nil),                    // 286: stentor.v1.SearchHit
-	(*Highlight)(nil),                    // 287: stentor.v1.Highlight
-	(*GetSearchStatusRequest)(nil),       // 288: stentor.v1.GetSearchStatusRequest
-	(*SearchStatus)(nil),                 // 289: stentor.v1.SearchStatus
-	(*ChangeSearchRequest)(nil),          // 290: stentor.v1.ChangeSearchRequest
-	(*ChangeSearchResponse)(nil),         // 291: stentor.v1.ChangeSearchResponse
-	(*GetContentChecksRequest)(nil),      // 292: stentor.v1.GetContentChecksRequest
-	(*ContentChecks)(nil),                // 293: stentor.v1.ContentChecks
-	(*WordFilter)(nil),                   // 294: stentor.v1.WordFilter
-	(*PutWordFilterRequest)(nil),         // 295: stentor.v1.PutWordFilterRequest
-	(*SendHook)(nil),                     // 296: stentor.v1.SendHook
-	(*SetSendHookRequest)(nil),           // 297: stentor.v1.SetSendHookRequest
-	(*SetSendHookResponse)(nil),          // 298: stentor.v1.SetSendHookResponse
-	(*ReportRequest)(nil),                // 299: stentor.v1.ReportRequest
-	(*ReportResponse)(nil),               // 300: stentor.v1.ReportResponse
-	(*Complaint)(nil),                    // 301: stentor.v1.Complaint
-	(*Resolution)(nil),                   // 302: stentor.v1.Resolution
-	(*Report)(nil),                       // 303: stentor.v1.Report
-	(*ListReportsRequest)(nil),           // 304: stentor.v1.ListReportsRequest
-	(*ListReportsResponse)(nil),          // 305: stentor.v1.ListReportsResponse
-	(*CountReportsRequest)(nil),          // 306: stentor.v1.CountReportsRequest
-	(*CountReportsResponse)(nil),         // 307: stentor.v1.CountReportsResponse
-	(*GetReportRequest)(nil),             // 308: stentor.v1.GetReportRequest
-	(*GetReportResponse)(nil),            // 309: stentor.v1.GetReportResponse
-	(*ResolveReportRequest)(nil),         // 310: stentor.v1.ResolveReportRequest
-	(*AuditRecord)(nil),                  // 311: stentor.v1.AuditRecord
-	(*ListAuditRecordsRequest)(nil),      // 312: stentor.v1.ListAuditRecordsRequest
-	(*ListAuditRecordsResponse)(nil),     // 313: stentor.v1.ListAuditRecordsResponse
-	(*SetAuditRetentionRequest)(nil),     // 314: stentor.v1.SetAuditRetentionRequest
-	(*SetAuditRetentionResponse)(nil),    // 315: stentor.v1.SetAuditRetentionResponse
-	(*CallState)(nil),                    // 316: stentor.v1.CallState
-	(*CallDevice)(nil),                   // 317: stentor.v1.CallDevice
-	(*StartCallRequest)(nil),             // 318: stentor.v1.StartCallRequest
-	(*JoinCallRequest)(nil),              // 319: stentor.v1.JoinCallRequest
-	(*JoinCallResponse)(nil),             // 320: stentor.v1.JoinCallResponse
-	(*IceServer)(nil),                    // 321: stentor.v1.IceServer
-	(*LiveKitAccess)(nil),                // 322: stentor.v1.LiveKitAccess
-	(*DeclineCallRequest)(nil),           // 323: stentor.v1.DeclineCallRequest
-	(*LeaveCallRequest)(nil),             // 324: stentor.v1.LeaveCallRequest
-	(*EndCallRequest)(nil),               // 325: stentor.v1.EndCallRequest
-	(*RenewCallRequest)(nil),             // 326: stentor.v1.RenewCallRequest
-	(*GetCallRequest)(nil),               // 327: stentor.v1.GetCallRequest
-	(*CallResponse)(nil),                 // 328: stentor.v1.CallResponse
-	(*EnableEncryptionRequest)(nil),      // 329: stentor.v1.EnableEncryptionRequest
-	(*CommitRequest)(nil),                // 330: stentor.v1.CommitRequest
-	(*CommitResponse)(nil),               // 331: stentor.v1.CommitResponse
-	(*AnnotateRequest)(nil),              // 332: stentor.v1.AnnotateRequest
-	(*GetGroupRequest)(nil),              // 333: stentor.v1.GetGroupRequest
-	(*GetGroupResponse)(nil),             // 334: stentor.v1.GetGroupResponse
-	(*WelcomeRequest)(nil),               // 335: stentor.v1.WelcomeRequest
-	(*GetWelcomeResponse)(nil),           // 336: stentor.v1.GetWelcomeResponse
-	(*ConfirmWelcomeResponse)(nil),       // 337: stentor.v1.ConfirmWelcomeResponse
-	(*ListGroupKeysRequest)(nil),         // 338: stentor.v1.ListGroupKeysRequest
-	(*ListGroupKeysResponse)(nil),        // 339: stentor.v1.ListGroupKeysResponse
-	(*UserKeys)(nil),                     // 340: stentor.v1.UserKeys
-	(*DeviceKey)(nil),                    // 341: stentor.v1.DeviceKey
-	(*ClaimKeyPackagesRequest)(nil),      // 342: stentor.v1.ClaimKeyPackagesRequest
-	(*ClaimKeyPackagesResponse)(nil),     // 343: stentor.v1.ClaimKeyPackagesResponse
-	(*DeviceKeyPackage)(nil),             // 344: stentor.v1.DeviceKeyPackage
-	(*GetKeysRequest)(nil),               // 345: stentor.v1.GetKeysRequest
-	(*GetKeysResponse)(nil),              // 346: stentor.v1.GetKeysResponse
-	(*PublishKeysRequest)(nil),           // 347: stentor.v1.PublishKeysRequest
-	(*PublishKeysResponse)(nil),          // 348: stentor.v1.PublishKeysResponse
-	(*ShareSecretsRequest)(nil),          // 349: stentor.v1.ShareSecretsRequest
-	(*ShareSecretsResponse)(nil),         // 350: stentor.v1.ShareSecretsResponse
-	(*PutArchivePartRequest)(nil),        // 351: stentor.v1.PutArchivePartRequest
-	(*PutArchivePartResponse)(nil),       // 352: stentor.v1.PutArchivePartResponse
-	(*ListArchivePartsRequest)(nil),      // 353: stentor.v1.ListArchivePartsRequest
-	(*ListArchivePartsResponse)(nil),     // 354: stentor.v1.ListArchivePartsResponse
-	(*ArchivePart)(nil),                  // 355: stentor.v1.ArchivePart
-	(*GetArchivePartRequest)(nil),        // 356: stentor.v1.GetArchivePartRequest
-	(*GetArchivePartResponse)(nil),       // 357: stentor.v1.GetArchivePartResponse
-	(*Bot)(nil),                          // 358: stentor.v1.Bot
-	(*CreateBotRequest)(nil),             // 359: stentor.v1.CreateBotRequest
-	(*BotWithToken)(nil),                 // 360: stentor.v1.BotWithToken
-	(*ListBotsRequest)(nil),              // 361: stentor.v1.ListBotsRequest
-	(*ListBotsResponse)(nil),             // 362: stentor.v1.ListBotsResponse
-	(*UpdateBotRequest)(nil),             // 363: stentor.v1.UpdateBotRequest
-	(*ReplaceBotTokenRequest)(nil),       // 364: stentor.v1.ReplaceBotTokenRequest
-	(*RemoveBotRequest)(nil),             // 365: stentor.v1.RemoveBotRequest
-	(*RemoveBotResponse)(nil),            // 366: stentor.v1.RemoveBotResponse
-	(*GetBotAddressRequest)(nil),         // 367: stentor.v1.GetBotAddressRequest
-	(*BotAddress)(nil),                   // 368: stentor.v1.BotAddress
-	(*BotInbox)(nil),                     // 369: stentor.v1.BotInbox
-	(*BotCommand)(nil),                   // 370: stentor.v1.BotCommand
-	(*ListConversationBotsRequest)(nil),  // 371: stentor.v1.ListConversationBotsRequest
-	(*ListConversationBotsResponse)(nil), // 372: stentor.v1.ListConversationBotsResponse
-	(*ConversationBot)(nil),              // 373: stentor.v1.ConversationBot
-	(*PressButtonRequest)(nil),           // 374: stentor.v1.PressButtonRequest
-	(*InvokeRequest)(nil),                // 375: stentor.v1.InvokeRequest
-	(*QueuedUpdate)(nil),                 // 376: stentor.v1.QueuedUpdate
-	(*LaunchMiniAppRequest)(nil),         // 377: stentor.v1.LaunchMiniAppRequest
-	(*LaunchMiniAppResponse)(nil),        // 378: stentor.v1.LaunchMiniAppResponse
-	(*MiniAppResultRequest)(nil),         // 379: stentor.v1.MiniAppResultRequest
-	(*GetMeRequest)(nil),                 // 380: stentor.v1.GetMeRequest
-	(*GetMeResponse)(nil),                // 381: stentor.v1.GetMeResponse
-	(*GetUpdatesRequest)(nil),            // 382: stentor.v1.GetUpdatesRequest
-	(*GetUpdatesResponse)(nil),           // 383: stentor.v1.GetUpdatesResponse
-	(*BotUpdate)(nil),                    // 384: stentor.v1.BotUpdate
-	(*SetCommandsRequest)(nil),           // 385: stentor.v1.SetCommandsRequest
-	(*SetCommandsResponse)(nil),          // 386: stentor.v1.SetCommandsResponse
-	(*SetBotWebhookRequest)(nil),         // 387: stentor.v1.SetBotWebhookRequest
-	(*AllowedUpdates)(nil),               // 388: stentor.v1.AllowedUpdates
-	(*SetBotWebhookResponse)(nil),        // 389: stentor.v1.SetBotWebhookResponse
-	(*BotAnswerRequest)(nil),             // 390: stentor.v1.BotAnswerRequest
-	(*BotAnswerResponse)(nil),            // 391: stentor.v1.BotAnswerResponse
-	(*StreamTextRequest)(nil),            // 392: stentor.v1.StreamTextRequest
-	(*StreamTextResponse)(nil),           // 393: stentor.v1.StreamTextResponse
-	(*ResolveNumberRequest)(nil),         // 394: stentor.v1.ResolveNumberRequest
-	(*ResolveNumberResponse)(nil),        // 395: stentor.v1.ResolveNumberResponse
-	(*GetCardsRequest)(nil),              // 396: stentor.v1.GetCardsRequest
-	(*GetCardsResponse)(nil),             // 397: stentor.v1.GetCardsResponse
-	(*CardState)(nil),                    // 398: stentor.v1.CardState
-	(*TaskState)(nil),                    // 399: stentor.v1.TaskState
-	(*Attendee)(nil),                     // 400: stentor.v1.Attendee
-	(*ChangeTaskRequest)(nil),            // 401: stentor.v1.ChangeTaskRequest
-	(*RespondRequest)(nil),               // 402: stentor.v1.RespondRequest
-	(*GetCalendarFileRequest)(nil),       // 403: stentor.v1.GetCalendarFileRequest
-	(*CalendarFile)(nil),                 // 404: stentor.v1.CalendarFile
-	(*Payment)(nil),                      // 405: stentor.v1.Payment
-	(*CheckoutRequest)(nil),              // 406: stentor.v1.CheckoutRequest
-	(*CheckoutResponse)(nil),             // 407: stentor.v1.CheckoutResponse
-	(*ConfirmCheckoutRequest)(nil),       // 408: stentor.v1.ConfirmCheckoutRequest
-	(*ListPaymentsRequest)(nil),          // 409: stentor.v1.ListPaymentsRequest
-	(*ListPaymentsResponse)(nil),         // 410: stentor.v1.ListPaymentsResponse
-	(*SetPaymentProviderRequest)(nil),    // 411: stentor.v1.SetPaymentProviderRequest
-	(*GetPaymentProviderRequest)(nil),    // 412: stentor.v1.GetPaymentProviderRequest
-	(*PaymentProvider)(nil),              // 413: stentor.v1.PaymentProvider
-	nil,                                  // 414: stentor.v1.Policy.DevicesPerKindEntry
-	nil,                                  // 415: stentor.v1.ListBotsResponse.InboxesEntry
-	nil,                                  // 416: stentor.v1.BotUpdate.NamesEntry
-	(*Sent)(nil),                         // 417: stentor.v1.Sent
-	(*SendRefused)(nil),                  // 418: stentor.v1.SendRefused
-	(*Cursor)(nil),                       // 419: stentor.v1.Cursor
-	(*Event)(nil),                        // 420: stentor.v1.Event
-	(*Refusal)(nil),                      // 421: stentor.v1.Refusal
-	(*ContactsChanged)(nil),              // 422: stentor.v1.ContactsChanged
-	(*ConversationView)(nil),             // 423: stentor.v1.ConversationView
-	(*ReceivedPosition)(nil),             // 424: stentor.v1.ReceivedPosition
-	(*Signaled)(nil),                     // 425: stentor.v1.Signaled
-	(*Conversation)(nil),                 // 426: stentor.v1.Conversation
-	(EncryptionMode)(0),                  // 427: stentor.v1.EncryptionMode
-	(Role)(0),                            // 428: stentor.v1.Role
-	(*Profile)(nil),                      // 429: stentor.v1.Profile
-	(*Send)(nil),                         // 430: stentor.v1.Send
-	(ConversationKind)(0),                // 431: stentor.v1.ConversationKind
-	(*UserProfile)(nil),                  // 432: stentor.v1.UserProfile
-	(FileKind)(0),                        // 433: stentor.v1.FileKind
-	(PushLevel)(0),                       // 434: stentor.v1.PushLevel
-	(*CommitEvent)(nil),                  // 435: stentor.v1.CommitEvent
-	(Attendance)(0),                      // 436: stentor.v1.Attendance
-	(PaymentStatus)(0),                   // 437: stentor.v1.PaymentStatus
-	(*descriptorpb.MethodOptions)(nil),   // 438: google.protobuf.MethodOptions
-	(*CreateRequest)(nil),                // 439: stentor.v1.CreateRequest
-	(*ParticipantRequest)(nil),           // 440: stentor.v1.ParticipantRequest
-	(*ShowRequest)(nil),                  // 441: stentor.v1.ShowRequest
-	(*ListRequest)(nil),                  // 442: stentor.v1.ListRequest
-	(*ListParticipantsRequest)(nil),      // 443: stentor.v1.ListParticipantsRequest
-	(*UpdateRequest)(nil),                // 444: stentor.v1.UpdateRequest
-	(*SetPermissionsRequest)(nil),        // 445: stentor.v1.SetPermissionsRequest
-	(*RestrictRequest)(nil),              // 446: stentor.v1.RestrictRequest
-	(*ListBansRequest)(nil),              // 447: stentor.v1.ListBansRequest
-	(*CreateLinkRequest)(nil),            // 448: stentor.v1.CreateLinkRequest
-	(*ListLinksRequest)(nil),             // 449: stentor.v1.ListLinksRequest
-	(*RevokeLinkRequest)(nil),            // 450: stentor.v1.RevokeLinkRequest
-	(*JoinRequest)(nil),                  // 451: stentor.v1.JoinRequest
-	(*ListApplicantsRequest)(nil),        // 452: stentor.v1.ListApplicantsRequest
-	(*AnswerApplicantRequest)(nil),       // 453: stentor.v1.AnswerApplicantRequest
-	(*ExplainRequest)(nil),               // 454: stentor.v1.ExplainRequest
-	(*ReactRequest)(nil),                 // 455: stentor.v1.ReactRequest
-	(*EditRequest)(nil),                  // 456: stentor.v1.EditRequest
-	(*DeleteRequest)(nil),                // 457: stentor.v1.DeleteRequest
-	(*Signal)(nil),                       // 458: stentor.v1.Signal
-	(*PinRequest)(nil),                   // 459: stentor.v1.PinRequest
-	(*VoteRequest)(nil),                  // 460: stentor.v1.VoteRequest
-	(*EndPollRequest)(nil),               // 461: stentor.v1.EndPollRequest
-	(*ScheduleRequest)(nil),              // 462: stentor.v1.ScheduleRequest
-	(*UnscheduleRequest)(nil),            // 463: stentor.v1.UnscheduleRequest
-	(*ListScheduledRequest)(nil),         // 464: stentor.v1.ListScheduledRequest
-	(*HistoryRequest)(nil),               // 465: stentor.v1.HistoryRequest
-	(*ReadThreadRequest)(nil),            // 466: stentor.v1.ReadThreadRequest
-	(*CountReceiptsRequest)(nil),         // 467: stentor.v1.CountReceiptsRequest
-	(*SendStateRequest)(nil),             // 468: stentor.v1.SendStateRequest
-	(*MoveCursors)(nil),                  // 469: stentor.v1.MoveCursors
-	(*UpdateProfileRequest)(nil),         // 470: stentor.v1.UpdateProfileRequest
-	(*GetProfilesRequest)(nil),           // 471: stentor.v1.GetProfilesRequest
-	(*SetViewRequest)(nil),               // 472: stentor.v1.SetViewRequest
-	(*BlockRequest)(nil),                 // 473: stentor.v1.BlockRequest
-	(*ListBlockedRequest)(nil),           // 474: stentor.v1.ListBlockedRequest
-	(*GetPresenceRequest)(nil),           // 475: stentor.v1.GetPresenceRequest
-	(*SetPresenceRequest)(nil),           // 476: stentor.v1.SetPresenceRequest
-	(*CreateResponse)(nil),               // 477: stentor.v1.CreateResponse
-	(*ParticipantResponse)(nil),          // 478: stentor.v1.ParticipantResponse
-	(*ListResponse)(nil),                 // 479: stentor.v1.ListResponse
-	(*ListParticipantsResponse)(nil),     // 480: stentor.v1.ListParticipantsResponse
-	(*UpdateResponse)(nil),               // 481: stentor.v1.UpdateResponse
-	(*ListBansResponse)(nil),             // 482: stentor.v1.ListBansResponse
-	(*CreateLinkResponse)(nil),           // 483: stentor.v1.CreateLinkResponse
-	(*ListLinksResponse)(nil),            // 484: stentor.v1.ListLinksResponse
-	(*JoinResponse)(nil),                 // 485: stentor.v1.JoinResponse
-	(*ListApplicantsResponse)(nil),       // 486: stentor.v1.ListApplicantsResponse
-	(*ExplainResponse)(nil),              // 487: stentor.v1.ExplainResponse
-	(*RelateResponse)(nil),               // 488: stentor.v1.RelateResponse
-	(*ScheduleResponse)(nil),             // 489: stentor.v1.ScheduleResponse
-	(*UnscheduleResponse)(nil),           // 490: stentor.v1.UnscheduleResponse
-	(*ListScheduledResponse)(nil),        // 491: stentor.v1.ListScheduledResponse
-	(*HistoryResponse)(nil),              // 492: stentor.v1.HistoryResponse
-	(*ReadThreadResponse)(nil),           // 493: stentor.v1.ReadThreadResponse
-	(*CountReceiptsResponse)(nil),        // 494: stentor.v1.CountReceiptsResponse
-	(*SendStateResponse)(nil),            // 495: stentor.v1.SendStateResponse
-	(*CursorsMoved)(nil),                 // 496: stentor.v1.CursorsMoved
-	(*UpdateProfileResponse)(nil),        // 497: stentor.v1.UpdateProfileResponse
-	(*GetProfilesResponse)(nil),          // 498: stentor.v1.GetProfilesResponse
-	(*SetViewResponse)(nil),              // 499: stentor.v1.SetViewResponse
-	(*BlockResponse)(nil),                // 500: stentor.v1.BlockResponse
-	(*ListBlockedResponse)(nil),          // 501: stentor.v1.ListBlockedResponse
-	(*GetPresenceResponse)(nil),          // 502: stentor.v1.GetPresenceResponse
-	(*SetPresenceResponse)(nil),          // 503: stentor.v1.SetPresenceResponse
+	(*NodeFault)(nil),                    // 111: stentor.v1.NodeFault
+	(*CordonRequest)(nil),                // 112: stentor.v1.CordonRequest
+	(*CordonResponse)(nil),               // 113: stentor.v1.CordonResponse
+	(*ShardsRequest)(nil),                // 114: stentor.v1.ShardsRequest
+	(*ShardsResponse)(nil),               // 115: stentor.v1.ShardsResponse
+	(*TransferLeaderRequest)(nil),        // 116: stentor.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil),       // 117: stentor.v1.TransferLeaderResponse
+	(*VerifyLocalRequest)(nil),           // 118: stentor.v1.VerifyLocalRequest
+	(*ScrubRequest)(nil),                 // 119: stentor.v1.ScrubRequest
+	(*ScrubResponse)(nil),                // 120: stentor.v1.ScrubResponse
+	(*ScrubBacklog)(nil),                 // 121: stentor.v1.ScrubBacklog
+	(*ShardPosition)(nil),                // 122: stentor.v1.ShardPosition
+	(*ReplicaReport)(nil),                // 123: stentor.v1.ReplicaReport
+	(*Problem)(nil),                      // 124: stentor.v1.Problem
+	(*VerifyLocalResponse)(nil),          // 125: stentor.v1.VerifyLocalResponse
+	(*GetAppConfigRequest)(nil),          // 126: stentor.v1.GetAppConfigRequest
+	(*SetAppConfigRequest)(nil),          // 127: stentor.v1.SetAppConfigRequest
+	(*AppConfig)(nil),                    // 128: stentor.v1.AppConfig
+	(*EncryptionPolicy)(nil),             // 129: stentor.v1.EncryptionPolicy
+	(*Policy)(nil),                       // 130: stentor.v1.Policy
+	(*TokenRules)(nil),                   // 131: stentor.v1.TokenRules
+	(*AppLimits)(nil),                    // 132: stentor.v1.AppLimits
+	(*Safeguards)(nil),                   // 133: stentor.v1.Safeguards
+	(*GetSafeguardsRequest)(nil),         // 134: stentor.v1.GetSafeguardsRequest
+	(*SetSafeguardsRequest)(nil),         // 135: stentor.v1.SetSafeguardsRequest
+	(*SuspendUserRequest)(nil),           // 136: stentor.v1.SuspendUserRequest
+	(*SuspendUserResponse)(nil),          // 137: stentor.v1.SuspendUserResponse
+	(*Suspension)(nil),                   // 138: stentor.v1.Suspension
+	(*ListSuspensionsRequest)(nil),       // 139: stentor.v1.ListSuspensionsRequest
+	(*ListSuspensionsResponse)(nil),      // 140: stentor.v1.ListSuspensionsResponse
+	(*ListUsersRequest)(nil),             // 141: stentor.v1.ListUsersRequest
+	(*ListUsersResponse)(nil),            // 142: stentor.v1.ListUsersResponse
+	(*ListedUser)(nil),                   // 143: stentor.v1.ListedUser
+	(*GetHoldRequest)(nil),               // 144: stentor.v1.GetHoldRequest
+	(*GetHoldResponse)(nil),              // 145: stentor.v1.GetHoldResponse
+	(*Rates)(nil),                        // 146: stentor.v1.Rates
+	(*RateLimit)(nil),                    // 147: stentor.v1.RateLimit
+	(*GetAppUsageRequest)(nil),           // 148: stentor.v1.GetAppUsageRequest
+	(*AppUsage)(nil),                     // 149: stentor.v1.AppUsage
+	(*RequestContactRequest)(nil),        // 150: stentor.v1.RequestContactRequest
+	(*AnswerContactRequest)(nil),         // 151: stentor.v1.AnswerContactRequest
+	(*RemoveContactRequest)(nil),         // 152: stentor.v1.RemoveContactRequest
+	(*ContactResponse)(nil),              // 153: stentor.v1.ContactResponse
+	(*ListContactsRequest)(nil),          // 154: stentor.v1.ListContactsRequest
+	(*ListContactsResponse)(nil),         // 155: stentor.v1.ListContactsResponse
+	(*Contact)(nil),                      // 156: stentor.v1.Contact
+	(*ListInvitationsRequest)(nil),       // 157: stentor.v1.ListInvitationsRequest
+	(*ListInvitationsResponse)(nil),      // 158: stentor.v1.ListInvitationsResponse
+	(*ReceivedInvitation)(nil),           // 159: stentor.v1.ReceivedInvitation
+	(*AnswerInvitationRequest)(nil),      // 160: stentor.v1.AnswerInvitationRequest
+	(*AnswerInvitationResponse)(nil),     // 161: stentor.v1.AnswerInvitationResponse
+	(*WithdrawInvitationRequest)(nil),    // 162: stentor.v1.WithdrawInvitationRequest
+	(*WithdrawInvitationResponse)(nil),   // 163: stentor.v1.WithdrawInvitationResponse
+	(*ListInvitedRequest)(nil),           // 164: stentor.v1.ListInvitedRequest
+	(*ListInvitedResponse)(nil),          // 165: stentor.v1.ListInvitedResponse
+	(*InvitedUser)(nil),                  // 166: stentor.v1.InvitedUser
+	(*AnswerMessageRequestRequest)(nil),  // 167: stentor.v1.AnswerMessageRequestRequest
+	(*AnswerMessageRequestResponse)(nil), // 168: stentor.v1.AnswerMessageRequestResponse
+	(*ListPinsRequest)(nil),              // 169: stentor.v1.ListPinsRequest
+	(*ListPinsResponse)(nil),             // 170: stentor.v1.ListPinsResponse
+	(*PinnedMessage)(nil),                // 171: stentor.v1.PinnedMessage
+	(*InboxRequest)(nil),                 // 172: stentor.v1.InboxRequest
+	(*InboxResponse)(nil),                // 173: stentor.v1.InboxResponse
+	(*InboxEntry)(nil),                   // 174: stentor.v1.InboxEntry
+	(*CountUnreadRequest)(nil),           // 175: stentor.v1.CountUnreadRequest
+	(*UnreadTotal)(nil),                  // 176: stentor.v1.UnreadTotal
+	(*DeleteConversationRequest)(nil),    // 177: stentor.v1.DeleteConversationRequest
+	(*DeleteConversationResponse)(nil),   // 178: stentor.v1.DeleteConversationResponse
+	(*ClearRequest)(nil),                 // 179: stentor.v1.ClearRequest
+	(*ClearResponse)(nil),                // 180: stentor.v1.ClearResponse
+	(*DeleteForMeRequest)(nil),           // 181: stentor.v1.DeleteForMeRequest
+	(*DeleteForMeResponse)(nil),          // 182: stentor.v1.DeleteForMeResponse
+	(*SignalResponse)(nil),               // 183: stentor.v1.SignalResponse
+	(*SendBatchRequest)(nil),             // 184: stentor.v1.SendBatchRequest
+	(*BatchSend)(nil),                    // 185: stentor.v1.BatchSend
+	(*DeleteBatchRequest)(nil),           // 186: stentor.v1.DeleteBatchRequest
+	(*BatchDelete)(nil),                  // 187: stentor.v1.BatchDelete
+	(*ChangeParticipantsRequest)(nil),    // 188: stentor.v1.ChangeParticipantsRequest
+	(*ParticipantChange)(nil),            // 189: stentor.v1.ParticipantChange
+	(*BatchResponse)(nil),                // 190: stentor.v1.BatchResponse
+	(*BatchResult)(nil),                  // 191: stentor.v1.BatchResult
+	(*ListPublicRequest)(nil),            // 192: stentor.v1.ListPublicRequest
+	(*ListPublicResponse)(nil),           // 193: stentor.v1.ListPublicResponse
+	(*PublicConversation)(nil),           // 194: stentor.v1.PublicConversation
+	(*SearchUsersRequest)(nil),           // 195: stentor.v1.SearchUsersRequest
+	(*SearchUsersResponse)(nil),          // 196: stentor.v1.SearchUsersResponse
+	(*FoundUser)(nil),                    // 197: stentor.v1.FoundUser
+	(*WatchProfilesRequest)(nil),         // 198: stentor.v1.WatchProfilesRequest
+	(*WatchProfilesResponse)(nil),        // 199: stentor.v1.WatchProfilesResponse
+	(*SetUserAvatarRequest)(nil),         // 200: stentor.v1.SetUserAvatarRequest
+	(*SetConversationAvatarRequest)(nil), // 201: stentor.v1.SetConversationAvatarRequest
+	(*SetAvatarResponse)(nil),            // 202: stentor.v1.SetAvatarResponse
+	(*GetUserAvatarRequest)(nil),         // 203: stentor.v1.GetUserAvatarRequest
+	(*GetConversationAvatarRequest)(nil), // 204: stentor.v1.GetConversationAvatarRequest
+	(*Avatar)(nil),                       // 205: stentor.v1.Avatar
+	(*SignOutRequest)(nil),               // 206: stentor.v1.SignOutRequest
+	(*SignOutResponse)(nil),              // 207: stentor.v1.SignOutResponse
+	(*CreateSignInCodeRequest)(nil),      // 208: stentor.v1.CreateSignInCodeRequest
+	(*CreateSignInCodeResponse)(nil),     // 209: stentor.v1.CreateSignInCodeResponse
+	(*RedeemSignInCodeRequest)(nil),      // 210: stentor.v1.RedeemSignInCodeRequest
+	(*RedeemSignInCodeResponse)(nil),     // 211: stentor.v1.RedeemSignInCodeResponse
+	(*File)(nil),                         // 212: stentor.v1.File
+	(*FileKey)(nil),                      // 213: stentor.v1.FileKey
+	(*GetFilesRequest)(nil),              // 214: stentor.v1.GetFilesRequest
+	(*GetFilesResponse)(nil),             // 215: stentor.v1.GetFilesResponse
+	(*ListFilesRequest)(nil),             // 216: stentor.v1.ListFilesRequest
+	(*ListFilesResponse)(nil),            // 217: stentor.v1.ListFilesResponse
+	(*CopyFileRequest)(nil),              // 218: stentor.v1.CopyFileRequest
+	(*FeedEntry)(nil),                    // 219: stentor.v1.FeedEntry
+	(*GroupTokenRequest)(nil),            // 220: stentor.v1.GroupTokenRequest
+	(*GroupTokenResponse)(nil),           // 221: stentor.v1.GroupTokenResponse
+	(*ListGroupsRequest)(nil),            // 222: stentor.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),           // 223: stentor.v1.ListGroupsResponse
+	(*ConsumerStatus)(nil),               // 224: stentor.v1.ConsumerStatus
+	(*ResetGroupRequest)(nil),            // 225: stentor.v1.ResetGroupRequest
+	(*ResetGroupResponse)(nil),           // 226: stentor.v1.ResetGroupResponse
+	(*DeleteGroupRequest)(nil),           // 227: stentor.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),          // 228: stentor.v1.DeleteGroupResponse
+	(*PullRequest)(nil),                  // 229: stentor.v1.PullRequest
+	(*PullResponse)(nil),                 // 230: stentor.v1.PullResponse
+	(*AckRequest)(nil),                   // 231: stentor.v1.AckRequest
+	(*AckResponse)(nil),                  // 232: stentor.v1.AckResponse
+	(*DeliveryFilter)(nil),               // 233: stentor.v1.DeliveryFilter
+	(*WebhookSettings)(nil),              // 234: stentor.v1.WebhookSettings
+	(*Webhook)(nil),                      // 235: stentor.v1.Webhook
+	(*DeliveryStatus)(nil),               // 236: stentor.v1.DeliveryStatus
+	(*CreateWebhookRequest)(nil),         // 237: stentor.v1.CreateWebhookRequest
+	(*WebhookWithSecret)(nil),            // 238: stentor.v1.WebhookWithSecret
+	(*ListWebhooksRequest)(nil),          // 239: stentor.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),         // 240: stentor.v1.ListWebhooksResponse
+	(*UpdateWebhookRequest)(nil),         // 241: stentor.v1.UpdateWebhookRequest
+	(*RemoveWebhookRequest)(nil),         // 242: stentor.v1.RemoveWebhookRequest
+	(*RemoveWebhookResponse)(nil),        // 243: stentor.v1.RemoveWebhookResponse
+	(*RotateWebhookSecretRequest)(nil),   // 244: stentor.v1.RotateWebhookSecretRequest
+	(*TestWebhookRequest)(nil),           // 245: stentor.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),          // 246: stentor.v1.TestWebhookResponse
+	(*DeadLetter)(nil),                   // 247: stentor.v1.DeadLetter
+	(*ListDeadLettersRequest)(nil),       // 248: stentor.v1.ListDeadLettersRequest
+	(*ListDeadLettersResponse)(nil),      // 249: stentor.v1.ListDeadLettersResponse
+	(*ResolveDeadLettersRequest)(nil),    // 250: stentor.v1.ResolveDeadLettersRequest
+	(*ResolveDeadLettersResponse)(nil),   // 251: stentor.v1.ResolveDeadLettersResponse
+	(*KafkaSink)(nil),                    // 252: stentor.v1.KafkaSink
+	(*GetKafkaSinkRequest)(nil),          // 253: stentor.v1.GetKafkaSinkRequest
+	(*GetKafkaSinkResponse)(nil),         // 254: stentor.v1.GetKafkaSinkResponse
+	(*SetKafkaSinkRequest)(nil),          // 255: stentor.v1.SetKafkaSinkRequest
+	(*SetKafkaSinkResponse)(nil),         // 256: stentor.v1.SetKafkaSinkResponse
+	(*PushToken)(nil),                    // 257: stentor.v1.PushToken
+	(*PushPreferences)(nil),              // 258: stentor.v1.PushPreferences
+	(*QuietHours)(nil),                   // 259: stentor.v1.QuietHours
+	(*PushSettings)(nil),                 // 260: stentor.v1.PushSettings
+	(*PushDevice)(nil),                   // 261: stentor.v1.PushDevice
+	(*GetPushKeyRequest)(nil),            // 262: stentor.v1.GetPushKeyRequest
+	(*GetPushKeyResponse)(nil),           // 263: stentor.v1.GetPushKeyResponse
+	(*RegisterPushRequest)(nil),          // 264: stentor.v1.RegisterPushRequest
+	(*UnregisterPushRequest)(nil),        // 265: stentor.v1.UnregisterPushRequest
+	(*GetPushSettingsRequest)(nil),       // 266: stentor.v1.GetPushSettingsRequest
+	(*SetPushPreferencesRequest)(nil),    // 267: stentor.v1.SetPushPreferencesRequest
+	(*ExplainPushRequest)(nil),           // 268: stentor.v1.ExplainPushRequest
+	(*ExplainPushResponse)(nil),          // 269: stentor.v1.ExplainPushResponse
+	(*PushDecision)(nil),                 // 270: stentor.v1.PushDecision
+	(*PushAttempt)(nil),                  // 271: stentor.v1.PushAttempt
+	(*TestPushRequest)(nil),              // 272: stentor.v1.TestPushRequest
+	(*TestPushResponse)(nil),             // 273: stentor.v1.TestPushResponse
+	(*PushPayload)(nil),                  // 274: stentor.v1.PushPayload
+	(*GetPushDeliveryRequest)(nil),       // 275: stentor.v1.GetPushDeliveryRequest
+	(*SetPushDeliveryRequest)(nil),       // 276: stentor.v1.SetPushDeliveryRequest
+	(*PushDelivery)(nil),                 // 277: stentor.v1.PushDelivery
+	(*GetPushProvidersRequest)(nil),      // 278: stentor.v1.GetPushProvidersRequest
+	(*SetPushProvidersRequest)(nil),      // 279: stentor.v1.SetPushProvidersRequest
+	(*SetVapid)(nil),                     // 280: stentor.v1.SetVapid
+	(*SetApns)(nil),                      // 281: stentor.v1.SetApns
+	(*SetFcm)(nil),                       // 282: stentor.v1.SetFcm
+	(*PushProviders)(nil),                // 283: stentor.v1.PushProviders
+	(*WebPushProvider)(nil),              // 284: stentor.v1.WebPushProvider
+	(*ApnsProvider)(nil),                 // 285: stentor.v1.ApnsProvider
+	(*FcmProvider)(nil),                  // 286: stentor.v1.FcmProvider
+	(*SearchRequest)(nil),                // 287: stentor.v1.SearchRequest
+	(*SearchResponse)(nil),               // 288: stentor.v1.SearchResponse
+	(*SearchHit)(nil),                    // 289: stentor.v1.SearchHit
+	(*Highlight)(nil),                    // 290: stentor.v1.Highlight
+	(*GetSearchStatusRequest)(nil),       // 291: stentor.v1.GetSearchStatusRequest
+	(*SearchStatus)(nil),                 // 292: stentor.v1.SearchStatus
+	(*ChangeSearchRequest)(nil),          // 293: stentor.v1.ChangeSearchRequest
+	(*ChangeSearchResponse)(nil),         // 294: stentor.v1.ChangeSearchResponse
+	(*GetContentChecksRequest)(nil),      // 295: stentor.v1.GetContentChecksRequest
+	(*ContentChecks)(nil),                // 296: stentor.v1.ContentChecks
+	(*WordFilter)(nil),                   // 297: stentor.v1.WordFilter
+	(*PutWordFilterRequest)(nil),         // 298: stentor.v1.PutWordFilterRequest
+	(*SendHook)(nil),                     // 299: stentor.v1.SendHook
+	(*SetSendHookRequest)(nil),           // 300: stentor.v1.SetSendHookRequest
+	(*SetSendHookResponse)(nil),          // 301: stentor.v1.SetSendHookResponse
+	(*ReportRequest)(nil),                // 302: stentor.v1.ReportRequest
+	(*ReportResponse)(nil),               // 303: stentor.v1.ReportResponse
+	(*Complaint)(nil),                    // 304: stentor.v1.Complaint
+	(*Resolution)(nil),                   // 305: stentor.v1.Resolution
+	(*Report)(nil),                       // 306: stentor.v1.Report
+	(*ListReportsRequest)(nil),           // 307: stentor.v1.ListReportsRequest
+	(*ListReportsResponse)(nil),          // 308: stentor.v1.ListReportsResponse
+	(*CountReportsRequest)(nil),          // 309: stentor.v1.CountReportsRequest
+	(*CountReportsResponse)(nil),         // 310: stentor.v1.CountReportsResponse
+	(*GetReportRequest)(nil),             // 311: stentor.v1.GetReportRequest
+	(*GetReportResponse)(nil),            // 312: stentor.v1.GetReportResponse
+	(*ResolveReportRequest)(nil),         // 313: stentor.v1.ResolveReportRequest
+	(*AuditRecord)(nil),                  // 314: stentor.v1.AuditRecord
+	(*ListAuditRecordsRequest)(nil),      // 315: stentor.v1.ListAuditRecordsRequest
+	(*ListAuditRecordsResponse)(nil),     // 316: stentor.v1.ListAuditRecordsResponse
+	(*SetAuditRetentionRequest)(nil),     // 317: stentor.v1.SetAuditRetentionRequest
+	(*SetAuditRetentionResponse)(nil),    // 318: stentor.v1.SetAuditRetentionResponse
+	(*CallState)(nil),                    // 319: stentor.v1.CallState
+	(*CallDevice)(nil),                   // 320: stentor.v1.CallDevice
+	(*StartCallRequest)(nil),             // 321: stentor.v1.StartCallRequest
+	(*JoinCallRequest)(nil),              // 322: stentor.v1.JoinCallRequest
+	(*JoinCallResponse)(nil),             // 323: stentor.v1.JoinCallResponse
+	(*IceServer)(nil),                    // 324: stentor.v1.IceServer
+	(*LiveKitAccess)(nil),                // 325: stentor.v1.LiveKitAccess
+	(*DeclineCallRequest)(nil),           // 326: stentor.v1.DeclineCallRequest
+	(*LeaveCallRequest)(nil),             // 327: stentor.v1.LeaveCallRequest
+	(*EndCallRequest)(nil),               // 328: stentor.v1.EndCallRequest
+	(*RenewCallRequest)(nil),             // 329: stentor.v1.RenewCallRequest
+	(*GetCallRequest)(nil),               // 330: stentor.v1.GetCallRequest
+	(*CallResponse)(nil),                 // 331: stentor.v1.CallResponse
+	(*EnableEncryptionRequest)(nil),      // 332: stentor.v1.EnableEncryptionRequest
+	(*CommitRequest)(nil),                // 333: stentor.v1.CommitRequest
+	(*CommitResponse)(nil),               // 334: stentor.v1.CommitResponse
+	(*AnnotateRequest)(nil),              // 335: stentor.v1.AnnotateRequest
+	(*GetGroupRequest)(nil),              // 336: stentor.v1.GetGroupRequest
+	(*GetGroupResponse)(nil),             // 337: stentor.v1.GetGroupResponse
+	(*WelcomeRequest)(nil),               // 338: stentor.v1.WelcomeRequest
+	(*GetWelcomeResponse)(nil),           // 339: stentor.v1.GetWelcomeResponse
+	(*ConfirmWelcomeResponse)(nil),       // 340: stentor.v1.ConfirmWelcomeResponse
+	(*ListGroupKeysRequest)(nil),         // 341: stentor.v1.ListGroupKeysRequest
+	(*ListGroupKeysResponse)(nil),        // 342: stentor.v1.ListGroupKeysResponse
+	(*UserKeys)(nil),                     // 343: stentor.v1.UserKeys
+	(*DeviceKey)(nil),                    // 344: stentor.v1.DeviceKey
+	(*ClaimKeyPackagesRequest)(nil),      // 345: stentor.v1.ClaimKeyPackagesRequest
+	(*ClaimKeyPackagesResponse)(nil),     // 346: stentor.v1.ClaimKeyPackagesResponse
+	(*DeviceKeyPackage)(nil),             // 347: stentor.v1.DeviceKeyPackage
+	(*GetKeysRequest)(nil),               // 348: stentor.v1.GetKeysRequest
+	(*GetKeysResponse)(nil),              // 349: stentor.v1.GetKeysResponse
+	(*PublishKeysRequest)(nil),           // 350: stentor.v1.PublishKeysRequest
+	(*PublishKeysResponse)(nil),          // 351: stentor.v1.PublishKeysResponse
+	(*ShareSecretsRequest)(nil),          // 352: stentor.v1.ShareSecretsRequest
+	(*ShareSecretsResponse)(nil),         // 353: stentor.v1.ShareSecretsResponse
+	(*PutArchivePartRequest)(nil),        // 354: stentor.v1.PutArchivePartRequest
+	(*PutArchivePartResponse)(nil),       // 355: stentor.v1.PutArchivePartResponse
+	(*ListArchivePartsRequest)(nil),      // 356: stentor.v1.ListArchivePartsRequest
+	(*ListArchivePartsResponse)(nil),     // 357: stentor.v1.ListArchivePartsResponse
+	(*ArchivePart)(nil),                  // 358: stentor.v1.ArchivePart
+	(*GetArchivePartRequest)(nil),        // 359: stentor.v1.GetArchivePartRequest
+	(*GetArchivePartResponse)(nil),       // 360: stentor.v1.GetArchivePartResponse
+	(*Bot)(nil),                          // 361: stentor.v1.Bot
+	(*CreateBotRequest)(nil),             // 362: stentor.v1.CreateBotRequest
+	(*BotWithToken)(nil),                 // 363: stentor.v1.BotWithToken
+	(*ListBotsRequest)(nil),              // 364: stentor.v1.ListBotsRequest
+	(*ListBotsResponse)(nil),             // 365: stentor.v1.ListBotsResponse
+	(*UpdateBotRequest)(nil),             // 366: stentor.v1.UpdateBotRequest
+	(*ReplaceBotTokenRequest)(nil),       // 367: stentor.v1.ReplaceBotTokenRequest
+	(*RemoveBotRequest)(nil),             // 368: stentor.v1.RemoveBotRequest
+	(*RemoveBotResponse)(nil),            // 369: stentor.v1.RemoveBotResponse
+	(*GetBotAddressRequest)(nil),         // 370: stentor.v1.GetBotAddressRequest
+	(*BotAddress)(nil),                   // 371: stentor.v1.BotAddress
+	(*BotInbox)(nil),                     // 372: stentor.v1.BotInbox
+	(*BotCommand)(nil),                   // 373: stentor.v1.BotCommand
+	(*ListConversationBotsRequest)(nil),  // 374: stentor.v1.ListConversationBotsRequest
+	(*ListConversationBotsResponse)(nil), // 375: stentor.v1.ListConversationBotsResponse
+	(*ConversationBot)(nil),              // 376: stentor.v1.ConversationBot
+	(*PressButtonRequest)(nil),           // 377: stentor.v1.PressButtonRequest
+	(*InvokeRequest)(nil),                // 378: stentor.v1.InvokeRequest
+	(*QueuedUpdate)(nil),                 // 379: stentor.v1.QueuedUpdate
+	(*LaunchMiniAppRequest)(nil),         // 380: stentor.v1.LaunchMiniAppRequest
+	(*LaunchMiniAppResponse)(nil),        // 381: stentor.v1.LaunchMiniAppResponse
+	(*MiniAppResultRequest)(nil),         // 382: stentor.v1.MiniAppResultRequest
+	(*GetMeRequest)(nil),                 // 383: stentor.v1.GetMeRequest
+	(*GetMeResponse)(nil),                // 384: stentor.v1.GetMeResponse
+	(*GetUpdatesRequest)(nil),            // 385: stentor.v1.GetUpdatesRequest
+	(*GetUpdatesResponse)(nil),           // 386: stentor.v1.GetUpdatesResponse
+	(*BotUpdate)(nil),                    // 387: stentor.v1.BotUpdate
+	(*SetCommandsRequest)(nil),           // 388: stentor.v1.SetCommandsRequest
+	(*SetCommandsResponse)(nil),          // 389: stentor.v1.SetCommandsResponse
+	(*SetBotWebhookRequest)(nil),         // 390: stentor.v1.SetBotWebhookRequest
+	(*AllowedUpdates)(nil),               // 391: stentor.v1.AllowedUpdates
+	(*SetBotWebhookResponse)(nil),        // 392: stentor.v1.SetBotWebhookResponse
+	(*BotAnswerRequest)(nil),             // 393: stentor.v1.BotAnswerRequest
+	(*BotAnswerResponse)(nil),            // 394: stentor.v1.BotAnswerResponse
+	(*StreamTextRequest)(nil),            // 395: stentor.v1.StreamTextRequest
+	(*StreamTextResponse)(nil),           // 396: stentor.v1.StreamTextResponse
+	(*ResolveNumberRequest)(nil),         // 397: stentor.v1.ResolveNumberRequest
+	(*ResolveNumberResponse)(nil),        // 398: stentor.v1.ResolveNumberResponse
+	(*GetCardsRequest)(nil),              // 399: stentor.v1.GetCardsRequest
+	(*GetCardsResponse)(nil),             // 400: stentor.v1.GetCardsResponse
+	(*CardState)(nil),                    // 401: stentor.v1.CardState
+	(*TaskState)(nil),                    // 402: stentor.v1.TaskState
+	(*Attendee)(nil),                     // 403: stentor.v1.Attendee
+	(*ChangeTaskRequest)(nil),            // 404: stentor.v1.ChangeTaskRequest
+	(*RespondRequest)(nil),               // 405: stentor.v1.RespondRequest
+	(*GetCalendarFileRequest)(nil),       // 406: stentor.v1.GetCalendarFileRequest
+	(*CalendarFile)(nil),                 // 407: stentor.v1.CalendarFile
+	(*Payment)(nil),                      // 408: stentor.v1.Payment
+	(*CheckoutRequest)(nil),              // 409: stentor.v1.CheckoutRequest
+	(*CheckoutResponse)(nil),             // 410: stentor.v1.CheckoutResponse
+	(*ConfirmCheckoutRequest)(nil),       // 411: stentor.v1.ConfirmCheckoutRequest
+	(*ListPaymentsRequest)(nil),          // 412: stentor.v1.ListPaymentsRequest
+	(*ListPaymentsResponse)(nil),         // 413: stentor.v1.ListPaymentsResponse
+	(*SetPaymentProviderRequest)(nil),    // 414: stentor.v1.SetPaymentProviderRequest
+	(*GetPaymentProviderRequest)(nil),    // 415: stentor.v1.GetPaymentProviderRequest
+	(*PaymentProvider)(nil),              // 416: stentor.v1.PaymentProvider
+	nil,                                  // 417: stentor.v1.Policy.DevicesPerKindEntry
+	nil,                                  // 418: stentor.v1.ListBotsResponse.InboxesEntry
+	nil,                                  // 419: stentor.v1.BotUpdate.NamesEntry
+	(*Sent)(nil),                         // 420: stentor.v1.Sent
+	(*SendRefused)(nil),                  // 421: stentor.v1.SendRefused
+	(*Cursor)(nil),                       // 422: stentor.v1.Cursor
+	(*Event)(nil),                        // 423: stentor.v1.Event
+	(*Refusal)(nil),                      // 424: stentor.v1.Refusal
+	(*ContactsChanged)(nil),              // 425: stentor.v1.ContactsChanged
+	(*ConversationView)(nil),             // 426: stentor.v1.ConversationView
+	(*ReceivedPosition)(nil),             // 427: stentor.v1.ReceivedPosition
+	(*Signaled)(nil),                     // 428: stentor.v1.Signaled
+	(*StreamsDelayed)(nil),               // 429: stentor.v1.StreamsDelayed
+	(*Conversation)(nil),                 // 430: stentor.v1.Conversation
+	(EncryptionMode)(0),                  // 431: stentor.v1.EncryptionMode
+	(Role)(0),                            // 432: stentor.v1.Role
+	(*Profile)(nil),                      // 433: stentor.v1.Profile
+	(*Send)(nil),                         // 434: stentor.v1.Send
+	(ConversationKind)(0),                // 435: stentor.v1.ConversationKind
+	(*UserProfile)(nil),                  // 436: stentor.v1.UserProfile
+	(FileKind)(0),                        // 437: stentor.v1.FileKind
+	(PushLevel)(0),                       // 438: stentor.v1.PushLevel
+	(*CommitEvent)(nil),                  // 439: stentor.v1.CommitEvent
+	(Attendance)(0),                      // 440: stentor.v1.Attendance
+	(PaymentStatus)(0),                   // 441: stentor.v1.PaymentStatus
+	(*descriptorpb.MethodOptions)(nil),   // 442: google.protobuf.MethodOptions
+	(*CreateRequest)(nil),                // 443: stentor.v1.CreateRequest
+	(*ParticipantRequest)(nil),           // 444: stentor.v1.ParticipantRequest
+	(*ShowRequest)(nil),                  // 445: stentor.v1.ShowRequest
+	(*ListRequest)(nil),                  // 446: stentor.v1.ListRequest
+	(*ListParticipantsRequest)(nil),      // 447: stentor.v1.ListParticipantsRequest
+	(*UpdateRequest)(nil),                // 448: stentor.v1.UpdateRequest
+	(*SetPermissionsRequest)(nil),        // 449: stentor.v1.SetPermissionsRequest
+	(*RestrictRequest)(nil),              // 450: stentor.v1.RestrictRequest
+	(*ListBansRequest)(nil),              // 451: stentor.v1.ListBansRequest
+	(*CreateLinkRequest)(nil),            // 452: stentor.v1.CreateLinkRequest
+	(*ListLinksRequest)(nil),             // 453: stentor.v1.ListLinksRequest
+	(*RevokeLinkRequest)(nil),            // 454: stentor.v1.RevokeLinkRequest
+	(*JoinRequest)(nil),                  // 455: stentor.v1.JoinRequest
+	(*ListApplicantsRequest)(nil),        // 456: stentor.v1.ListApplicantsRequest
+	(*AnswerApplicantRequest)(nil),       // 457: stentor.v1.AnswerApplicantRequest
+	(*ExplainRequest)(nil),               // 458: stentor.v1.ExplainRequest
+	(*ReactRequest)(nil),                 // 459: stentor.v1.ReactRequest
+	(*EditRequest)(nil),                  // 460: stentor.v1.EditRequest
+	(*DeleteRequest)(nil),                // 461: stentor.v1.DeleteRequest
+	(*Signal)(nil),                       // 462: stentor.v1.Signal
+	(*PinRequest)(nil),                   // 463: stentor.v1.PinRequest
+	(*VoteRequest)(nil),                  // 464: stentor.v1.VoteRequest
+	(*EndPollRequest)(nil),               // 465: stentor.v1.EndPollRequest
+	(*ScheduleRequest)(nil),              // 466: stentor.v1.ScheduleRequest
+	(*UnscheduleRequest)(nil),            // 467: stentor.v1.UnscheduleRequest
+	(*ListScheduledRequest)(nil),         // 468: stentor.v1.ListScheduledRequest
+	(*HistoryRequest)(nil),               // 469: stentor.v1.HistoryRequest
+	(*ReadThreadRequest)(nil),            // 470: stentor.v1.ReadThreadRequest
+	(*CountReceiptsRequest)(nil),         // 471: stentor.v1.CountReceiptsRequest
+	(*SendStateRequest)(nil),             // 472: stentor.v1.SendStateRequest
+	(*MoveCursors)(nil),                  // 473: stentor.v1.MoveCursors
+	(*UpdateProfileRequest)(nil),         // 474: stentor.v1.UpdateProfileRequest
+	(*GetProfilesRequest)(nil),           // 475: stentor.v1.GetProfilesRequest
+	(*SetViewRequest)(nil),               // 476: stentor.v1.SetViewRequest
+	(*BlockRequest)(nil),                 // 477: stentor.v1.BlockRequest
+	(*ListBlockedRequest)(nil),           // 478: stentor.v1.ListBlockedRequest
+	(*GetPresenceRequest)(nil),           // 479: stentor.v1.GetPresenceRequest
+	(*SetPresenceRequest)(nil),           // 480: stentor.v1.SetPresenceRequest
+	(*CreateResponse)(nil),               // 481: stentor.v1.CreateResponse
+	(*ParticipantResponse)(nil),          // 482: stentor.v1.ParticipantResponse
+	(*ListResponse)(nil),                 // 483: stentor.v1.ListResponse
+	(*ListParticipantsResponse)(nil),     // 484: stentor.v1.ListParticipantsResponse
+	(*UpdateResponse)(nil),               // 485: stentor.v1.UpdateResponse
+	(*ListBansResponse)(nil),             // 486: stentor.v1.ListBansResponse
+	(*CreateLinkResponse)(nil),           // 487: stentor.v1.CreateLinkResponse
+	(*ListLinksResponse)(nil),            // 488: stentor.v1.ListLinksResponse
+	(*JoinResponse)(nil),                 // 489: stentor.v1.JoinResponse
+	(*ListApplicantsResponse)(nil),       // 490: stentor.v1.ListApplicantsResponse
+	(*ExplainResponse)(nil),              // 491: stentor.v1.ExplainResponse
+	(*RelateResponse)(nil),               // 492: stentor.v1.RelateResponse
+	(*ScheduleResponse)(nil),             // 493: stentor.v1.ScheduleResponse
+	(*UnscheduleResponse)(nil),           // 494: stentor.v1.UnscheduleResponse
+	(*ListScheduledResponse)(nil),        // 495: stentor.v1.ListScheduledResponse
+	(*HistoryResponse)(nil),              // 496: stentor.v1.HistoryResponse
+	(*ReadThreadResponse)(nil),           // 497: stentor.v1.ReadThreadResponse
+	(*CountReceiptsResponse)(nil),        // 498: stentor.v1.CountReceiptsResponse
+	(*SendStateResponse)(nil),            // 499: stentor.v1.SendStateResponse
+	(*CursorsMoved)(nil),                 // 500: stentor.v1.CursorsMoved
+	(*UpdateProfileResponse)(nil),        // 501: stentor.v1.UpdateProfileResponse
+	(*GetProfilesResponse)(nil),          // 502: stentor.v1.GetProfilesResponse
+	(*SetViewResponse)(nil),              // 503: stentor.v1.SetViewResponse
+	(*BlockResponse)(nil),                // 504: stentor.v1.BlockResponse
+	(*ListBlockedResponse)(nil),          // 505: stentor.v1.ListBlockedResponse
+	(*GetPresenceResponse)(nil),          // 506: stentor.v1.GetPresenceResponse
+	(*SetPresenceResponse)(nil),          // 507: stentor.v1.SetPresenceResponse
 }
 var file_stentor_v1_api_proto_depIdxs = []int32{
-	417, // 0: stentor.v1.SendAnswer.sent:type_name -> stentor.v1.Sent
-	418, // 1: stentor.v1.SendAnswer.refused:type_name -> stentor.v1.SendRefused
+	420, // 0: stentor.v1.SendAnswer.sent:type_name -> stentor.v1.Sent
+	421, // 1: stentor.v1.SendAnswer.refused:type_name -> stentor.v1.SendRefused
 	25,  // 2: stentor.v1.ListReactionsResponse.reactions:type_name -> stentor.v1.UserReaction
-	419, // 3: stentor.v1.SubscribeRequest.cursors:type_name -> stentor.v1.Cursor
-	420, // 4: stentor.v1.SubscribeResponse.events:type_name -> stentor.v1.Event
-	421, // 5: stentor.v1.SubscribeResponse.refusal:type_name -> stentor.v1.Refusal
-	422, // 6: stentor.v1.SubscribeResponse.contacts:type_name -> stentor.v1.ContactsChanged
-	423, // 7: stentor.v1.SubscribeResponse.view:type_name -> stentor.v1.ConversationView
-	424, // 8: stentor.v1.SubscribeResponse.receipts:type_name -> stentor.v1.ReceivedPosition
-	425, // 9: stentor.v1.SubscribeResponse.signal:type_name -> stentor.v1.Signaled
-	30,  // 10: stentor.v1.ListDevicesResponse.devices:type_name -> stentor.v1.Device
-	37,  // 11: stentor.v1.LocateResponse.gateways:type_name -> stentor.v1.Gateway
-	85,  // 12: stentor.v1.PreviewRequest.change_broker:type_name -> stentor.v1.ChangeBrokerRequest
-	77,  // 13: stentor.v1.PreviewRequest.move_replica:type_name -> stentor.v1.MoveReplicaRequest
-	76,  // 14: stentor.v1.PreviewResponse.moves:type_name -> stentor.v1.Move
-	76,  // 15: stentor.v1.PreviewResponse.leaders:type_name -> stentor.v1.Move
-	426, // 16: stentor.v1.FindConversationsResponse.conversations:type_name -> stentor.v1.Conversation
-	44,  // 17: stentor.v1.InspectConversationResponse.replicas:type_name -> stentor.v1.ReplicaHead
-	47,  // 18: stentor.v1.InspectUserResponse.devices:type_name -> stentor.v1.DeviceSession
-	30,  // 19: stentor.v1.DeviceSession.device:type_name -> stentor.v1.Device
-	58,  // 20: stentor.v1.ReadShardResponse.changed:type_name -> stentor.v1.KeyRange
-	60,  // 21: stentor.v1.RestoreRequest.parts:type_name -> stentor.v1.RestorePart
-	61,  // 22: stentor.v1.RestorePart.rows:type_name -> stentor.v1.BackupRow
-	65,  // 23: stentor.v1.NoteBackupRequest.lineage:type_name -> stentor.v1.BackupLineage
-	68,  // 24: stentor.v1.GetBackupStateResponse.apps:type_name -> stentor.v1.AppSettings
-	65,  // 25: stentor.v1.GetBackupStateResponse.lineage:type_name -> stentor.v1.BackupLineage
-	130, // 26: stentor.v1.GetBackupStateResponse.safeguards:type_name -> stentor.v1.Safeguards
-	104, // 27: stentor.v1.AppSettings.keys:type_name -> stentor.v1.SigningKey
-	69,  // 28: stentor.v1.AppSettings.revocations:type_name -> stentor.v1.Revocation
-	125, // 29: stentor.v1.AppSettings.config:type_name -> stentor.v1.AppConfig
-	135, // 30: stentor.v1.AppSettings.suspensions:type_name -> stentor.v1.Suspension
-	65,  // 31: stentor.v1.SetRestoreStateRequest.lineage:type_name -> stentor.v1.BackupLineage
-	68,  // 32: stentor.v1.RestoreSettingsRequest.settings:type_name -> stentor.v1.AppSettings
-	76,  // 33: stentor.v1.RebalanceResponse.moves:type_name -> stentor.v1.Move
-	81,  // 34: stentor.v1.SplitShardResponse.parent:type_name -> stentor.v1.ShardHalf
-	81,  // 35: stentor.v1.SplitShardResponse.child:type_name -> stentor.v1.ShardHalf
-	1,   // 36: stentor.v1.ChangeBrokerRequest.action:type_name -> stentor.v1.BrokerAction
-	89,  // 37: stentor.v1.RescueResponse.shards:type_name -> stentor.v1.RescuedShard
-	2,   // 38: stentor.v1.UpgradeRequest.action:type_name -> stentor.v1.UpgradeAction
-	94,  // 39: stentor.v1.UpgradeResponse.nodes:type_name -> stentor.v1.UpgradeNode
-	103, // 40: stentor.v1.ListAppsResponse.apps:type_name -> stentor.v1.App
-	103, // 41: stentor.v1.PutAppRequest.app:type_name -> stentor.v1.App
-	104, // 42: stentor.v1.App.keys:type_name -> stentor.v1.SigningKey
-	107, // 43: stentor.v1.NodeStatus.disk:type_name -> stentor.v1.DiskStatus
-	109, // 44: stentor.v1.ShardStatus.replicas:type_name -> stentor.v1.ReplicaStatus
-	106, // 45: stentor.v1.StatusResponse.nodes:type_name -> stentor.v1.NodeStatus
-	108, // 46: stentor.v1.StatusResponse.shards:type_name -> stentor.v1.ShardStatus
-	108, // 47: stentor.v1.ShardsResponse.shards:type_name -> stentor.v1.ShardStatus
-	107, // 48: stentor.v1.ShardsResponse.disk:type_name -> stentor.v1.DiskStatus
-	119, // 49: stentor.v1.VerifyLocalRequest.at:type_name -> stentor.v1.ShardPosition
-	119, // 50: stentor.v1.ScrubRequest.at:type_name -> stentor.v1.ShardPosition
-	118, // 51: stentor.v1.ScrubResponse.brokers:type_name -> stentor.v1.ScrubBacklog
-	120, // 52: stentor.v1.VerifyLocalResponse.replicas:type_name -> stentor.v1.ReplicaReport
-	121, // 53: stentor.v1.VerifyLocalResponse.problems:type_name -> stentor.v1.Problem
-	125, // 54: stentor.v1.SetAppConfigRequest.config:type_name -> stentor.v1.AppConfig
-	127, // 55: stentor.v1.AppConfig.policy:type_name -> stentor.v1.Policy
-	128, // 56: stentor.v1.AppConfig.tokens:type_name -> stentor.v1.TokenRules
-	129, // 57: stentor.v1.AppConfig.limits:type_name -> stentor.v1.AppLimits
-	126, // 58: stentor.v1.AppConfig.encryption:type_name -> stentor.v1.EncryptionPolicy
-	427, // 59: stentor.v1.EncryptionPolicy.mode:type_name -> stentor.v1.EncryptionMode
-	3,   // 60: stentor.v1.Policy.add_users:type_name -> stentor.v1.Reach
-	3,   // 61: stentor.v1.Policy.direct_messages:type_name -> stentor.v1.Reach
-	428, // 62: stentor.v1.Policy.list_subscribers:type_name -> stentor.v1.Role
-	428, // 63: stentor.v1.Policy.mention_everybody:type_name -> stentor.v1.Role
-	414, // 64: stentor.v1.Policy.devices_per_kind:type_name -> stentor.v1.Policy.DevicesPerKindEntry
-	7,   // 65: stentor.v1.Policy.directory:type_name -> stentor.v1.Directory
-	143, // 66: stentor.v1.Policy.user_rates:type_name -> stentor.v1.Rates
-	4,   // 67: stentor.v1.AppLimits.preset:type_name -> stentor.v1.RatePreset
-	143, // 68: stentor.v1.AppLimits.user_rates:type_name -> stentor.v1.Rates
-	143, // 69: stentor.v1.AppLimits.app_rates:type_name -> stentor.v1.Rates
-	143, // 70: stentor.v1.AppLimits.bot_rates:type_name -> stentor.v1.Rates
-	135, // 71: stentor.v1.SuspendUserResponse.suspension:type_name -> stentor.v1.Suspension
-	135, // 72: stentor.v1.ListSuspensionsResponse.suspensions:type_name -> stentor.v1.Suspension
-	140, // 73: stentor.v1.ListUsersResponse.users:type_name -> stentor.v1.ListedUser
-	429, // 74: stentor.v1.ListedUser.profile:type_name -> stentor.v1.Profile
-	135, // 75: stentor.v1.ListedUser.suspension:type_name -> stentor.v1.Suspension
-	144, // 76: stentor.v1.Rates.sends:type_name -> stentor.v1.RateLimit
-	144, // 77: stentor.v1.Rates.send_bytes:type_name -> stentor.v1.RateLimit
-	144, // 78: stentor.v1.Rates.signals:type_name -> stentor.v1.RateLimit
-	144, // 79: stentor.v1.Rates.calls:type_name -> stentor.v1.RateLimit
-	144, // 80: stentor.v1.Rates.creations:type_name -> stentor.v1.RateLimit
-	144, // 81: stentor.v1.Rates.additions:type_name -> stentor.v1.RateLimit
-	144, // 82: stentor.v1.Rates.sessions:type_name -> stentor.v1.RateLimit
-	5,   // 83: stentor.v1.ListContactsRequest.state:type_name -> stentor.v1.ContactState
-	153, // 84: stentor.v1.ListContactsResponse.contacts:type_name -> stentor.v1.Contact
-	5,   // 85: stentor.v1.Contact.state:type_name -> stentor.v1.ContactState
-	156, // 86: stentor.v1.ListInvitationsResponse.invitations:type_name -> stentor.v1.ReceivedInvitation
-	163, // 87: stentor.v1.ListInvitedResponse.users:type_name -> stentor.v1.InvitedUser
-	428, // 88: stentor.v1.InvitedUser.role:type_name -> stentor.v1.Role
-	168, // 89: stentor.v1.ListPinsResponse.pins:type_name -> stentor.v1.PinnedMessage
-	171, // 90: stentor.v1.InboxResponse.entries:type_name -> stentor.v1.InboxEntry
-	173, // 91: stentor.v1.InboxResponse.unread:type_name -> stentor.v1.UnreadTotal
-	426, // 92: stentor.v1.InboxEntry.conversation:type_name -> stentor.v1.Conversation
-	420, // 93: stentor.v1.InboxEntry.last_message:type_name -> stentor.v1.Event
-	420, // 94: stentor.v1.InboxEntry.last_call:type_name -> stentor.v1.Event
-	182, // 95: stentor.v1.SendBatchRequest.sends:type_name -> stentor.v1.BatchSend
-	430, // 96: stentor.v1.BatchSend.message:type_name -> stentor.v1.Send
-	184, // 97: stentor.v1.DeleteBatchRequest.messages:type_name -> stentor.v1.BatchDelete
-	186, // 98: stentor.v1.ChangeParticipantsRequest.changes:type_name -> stentor.v1.ParticipantChange
-	6,   // 99: stentor.v1.ParticipantChange.action:type_name -> stentor.v1.ParticipantAction
-	428, // 100: stentor.v1.ParticipantChange.role:type_name -> stentor.v1.Role
-	188, // 101: stentor.v1.BatchResponse.results:type_name -> stentor.v1.BatchResult
-	421, // 102: stentor.v1.BatchResult.refusal:type_name -> stentor.v1.Refusal
-	191, // 103: stentor.v1.ListPublicResponse.conversations:type_name -> stentor.v1.PublicConversation
-	431, // 104: stentor.v1.PublicConversation.kind:type_name -> stentor.v1.ConversationKind
-	194, // 105: stentor.v1.SearchUsersResponse.users:type_name -> stentor.v1.FoundUser
-	432, // 106: stentor.v1.WatchProfilesResponse.profiles:type_name -> stentor.v1.UserProfile
-	433, // 107: stentor.v1.File.kind:type_name -> stentor.v1.FileKind
-	210, // 108: stentor.v1.File.key:type_name -> stentor.v1.FileKey
-	209, // 109: stentor.v1.GetFilesResponse.files:type_name -> stentor.v1.File
-	433, // 110: stentor.v1.ListFilesRequest.kinds:type_name -> stentor.v1.FileKind
-	209, // 111: stentor.v1.ListFilesResponse.files:type_name -> stentor.v1.File
-	8,   // 112: stentor.v1.FeedEntry.kind:type_name -> stentor.v1.FeedEntryKind
-	431, // 113: stentor.v1.FeedEntry.conversation_kind:type_name -> stentor.v1.ConversationKind
-	420, // 114: stentor.v1.FeedEntry.event:type_name -> stentor.v1.Event
-	221, // 115: stentor.v1.ListGroupsResponse.groups:type_name -> stentor.v1.ConsumerStatus
-	221, // 116: stentor.v1.ListGroupsResponse.built_in:type_name -> stentor.v1.ConsumerStatus
-	9,   // 117: stentor.v1.ResetGroupRequest.to:type_name -> stentor.v1.FeedStart
-	216, // 118: stentor.v1.PullResponse.entries:type_name -> stentor.v1.FeedEntry
-	431, // 119: stentor.v1.DeliveryFilter.conversation_kinds:type_name -> stentor.v1.ConversationKind
-	230, // 120: stentor.v1.WebhookSettings.filter:type_name -> stentor.v1.DeliveryFilter
-	231, // 121: stentor.v1.Webhook.settings:type_name -> stentor.v1.WebhookSettings
-	10,  // 122: stentor.v1.Webhook.state:type_name -> stentor.v1.WebhookState
-	233, // 123: stentor.v1.Webhook.status:type_name -> stentor.v1.DeliveryStatus
-	231, // 124: stentor.v1.CreateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
-	232, // 125: stentor.v1.WebhookWithSecret.webhook:type_name -> stentor.v1.Webhook
-	232, // 126: stentor.v1.ListWebhooksResponse.webhooks:type_name -> stentor.v1.Webhook
-	231, // 127: stentor.v1.UpdateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
-	8,   // 128: stentor.v1.DeadLetter.kind:type_name -> stentor.v1.FeedEntryKind
-	244, // 129: stentor.v1.ListDeadLettersResponse.dead_letters:type_name -> stentor.v1.DeadLetter
-	11,  // 130: stentor.v1.ResolveDeadLettersRequest.action:type_name -> stentor.v1.DeadLetterAction
-	230, // 131: stentor.v1.KafkaSink.filter:type_name -> stentor.v1.DeliveryFilter
-	12,  // 132: stentor.v1.KafkaSink.sasl:type_name -> stentor.v1.SaslMechanism
-	249, // 133: stentor.v1.GetKafkaSinkResponse.sink:type_name -> stentor.v1.KafkaSink
-	233, // 134: stentor.v1.GetKafkaSinkResponse.status:type_name -> stentor.v1.DeliveryStatus
-	249, // 135: stentor.v1.SetKafkaSinkRequest.sink:type_name -> stentor.v1.KafkaSink
-	13,  // 136: stentor.v1.PushToken.provider:type_name -> stentor.v1.PushProvider
-	434, // 137: stentor.v1.PushPreferences.level:type_name -> stentor.v1.PushLevel
-	256, // 138: stentor.v1.PushPreferences.quiet_hours:type_name -> stentor.v1.QuietHours
-	255, // 139: stentor.v1.PushSettings.preferences:type_name -> stentor.v1.PushPreferences
-	258, // 140: stentor.v1.PushSettings.devices:type_name -> stentor.v1.PushDevice
-	255, // 141: stentor.v1.PushSettings.conversation:type_name -> stentor.v1.PushPreferences
-	13,  // 142: stentor.v1.PushDevice.provider:type_name -> stentor.v1.PushProvider
-	255, // 143: stentor.v1.PushDevice.preferences:type_name -> stentor.v1.PushPreferences
-	254, // 144: stentor.v1.RegisterPushRequest.token:type_name -> stentor.v1.PushToken
-	255, // 145: stentor.v1.SetPushPreferencesRequest.preferences:type_name -> stentor.v1.PushPreferences
-	267, // 146: stentor.v1.ExplainPushResponse.devices:type_name -> stentor.v1.PushDecision
-	13,  // 147: stentor.v1.PushDecision.provider:type_name -> stentor.v1.PushProvider
-	268, // 148: stentor.v1.PushDecision.attempts:type_name -> stentor.v1.PushAttempt
-	268, // 149: stentor.v1.TestPushResponse.attempts:type_name -> stentor.v1.PushAttempt
-	277, // 150: stentor.v1.SetPushProvidersRequest.vapid:type_name -> stentor.v1.SetVapid
-	278, // 151: stentor.v1.SetPushProvidersRequest.apns:type_name -> stentor.v1.SetApns
-	279, // 152: stentor.v1.SetPushProvidersRequest.fcm:type_name -> stentor.v1.SetFcm
-	281, // 153: stentor.v1.PushProviders.web_push:type_name -> stentor.v1.WebPushProvider
-	282, // 154: stentor.v1.PushProviders.apns:type_name -> stentor.v1.ApnsProvider
-	283, // 155: stentor.v1.PushProviders.fcm:type_name -> stentor.v1.FcmProvider
-	286, // 156: stentor.v1.SearchResponse.hits:type_name -> stentor.v1.SearchHit
-	420, // 157: stentor.v1.SearchHit.event:type_name -> stentor.v1.Event
-	287, // 158: stentor.v1.SearchHit.highlights:type_name -> stentor.v1.Highlight
-	287, // 159: stentor.v1.SearchHit.label_highlights:type_name -> stentor.v1.Highlight
-	294, // 160: stentor.v1.ContentChecks.filters:type_name -> stentor.v1.WordFilter
-	296, // 161: stentor.v1.ContentChecks.hook:type_name -> stentor.v1.SendHook
-	14,  // 162: stentor.v1.WordFilter.action:type_name -> stentor.v1.FilterAction
-	294, // 163: stentor.v1.PutWordFilterRequest.filter:type_name -> stentor.v1.WordFilter
-	15,  // 164: stentor.v1.SendHook.on_failure:type_name -> stentor.v1.HookFailure
-	296, // 165: stentor.v1.SetSendHookRequest.hook:type_name -> stentor.v1.SendHook
-	16,  // 166: stentor.v1.ReportRequest.category:type_name -> stentor.v1.ReportCategory
-	16,  // 167: stentor.v1.Complaint.category:type_name -> stentor.v1.ReportCategory
-	17,  // 168: stentor.v1.Report.target:type_name -> stentor.v1.ReportTarget
-	301, // 169: stentor.v1.Report.complaints:type_name -> stentor.v1.Complaint
-	302, // 170: stentor.v1.Report.resolution:type_name -> stentor.v1.Resolution
-	18,  // 171: stentor.v1.Report.state:type_name -> stentor.v1.ReportedState
-	420, // 172: stentor.v1.Report.message:type_name -> stentor.v1.Event
-	17,  // 173: stentor.v1.ListReportsRequest.target:type_name -> stentor.v1.ReportTarget
-	16,  // 174: stentor.v1.ListReportsRequest.category:type_name -> stentor.v1.ReportCategory
-	303, // 175: stentor.v1.ListReportsResponse.reports:type_name -> stentor.v1.Report
-	303, // 176: stentor.v1.GetReportResponse.report:type_name -> stentor.v1.Report
-	420, // 177: stentor.v1.GetReportResponse.versions:type_name -> stentor.v1.Event
-	420, // 178: stentor.v1.GetReportResponse.context:type_name -> stentor.v1.Event
-	311, // 179: stentor.v1.ListAuditRecordsResponse.records:type_name -> stentor.v1.AuditRecord
-	19,  // 180: stentor.v1.CallState.mode:type_name -> stentor.v1.CallMode
-	317, // 181: stentor.v1.CallState.devices:type_name -> stentor.v1.CallDevice
-	316, // 182: stentor.v1.JoinCallResponse.call:type_name -> stentor.v1.CallState
-	321, // 183: stentor.v1.JoinCallResponse.ice_servers:type_name -> stentor.v1.IceServer
-	322, // 184: stentor.v1.JoinCallResponse.livekit:type_name -> stentor.v1.LiveKitAccess
-	316, // 185: stentor.v1.CallResponse.call:type_name -> stentor.v1.CallState
-	435, // 186: stentor.v1.CommitRequest.commit:type_name -> stentor.v1.CommitEvent
-	340, // 187: stentor.v1.ListGroupKeysResponse.users:type_name -> stentor.v1.UserKeys
-	341, // 188: stentor.v1.UserKeys.devices:type_name -> stentor.v1.DeviceKey
-	344, // 189: stentor.v1.ClaimKeyPackagesRequest.devices:type_name -> stentor.v1.DeviceKeyPackage
-	344, // 190: stentor.v1.ClaimKeyPackagesResponse.devices:type_name -> stentor.v1.DeviceKeyPackage
-	340, // 191: stentor.v1.GetKeysResponse.keys:type_name -> stentor.v1.UserKeys
-	341, // 192: stentor.v1.PublishKeysRequest.device:type_name -> stentor.v1.DeviceKey
-	355, // 193: stentor.v1.ListArchivePartsResponse.parts:type_name -> stentor.v1.ArchivePart
-	20,  // 194: stentor.v1.Bot.scopes:type_name -> stentor.v1.BotScope
-	20,  // 195: stentor.v1.CreateBotRequest.scopes:type_name -> stentor.v1.BotScope
-	358, // 196: stentor.v1.BotWithToken.bot:type_name -> stentor.v1.Bot
-	358, // 197: stentor.v1.ListBotsResponse.bots:type_name -> stentor.v1.Bot
-	415, // 198: stentor.v1.ListBotsResponse.inboxes:type_name -> stentor.v1.ListBotsResponse.InboxesEntry
-	20,  // 199: stentor.v1.UpdateBotRequest.scopes:type_name -> stentor.v1.BotScope
-	373, // 200: stentor.v1.ListConversationBotsResponse.bots:type_name -> stentor.v1.ConversationBot
-	370, // 201: stentor.v1.ConversationBot.commands:type_name -> stentor.v1.BotCommand
-	358, // 202: stentor.v1.GetMeResponse.bot:type_name -> stentor.v1.Bot
-	370, // 203: stentor.v1.GetMeResponse.commands:type_name -> stentor.v1.BotCommand
-	369, // 204: stentor.v1.GetMeResponse.inbox:type_name -> stentor.v1.BotInbox
-	384, // 205: stentor.v1.GetUpdatesResponse.updates:type_name -> stentor.v1.BotUpdate
-	21,  // 206: stentor.v1.BotUpdate.kind:type_name -> stentor.v1.BotUpdateKind
-	431, // 207: stentor.v1.BotUpdate.conversation_kind:type_name -> stentor.v1.ConversationKind
-	420, // 208: stentor.v1.BotUpdate.event:type_name -> stentor.v1.Event
-	420, // 209: stentor.v1.BotUpdate.about:type_name -> stentor.v1.Event
-	405, // 210: stentor.v1.BotUpdate.payment:type_name -> stentor.v1.Payment
-	209, // 211: stentor.v1.BotUpdate.files:type_name -> stentor.v1.File
-	416, // 212: stentor.v1.BotUpdate.names:type_name -> stentor.v1.BotUpdate.NamesEntry
-	370, // 213: stentor.v1.SetCommandsRequest.commands:type_name -> stentor.v1.BotCommand
-	388, // 214: stentor.v1.SetBotWebhookRequest.allowed_updates:type_name -> stentor.v1.AllowedUpdates
-	398, // 215: stentor.v1.GetCardsResponse.cards:type_name -> stentor.v1.CardState
-	399, // 216: stentor.v1.CardState.tasks:type_name -> stentor.v1.TaskState
-	400, // 217: stentor.v1.CardState.attendees:type_name -> stentor.v1.Attendee
-	436, // 218: stentor.v1.CardState.own:type_name -> stentor.v1.Attendance
-	436, // 219: stentor.v1.Attendee.attendance:type_name -> stentor.v1.Attendance
-	436, // 220: stentor.v1.RespondRequest.attendance:type_name -> stentor.v1.Attendance
-	437, // 221: stentor.v1.Payment.status:type_name -> stentor.v1.PaymentStatus
-	405, // 222: stentor.v1.CheckoutResponse.payment:type_name -> stentor.v1.Payment
-	405, // 223: stentor.v1.ListPaymentsResponse.payments:type_name -> stentor.v1.Payment
-	369, // 224: stentor.v1.ListBotsResponse.InboxesEntry.value:type_name -> stentor.v1.BotInbox
-	438, // 225: stentor.v1.retry:extendee -> google.protobuf.MethodOptions
-	438, // 226: stentor.v1.frame:extendee -> google.protobuf.MethodOptions
-	0,   // 227: stentor.v1.retry:type_name -> stentor.v1.Retry
-	439, // 228: stentor.v1.Conversations.Create:input_type -> stentor.v1.CreateRequest
-	440, // 229: stentor.v1.Conversations.AddParticipant:input_type -> stentor.v1.ParticipantRequest
-	440, // 230: stentor.v1.Conversations.RemoveParticipant:input_type -> stentor.v1.ParticipantRequest
-	440, // 231: stentor.v1.Conversations.ChangeRole:input_type -> stentor.v1.ParticipantRequest
-	185, // 232: stentor.v1.Conversations.ChangeParticipants:input_type -> stentor.v1.ChangeParticipantsRequest
-	189, // 233: stentor.v1.Conversations.ListPublic:input_type -> stentor.v1.ListPublicRequest
-	441, // 234: stentor.v1.Conversations.Show:input_type -> stentor.v1.ShowRequest
-	442, // 235: stentor.v1.Conversations.List:input_type -> stentor.v1.ListRequest
-	169, // 236: stentor.v1.Conversations.Inbox:input_type -> stentor.v1.InboxRequest
-	174, // 237: stentor.v1.Conversations.Delete:input_type -> stentor.v1.DeleteConversationRequest
-	176, // 238: stentor.v1.Conversations.Clear:input_type -> stentor.v1.ClearRequest
-	443, // 239: stentor.v1.Conversations.ListParticipants:input_type -> stentor.v1.ListParticipantsRequest
-	444, // 240: stentor.v1.Conversations.Update:input_type -> stentor.v1.UpdateRequest
-	198, // 241: stentor.v1.Conversations.SetAvatar:input_type -> stentor.v1.SetConversationAvatarRequest
-	201, // 242: stentor.v1.Conversations.GetAvatar:input_type -> stentor.v1.GetConversationAvatarRequest
-	445, // 243: stentor.v1.Conversations.SetPermissions:input_type -> stentor.v1.SetPermissionsRequest
-	446, // 244: stentor.v1.Conversations.Restrict:input_type -> stentor.v1.RestrictRequest
-	447, // 245: stentor.v1.Conversations.ListBans:input_type -> stentor.v1.ListBansRequest
-	448, // 246: stentor.v1.Conversations.CreateLink:input_type -> stentor.v1.CreateLinkRequest
-	449, // 247: stentor.v1.Conversations.ListLinks:input_type -> stentor.v1.ListLinksRequest
-	450, // 248: stentor.v1.Conversations.RevokeLink:input_type -> stentor.v1.RevokeLinkRequest
-	451, // 249: stentor.v1.Conversations.Join:input_type -> stentor.v1.JoinRequest
-	452, // 250: stentor.v1.Conversations.ListApplicants:input_type -> stentor.v1.ListApplicantsRequest
-	453, // 251: stentor.v1.Conversations.AnswerApplicant:input_type -> stentor.v1.AnswerApplicantRequest
-	157, // 252: stentor.v1.Conversations.AnswerInvitation:input_type -> stentor.v1.AnswerInvitationRequest
-	159, // 253: stentor.v1.Conversations.WithdrawInvitation:input_type -> stentor.v1.WithdrawInvitationRequest
-	161, // 254: stentor.v1.Conversations.ListInvited:input_type -> stentor.v1.ListInvitedRequest
-	164, // 255: stentor.v1.Conversations.AnswerMessageRequest:input_type -> stentor.v1.AnswerMessageRequestRequest
-	454, // 256: stentor.v1.Conversations.Explain:input_type -> stentor.v1.ExplainRequest
-	430, // 257: stentor.v1.Messages.Send:input_type -> stentor.v1.Send
-	430, // 258: stentor.v1.Messages.SendStream:input_type -> stentor.v1.Send
-	181, // 259: stentor.v1.Messages.SendBatch:input_type -> stentor.v1.SendBatchRequest
-	183, // 260: stentor.v1.Messages.DeleteBatch:input_type -> stentor.v1.DeleteBatchRequest
-	455, // 261: stentor.v1.Messages.React:input_type -> stentor.v1.ReactRequest
-	456, // 262: stentor.v1.Messages.Edit:input_type -> stentor.v1.EditRequest
-	457, // 263: stentor.v1.Messages.Delete:input_type -> stentor.v1.DeleteRequest
-	178, // 264: stentor.v1.Messages.DeleteForMe:input_type -> stentor.v1.DeleteForMeRequest
-	458, // 265: stentor.v1.Messages.Signal:input_type -> stentor.v1.Signal
-	459, // 266: stentor.v1.Messages.Pin:input_type -> stentor.v1.PinRequest
-	166, // 267: stentor.v1.Messages.ListPins:input_type -> stentor.v1.ListPinsRequest
-	460, // 268: stentor.v1.Messages.Vote:input_type -> stentor.v1.VoteRequest
-	461, // 269: stentor.v1.Messages.EndPoll:input_type -> stentor.v1.EndPollRequest
-	23,  // 270: stentor.v1.Messages.ListReactions:input_type -> stentor.v1.ListReactionsRequest
-	462, // 271: stentor.v1.Messages.Schedule:input_type -> stentor.v1.ScheduleRequest
-	463, // 272: stentor.v1.Messages.Unschedule:input_type -> stentor.v1.UnscheduleRequest
-	464, // 273: stentor.v1.Messages.ListScheduled:input_type -> stentor.v1.ListScheduledRequest
-	465, // 274: stentor.v1.Messages.History:input_type -> stentor.v1.HistoryRequest
-	466, // 275: stentor.v1.Messages.ReadThread:input_type -> stentor.v1.ReadThreadRequest
-	467, // 276: stentor.v1.Messages.CountReceipts:input_type -> stentor.v1.CountReceiptsRequest
-	468, // 277: stentor.v1.Messages.GetSendState:input_type -> stentor.v1.SendStateRequest
-	26,  // 278: stentor.v1.Messages.Subscribe:input_type -> stentor.v1.SubscribeRequest
-	469, // 279: stentor.v1.Users.MoveCursors:input_type -> stentor.v1.MoveCursors
-	172, // 280: stentor.v1.Users.CountUnread:input_type -> stentor.v1.CountUnreadRequest
-	28,  // 281: stentor.v1.Users.ListDevices:input_type -> stentor.v1.ListDevicesRequest
-	33,  // 282: stentor.v1.Users.RemoveDevice:input_type -> stentor.v1.RemoveDeviceRequest
-	203, // 283: stentor.v1.Users.SignOut:input_type -> stentor.v1.SignOutRequest
-	205, // 284: stentor.v1.Users.CreateSignInCode:input_type -> stentor.v1.CreateSignInCodeRequest
-	31,  // 285: stentor.v1.Users.CreateDevicePassword:input_type -> stentor.v1.CreateDevicePasswordRequest
-	470, // 286: stentor.v1.Users.UpdateProfile:input_type -> stentor.v1.UpdateProfileRequest
-	471, // 287: stentor.v1.Users.GetProfiles:input_type -> stentor.v1.GetProfilesRequest
-	195, // 288: stentor.v1.Users.WatchProfiles:input_type -> stentor.v1.WatchProfilesRequest
-	192, // 289: stentor.v1.Users.Search:input_type -> stentor.v1.SearchUsersRequest
-	197, // 290: stentor.v1.Users.SetAvatar:input_type -> stentor.v1.SetUserAvatarRequest
-	200, // 291: stentor.v1.Users.GetAvatar:input_type -> stentor.v1.GetUserAvatarRequest
-	472, // 292: stentor.v1.Users.SetView:input_type -> stentor.v1.SetViewRequest
-	147, // 293: stentor.v1.Users.RequestContact:input_type -> stentor.v1.RequestContactRequest
-	148, // 294: stentor.v1.Users.AnswerContact:input_type -> stentor.v1.AnswerContactRequest
-	149, // 295: stentor.v1.Users.RemoveContact:input_type -> stentor.v1.RemoveContactRequest
-	151, // 296: stentor.v1.Users.ListContacts:input_type -> stentor.v1.ListContactsRequest
-	154, // 297: stentor.v1.Users.ListInvitations:input_type -> stentor.v1.ListInvitationsRequest
-	473, // 298: stentor.v1.Users.Block:input_type -> stentor.v1.BlockRequest
-	474, // 299: stentor.v1.Users.ListBlocked:input_type -> stentor.v1.ListBlockedRequest
-	475, // 300: stentor.v1.Presence.Get:input_type -> stentor.v1.GetPresenceRequest
-	476, // 301: stentor.v1.Presence.Set:input_type -> stentor.v1.SetPresenceRequest
-	475, // 302: stentor.v1.Presence.Watch:input_type -> stentor.v1.GetPresenceRequest
-	35,  // 303: stentor.v1.Gateways.Locate:input_type -> stentor.v1.LocateRequest
-	207, // 304: stentor.v1.Gateways.RedeemSignInCode:input_type -> stentor.v1.RedeemSignInCodeRequest
-	105, // 305: stentor.v1.Admin.Status:input_type -> stentor.v1.StatusRequest
-	111, // 306: stentor.v1.Admin.Shards:input_type -> stentor.v1.ShardsRequest
-	113, // 307: stentor.v1.Admin.TransferLeader:input_type -> stentor.v1.TransferLeaderRequest
-	115, // 308: stentor.v1.Admin.VerifyLocal:input_type -> stentor.v1.VerifyLocalRequest
-	116, // 309: stentor.v1.Admin.Scrub:input_type -> stentor.v1.ScrubRequest
-	92,  // 310: stentor.v1.Admin.Upgrade:input_type -> stentor.v1.UpgradeRequest
-	95,  // 311: stentor.v1.Admin.ListApps:input_type -> stentor.v1.ListAppsRequest
-	97,  // 312: stentor.v1.Admin.PutApp:input_type -> stentor.v1.PutAppRequest
-	99,  // 313: stentor.v1.Admin.RemoveApp:input_type -> stentor.v1.RemoveAppRequest
-	101, // 314: stentor.v1.Admin.Revoke:input_type -> stentor.v1.RevokeRequest
-	90,  // 315: stentor.v1.Admin.RotateGossipKey:input_type -> stentor.v1.RotateGossipKeyRequest
-	74,  // 316: stentor.v1.Admin.Rebalance:input_type -> stentor.v1.RebalanceRequest
-	77,  // 317: stentor.v1.Admin.MoveReplica:input_type -> stentor.v1.MoveReplicaRequest
-	79,  // 318: stentor.v1.Admin.SplitShard:input_type -> stentor.v1.SplitShardRequest
-	83,  // 319: stentor.v1.Admin.GetAutoSplit:input_type -> stentor.v1.GetAutoSplitRequest
-	84,  // 320: stentor.v1.Admin.SetAutoSplit:input_type -> stentor.v1.SetAutoSplitRequest
-	85,  // 321: stentor.v1.Admin.ChangeBroker:input_type -> stentor.v1.ChangeBrokerRequest
-	87,  // 322: stentor.v1.Admin.Rescue:input_type -> stentor.v1.RescueRequest
-	56,  // 323: stentor.v1.Admin.ReadShard:input_type -> stentor.v1.ReadShardRequest
-	59,  // 324: stentor.v1.Admin.Restore:input_type -> stentor.v1.RestoreRequest
-	63,  // 325: stentor.v1.Admin.NoteBackup:input_type -> stentor.v1.NoteBackupRequest
-	66,  // 326: stentor.v1.Admin.GetBackupState:input_type -> stentor.v1.GetBackupStateRequest
-	70,  // 327: stentor.v1.Admin.SetRestoreState:input_type -> stentor.v1.SetRestoreStateRequest
-	72,  // 328: stentor.v1.Admin.RestoreSettings:input_type -> stentor.v1.RestoreSettingsRequest
-	50,  // 329: stentor.v1.Admin.Hold:input_type -> stentor.v1.HoldRequest
-	52,  // 330: stentor.v1.Admin.Retention:input_type -> stentor.v1.RetentionRequest
-	54,  // 331: stentor.v1.Admin.EraseUser:input_type -> stentor.v1.EraseUserRequest
-	38,  // 332: stentor.v1.Admin.Preview:input_type -> stentor.v1.PreviewRequest
-	40,  // 333: stentor.v1.Admin.FindConversations:input_type -> stentor.v1.FindConversationsRequest
-	42,  // 334: stentor.v1.Admin.InspectConversation:input_type -> stentor.v1.InspectConversationRequest
-	45,  // 335: stentor.v1.Admin.InspectUser:input_type -> stentor.v1.InspectUserRequest
-	131, // 336: stentor.v1.Admin.GetSafeguards:input_type -> stentor.v1.GetSafeguardsRequest
-	132, // 337: stentor.v1.Admin.SetSafeguards:input_type -> stentor.v1.SetSafeguardsRequest
-	133, // 338: stentor.v1.Admin.SuspendUser:input_type -> stentor.v1.SuspendUserRequest
-	136, // 339: stentor.v1.Admin.ListSuspensions:input_type -> stentor.v1.ListSuspensionsRequest
-	138, // 340: stentor.v1.Admin.ListUsers:input_type -> stentor.v1.ListUsersRequest
-	304, // 341: stentor.v1.Admin.ListReports:input_type -> stentor.v1.ListReportsRequest
-	306, // 342: stentor.v1.Admin.CountReports:input_type -> stentor.v1.CountReportsRequest
-	308, // 343: stentor.v1.Admin.GetReport:input_type -> stentor.v1.GetReportRequest
-	310, // 344: stentor.v1.Admin.ResolveReport:input_type -> stentor.v1.ResolveReportRequest
-	312, // 345: stentor.v1.Admin.ListAuditRecords:input_type -> stentor.v1.ListAuditRecordsRequest
-	314, // 346: stentor.v1.Admin.SetAuditRetention:input_type -> stentor.v1.SetAuditRetentionRequest
-	141, // 347: stentor.v1.Admin.GetHold:input_type -> stentor.v1.GetHoldRequest
-	123, // 348: stentor.v1.Admin.GetAppConfig:input_type -> stentor.v1.GetAppConfigRequest
-	124, // 349: stentor.v1.Admin.SetAppConfig:input_type -> stentor.v1.SetAppConfigRequest
-	275, // 350: stentor.v1.Admin.GetPushProviders:input_type -> stentor.v1.GetPushProvidersRequest
-	276, // 351: stentor.v1.Admin.SetPushProviders:input_type -> stentor.v1.SetPushProvidersRequest
-	272, // 352: stentor.v1.Admin.GetPushDelivery:input_type -> stentor.v1.GetPushDeliveryRequest
-	273, // 353: stentor.v1.Admin.SetPushDelivery:input_type -> stentor.v1.SetPushDeliveryRequest
-	292, // 354: stentor.v1.Admin.GetContentChecks:input_type -> stentor.v1.GetContentChecksRequest
-	295, // 355: stentor.v1.Admin.PutWordFilter:input_type -> stentor.v1.PutWordFilterRequest
-	297, // 356: stentor.v1.Admin.SetSendHook:input_type -> stentor.v1.SetSendHookRequest
-	234, // 357: stentor.v1.Admin.CreateWebhook:input_type -> stentor.v1.CreateWebhookRequest
-	236, // 358: stentor.v1.Admin.ListWebhooks:input_type -> stentor.v1.ListWebhooksRequest
-	238, // 359: stentor.v1.Admin.UpdateWebhook:input_type -> stentor.v1.UpdateWebhookRequest
-	239, // 360: stentor.v1.Admin.RemoveWebhook:input_type -> stentor.v1.RemoveWebhookRequest
-	241, // 361: stentor.v1.Admin.RotateWebhookSecret:input_type -> stentor.v1.RotateWebhookSecretRequest
-	242, // 362: stentor.v1.Admin.TestWebhook:input_type -> stentor.v1.TestWebhookRequest
-	245, // 363: stentor.v1.Admin.ListDeadLetters:input_type -> stentor.v1.ListDeadLettersRequest
-	247, // 364: stentor.v1.Admin.ResolveDeadLetters:input_type -> stentor.v1.ResolveDeadLettersRequest
-	250, // 365: stentor.v1.Admin.GetKafkaSink:input_type -> stentor.v1.GetKafkaSinkRequest
-	252, // 366: stentor.v1.Admin.SetKafkaSink:input_type -> stentor.v1.SetKafkaSinkRequest
-	145, // 367: stentor.v1.Admin.GetAppUsage:input_type -> stentor.v1.GetAppUsageRequest
-	48,  // 368: stentor.v1.Admin.ListConnected:input_type -> stentor.v1.ListConnectedRequest
-	288, // 369: stentor.v1.Admin.GetSearchStatus:input_type -> stentor.v1.GetSearchStatusRequest
-	290, // 370: stentor.v1.Admin.ChangeSearch:input_type -> stentor.v1.ChangeSearchRequest
-	359, // 371: stentor.v1.Admin.CreateBot:input_type -> stentor.v1.CreateBotRequest
-	361, // 372: stentor.v1.Admin.ListBots:input_type -> stentor.v1.ListBotsRequest
-	363, // 373: stentor.v1.Admin.UpdateBot:input_type -> stentor.v1.UpdateBotRequest
-	364, // 374: stentor.v1.Admin.ReplaceBotToken:input_type -> stentor.v1.ReplaceBotTokenRequest
-	365, // 375: stentor.v1.Admin.RemoveBot:input_type -> stentor.v1.RemoveBotRequest
-	367, // 376: stentor.v1.Admin.GetBotAddress:input_type -> stentor.v1.GetBotAddressRequest
-	411, // 377: stentor.v1.Admin.SetPaymentProvider:input_type -> stentor.v1.SetPaymentProviderRequest
-	412, // 378: stentor.v1.Admin.GetPaymentProvider:input_type -> stentor.v1.GetPaymentProviderRequest
-	211, // 379: stentor.v1.Files.Get:input_type -> stentor.v1.GetFilesRequest
-	213, // 380: stentor.v1.Files.List:input_type -> stentor.v1.ListFilesRequest
-	215, // 381: stentor.v1.Files.Copy:input_type -> stentor.v1.CopyFileRequest
-	217, // 382: stentor.v1.Feed.CreateGroup:input_type -> stentor.v1.GroupTokenRequest
-	217, // 383: stentor.v1.Feed.ReplaceToken:input_type -> stentor.v1.GroupTokenRequest
-	219, // 384: stentor.v1.Feed.ListGroups:input_type -> stentor.v1.ListGroupsRequest
-	222, // 385: stentor.v1.Feed.ResetGroup:input_type -> stentor.v1.ResetGroupRequest
-	224, // 386: stentor.v1.Feed.DeleteGroup:input_type -> stentor.v1.DeleteGroupRequest
-	226, // 387: stentor.v1.Feed.Pull:input_type -> stentor.v1.PullRequest
-	228, // 388: stentor.v1.Feed.Ack:input_type -> stentor.v1.AckRequest
-	259, // 389: stentor.v1.Push.GetKey:input_type -> stentor.v1.GetPushKeyRequest
-	261, // 390: stentor.v1.Push.Register:input_type -> stentor.v1.RegisterPushRequest
-	262, // 391: stentor.v1.Push.Unregister:input_type -> stentor.v1.UnregisterPushRequest
-	263, // 392: stentor.v1.Push.GetSettings:input_type -> stentor.v1.GetPushSettingsRequest
-	264, // 393: stentor.v1.Push.SetPreferences:input_type -> stentor.v1.SetPushPreferencesRequest
-	265, // 394: stentor.v1.Push.Explain:input_type -> stentor.v1.ExplainPushRequest
-	269, // 395: stentor.v1.Push.Test:input_type -> stentor.v1.TestPushRequest
-	284, // 396: stentor.v1.Search.Messages:input_type -> stentor.v1.SearchRequest
-	299, // 397: stentor.v1.Moderation.Report:input_type -> stentor.v1.ReportRequest
-	318, // 398: stentor.v1.Calls.Start:input_type -> stentor.v1.StartCallRequest
-	319, // 399: stentor.v1.Calls.Join:input_type -> stentor.v1.JoinCallRequest
-	323, // 400: stentor.v1.Calls.Decline:input_type -> stentor.v1.DeclineCallRequest
-	324, // 401: stentor.v1.Calls.Leave:input_type -> stentor.v1.LeaveCallRequest
-	325, // 402: stentor.v1.Calls.End:input_type -> stentor.v1.EndCallRequest
-	326, // 403: stentor.v1.Calls.Renew:input_type -> stentor.v1.RenewCallRequest
-	327, // 404: stentor.v1.Calls.Get:input_type -> stentor.v1.GetCallRequest
-	329, // 405: stentor.v1.Encryption.Enable:input_type -> stentor.v1.EnableEncryptionRequest
-	330, // 406: stentor.v1.Encryption.Commit:input_type -> stentor.v1.CommitRequest
-	332, // 407: stentor.v1.Encryption.Annotate:input_type -> stentor.v1.AnnotateRequest
-	333, // 408: stentor.v1.Encryption.GetGroup:input_type -> stentor.v1.GetGroupRequest
-	335, // 409: stentor.v1.Encryption.GetWelcome:input_type -> stentor.v1.WelcomeRequest
-	335, // 410: stentor.v1.Encryption.ConfirmWelcome:input_type -> stentor.v1.WelcomeRequest
-	338, // 411: stentor.v1.Encryption.ListGroupKeys:input_type -> stentor.v1.ListGroupKeysRequest
-	342, // 412: stentor.v1.Encryption.ClaimKeyPackages:input_type -> stentor.v1.ClaimKeyPackagesRequest
-	345, // 413: stentor.v1.Encryption.GetKeys:input_type -> stentor.v1.GetKeysRequest
-	347, // 414: stentor.v1.Encryption.PublishKeys:input_type -> stentor.v1.PublishKeysRequest
-	349, // 415: stentor.v1.Encryption.ShareSecrets:input_type -> stentor.v1.ShareSecretsRequest
-	351, // 416: stentor.v1.Encryption.PutArchivePart:input_type -> stentor.v1.PutArchivePartRequest
-	353, // 417: stentor.v1.Encryption.ListArchiveParts:input_type -> stentor.v1.ListArchivePartsRequest
-	356, // 418: stentor.v1.Encryption.GetArchivePart:input_type -> stentor.v1.GetArchivePartRequest
-	371, // 419: stentor.v1.Bots.ListInConversation:input_type -> stentor.v1.ListConversationBotsRequest
-	374, // 420: stentor.v1.Bots.PressButton:input_type -> stentor.v1.PressButtonRequest
-	375, // 421: stentor.v1.Bots.Invoke:input_type -> stentor.v1.InvokeRequest
-	377, // 422: stentor.v1.Bots.LaunchMiniApp:input_type -> stentor.v1.LaunchMiniAppRequest
-	379, // 423: stentor.v1.Bots.SendMiniAppResult:input_type -> stentor.v1.MiniAppResultRequest
-	380, // 424: stentor.v1.Bots.GetMe:input_type -> stentor.v1.GetMeRequest
-	382, // 425: stentor.v1.Bots.GetUpdates:input_type -> stentor.v1.GetUpdatesRequest
-	385, // 426: stentor.v1.Bots.SetCommands:input_type -> stentor.v1.SetCommandsRequest
-	387, // 427: stentor.v1.Bots.SetWebhook:input_type -> stentor.v1.SetBotWebhookRequest
-	390, // 428: stentor.v1.Bots.Answer:input_type -> stentor.v1.BotAnswerRequest
-	392, // 429: stentor.v1.Bots.StreamText:input_type -> stentor.v1.StreamTextRequest
-	394, // 430: stentor.v1.Bots.ResolveNumber:input_type -> stentor.v1.ResolveNumberRequest
-	396, // 431: stentor.v1.Cards.Get:input_type -> stentor.v1.GetCardsRequest
-	401, // 432: stentor.v1.Cards.ChangeTask:input_type -> stentor.v1.ChangeTaskRequest
-	402, // 433: stentor.v1.Cards.Respond:input_type -> stentor.v1.RespondRequest
-	403, // 434: stentor.v1.Cards.GetCalendarFile:input_type -> stentor.v1.GetCalendarFileRequest
-	406, // 435: stentor.v1.Payments.Checkout:input_type -> stentor.v1.CheckoutRequest
-	408, // 436: stentor.v1.Payments.Confirm:input_type -> stentor.v1.ConfirmCheckoutRequest
-	409, // 437: stentor.v1.Payments.List:input_type -> stentor.v1.ListPaymentsRequest
-	477, // 438: stentor.v1.Conversations.Create:output_type -> stentor.v1.CreateResponse
-	478, // 439: stentor.v1.Conversations.AddParticipant:output_type -> stentor.v1.ParticipantResponse
-	478, // 440: stentor.v1.Conversations.RemoveParticipant:output_type -> stentor.v1.ParticipantResponse
-	478, // 441: stentor.v1.Conversations.ChangeRole:output_type -> stentor.v1.ParticipantResponse
-	187, // 442: stentor.v1.Conversations.ChangeParticipants:output_type -> stentor.v1.BatchResponse
-	190, // 443: stentor.v1.Conversations.ListPublic:output_type -> stentor.v1.ListPublicResponse
-	426, // 444: stentor.v1.Conversations.Show:output_type -> stentor.v1.Conversation
-	479, // 445: stentor.v1.Conversations.List:output_type -> stentor.v1.ListResponse
-	170, // 446: stentor.v1.Conversations.Inbox:output_type -> stentor.v1.InboxResponse
-	175, // 447: stentor.v1.Conversations.Delete:output_type -> stentor.v1.DeleteConversationResponse
-	177, // 448: stentor.v1.Conversations.Clear:output_type -> stentor.v1.ClearResponse
-	480, // 449: stentor.v1.Conversations.ListParticipants:output_type -> stentor.v1.ListParticipantsResponse
-	481, // 450: stentor.v1.Conversations.Update:output_type -> stentor.v1.UpdateResponse
-	199, // 451: stentor.v1.Conversations.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
-	202, // 452: stentor.v1.Conversations.GetAvatar:output_type -> stentor.v1.Avatar
-	481, // 453: stentor.v1.Conversations.SetPermissions:output_type -> stentor.v1.UpdateResponse
-	481, // 454: stentor.v1.Conversations.Restrict:output_type -> stentor.v1.UpdateResponse
-	482, // 455: stentor.v1.Conversations.ListBans:output_type -> stentor.v1.ListBansResponse
-	483, // 456: stentor.v1.Conversations.CreateLink:output_type -> stentor.v1.CreateLinkResponse
-	484, // 457: stentor.v1.Conversations.ListLinks:output_type -> stentor.v1.ListLinksResponse
-	481, // 458: stentor.v1.Conversations.RevokeLink:output_type -> stentor.v1.UpdateResponse
-	485, // 459: stentor.v1.Conversations.Join:output_type -> stentor.v1.JoinResponse
-	486, // 460: stentor.v1.Conversations.ListApplicants:output_type -> stentor.v1.ListApplicantsResponse
-	481, // 461: stentor.v1.Conversations.AnswerApplicant:output_type -> stentor.v1.UpdateResponse
-	158, // 462: stentor.v1.Conversations.AnswerInvitation:output_type -> stentor.v1.AnswerInvitationResponse
-	160, // 463: stentor.v1.Conversations.WithdrawInvitation:output_type -> stentor.v1.WithdrawInvitationResponse
-	162, // 464: stentor.v1.Conversations.ListInvited:output_type -> stentor.v1.ListInvitedResponse
-	165, // 465: stentor.v1.Conversations.AnswerMessageRequest:output_type -> stentor.v1.AnswerMessageRequestResponse
-	487, // 466: stentor.v1.Conversations.Explain:output_type -> stentor.v1.ExplainResponse
-	417, // 467: stentor.v1.Messages.Send:output_type -> stentor.v1.Sent
-	22,  // 468: stentor.v1.Messages.SendStream:output_type -> stentor.v1.SendAnswer
-	187, // 469: stentor.v1.Messages.SendBatch:output_type -> stentor.v1.BatchResponse
-	187, // 470: stentor.v1.Messages.DeleteBatch:output_type -> stentor.v1.BatchResponse
-	488, // 471: stentor.v1.Messages.React:output_type -> stentor.v1.RelateResponse
-	488, // 472: stentor.v1.Messages.Edit:output_type -> stentor.v1.RelateResponse
-	488, // 473: stentor.v1.Messages.Delete:output_type -> stentor.v1.RelateResponse
-	179, // 474: stentor.v1.Messages.DeleteForMe:output_type -> stentor.v1.DeleteForMeResponse
-	180, // 475: stentor.v1.Messages.Signal:output_type -> stentor.v1.SignalResponse
-	488, // 476: stentor.v1.Messages.Pin:output_type -> stentor.v1.RelateResponse
-	167, // 477: stentor.v1.Messages.ListPins:output_type -> stentor.v1.ListPinsResponse
-	488, // 478: stentor.v1.Messages.Vote:output_type -> stentor.v1.RelateResponse
-	488, // 479: stentor.v1.Messages.EndPoll:output_type -> stentor.v1.RelateResponse
-	24,  // 480: stentor.v1.Messages.ListReactions:output_type -> stentor.v1.ListReactionsResponse
-	489, // 481: stentor.v1.Messages.Schedule:output_type -> stentor.v1.ScheduleResponse
-	490, // 482: stentor.v1.Messages.Unschedule:output_type -> stentor.v1.UnscheduleResponse
-	491, // 483: stentor.v1.Messages.ListScheduled:output_type -> stentor.v1.ListScheduledResponse
-	492, // 484: stentor.v1.Messages.History:output_type -> stentor.v1.HistoryResponse
-	493, // 485: stentor.v1.Messages.ReadThread:output_type -> stentor.v1.ReadThreadResponse
-	494, // 486: stentor.v1.Messages.CountReceipts:output_type -> stentor.v1.CountReceiptsResponse
-	495, // 487: stentor.v1.Messages.GetSendState:output_type -> stentor.v1.SendStateResponse
-	27,  // 488: stentor.v1.Messages.Subscribe:output_type -> stentor.v1.SubscribeResponse
-	496, // 489: stentor.v1.Users.MoveCursors:output_type -> stentor.v1.CursorsMoved
-	173, // 490: stentor.v1.Users.CountUnread:output_type -> stentor.v1.UnreadTotal
-	29,  // 491: stentor.v1.Users.ListDevices:output_type -> stentor.v1.ListDevicesResponse
-	34,  // 492: stentor.v1.Users.RemoveDevice:output_type -> stentor.v1.RemoveDeviceResponse
-	204, // 493: stentor.v1.Users.SignOut:output_type -> stentor.v1.SignOutResponse
-	206, // 494: stentor.v1.Users.CreateSignInCode:output_type -> stentor.v1.CreateSignInCodeResponse
-	32,  // 495: stentor.v1.Users.CreateDevicePassword:output_type -> stentor.v1.CreateDevicePasswordResponse
-	497, // 496: stentor.v1.Users.UpdateProfile:output_type -> stentor.v1.UpdateProfileResponse
-	498, // 497: stentor.v1.Users.GetProfiles:output_type -> stentor.v1.GetProfilesResponse
-	196, // 498: stentor.v1.Users.WatchProfiles:output_type -> stentor.v1.WatchProfilesResponse
-	193, // 499: stentor.v1.Users.Search:output_type -> stentor.v1.SearchUsersResponse
-	199, // 500: stentor.v1.Users.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
-	202, // 501: stentor.v1.Users.GetAvatar:output_type -> stentor.v1.Avatar
-	499, // 502: stentor.v1.Users.SetView:output_type -> stentor.v1.SetViewResponse
-	150, // 503: stentor.v1.Users.RequestContact:output_type -> stentor.v1.ContactResponse
-	150, // 504: stentor.v1.Users.AnswerContact:output_type -> stentor.v1.ContactResponse
-	150, // 505: stentor.v1.Users.RemoveContact:output_type -> stentor.v1.ContactResponse
-	152, // 506: stentor.v1.Users.ListContacts:output_type -> stentor.v1.ListContactsResponse
-	155, // 507: stentor.v1.Users.ListInvitations:output_type -> stentor.v1.ListInvitationsResponse
-	500, // 508: stentor.v1.Users.Block:output_type -> stentor.v1.BlockResponse
-	501, // 509: stentor.v1.Users.ListBlocked:output_type -> stentor.v1.ListBlockedResponse
-	502, // 510: stentor.v1.Presence.Get:output_type -> stentor.v1.GetPresenceResponse
-	503, // 511: stentor.v1.Presence.Set:output_type -> stentor.v1.SetPresenceResponse
-	502, // 512: stentor.v1.Presence.Watch:output_type -> stentor.v1.GetPresenceResponse
-	36,  // 513: stentor.v1.Gateways.Locate:output_type -> stentor.v1.LocateResponse
-	208, // 514: stentor.v1.Gateways.RedeemSignInCode:output_type -> stentor.v1.RedeemSignInCodeResponse
-	110, // 515: stentor.v1.Admin.Status:output_type -> stentor.v1.StatusResponse
-	112, // 516: stentor.v1.Admin.Shards:output_type -> stentor.v1.ShardsResponse
-	114, // 517: stentor.v1.Admin.TransferLeader:output_type -> stentor.v1.TransferLeaderResponse
-	122, // 518: stentor.v1.Admin.VerifyLocal:output_type -> stentor.v1.VerifyLocalResponse
-	117, // 519: stentor.v1.Admin.Scrub:output_type -> stentor.v1.ScrubResponse
-	93,  // 520: stentor.v1.Admin.Upgrade:output_type -> stentor.v1.UpgradeResponse
-	96,  // 521: stentor.v1.Admin.ListApps:output_type -> stentor.v1.ListAppsResponse
-	98,  // 522: stentor.v1.Admin.PutApp:output_type -> stentor.v1.PutAppResponse
-	100, // 523: stentor.v1.Admin.RemoveApp:output_type -> stentor.v1.RemoveAppResponse
-	102, // 524: stentor.v1.Admin.Revoke:output_type -> stentor.v1.RevokeResponse
-	91,  // 525: stentor.v1.Admin.RotateGossipKey:output_type -> stentor.v1.RotateGossipKeyResponse
-	75,  // 526: stentor.v1.Admin.Rebalance:output_type -> stentor.v1.RebalanceResponse
-	78,  // 527: stentor.v1.Admin.MoveReplica:output_type -> stentor.v1.MoveReplicaResponse
-	80,  // 528: stentor.v1.Admin.SplitShard:output_type -> stentor.v1.SplitShardResponse
-	82,  // 529: stentor.v1.Admin.GetAutoSplit:output_type -> stentor.v1.AutoSplit
-	82,  // 530: stentor.v1.Admin.SetAutoSplit:output_type -> stentor.v1.AutoSplit
-	86,  // 531: stentor.v1.Admin.ChangeBroker:output_type -> stentor.v1.ChangeBrokerResponse
-	88,  // 532: stentor.v1.Admin.Rescue:output_type -> stentor.v1.RescueResponse
-	57,  // 533: stentor.v1.Admin.ReadShard:output_type -> stentor.v1.ReadShardResponse
-	62,  // 534: stentor.v1.Admin.Restore:output_type -> stentor.v1.RestoreResponse
-	64,  // 535: stentor.v1.Admin.NoteBackup:output_type -> stentor.v1.NoteBackupResponse
-	67,  // 536: stentor.v1.Admin.GetBackupState:output_type -> stentor.v1.GetBackupStateResponse
-	71,  // 537: stentor.v1.Admin.SetRestoreState:output_type -> stentor.v1.SetRestoreStateResponse
-	73,  // 538: stentor.v1.Admin.RestoreSettings:output_type -> stentor.v1.RestoreSettingsResponse
-	51,  // 539: stentor.v1.Admin.Hold:output_type -> stentor.v1.HoldResponse
-	53,  // 540: stentor.v1.Admin.Retention:output_type -> stentor.v1.RetentionResponse
-	55,  // 541: stentor.v1.Admin.EraseUser:output_type -> stentor.v1.EraseUserResponse
-	39,  // 542: stentor.v1.Admin.Preview:output_type -> stentor.v1.PreviewResponse
-	41,  // 543: stentor.v1.Admin.FindConversations:output_type -> stentor.v1.FindConversationsResponse
-	43,  // 544: stentor.v1.Admin.InspectConversation:output_type -> stentor.v1.InspectConversationResponse
-	46,  // 545: stentor.v1.Admin.InspectUser:output_type -> stentor.v1.InspectUserResponse
-	130, // 546: stentor.v1.Admin.GetSafeguards:output_type -> stentor.v1.Safeguards
-	130, // 547: stentor.v1.Admin.SetSafeguards:output_type -> stentor.v1.Safeguards
-	134, // 548: stentor.v1.Admin.SuspendUser:output_type -> stentor.v1.SuspendUserResponse
-	137, // 549: stentor.v1.Admin.ListSuspensions:output_type -> stentor.v1.ListSuspensionsResponse
-	139, // 550: stentor.v1.Admin.ListUsers:output_type -> stentor.v1.ListUsersResponse
-	305, // 551: stentor.v1.Admin.ListReports:output_type -> stentor.v1.ListReportsResponse
-	307, // 552: stentor.v1.Admin.CountReports:output_type -> stentor.v1.CountReportsResponse
-	309, // 553: stentor.v1.Admin.GetReport:output_type -> stentor.v1.GetReportResponse
-	303, // 554: stentor.v1.Admin.ResolveReport:output_type -> stentor.v1.Report
-	313, // 555: stentor.v1.Admin.ListAuditRecords:output_type -> stentor.v1.ListAuditRecordsResponse
-	315, // 556: stentor.v1.Admin.SetAuditRetention:output_type -> stentor.v1.SetAuditRetentionResponse
-	142, // 557: stentor.v1.Admin.GetHold:output_type -> stentor.v1.GetHoldResponse
-	125, // 558: stentor.v1.Admin.GetAppConfig:output_type -> stentor.v1.AppConfig
-	125, // 559: stentor.v1.Admin.SetAppConfig:output_type -> stentor.v1.AppConfig
-	280, // 560: stentor.v1.Admin.GetPushProviders:output_type -> stentor.v1.PushProviders
-	280, // 561: stentor.v1.Admin.SetPushProviders:output_type -> stentor.v1.PushProviders
-	274, // 562: stentor.v1.Admin.GetPushDelivery:output_type -> stentor.v1.PushDelivery
-	274, // 563: stentor.v1.Admin.SetPushDelivery:output_type -> stentor.v1.PushDelivery
-	293, // 564: stentor.v1.Admin.GetContentChecks:output_type -> stentor.v1.ContentChecks
-	293, // 565: stentor.v1.Admin.PutWordFilter:output_type -> stentor.v1.ContentChecks
-	298, // 566: stentor.v1.Admin.SetSendHook:output_type -> stentor.v1.SetSendHookResponse
-	235, // 567: stentor.v1.Admin.CreateWebhook:output_type -> stentor.v1.WebhookWithSecret
-	237, // 568: stentor.v1.Admin.ListWebhooks:output_type -> stentor.v1.ListWebhooksResponse
-	232, // 569: stentor.v1.Admin.UpdateWebhook:output_type -> stentor.v1.Webhook
-	240, // 570: stentor.v1.Admin.RemoveWebhook:output_type -> stentor.v1.RemoveWebhookResponse
-	235, // 571: stentor.v1.Admin.RotateWebhookSecret:output_type -> stentor.v1.WebhookWithSecret
-	243, // 572: stentor.v1.Admin.TestWebhook:output_type -> stentor.v1.TestWebhookResponse
-	246, // 573: stentor.v1.Admin.ListDeadLetters:output_type -> stentor.v1.ListDeadLettersResponse
-	248, // 574: stentor.v1.Admin.ResolveDeadLetters:output_type -> stentor.v1.ResolveDeadLettersResponse
-	251, // 575: stentor.v1.Admin.GetKafkaSink:output_type -> stentor.v1.GetKafkaSinkResponse
-	253, // 576: stentor.v1.Admin.SetKafkaSink:output_type -> stentor.v1.SetKafkaSinkResponse
-	146, // 577: stentor.v1.Admin.GetAppUsage:output_type -> stentor.v1.AppUsage
-	49,  // 578: stentor.v1.Admin.ListConnected:output_type -> stentor.v1.ListConnectedResponse
-	289, // 579: stentor.v1.Admin.GetSearchStatus:output_type -> stentor.v1.SearchStatus
-	291, // 580: stentor.v1.Admin.ChangeSearch:output_type -> stentor.v1.ChangeSearchResponse
-	360, // 581: stentor.v1.Admin.CreateBot:output_type -> stentor.v1.BotWithToken
-	362, // 582: stentor.v1.Admin.ListBots:output_type -> stentor.v1.ListBotsResponse
-	358, // 583: stentor.v1.Admin.UpdateBot:output_type -> stentor.v1.Bot
-	360, // 584: stentor.v1.Admin.ReplaceBotToken:output_type -> stentor.v1.BotWithToken
-	366, // 585: stentor.v1.Admin.RemoveBot:output_type -> stentor.v1.RemoveBotResponse
-	368, // 586: stentor.v1.Admin.GetBotAddress:output_type -> stentor.v1.BotAddress
-	413, // 587: stentor.v1.Admin.SetPaymentProvider:output_type -> stentor.v1.PaymentProvider
-	413, // 588: stentor.v1.Admin.GetPaymentProvider:output_type -> stentor.v1.PaymentProvider
-	212, // 589: stentor.v1.Files.Get:output_type -> stentor.v1.GetFilesResponse
-	214, // 590: stentor.v1.Files.List:output_type -> stentor.v1.ListFilesResponse
-	209, // 591: stentor.v1.Files.Copy:output_type -> stentor.v1.File
-	218, // 592: stentor.v1.Feed.CreateGroup:output_type -> stentor.v1.GroupTokenResponse
-	218, // 593: stentor.v1.Feed.ReplaceToken:output_type -> stentor.v1.GroupTokenResponse
-	220, // 594: stentor.v1.Feed.ListGroups:output_type -> stentor.v1.ListGroupsResponse
-	223, // 595: stentor.v1.Feed.ResetGroup:output_type -> stentor.v1.ResetGroupResponse
-	225, // 596: stentor.v1.Feed.DeleteGroup:output_type -> stentor.v1.DeleteGroupResponse
-	227, // 597: stentor.v1.Feed.Pull:output_type -> stentor.v1.PullResponse
-	229, // 598: stentor.v1.Feed.Ack:output_type -> stentor.v1.AckResponse
-	260, // 599: stentor.v1.Push.GetKey:output_type -> stentor.v1.GetPushKeyResponse
-	257, // 600: stentor.v1.Push.Register:output_type -> stentor.v1.PushSettings
-	257, // 601: stentor.v1.Push.Unregister:output_type -> stentor.v1.PushSettings
-	257, // 602: stentor.v1.Push.GetSettings:output_type -> stentor.v1.PushSettings
-	257, // 603: stentor.v1.Push.SetPreferences:output_type -> stentor.v1.PushSettings
-	266, // 604: stentor.v1.Push.Explain:output_type -> stentor.v1.ExplainPushResponse
-	270, // 605: stentor.v1.Push.Test:output_type -> stentor.v1.TestPushResponse
-	285, // 606: stentor.v1.Search.Messages:output_type -> stentor.v1.SearchResponse
-	300, // 607: stentor.v1.Moderation.Report:output_type -> stentor.v1.ReportResponse
-	320, // 608: stentor.v1.Calls.Start:output_type -> stentor.v1.JoinCallResponse
-	320, // 609: stentor.v1.Calls.Join:output_type -> stentor.v1.JoinCallResponse
-	328, // 610: stentor.v1.Calls.Decline:output_type -> stentor.v1.CallResponse
-	328, // 611: stentor.v1.Calls.Leave:output_type -> stentor.v1.CallResponse
-	328, // 612: stentor.v1.Calls.End:output_type -> stentor.v1.CallResponse
-	320, // 613: stentor.v1.Calls.Renew:output_type -> stentor.v1.JoinCallResponse
-	328, // 614: stentor.v1.Calls.Get:output_type -> stentor.v1.CallResponse
-	481, // 615: stentor.v1.Encryption.Enable:output_type -> stentor.v1.UpdateResponse
-	331, // 616: stentor.v1.Encryption.Commit:output_type -> stentor.v1.CommitResponse
-	488, // 617: stentor.v1.Encryption.Annotate:output_type -> stentor.v1.RelateResponse
-	334, // 618: stentor.v1.Encryption.GetGroup:output_type -> stentor.v1.GetGroupResponse
-	336, // 619: stentor.v1.Encryption.GetWelcome:output_type -> stentor.v1.GetWelcomeResponse
-	337, // 620: stentor.v1.Encryption.ConfirmWelcome:output_type -> stentor.v1.ConfirmWelcomeResponse
-	339, // 621: stentor.v1.Encryption.ListGroupKeys:output_type -> stentor.v1.ListGroupKeysResponse
-	343, // 622: stentor.v1.Encryption.ClaimKeyPackages:output_type -> stentor.v1.ClaimKeyPackagesResponse
-	346, // 623: stentor.v1.Encryption.GetKeys:output_type -> stentor.v1.GetKeysResponse
-	348, // 624: stentor.v1.Encryption.PublishKeys:output_type -> stentor.v1.PublishKeysResponse
-	350, // 625: stentor.v1.Encryption.ShareSecrets:output_type -> stentor.v1.ShareSecretsResponse
-	352, // 626: stentor.v1.Encryption.PutArchivePart:output_type -> stentor.v1.PutArchivePartResponse
-	354, // 627: stentor.v1.Encryption.ListArchiveParts:output_type -> stentor.v1.ListArchivePartsResponse
-	357, // 628: stentor.v1.Encryption.GetArchivePart:output_type -> stentor.v1.GetArchivePartResponse
-	372, // 629: stentor.v1.Bots.ListInConversation:output_type -> stentor.v1.ListConversationBotsResponse
-	376, // 630: stentor.v1.Bots.PressButton:output_type -> stentor.v1.QueuedUpdate
-	376, // 631: stentor.v1.Bots.Invoke:output_type -> stentor.v1.QueuedUpdate
-	378, // 632: stentor.v1.Bots.LaunchMiniApp:output_type -> stentor.v1.LaunchMiniAppResponse
-	376, // 633: stentor.v1.Bots.SendMiniAppResult:output_type -> stentor.v1.QueuedUpdate
-	381, // 634: stentor.v1.Bots.GetMe:output_type -> stentor.v1.GetMeResponse
-	383, // 635: stentor.v1.Bots.GetUpdates:output_type -> stentor.v1.GetUpdatesResponse
-	386, // 636: stentor.v1.Bots.SetCommands:output_type -> stentor.v1.SetCommandsResponse
-	389, // 637: stentor.v1.Bots.SetWebhook:output_type -> stentor.v1.SetBotWebhookResponse
-	391, // 638: stentor.v1.Bots.Answer:output_type -> stentor.v1.BotAnswerResponse
-	393, // 639: stentor.v1.Bots.StreamText:output_type -> stentor.v1.StreamTextResponse
-	395, // 640: stentor.v1.Bots.ResolveNumber:output_type -> stentor.v1.ResolveNumberResponse
-	397, // 641: stentor.v1.Cards.Get:output_type -> stentor.v1.GetCardsResponse
-	488, // 642: stentor.v1.Cards.ChangeTask:output_type -> stentor.v1.RelateResponse
-	488, // 643: stentor.v1.Cards.Respond:output_type -> stentor.v1.RelateResponse
-	404, // 644: stentor.v1.Cards.GetCalendarFile:output_type -> stentor.v1.CalendarFile
-	407, // 645: stentor.v1.Payments.Checkout:output_type -> stentor.v1.CheckoutResponse
-	405, // 646: stentor.v1.Payments.Confirm:output_type -> stentor.v1.Payment
-	410, // 647: stentor.v1.Payments.List:output_type -> stentor.v1.ListPaymentsResponse
-	438, // [438:648] is the sub-list for method output_type
-	228, // [228:438] is the sub-list for method input_type
-	227, // [227:228] is the sub-list for extension type_name
-	225, // [225:227] is the sub-list for extension extendee
-	0,   // [0:225] is the sub-list for field type_name
+	422, // 3: stentor.v1.SubscribeRequest.cursors:type_name -> stentor.v1.Cursor
+	423, // 4: stentor.v1.SubscribeResponse.events:type_name -> stentor.v1.Event
+	424, // 5: stentor.v1.SubscribeResponse.refusal:type_name -> stentor.v1.Refusal
+	425, // 6: stentor.v1.SubscribeResponse.contacts:type_name -> stentor.v1.ContactsChanged
+	426, // 7: stentor.v1.SubscribeResponse.view:type_name -> stentor.v1.ConversationView
+	427, // 8: stentor.v1.SubscribeResponse.receipts:type_name -> stentor.v1.ReceivedPosition
+	428, // 9: stentor.v1.SubscribeResponse.signal:type_name -> stentor.v1.Signaled
+	429, // 10: stentor.v1.SubscribeResponse.delayed:type_name -> stentor.v1.StreamsDelayed
+	30,  // 11: stentor.v1.ListDevicesResponse.devices:type_name -> stentor.v1.Device
+	37,  // 12: stentor.v1.LocateResponse.gateways:type_name -> stentor.v1.Gateway
+	85,  // 13: stentor.v1.PreviewRequest.change_broker:type_name -> stentor.v1.ChangeBrokerRequest
+	77,  // 14: stentor.v1.PreviewRequest.move_replica:type_name -> stentor.v1.MoveReplicaRequest
+	76,  // 15: stentor.v1.PreviewResponse.moves:type_name -> stentor.v1.Move
+	76,  // 16: stentor.v1.PreviewResponse.leaders:type_name -> stentor.v1.Move
+	430, // 17: stentor.v1.FindConversationsResponse.conversations:type_name -> stentor.v1.Conversation
+	44,  // 18: stentor.v1.InspectConversationResponse.replicas:type_name -> stentor.v1.ReplicaHead
+	47,  // 19: stentor.v1.InspectUserResponse.devices:type_name -> stentor.v1.DeviceSession
+	30,  // 20: stentor.v1.DeviceSession.device:type_name -> stentor.v1.Device
+	58,  // 21: stentor.v1.ReadShardResponse.changed:type_name -> stentor.v1.KeyRange
+	60,  // 22: stentor.v1.RestoreRequest.parts:type_name -> stentor.v1.RestorePart
+	61,  // 23: stentor.v1.RestorePart.rows:type_name -> stentor.v1.BackupRow
+	65,  // 24: stentor.v1.NoteBackupRequest.lineage:type_name -> stentor.v1.BackupLineage
+	68,  // 25: stentor.v1.GetBackupStateResponse.apps:type_name -> stentor.v1.AppSettings
+	65,  // 26: stentor.v1.GetBackupStateResponse.lineage:type_name -> stentor.v1.BackupLineage
+	133, // 27: stentor.v1.GetBackupStateResponse.safeguards:type_name -> stentor.v1.Safeguards
+	104, // 28: stentor.v1.AppSettings.keys:type_name -> stentor.v1.SigningKey
+	69,  // 29: stentor.v1.AppSettings.revocations:type_name -> stentor.v1.Revocation
+	128, // 30: stentor.v1.AppSettings.config:type_name -> stentor.v1.AppConfig
+	138, // 31: stentor.v1.AppSettings.suspensions:type_name -> stentor.v1.Suspension
+	65,  // 32: stentor.v1.SetRestoreStateRequest.lineage:type_name -> stentor.v1.BackupLineage
+	68,  // 33: stentor.v1.RestoreSettingsRequest.settings:type_name -> stentor.v1.AppSettings
+	76,  // 34: stentor.v1.RebalanceResponse.moves:type_name -> stentor.v1.Move
+	81,  // 35: stentor.v1.SplitShardResponse.parent:type_name -> stentor.v1.ShardHalf
+	81,  // 36: stentor.v1.SplitShardResponse.child:type_name -> stentor.v1.ShardHalf
+	1,   // 37: stentor.v1.ChangeBrokerRequest.action:type_name -> stentor.v1.BrokerAction
+	89,  // 38: stentor.v1.RescueResponse.shards:type_name -> stentor.v1.RescuedShard
+	2,   // 39: stentor.v1.UpgradeRequest.action:type_name -> stentor.v1.UpgradeAction
+	94,  // 40: stentor.v1.UpgradeResponse.nodes:type_name -> stentor.v1.UpgradeNode
+	103, // 41: stentor.v1.ListAppsResponse.apps:type_name -> stentor.v1.App
+	103, // 42: stentor.v1.PutAppRequest.app:type_name -> stentor.v1.App
+	104, // 43: stentor.v1.App.keys:type_name -> stentor.v1.SigningKey
+	107, // 44: stentor.v1.NodeStatus.disk:type_name -> stentor.v1.DiskStatus
+	111, // 45: stentor.v1.NodeStatus.faults:type_name -> stentor.v1.NodeFault
+	109, // 46: stentor.v1.ShardStatus.replicas:type_name -> stentor.v1.ReplicaStatus
+	106, // 47: stentor.v1.StatusResponse.nodes:type_name -> stentor.v1.NodeStatus
+	108, // 48: stentor.v1.StatusResponse.shards:type_name -> stentor.v1.ShardStatus
+	108, // 49: stentor.v1.ShardsResponse.shards:type_name -> stentor.v1.ShardStatus
+	107, // 50: stentor.v1.ShardsResponse.disk:type_name -> stentor.v1.DiskStatus
+	122, // 51: stentor.v1.VerifyLocalRequest.at:type_name -> stentor.v1.ShardPosition
+	122, // 52: stentor.v1.ScrubRequest.at:type_name -> stentor.v1.ShardPosition
+	121, // 53: stentor.v1.ScrubResponse.brokers:type_name -> stentor.v1.ScrubBacklog
+	123, // 54: stentor.v1.VerifyLocalResponse.replicas:type_name -> stentor.v1.ReplicaReport
+	124, // 55: stentor.v1.VerifyLocalResponse.problems:type_name -> stentor.v1.Problem
+	128, // 56: stentor.v1.SetAppConfigRequest.config:type_name -> stentor.v1.AppConfig
+	130, // 57: stentor.v1.AppConfig.policy:type_name -> stentor.v1.Policy
+	131, // 58: stentor.v1.AppConfig.tokens:type_name -> stentor.v1.TokenRules
+	132, // 59: stentor.v1.AppConfig.limits:type_name -> stentor.v1.AppLimits
+	129, // 60: stentor.v1.AppConfig.encryption:type_name -> stentor.v1.EncryptionPolicy
+	431, // 61: stentor.v1.EncryptionPolicy.mode:type_name -> stentor.v1.EncryptionMode
+	3,   // 62: stentor.v1.Policy.add_users:type_name -> stentor.v1.Reach
+	3,   // 63: stentor.v1.Policy.direct_messages:type_name -> stentor.v1.Reach
+	432, // 64: stentor.v1.Policy.list_subscribers:type_name -> stentor.v1.Role
+	432, // 65: stentor.v1.Policy.mention_everybody:type_name -> stentor.v1.Role
+	417, // 66: stentor.v1.Policy.devices_per_kind:type_name -> stentor.v1.Policy.DevicesPerKindEntry
+	7,   // 67: stentor.v1.Policy.directory:type_name -> stentor.v1.Directory
+	146, // 68: stentor.v1.Policy.user_rates:type_name -> stentor.v1.Rates
+	4,   // 69: stentor.v1.AppLimits.preset:type_name -> stentor.v1.RatePreset
+	146, // 70: stentor.v1.AppLimits.user_rates:type_name -> stentor.v1.Rates
+	146, // 71: stentor.v1.AppLimits.app_rates:type_name -> stentor.v1.Rates
+	146, // 72: stentor.v1.AppLimits.bot_rates:type_name -> stentor.v1.Rates
+	138, // 73: stentor.v1.SuspendUserResponse.suspension:type_name -> stentor.v1.Suspension
+	138, // 74: stentor.v1.ListSuspensionsResponse.suspensions:type_name -> stentor.v1.Suspension
+	143, // 75: stentor.v1.ListUsersResponse.users:type_name -> stentor.v1.ListedUser
+	433, // 76: stentor.v1.ListedUser.profile:type_name -> stentor.v1.Profile
+	138, // 77: stentor.v1.ListedUser.suspension:type_name -> stentor.v1.Suspension
+	147, // 78: stentor.v1.Rates.sends:type_name -> stentor.v1.RateLimit
+	147, // 79: stentor.v1.Rates.send_bytes:type_name -> stentor.v1.RateLimit
+	147, // 80: stentor.v1.Rates.signals:type_name -> stentor.v1.RateLimit
+	147, // 81: stentor.v1.Rates.calls:type_name -> stentor.v1.RateLimit
+	147, // 82: stentor.v1.Rates.creations:type_name -> stentor.v1.RateLimit
+	147, // 83: stentor.v1.Rates.additions:type_name -> stentor.v1.RateLimit
+	147, // 84: stentor.v1.Rates.sessions:type_name -> stentor.v1.RateLimit
+	5,   // 85: stentor.v1.ListContactsRequest.state:type_name -> stentor.v1.ContactState
+	156, // 86: stentor.v1.ListContactsResponse.contacts:type_name -> stentor.v1.Contact
+	5,   // 87: stentor.v1.Contact.state:type_name -> stentor.v1.ContactState
+	159, // 88: stentor.v1.ListInvitationsResponse.invitations:type_name -> stentor.v1.ReceivedInvitation
+	166, // 89: stentor.v1.ListInvitedResponse.users:type_name -> stentor.v1.InvitedUser
+	432, // 90: stentor.v1.InvitedUser.role:type_name -> stentor.v1.Role
+	171, // 91: stentor.v1.ListPinsResponse.pins:type_name -> stentor.v1.PinnedMessage
+	174, // 92: stentor.v1.InboxResponse.entries:type_name -> stentor.v1.InboxEntry
+	176, // 93: stentor.v1.InboxResponse.unread:type_name -> stentor.v1.UnreadTotal
+	430, // 94: stentor.v1.InboxEntry.conversation:type_name -> stentor.v1.Conversation
+	423, // 95: stentor.v1.InboxEntry.last_message:type_name -> stentor.v1.Event
+	423, // 96: stentor.v1.InboxEntry.last_call:type_name -> stentor.v1.Event
+	185, // 97: stentor.v1.SendBatchRequest.sends:type_name -> stentor.v1.BatchSend
+	434, // 98: stentor.v1.BatchSend.message:type_name -> stentor.v1.Send
+	187, // 99: stentor.v1.DeleteBatchRequest.messages:type_name -> stentor.v1.BatchDelete
+	189, // 100: stentor.v1.ChangeParticipantsRequest.changes:type_name -> stentor.v1.ParticipantChange
+	6,   // 101: stentor.v1.ParticipantChange.action:type_name -> stentor.v1.ParticipantAction
+	432, // 102: stentor.v1.ParticipantChange.role:type_name -> stentor.v1.Role
+	191, // 103: stentor.v1.BatchResponse.results:type_name -> stentor.v1.BatchResult
+	424, // 104: stentor.v1.BatchResult.refusal:type_name -> stentor.v1.Refusal
+	194, // 105: stentor.v1.ListPublicResponse.conversations:type_name -> stentor.v1.PublicConversation
+	435, // 106: stentor.v1.PublicConversation.kind:type_name -> stentor.v1.ConversationKind
+	197, // 107: stentor.v1.SearchUsersResponse.users:type_name -> stentor.v1.FoundUser
+	436, // 108: stentor.v1.WatchProfilesResponse.profiles:type_name -> stentor.v1.UserProfile
+	437, // 109: stentor.v1.File.kind:type_name -> stentor.v1.FileKind
+	213, // 110: stentor.v1.File.key:type_name -> stentor.v1.FileKey
+	212, // 111: stentor.v1.GetFilesResponse.files:type_name -> stentor.v1.File
+	437, // 112: stentor.v1.ListFilesRequest.kinds:type_name -> stentor.v1.FileKind
+	212, // 113: stentor.v1.ListFilesResponse.files:type_name -> stentor.v1.File
+	8,   // 114: stentor.v1.FeedEntry.kind:type_name -> stentor.v1.FeedEntryKind
+	435, // 115: stentor.v1.FeedEntry.conversation_kind:type_name -> stentor.v1.ConversationKind
+	423, // 116: stentor.v1.FeedEntry.event:type_name -> stentor.v1.Event
+	224, // 117: stentor.v1.ListGroupsResponse.groups:type_name -> stentor.v1.ConsumerStatus
+	224, // 118: stentor.v1.ListGroupsResponse.built_in:type_name -> stentor.v1.ConsumerStatus
+	9,   // 119: stentor.v1.ResetGroupRequest.to:type_name -> stentor.v1.FeedStart
+	219, // 120: stentor.v1.PullResponse.entries:type_name -> stentor.v1.FeedEntry
+	435, // 121: stentor.v1.DeliveryFilter.conversation_kinds:type_name -> stentor.v1.ConversationKind
+	233, // 122: stentor.v1.WebhookSettings.filter:type_name -> stentor.v1.DeliveryFilter
+	234, // 123: stentor.v1.Webhook.settings:type_name -> stentor.v1.WebhookSettings
+	10,  // 124: stentor.v1.Webhook.state:type_name -> stentor.v1.WebhookState
+	236, // 125: stentor.v1.Webhook.status:type_name -> stentor.v1.DeliveryStatus
+	234, // 126: stentor.v1.CreateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
+	235, // 127: stentor.v1.WebhookWithSecret.webhook:type_name -> stentor.v1.Webhook
+	235, // 128: stentor.v1.ListWebhooksResponse.webhooks:type_name -> stentor.v1.Webhook
+	234, // 129: stentor.v1.UpdateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
+	8,   // 130: stentor.v1.DeadLetter.kind:type_name -> stentor.v1.FeedEntryKind
+	247, // 131: stentor.v1.ListDeadLettersResponse.dead_letters:type_name -> stentor.v1.DeadLetter
+	11,  // 132: stentor.v1.ResolveDeadLettersRequest.action:type_name -> stentor.v1.DeadLetterAction
+	233, // 133: stentor.v1.KafkaSink.filter:type_name -> stentor.v1.DeliveryFilter
+	12,  // 134: stentor.v1.KafkaSink.sasl:type_name -> stentor.v1.SaslMechanism
+	252, // 135: stentor.v1.GetKafkaSinkResponse.sink:type_name -> stentor.v1.KafkaSink
+	236, // 136: stentor.v1.GetKafkaSinkResponse.status:type_name -> stentor.v1.DeliveryStatus
+	252, // 137: stentor.v1.SetKafkaSinkRequest.sink:type_name -> stentor.v1.KafkaSink
+	13,  // 138: stentor.v1.PushToken.provider:type_name -> stentor.v1.PushProvider
+	438, // 139: stentor.v1.PushPreferences.level:type_name -> stentor.v1.PushLevel
+	259, // 140: stentor.v1.PushPreferences.quiet_hours:type_name -> stentor.v1.QuietHours
+	258, // 141: stentor.v1.PushSettings.preferences:type_name -> stentor.v1.PushPreferences
+	261, // 142: stentor.v1.PushSettings.devices:type_name -> stentor.v1.PushDevice
+	258, // 143: stentor.v1.PushSettings.conversation:type_name -> stentor.v1.PushPreferences
+	13,  // 144: stentor.v1.PushDevice.provider:type_name -> stentor.v1.PushProvider
+	258, // 145: stentor.v1.PushDevice.preferences:type_name -> stentor.v1.PushPreferences
+	257, // 146: stentor.v1.RegisterPushRequest.token:type_name -> stentor.v1.PushToken
+	258, // 147: stentor.v1.SetPushPreferencesRequest.preferences:type_name -> stentor.v1.PushPreferences
+	270, // 148: stentor.v1.ExplainPushResponse.devices:type_name -> stentor.v1.PushDecision
+	13,  // 149: stentor.v1.PushDecision.provider:type_name -> stentor.v1.PushProvider
+	271, // 150: stentor.v1.PushDecision.attempts:type_name -> stentor.v1.PushAttempt
+	271, // 151: stentor.v1.TestPushResponse.attempts:type_name -> stentor.v1.PushAttempt
+	280, // 152: stentor.v1.SetPushProvidersRequest.vapid:type_name -> stentor.v1.SetVapid
+	281, // 153: stentor.v1.SetPushProvidersRequest.apns:type_name -> stentor.v1.SetApns
+	282, // 154: stentor.v1.SetPushProvidersRequest.fcm:type_name -> stentor.v1.SetFcm
+	284, // 155: stentor.v1.PushProviders.web_push:type_name -> stentor.v1.WebPushProvider
+	285, // 156: stentor.v1.PushProviders.apns:type_name -> stentor.v1.ApnsProvider
+	286, // 157: stentor.v1.PushProviders.fcm:type_name -> stentor.v1.FcmProvider
+	289, // 158: stentor.v1.SearchResponse.hits:type_name -> stentor.v1.SearchHit
+	423, // 159: stentor.v1.SearchHit.event:type_name -> stentor.v1.Event
+	290, // 160: stentor.v1.SearchHit.highlights:type_name -> stentor.v1.Highlight
+	290, // 161: stentor.v1.SearchHit.label_highlights:type_name -> stentor.v1.Highlight
+	297, // 162: stentor.v1.ContentChecks.filters:type_name -> stentor.v1.WordFilter
+	299, // 163: stentor.v1.ContentChecks.hook:type_name -> stentor.v1.SendHook
+	14,  // 164: stentor.v1.WordFilter.action:type_name -> stentor.v1.FilterAction
+	297, // 165: stentor.v1.PutWordFilterRequest.filter:type_name -> stentor.v1.WordFilter
+	15,  // 166: stentor.v1.SendHook.on_failure:type_name -> stentor.v1.HookFailure
+	299, // 167: stentor.v1.SetSendHookRequest.hook:type_name -> stentor.v1.SendHook
+	16,  // 168: stentor.v1.ReportRequest.category:type_name -> stentor.v1.ReportCategory
+	16,  // 169: stentor.v1.Complaint.category:type_name -> stentor.v1.ReportCategory
+	17,  // 170: stentor.v1.Report.target:type_name -> stentor.v1.ReportTarget
+	304, // 171: stentor.v1.Report.complaints:type_name -> stentor.v1.Complaint
+	305, // 172: stentor.v1.Report.resolution:type_name -> stentor.v1.Resolution
+	18,  // 173: stentor.v1.Report.state:type_name -> stentor.v1.ReportedState
+	423, // 174: stentor.v1.Report.message:type_name -> stentor.v1.Event
+	17,  // 175: stentor.v1.ListReportsRequest.target:type_name -> stentor.v1.ReportTarget
+	16,  // 176: stentor.v1.ListReportsRequest.category:type_name -> stentor.v1.ReportCategory
+	306, // 177: stentor.v1.ListReportsResponse.reports:type_name -> stentor.v1.Report
+	306, // 178: stentor.v1.GetReportResponse.report:type_name -> stentor.v1.Report
+	423, // 179: stentor.v1.GetReportResponse.versions:type_name -> stentor.v1.Event
+	423, // 180: stentor.v1.GetReportResponse.context:type_name -> stentor.v1.Event
+	314, // 181: stentor.v1.ListAuditRecordsResponse.records:type_name -> stentor.v1.AuditRecord
+	19,  // 182: stentor.v1.CallState.mode:type_name -> stentor.v1.CallMode
+	320, // 183: stentor.v1.CallState.devices:type_name -> stentor.v1.CallDevice
+	319, // 184: stentor.v1.JoinCallResponse.call:type_name -> stentor.v1.CallState
+	324, // 185: stentor.v1.JoinCallResponse.ice_servers:type_name -> stentor.v1.IceServer
+	325, // 186: stentor.v1.JoinCallResponse.livekit:type_name -> stentor.v1.LiveKitAccess
+	319, // 187: stentor.v1.CallResponse.call:type_name -> stentor.v1.CallState
+	439, // 188: stentor.v1.CommitRequest.commit:type_name -> stentor.v1.CommitEvent
+	343, // 189: stentor.v1.ListGroupKeysResponse.users:type_name -> stentor.v1.UserKeys
+	344, // 190: stentor.v1.UserKeys.devices:type_name -> stentor.v1.DeviceKey
+	347, // 191: stentor.v1.ClaimKeyPackagesRequest.devices:type_name -> stentor.v1.DeviceKeyPackage
+	347, // 192: stentor.v1.ClaimKeyPackagesResponse.devices:type_name -> stentor.v1.DeviceKeyPackage
+	343, // 193: stentor.v1.GetKeysResponse.keys:type_name -> stentor.v1.UserKeys
+	344, // 194: stentor.v1.PublishKeysRequest.device:type_name -> stentor.v1.DeviceKey
+	358, // 195: stentor.v1.ListArchivePartsResponse.parts:type_name -> stentor.v1.ArchivePart
+	20,  // 196: stentor.v1.Bot.scopes:type_name -> stentor.v1.BotScope
+	20,  // 197: stentor.v1.CreateBotRequest.scopes:type_name -> stentor.v1.BotScope
+	361, // 198: stentor.v1.BotWithToken.bot:type_name -> stentor.v1.Bot
+	361, // 199: stentor.v1.ListBotsResponse.bots:type_name -> stentor.v1.Bot
+	418, // 200: stentor.v1.ListBotsResponse.inboxes:type_name -> stentor.v1.ListBotsResponse.InboxesEntry
+	20,  // 201: stentor.v1.UpdateBotRequest.scopes:type_name -> stentor.v1.BotScope
+	376, // 202: stentor.v1.ListConversationBotsResponse.bots:type_name -> stentor.v1.ConversationBot
+	373, // 203: stentor.v1.ConversationBot.commands:type_name -> stentor.v1.BotCommand
+	361, // 204: stentor.v1.GetMeResponse.bot:type_name -> stentor.v1.Bot
+	373, // 205: stentor.v1.GetMeResponse.commands:type_name -> stentor.v1.BotCommand
+	372, // 206: stentor.v1.GetMeResponse.inbox:type_name -> stentor.v1.BotInbox
+	387, // 207: stentor.v1.GetUpdatesResponse.updates:type_name -> stentor.v1.BotUpdate
+	21,  // 208: stentor.v1.BotUpdate.kind:type_name -> stentor.v1.BotUpdateKind
+	435, // 209: stentor.v1.BotUpdate.conversation_kind:type_name -> stentor.v1.ConversationKind
+	423, // 210: stentor.v1.BotUpdate.event:type_name -> stentor.v1.Event
+	423, // 211: stentor.v1.BotUpdate.about:type_name -> stentor.v1.Event
+	408, // 212: stentor.v1.BotUpdate.payment:type_name -> stentor.v1.Payment
+	212, // 213: stentor.v1.BotUpdate.files:type_name -> stentor.v1.File
+	419, // 214: stentor.v1.BotUpdate.names:type_name -> stentor.v1.BotUpdate.NamesEntry
+	373, // 215: stentor.v1.SetCommandsRequest.commands:type_name -> stentor.v1.BotCommand
+	391, // 216: stentor.v1.SetBotWebhookRequest.allowed_updates:type_name -> stentor.v1.AllowedUpdates
+	401, // 217: stentor.v1.GetCardsResponse.cards:type_name -> stentor.v1.CardState
+	402, // 218: stentor.v1.CardState.tasks:type_name -> stentor.v1.TaskState
+	403, // 219: stentor.v1.CardState.attendees:type_name -> stentor.v1.Attendee
+	440, // 220: stentor.v1.CardState.own:type_name -> stentor.v1.Attendance
+	440, // 221: stentor.v1.Attendee.attendance:type_name -> stentor.v1.Attendance
+	440, // 222: stentor.v1.RespondRequest.attendance:type_name -> stentor.v1.Attendance
+	441, // 223: stentor.v1.Payment.status:type_name -> stentor.v1.PaymentStatus
+	408, // 224: stentor.v1.CheckoutResponse.payment:type_name -> stentor.v1.Payment
+	408, // 225: stentor.v1.ListPaymentsResponse.payments:type_name -> stentor.v1.Payment
+	372, // 226: stentor.v1.ListBotsResponse.InboxesEntry.value:type_name -> stentor.v1.BotInbox
+	442, // 227: stentor.v1.retry:extendee -> google.protobuf.MethodOptions
+	442, // 228: stentor.v1.frame:extendee -> google.protobuf.MethodOptions
+	0,   // 229: stentor.v1.retry:type_name -> stentor.v1.Retry
+	443, // 230: stentor.v1.Conversations.Create:input_type -> stentor.v1.CreateRequest
+	444, // 231: stentor.v1.Conversations.AddParticipant:input_type -> stentor.v1.ParticipantRequest
+	444, // 232: stentor.v1.Conversations.RemoveParticipant:input_type -> stentor.v1.ParticipantRequest
+	444, // 233: stentor.v1.Conversations.ChangeRole:input_type -> stentor.v1.ParticipantRequest
+	188, // 234: stentor.v1.Conversations.ChangeParticipants:input_type -> stentor.v1.ChangeParticipantsRequest
+	192, // 235: stentor.v1.Conversations.ListPublic:input_type -> stentor.v1.ListPublicRequest
+	445, // 236: stentor.v1.Conversations.Show:input_type -> stentor.v1.ShowRequest
+	446, // 237: stentor.v1.Conversations.List:input_type -> stentor.v1.ListRequest
+	172, // 238: stentor.v1.Conversations.Inbox:input_type -> stentor.v1.InboxRequest
+	177, // 239: stentor.v1.Conversations.Delete:input_type -> stentor.v1.DeleteConversationRequest
+	179, // 240: stentor.v1.Conversations.Clear:input_type -> stentor.v1.ClearRequest
+	447, // 241: stentor.v1.Conversations.ListParticipants:input_type -> stentor.v1.ListParticipantsRequest
+	448, // 242: stentor.v1.Conversations.Update:input_type -> stentor.v1.UpdateRequest
+	201, // 243: stentor.v1.Conversations.SetAvatar:input_type -> stentor.v1.SetConversationAvatarRequest
+	204, // 244: stentor.v1.Conversations.GetAvatar:input_type -> stentor.v1.GetConversationAvatarRequest
+	449, // 245: stentor.v1.Conversations.SetPermissions:input_type -> stentor.v1.SetPermissionsRequest
+	450, // 246: stentor.v1.Conversations.Restrict:input_type -> stentor.v1.RestrictRequest
+	451, // 247: stentor.v1.Conversations.ListBans:input_type -> stentor.v1.ListBansRequest
+	452, // 248: stentor.v1.Conversations.CreateLink:input_type -> stentor.v1.CreateLinkRequest
+	453, // 249: stentor.v1.Conversations.ListLinks:input_type -> stentor.v1.ListLinksRequest
+	454, // 250: stentor.v1.Conversations.RevokeLink:input_type -> stentor.v1.RevokeLinkRequest
+	455, // 251: stentor.v1.Conversations.Join:input_type -> stentor.v1.JoinRequest
+	456, // 252: stentor.v1.Conversations.ListApplicants:input_type -> stentor.v1.ListApplicantsRequest
+	457, // 253: stentor.v1.Conversations.AnswerApplicant:input_type -> stentor.v1.AnswerApplicantRequest
+	160, // 254: stentor.v1.Conversations.AnswerInvitation:input_type -> stentor.v1.AnswerInvitationRequest
+	162, // 255: stentor.v1.Conversations.WithdrawInvitation:input_type -> stentor.v1.WithdrawInvitationRequest
+	164, // 256: stentor.v1.Conversations.ListInvited:input_type -> stentor.v1.ListInvitedRequest
+	167, // 257: stentor.v1.Conversations.AnswerMessageRequest:input_type -> stentor.v1.AnswerMessageRequestRequest
+	458, // 258: stentor.v1.Conversations.Explain:input_type -> stentor.v1.ExplainRequest
+	434, // 259: stentor.v1.Messages.Send:input_type -> stentor.v1.Send
+	434, // 260: stentor.v1.Messages.SendStream:input_type -> stentor.v1.Send
+	184, // 261: stentor.v1.Messages.SendBatch:input_type -> stentor.v1.SendBatchRequest
+	186, // 262: stentor.v1.Messages.DeleteBatch:input_type -> stentor.v1.DeleteBatchRequest
+	459, // 263: stentor.v1.Messages.React:input_type -> stentor.v1.ReactRequest
+	460, // 264: stentor.v1.Messages.Edit:input_type -> stentor.v1.EditRequest
+	461, // 265: stentor.v1.Messages.Delete:input_type -> stentor.v1.DeleteRequest
+	181, // 266: stentor.v1.Messages.DeleteForMe:input_type -> stentor.v1.DeleteForMeRequest
+	462, // 267: stentor.v1.Messages.Signal:input_type -> stentor.v1.Signal
+	463, // 268: stentor.v1.Messages.Pin:input_type -> stentor.v1.PinRequest
+	169, // 269: stentor.v1.Messages.ListPins:input_type -> stentor.v1.ListPinsRequest
+	464, // 270: stentor.v1.Messages.Vote:input_type -> stentor.v1.VoteRequest
+	465, // 271: stentor.v1.Messages.EndPoll:input_type -> stentor.v1.EndPollRequest
+	23,  // 272: stentor.v1.Messages.ListReactions:input_type -> stentor.v1.ListReactionsRequest
+	466, // 273: stentor.v1.Messages.Schedule:input_type -> stentor.v1.ScheduleRequest
+	467, // 274: stentor.v1.Messages.Unschedule:input_type -> stentor.v1.UnscheduleRequest
+	468, // 275: stentor.v1.Messages.ListScheduled:input_type -> stentor.v1.ListScheduledRequest
+	469, // 276: stentor.v1.Messages.History:input_type -> stentor.v1.HistoryRequest
+	470, // 277: stentor.v1.Messages.ReadThread:input_type -> stentor.v1.ReadThreadRequest
+	471, // 278: stentor.v1.Messages.CountReceipts:input_type -> stentor.v1.CountReceiptsRequest
+	472, // 279: stentor.v1.Messages.GetSendState:input_type -> stentor.v1.SendStateRequest
+	26,  // 280: stentor.v1.Messages.Subscribe:input_type -> stentor.v1.SubscribeRequest
+	473, // 281: stentor.v1.Users.MoveCursors:input_type -> stentor.v1.MoveCursors
+	175, // 282: stentor.v1.Users.CountUnread:input_type -> stentor.v1.CountUnreadRequest
+	28,  // 283: stentor.v1.Users.ListDevices:input_type -> stentor.v1.ListDevicesRequest
+	33,  // 284: stentor.v1.Users.RemoveDevice:input_type -> stentor.v1.RemoveDeviceRequest
+	206, // 285: stentor.v1.Users.SignOut:input_type -> stentor.v1.SignOutRequest
+	208, // 286: stentor.v1.Users.CreateSignInCode:input_type -> stentor.v1.CreateSignInCodeRequest
+	31,  // 287: stentor.v1.Users.CreateDevicePassword:input_type -> stentor.v1.CreateDevicePasswordRequest
+	474, // 288: stentor.v1.Users.UpdateProfile:input_type -> stentor.v1.UpdateProfileRequest
+	475, // 289: stentor.v1.Users.GetProfiles:input_type -> stentor.v1.GetProfilesRequest
+	198, // 290: stentor.v1.Users.WatchProfiles:input_type -> stentor.v1.WatchProfilesRequest
+	195, // 291: stentor.v1.Users.Search:input_type -> stentor.v1.SearchUsersRequest
+	200, // 292: stentor.v1.Users.SetAvatar:input_type -> stentor.v1.SetUserAvatarRequest
+	203, // 293: stentor.v1.Users.GetAvatar:input_type -> stentor.v1.GetUserAvatarRequest
+	476, // 294: stentor.v1.Users.SetView:input_type -> stentor.v1.SetViewRequest
+	150, // 295: stentor.v1.Users.RequestContact:input_type -> stentor.v1.RequestContactRequest
+	151, // 296: stentor.v1.Users.AnswerContact:input_type -> stentor.v1.AnswerContactRequest
+	152, // 297: stentor.v1.Users.RemoveContact:input_type -> stentor.v1.RemoveContactRequest
+	154, // 298: stentor.v1.Users.ListContacts:input_type -> stentor.v1.ListContactsRequest
+	157, // 299: stentor.v1.Users.ListInvitations:input_type -> stentor.v1.ListInvitationsRequest
+	477, // 300: stentor.v1.Users.Block:input_type -> stentor.v1.BlockRequest
+	478, // 301: stentor.v1.Users.ListBlocked:input_type -> stentor.v1.ListBlockedRequest
+	479, // 302: stentor.v1.Presence.Get:input_type -> stentor.v1.GetPresenceRequest
+	480, // 303: stentor.v1.Presence.Set:input_type -> stentor.v1.SetPresenceRequest
+	479, // 304: stentor.v1.Presence.Watch:input_type -> stentor.v1.GetPresenceRequest
+	35,  // 305: stentor.v1.Gateways.Locate:input_type -> stentor.v1.LocateRequest
+	210, // 306: stentor.v1.Gateways.RedeemSignInCode:input_type -> stentor.v1.RedeemSignInCodeRequest
+	105, // 307: stentor.v1.Admin.Status:input_type -> stentor.v1.StatusRequest
+	114, // 308: stentor.v1.Admin.Shards:input_type -> stentor.v1.ShardsRequest
+	112, // 309: stentor.v1.Admin.Cordon:input_type -> stentor.v1.CordonRequest
+	116, // 310: stentor.v1.Admin.TransferLeader:input_type -> stentor.v1.TransferLeaderRequest
+	118, // 311: stentor.v1.Admin.VerifyLocal:input_type -> stentor.v1.VerifyLocalRequest
+	119, // 312: stentor.v1.Admin.Scrub:input_type -> stentor.v1.ScrubRequest
+	92,  // 313: stentor.v1.Admin.Upgrade:input_type -> stentor.v1.UpgradeRequest
+	95,  // 314: stentor.v1.Admin.ListApps:input_type -> stentor.v1.ListAppsRequest
+	97,  // 315: stentor.v1.Admin.PutApp:input_type -> stentor.v1.PutAppRequest
+	99,  // 316: stentor.v1.Admin.RemoveApp:input_type -> stentor.v1.RemoveAppRequest
+	101, // 317: stentor.v1.Admin.Revoke:input_type -> stentor.v1.RevokeRequest
+	90,  // 318: stentor.v1.Admin.RotateGossipKey:input_type -> stentor.v1.RotateGossipKeyRequest
+	74,  // 319: stentor.v1.Admin.Rebalance:input_type -> stentor.v1.RebalanceRequest
+	77,  // 320: stentor.v1.Admin.MoveReplica:input_type -> stentor.v1.MoveReplicaRequest
+	79,  // 321: stentor.v1.Admin.SplitShard:input_type -> stentor.v1.SplitShardRequest
+	83,  // 322: stentor.v1.Admin.GetAutoSplit:input_type -> stentor.v1.GetAutoSplitRequest
+	84,  // 323: stentor.v1.Admin.SetAutoSplit:input_type -> stentor.v1.SetAutoSplitRequest
+	85,  // 324: stentor.v1.Admin.ChangeBroker:input_type -> stentor.v1.ChangeBrokerRequest
+	87,  // 325: stentor.v1.Admin.Rescue:input_type -> stentor.v1.RescueRequest
+	56,  // 326: stentor.v1.Admin.ReadShard:input_type -> stentor.v1.ReadShardRequest
+	59,  // 327: stentor.v1.Admin.Restore:input_type -> stentor.v1.RestoreRequest
+	63,  // 328: stentor.v1.Admin.NoteBackup:input_type -> stentor.v1.NoteBackupRequest
+	66,  // 329: stentor.v1.Admin.GetBackupState:input_type -> stentor.v1.GetBackupStateRequest
+	70,  // 330: stentor.v1.Admin.SetRestoreState:input_type -> stentor.v1.SetRestoreStateRequest
+	72,  // 331: stentor.v1.Admin.RestoreSettings:input_type -> stentor.v1.RestoreSettingsRequest
+	50,  // 332: stentor.v1.Admin.Hold:input_type -> stentor.v1.HoldRequest
+	52,  // 333: stentor.v1.Admin.Retention:input_type -> stentor.v1.RetentionRequest
+	54,  // 334: stentor.v1.Admin.EraseUser:input_type -> stentor.v1.EraseUserRequest
+	38,  // 335: stentor.v1.Admin.Preview:input_type -> stentor.v1.PreviewRequest
+	40,  // 336: stentor.v1.Admin.FindConversations:input_type -> stentor.v1.FindConversationsRequest
+	42,  // 337: stentor.v1.Admin.InspectConversation:input_type -> stentor.v1.InspectConversationRequest
+	45,  // 338: stentor.v1.Admin.InspectUser:input_type -> stentor.v1.InspectUserRequest
+	134, // 339: stentor.v1.Admin.GetSafeguards:input_type -> stentor.v1.GetSafeguardsRequest
+	135, // 340: stentor.v1.Admin.SetSafeguards:input_type -> stentor.v1.SetSafeguardsRequest
+	136, // 341: stentor.v1.Admin.SuspendUser:input_type -> stentor.v1.SuspendUserRequest
+	139, // 342: stentor.v1.Admin.ListSuspensions:input_type -> stentor.v1.ListSuspensionsRequest
+	141, // 343: stentor.v1.Admin.ListUsers:input_type -> stentor.v1.ListUsersRequest
+	307, // 344: stentor.v1.Admin.ListReports:input_type -> stentor.v1.ListReportsRequest
+	309, // 345: stentor.v1.Admin.CountReports:input_type -> stentor.v1.CountReportsRequest
+	311, // 346: stentor.v1.Admin.GetReport:input_type -> stentor.v1.GetReportRequest
+	313, // 347: stentor.v1.Admin.ResolveReport:input_type -> stentor.v1.ResolveReportRequest
+	315, // 348: stentor.v1.Admin.ListAuditRecords:input_type -> stentor.v1.ListAuditRecordsRequest
+	317, // 349: stentor.v1.Admin.SetAuditRetention:input_type -> stentor.v1.SetAuditRetentionRequest
+	144, // 350: stentor.v1.Admin.GetHold:input_type -> stentor.v1.GetHoldRequest
+	126, // 351: stentor.v1.Admin.GetAppConfig:input_type -> stentor.v1.GetAppConfigRequest
+	127, // 352: stentor.v1.Admin.SetAppConfig:input_type -> stentor.v1.SetAppConfigRequest
+	278, // 353: stentor.v1.Admin.GetPushProviders:input_type -> stentor.v1.GetPushProvidersRequest
+	279, // 354: stentor.v1.Admin.SetPushProviders:input_type -> stentor.v1.SetPushProvidersRequest
+	275, // 355: stentor.v1.Admin.GetPushDelivery:input_type -> stentor.v1.GetPushDeliveryRequest
+	276, // 356: stentor.v1.Admin.SetPushDelivery:input_type -> stentor.v1.SetPushDeliveryRequest
+	295, // 357: stentor.v1.Admin.GetContentChecks:input_type -> stentor.v1.GetContentChecksRequest
+	298, // 358: stentor.v1.Admin.PutWordFilter:input_type -> stentor.v1.PutWordFilterRequest
+	300, // 359: stentor.v1.Admin.SetSendHook:input_type -> stentor.v1.SetSendHookRequest
+	237, // 360: stentor.v1.Admin.CreateWebhook:input_type -> stentor.v1.CreateWebhookRequest
+	239, // 361: stentor.v1.Admin.ListWebhooks:input_type -> stentor.v1.ListWebhooksRequest
+	241, // 362: stentor.v1.Admin.UpdateWebhook:input_type -> stentor.v1.UpdateWebhookRequest
+	242, // 363: stentor.v1.Admin.RemoveWebhook:input_type -> stentor.v1.RemoveWebhookRequest
+	244, // 364: stentor.v1.Admin.RotateWebhookSecret:input_type -> stentor.v1.RotateWebhookSecretRequest
+	245, // 365: stentor.v1.Admin.TestWebhook:input_type -> stentor.v1.TestWebhookRequest
+	248, // 366: stentor.v1.Admin.ListDeadLetters:input_type -> stentor.v1.ListDeadLettersRequest
+	250, // 367: stentor.v1.Admin.ResolveDeadLetters:input_type -> stentor.v1.ResolveDeadLettersRequest
+	253, // 368: stentor.v1.Admin.GetKafkaSink:input_type -> stentor.v1.GetKafkaSinkRequest
+	255, // 369: stentor.v1.Admin.SetKafkaSink:input_type -> stentor.v1.SetKafkaSinkRequest
+	148, // 370: stentor.v1.Admin.GetAppUsage:input_type -> stentor.v1.GetAppUsageRequest
+	48,  // 371: stentor.v1.Admin.ListConnected:input_type -> stentor.v1.ListConnectedRequest
+	291, // 372: stentor.v1.Admin.GetSearchStatus:input_type -> stentor.v1.GetSearchStatusRequest
+	293, // 373: stentor.v1.Admin.ChangeSearch:input_type -> stentor.v1.ChangeSearchRequest
+	362, // 374: stentor.v1.Admin.CreateBot:input_type -> stentor.v1.CreateBotRequest
+	364, // 375: stentor.v1.Admin.ListBots:input_type -> stentor.v1.ListBotsRequest
+	366, // 376: stentor.v1.Admin.UpdateBot:input_type -> stentor.v1.UpdateBotRequest
+	367, // 377: stentor.v1.Admin.ReplaceBotToken:input_type -> stentor.v1.ReplaceBotTokenRequest
+	368, // 378: stentor.v1.Admin.RemoveBot:input_type -> stentor.v1.RemoveBotRequest
+	370, // 379: stentor.v1.Admin.GetBotAddress:input_type -> stentor.v1.GetBotAddressRequest
+	414, // 380: stentor.v1.Admin.SetPaymentProvider:input_type -> stentor.v1.SetPaymentProviderRequest
+	415, // 381: stentor.v1.Admin.GetPaymentProvider:input_type -> stentor.v1.GetPaymentProviderRequest
+	214, // 382: stentor.v1.Files.Get:input_type -> stentor.v1.GetFilesRequest
+	216, // 383: stentor.v1.Files.List:input_type -> stentor.v1.ListFilesRequest
+	218, // 384: stentor.v1.Files.Copy:input_type -> stentor.v1.CopyFileRequest
+	220, // 385: stentor.v1.Feed.CreateGroup:input_type -> stentor.v1.GroupTokenRequest
+	220, // 386: stentor.v1.Feed.ReplaceToken:input_type -> stentor.v1.GroupTokenRequest
+	222, // 387: stentor.v1.Feed.ListGroups:input_type -> stentor.v1.ListGroupsRequest
+	225, // 388: stentor.v1.Feed.ResetGroup:input_type -> stentor.v1.ResetGroupRequest
+	227, // 389: stentor.v1.Feed.DeleteGroup:input_type -> stentor.v1.DeleteGroupRequest
+	229, // 390: stentor.v1.Feed.Pull:input_type -> stentor.v1.PullRequest
+	231, // 391: stentor.v1.Feed.Ack:input_type -> stentor.v1.AckRequest
+	262, // 392: stentor.v1.Push.GetKey:input_type -> stentor.v1.GetPushKeyRequest
+	264, // 393: stentor.v1.Push.Register:input_type -> stentor.v1.RegisterPushRequest
+	265, // 394: stentor.v1.Push.Unregister:input_type -> stentor.v1.UnregisterPushRequest
+	266, // 395: stentor.v1.Push.GetSettings:input_type -> stentor.v1.GetPushSettingsRequest
+	267, // 396: stentor.v1.Push.SetPreferences:input_type -> stentor.v1.SetPushPreferencesRequest
+	268, // 397: stentor.v1.Push.Explain:input_type -> stentor.v1.ExplainPushRequest
+	272, // 398: stentor.v1.Push.Test:input_type -> stentor.v1.TestPushRequest
+	287, // 399: stentor.v1.Search.Messages:input_type -> stentor.v1.SearchRequest
+	302, // 400: stentor.v1.Moderation.Report:input_type -> stentor.v1.ReportRequest
+	321, // 401: stentor.v1.Calls.Start:input_type -> stentor.v1.StartCallRequest
+	322, // 402: stentor.v1.Calls.Join:input_type -> stentor.v1.JoinCallRequest
+	326, // 403: stentor.v1.Calls.Decline:input_type -> stentor.v1.DeclineCallRequest
+	327, // 404: stentor.v1.Calls.Leave:input_type -> stentor.v1.LeaveCallRequest
+	328, // 405: stentor.v1.Calls.End:input_type -> stentor.v1.EndCallRequest
+	329, // 406: stentor.v1.Calls.Renew:input_type -> stentor.v1.RenewCallRequest
+	330, // 407: stentor.v1.Calls.Get:input_type -> stentor.v1.GetCallRequest
+	332, // 408: stentor.v1.Encryption.Enable:input_type -> stentor.v1.EnableEncryptionRequest
+	333, // 409: stentor.v1.Encryption.Commit:input_type -> stentor.v1.CommitRequest
+	335, // 410: stentor.v1.Encryption.Annotate:input_type -> stentor.v1.AnnotateRequest
+	336, // 411: stentor.v1.Encryption.GetGroup:input_type -> stentor.v1.GetGroupRequest
+	338, // 412: stentor.v1.Encryption.GetWelcome:input_type -> stentor.v1.WelcomeRequest
+	338, // 413: stentor.v1.Encryption.ConfirmWelcome:input_type -> stentor.v1.WelcomeRequest
+	341, // 414: stentor.v1.Encryption.ListGroupKeys:input_type -> stentor.v1.ListGroupKeysRequest
+	345, // 415: stentor.v1.Encryption.ClaimKeyPackages:input_type -> stentor.v1.ClaimKeyPackagesRequest
+	348, // 416: stentor.v1.Encryption.GetKeys:input_type -> stentor.v1.GetKeysRequest
+	350, // 417: stentor.v1.Encryption.PublishKeys:input_type -> stentor.v1.PublishKeysRequest
+	352, // 418: stentor.v1.Encryption.ShareSecrets:input_type -> stentor.v1.ShareSecretsRequest
+	354, // 419: stentor.v1.Encryption.PutArchivePart:input_type -> stentor.v1.PutArchivePartRequest
+	356, // 420: stentor.v1.Encryption.ListArchiveParts:input_type -> stentor.v1.ListArchivePartsRequest
+	359, // 421: stentor.v1.Encryption.GetArchivePart:input_type -> stentor.v1.GetArchivePartRequest
+	374, // 422: stentor.v1.Bots.ListInConversation:input_type -> stentor.v1.ListConversationBotsRequest
+	377, // 423: stentor.v1.Bots.PressButton:input_type -> stentor.v1.PressButtonRequest
+	378, // 424: stentor.v1.Bots.Invoke:input_type -> stentor.v1.InvokeRequest
+	380, // 425: stentor.v1.Bots.LaunchMiniApp:input_type -> stentor.v1.LaunchMiniAppRequest
+	382, // 426: stentor.v1.Bots.SendMiniAppResult:input_type -> stentor.v1.MiniAppResultRequest
+	383, // 427: stentor.v1.Bots.GetMe:input_type -> stentor.v1.GetMeRequest
+	385, // 428: stentor.v1.Bots.GetUpdates:input_type -> stentor.v1.GetUpdatesRequest
+	388, // 429: stentor.v1.Bots.SetCommands:input_type -> stentor.v1.SetCommandsRequest
+	390, // 430: stentor.v1.Bots.SetWebhook:input_type -> stentor.v1.SetBotWebhookRequest
+	393, // 431: stentor.v1.Bots.Answer:input_type -> stentor.v1.BotAnswerRequest
+	395, // 432: stentor.v1.Bots.StreamText:input_type -> stentor.v1.StreamTextRequest
+	397, // 433: stentor.v1.Bots.ResolveNumber:input_type -> stentor.v1.ResolveNumberRequest
+	399, // 434: stentor.v1.Cards.Get:input_type -> stentor.v1.GetCardsRequest
+	404, // 435: stentor.v1.Cards.ChangeTask:input_type -> stentor.v1.ChangeTaskRequest
+	405, // 436: stentor.v1.Cards.Respond:input_type -> stentor.v1.RespondRequest
+	406, // 437: stentor.v1.Cards.GetCalendarFile:input_type -> stentor.v1.GetCalendarFileRequest
+	409, // 438: stentor.v1.Payments.Checkout:input_type -> stentor.v1.CheckoutRequest
+	411, // 439: stentor.v1.Payments.Confirm:input_type -> stentor.v1.ConfirmCheckoutRequest
+	412, // 440: stentor.v1.Payments.List:input_type -> stentor.v1.ListPaymentsRequest
+	481, // 441: stentor.v1.Conversations.Create:output_type -> stentor.v1.CreateResponse
+	482, // 442: stentor.v1.Conversations.AddParticipant:output_type -> stentor.v1.ParticipantResponse
+	482, // 443: stentor.v1.Conversations.RemoveParticipant:output_type -> stentor.v1.ParticipantResponse
+	482, // 444: stentor.v1.Conversations.ChangeRole:output_type -> stentor.v1.ParticipantResponse
+	190, // 445: stentor.v1.Conversations.ChangeParticipants:output_type -> stentor.v1.BatchResponse
+	193, // 446: stentor.v1.Conversations.ListPublic:output_type -> stentor.v1.ListPublicResponse
+	430, // 447: stentor.v1.Conversations.Show:output_type -> stentor.v1.Conversation
+	483, // 448: stentor.v1.Conversations.List:output_type -> stentor.v1.ListResponse
+	173, // 449: stentor.v1.Conversations.Inbox:output_type -> stentor.v1.InboxResponse
+	178, // 450: stentor.v1.Conversations.Delete:output_type -> stentor.v1.DeleteConversationResponse
+	180, // 451: stentor.v1.Conversations.Clear:output_type -> stentor.v1.ClearResponse
+	484, // 452: stentor.v1.Conversations.ListParticipants:output_type -> stentor.v1.ListParticipantsResponse
+	485, // 453: stentor.v1.Conversations.Update:output_type -> stentor.v1.UpdateResponse
+	202, // 454: stentor.v1.Conversations.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
+	205, // 455: stentor.v1.Conversations.GetAvatar:output_type -> stentor.v1.Avatar
+	485, // 456: stentor.v1.Conversations.SetPermissions:output_type -> stentor.v1.UpdateResponse
+	485, // 457: stentor.v1.Conversations.Restrict:output_type -> stentor.v1.UpdateResponse
+	486, // 458: stentor.v1.Conversations.ListBans:output_type -> stentor.v1.ListBansResponse
+	487, // 459: stentor.v1.Conversations.CreateLink:output_type -> stentor.v1.CreateLinkResponse
+	488, // 460: stentor.v1.Conversations.ListLinks:output_type -> stentor.v1.ListLinksResponse
+	485, // 461: stentor.v1.Conversations.RevokeLink:output_type -> stentor.v1.UpdateResponse
+	489, // 462: stentor.v1.Conversations.Join:output_type -> stentor.v1.JoinResponse
+	490, // 463: stentor.v1.Conversations.ListApplicants:output_type -> stentor.v1.ListApplicantsResponse
+	485, // 464: stentor.v1.Conversations.AnswerApplicant:output_type -> stentor.v1.UpdateResponse
+	161, // 465: stentor.v1.Conversations.AnswerInvitation:output_type -> stentor.v1.AnswerInvitationResponse
+	163, // 466: stentor.v1.Conversations.WithdrawInvitation:output_type -> stentor.v1.WithdrawInvitationResponse
+	165, // 467: stentor.v1.Conversations.ListInvited:output_type -> stentor.v1.ListInvitedResponse
+	168, // 468: stentor.v1.Conversations.AnswerMessageRequest:output_type -> stentor.v1.AnswerMessageRequestResponse
+	491, // 469: stentor.v1.Conversations.Explain:output_type -> stentor.v1.ExplainResponse
+	420, // 470: stentor.v1.Messages.Send:output_type -> stentor.v1.Sent
+	22,  // 471: stentor.v1.Messages.SendStream:output_type -> stentor.v1.SendAnswer
+	190, // 472: stentor.v1.Messages.SendBatch:output_type -> stentor.v1.BatchResponse
+	190, // 473: stentor.v1.Messages.DeleteBatch:output_type -> stentor.v1.BatchResponse
+	492, // 474: stentor.v1.Messages.React:output_type -> stentor.v1.RelateResponse
+	492, // 475: stentor.v1.Messages.Edit:output_type -> stentor.v1.RelateResponse
+	492, // 476: stentor.v1.Messages.Delete:output_type -> stentor.v1.RelateResponse
+	182, // 477: stentor.v1.Messages.DeleteForMe:output_type -> stentor.v1.DeleteForMeResponse
+	183, // 478: stentor.v1.Messages.Signal:output_type -> stentor.v1.SignalResponse
+	492, // 479: stentor.v1.Messages.Pin:output_type -> stentor.v1.RelateResponse
+	170, // 480: stentor.v1.Messages.ListPins:output_type -> stentor.v1.ListPinsResponse
+	492, // 481: stentor.v1.Messages.Vote:output_type -> stentor.v1.RelateResponse
+	492, // 482: stentor.v1.Messages.EndPoll:output_type -> stentor.v1.RelateResponse
+	24,  // 483: stentor.v1.Messages.ListReactions:output_type -> stentor.v1.ListReactionsResponse
+	493, // 484: stentor.v1.Messages.Schedule:output_type -> stentor.v1.ScheduleResponse
+	494, // 485: stentor.v1.Messages.Unschedule:output_type -> stentor.v1.UnscheduleResponse
+	495, // 486: stentor.v1.Messages.ListScheduled:output_type -> stentor.v1.ListScheduledResponse
+	496, // 487: stentor.v1.Messages.History:output_type -> stentor.v1.HistoryResponse
+	497, // 488: stentor.v1.Messages.ReadThread:output_type -> stentor.v1.ReadThreadResponse
+	498, // 489: stentor.v1.Messages.CountReceipts:output_type -> stentor.v1.CountReceiptsResponse
+	499, // 490: stentor.v1.Messages.GetSendState:output_type -> stentor.v1.SendStateResponse
+	27,  // 491: stentor.v1.Messages.Subscribe:output_type -> stentor.v1.SubscribeResponse
+	500, // 492: stentor.v1.Users.MoveCursors:output_type -> stentor.v1.CursorsMoved
+	176, // 493: stentor.v1.Users.CountUnread:output_type -> stentor.v1.UnreadTotal
+	29,  // 494: stentor.v1.Users.ListDevices:output_type -> stentor.v1.ListDevicesResponse
+	34,  // 495: stentor.v1.Users.RemoveDevice:output_type -> stentor.v1.RemoveDeviceResponse
+	207, // 496: stentor.v1.Users.SignOut:output_type -> stentor.v1.SignOutResponse
+	209, // 497: stentor.v1.Users.CreateSignInCode:output_type -> stentor.v1.CreateSignInCodeResponse
+	32,  // 498: stentor.v1.Users.CreateDevicePassword:output_type -> stentor.v1.CreateDevicePasswordResponse
+	501, // 499: stentor.v1.Users.UpdateProfile:output_type -> stentor.v1.UpdateProfileResponse
+	502, // 500: stentor.v1.Users.GetProfiles:output_type -> stentor.v1.GetProfilesResponse
+	199, // 501: stentor.v1.Users.WatchProfiles:output_type -> stentor.v1.WatchProfilesResponse
+	196, // 502: stentor.v1.Users.Search:output_type -> stentor.v1.SearchUsersResponse
+	202, // 503: stentor.v1.Users.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
+	205, // 504: stentor.v1.Users.GetAvatar:output_type -> stentor.v1.Avatar
+	503, // 505: stentor.v1.Users.SetView:output_type -> stentor.v1.SetViewResponse
+	153, // 506: stentor.v1.Users.RequestContact:output_type -> stentor.v1.ContactResponse
+	153, // 507: stentor.v1.Users.AnswerContact:output_type -> stentor.v1.ContactResponse
+	153, // 508: stentor.v1.Users.RemoveContact:output_type -> stentor.v1.ContactResponse
+	155, // 509: stentor.v1.Users.ListContacts:output_type -> stentor.v1.ListContactsResponse
+	158, // 510: stentor.v1.Users.ListInvitations:output_type -> stentor.v1.ListInvitationsResponse
+	504, // 511: stentor.v1.Users.Block:output_type -> stentor.v1.BlockResponse
+	505, // 512: stentor.v1.Users.ListBlocked:output_type -> stentor.v1.ListBlockedResponse
+	506, // 513: stentor.v1.Presence.Get:output_type -> stentor.v1.GetPresenceResponse
+	507, // 514: stentor.v1.Presence.Set:output_type -> stentor.v1.SetPresenceResponse
+	506, // 515: stentor.v1.Presence.Watch:output_type -> stentor.v1.GetPresenceResponse
+	36,  // 516: stentor.v1.Gateways.Locate:output_type -> stentor.v1.LocateResponse
+	211, // 517: stentor.v1.Gateways.RedeemSignInCode:output_type -> stentor.v1.RedeemSignInCodeResponse
+	110, // 518: stentor.v1.Admin.Status:output_type -> stentor.v1.StatusResponse
+	115, // 519: stentor.v1.Admin.Shards:output_type -> stentor.v1.ShardsResponse
+	113, // 520: stentor.v1.Admin.Cordon:output_type -> stentor.v1.CordonResponse
+	117, // 521: stentor.v1.Admin.TransferLeader:output_type -> stentor.v1.TransferLeaderResponse
+	125, // 522: stentor.v1.Admin.VerifyLocal:output_type -> stentor.v1.VerifyLocalResponse
+	120, // 523: stentor.v1.Admin.Scrub:output_type -> stentor.v1.ScrubResponse
+	93,  // 524: stentor.v1.Admin.Upgrade:output_type -> stentor.v1.UpgradeResponse
+	96,  // 525: stentor.v1.Admin.ListApps:output_type -> stentor.v1.ListAppsResponse
+	98,  // 526: stentor.v1.Admin.PutApp:output_type -> stentor.v1.PutAppResponse
+	100, // 527: stentor.v1.Admin.RemoveApp:output_type -> stentor.v1.RemoveAppResponse
+	102, // 528: stentor.v1.Admin.Revoke:output_type -> stentor.v1.RevokeResponse
+	91,  // 529: stentor.v1.Admin.RotateGossipKey:output_type -> stentor.v1.RotateGossipKeyResponse
+	75,  // 530: stentor.v1.Admin.Rebalance:output_type -> stentor.v1.RebalanceResponse
+	78,  // 531: stentor.v1.Admin.MoveReplica:output_type -> stentor.v1.MoveReplicaResponse
+	80,  // 532: stentor.v1.Admin.SplitShard:output_type -> stentor.v1.SplitShardResponse
+	82,  // 533: stentor.v1.Admin.GetAutoSplit:output_type -> stentor.v1.AutoSplit
+	82,  // 534: stentor.v1.Admin.SetAutoSplit:output_type -> stentor.v1.AutoSplit
+	86,  // 535: stentor.v1.Admin.ChangeBroker:output_type -> stentor.v1.ChangeBrokerResponse
+	88,  // 536: stentor.v1.Admin.Rescue:output_type -> stentor.v1.RescueResponse
+	57,  // 537: stentor.v1.Admin.ReadShard:output_type -> stentor.v1.ReadShardResponse
+	62,  // 538: stentor.v1.Admin.Restore:output_type -> stentor.v1.RestoreResponse
+	64,  // 539: stentor.v1.Admin.NoteBackup:output_type -> stentor.v1.NoteBackupResponse
+	67,  // 540: stentor.v1.Admin.GetBackupState:output_type -> stentor.v1.GetBackupStateResponse
+	71,  // 541: stentor.v1.Admin.SetRestoreState:output_type -> stentor.v1.SetRestoreStateResponse
+	73,  // 542: stentor.v1.Admin.RestoreSettings:output_type -> stentor.v1.RestoreSettingsResponse
+	51,  // 543: stentor.v1.Admin.Hold:output_type -> stentor.v1.HoldResponse
+	53,  // 544: stentor.v1.Admin.Retention:output_type -> stentor.v1.RetentionResponse
+	55,  // 545: stentor.v1.Admin.EraseUser:output_type -> stentor.v1.EraseUserResponse
+	39,  // 546: stentor.v1.Admin.Preview:output_type -> stentor.v1.PreviewResponse
+	41,  // 547: stentor.v1.Admin.FindConversations:output_type -> stentor.v1.FindConversationsResponse
+	43,  // 548: stentor.v1.Admin.InspectConversation:output_type -> stentor.v1.InspectConversationResponse
+	46,  // 549: stentor.v1.Admin.InspectUser:output_type -> stentor.v1.InspectUserResponse
+	133, // 550: stentor.v1.Admin.GetSafeguards:output_type -> stentor.v1.Safeguards
+	133, // 551: stentor.v1.Admin.SetSafeguards:output_type -> stentor.v1.Safeguards
+	137, // 552: stentor.v1.Admin.SuspendUser:output_type -> stentor.v1.SuspendUserResponse
+	140, // 553: stentor.v1.Admin.ListSuspensions:output_type -> stentor.v1.ListSuspensionsResponse
+	142, // 554: stentor.v1.Admin.ListUsers:output_type -> stentor.v1.ListUsersResponse
+	308, // 555: stentor.v1.Admin.ListReports:output_type -> stentor.v1.ListReportsResponse
+	310, // 556: stentor.v1.Admin.CountReports:output_type -> stentor.v1.CountReportsResponse
+	312, // 557: stentor.v1.Admin.GetReport:output_type -> stentor.v1.GetReportResponse
+	306, // 558: stentor.v1.Admin.ResolveReport:output_type -> stentor.v1.Report
+	316, // 559: stentor.v1.Admin.ListAuditRecords:output_type -> stentor.v1.ListAuditRecordsResponse
+	318, // 560: stentor.v1.Admin.SetAuditRetention:output_type -> stentor.v1.SetAuditRetentionResponse
+	145, // 561: stentor.v1.Admin.GetHold:output_type -> stentor.v1.GetHoldResponse
+	128, // 562: stentor.v1.Admin.GetAppConfig:output_type -> stentor.v1.AppConfig
+	128, // 563: stentor.v1.Admin.SetAppConfig:output_type -> stentor.v1.AppConfig
+	283, // 564: stentor.v1.Admin.GetPushProviders:output_type -> stentor.v1.PushProviders
+	283, // 565: stentor.v1.Admin.SetPushProviders:output_type -> stentor.v1.PushProviders
+	277, // 566: stentor.v1.Admin.GetPushDelivery:output_type -> stentor.v1.PushDelivery
+	277, // 567: stentor.v1.Admin.SetPushDelivery:output_type -> stentor.v1.PushDelivery
+	296, // 568: stentor.v1.Admin.GetContentChecks:output_type -> stentor.v1.ContentChecks
+	296, // 569: stentor.v1.Admin.PutWordFilter:output_type -> stentor.v1.ContentChecks
+	301, // 570: stentor.v1.Admin.SetSendHook:output_type -> stentor.v1.SetSendHookResponse
+	238, // 571: stentor.v1.Admin.CreateWebhook:output_type -> stentor.v1.WebhookWithSecret
+	240, // 572: stentor.v1.Admin.ListWebhooks:output_type -> stentor.v1.ListWebhooksResponse
+	235, // 573: stentor.v1.Admin.UpdateWebhook:output_type -> stentor.v1.Webhook
+	243, // 574: stentor.v1.Admin.RemoveWebhook:output_type -> stentor.v1.RemoveWebhookResponse
+	238, // 575: stentor.v1.Admin.RotateWebhookSecret:output_type -> stentor.v1.WebhookWithSecret
+	246, // 576: stentor.v1.Admin.TestWebhook:output_type -> stentor.v1.TestWebhookResponse
+	249, // 577: stentor.v1.Admin.ListDeadLetters:output_type -> stentor.v1.ListDeadLettersResponse
+	251, // 578: stentor.v1.Admin.ResolveDeadLetters:output_type -> stentor.v1.ResolveDeadLettersResponse
+	254, // 579: stentor.v1.Admin.GetKafkaSink:output_type -> stentor.v1.GetKafkaSinkResponse
+	256, // 580: stentor.v1.Admin.SetKafkaSink:output_type -> stentor.v1.SetKafkaSinkResponse
+	149, // 581: stentor.v1.Admin.GetAppUsage:output_type -> stentor.v1.AppUsage
+	49,  // 582: stentor.v1.Admin.ListConnected:output_type -> stentor.v1.ListConnectedResponse
+	292, // 583: stentor.v1.Admin.GetSearchStatus:output_type -> stentor.v1.SearchStatus
+	294, // 584: stentor.v1.Admin.ChangeSearch:output_type -> stentor.v1.ChangeSearchResponse
+	363, // 585: stentor.v1.Admin.CreateBot:output_type -> stentor.v1.BotWithToken
+	365, // 586: stentor.v1.Admin.ListBots:output_type -> stentor.v1.ListBotsResponse
+	361, // 587: stentor.v1.Admin.UpdateBot:output_type -> stentor.v1.Bot
+	363, // 588: stentor.v1.Admin.ReplaceBotToken:output_type -> stentor.v1.BotWithToken
+	369, // 589: stentor.v1.Admin.RemoveBot:output_type -> stentor.v1.RemoveBotResponse
+	371, // 590: stentor.v1.Admin.GetBotAddress:output_type -> stentor.v1.BotAddress
+	416, // 591: stentor.v1.Admin.SetPaymentProvider:output_type -> stentor.v1.PaymentProvider
+	416, // 592: stentor.v1.Admin.GetPaymentProvider:output_type -> stentor.v1.PaymentProvider
+	215, // 593: stentor.v1.Files.Get:output_type -> stentor.v1.GetFilesResponse
+	217, // 594: stentor.v1.Files.List:output_type -> stentor.v1.ListFilesResponse
+	212, // 595: stentor.v1.Files.Copy:output_type -> stentor.v1.File
+	221, // 596: stentor.v1.Feed.CreateGroup:output_type -> stentor.v1.GroupTokenResponse
+	221, // 597: stentor.v1.Feed.ReplaceToken:output_type -> stentor.v1.GroupTokenResponse
+	223, // 598: stentor.v1.Feed.ListGroups:output_type -> stentor.v1.ListGroupsResponse
+	226, // 599: stentor.v1.Feed.ResetGroup:output_type -> stentor.v1.ResetGroupResponse
+	228, // 600: stentor.v1.Feed.DeleteGroup:output_type -> stentor.v1.DeleteGroupResponse
+	230, // 601: stentor.v1.Feed.Pull:output_type -> stentor.v1.PullResponse
+	232, // 602: stentor.v1.Feed.Ack:output_type -> stentor.v1.AckResponse
+	263, // 603: stentor.v1.Push.GetKey:output_type -> stentor.v1.GetPushKeyResponse
+	260, // 604: stentor.v1.Push.Register:output_type -> stentor.v1.PushSettings
+	260, // 605: stentor.v1.Push.Unregister:output_type -> stentor.v1.PushSettings
+	260, // 606: stentor.v1.Push.GetSettings:output_type -> stentor.v1.PushSettings
+	260, // 607: stentor.v1.Push.SetPreferences:output_type -> stentor.v1.PushSettings
+	269, // 608: stentor.v1.Push.Explain:output_type -> stentor.v1.ExplainPushResponse
+	273, // 609: stentor.v1.Push.Test:output_type -> stentor.v1.TestPushResponse
+	288, // 610: stentor.v1.Search.Messages:output_type -> stentor.v1.SearchResponse
+	303, // 611: stentor.v1.Moderation.Report:output_type -> stentor.v1.ReportResponse
+	323, // 612: stentor.v1.Calls.Start:output_type -> stentor.v1.JoinCallResponse
+	323, // 613: stentor.v1.Calls.Join:output_type -> stentor.v1.JoinCallResponse
+	331, // 614: stentor.v1.Calls.Decline:output_type -> stentor.v1.CallResponse
+	331, // 615: stentor.v1.Calls.Leave:output_type -> stentor.v1.CallResponse
+	331, // 616: stentor.v1.Calls.End:output_type -> stentor.v1.CallResponse
+	323, // 617: stentor.v1.Calls.Renew:output_type -> stentor.v1.JoinCallResponse
+	331, // 618: stentor.v1.Calls.Get:output_type -> stentor.v1.CallResponse
+	485, // 619: stentor.v1.Encryption.Enable:output_type -> stentor.v1.UpdateResponse
+	334, // 620: stentor.v1.Encryption.Commit:output_type -> stentor.v1.CommitResponse
+	492, // 621: stentor.v1.Encryption.Annotate:output_type -> stentor.v1.RelateResponse
+	337, // 622: stentor.v1.Encryption.GetGroup:output_type -> stentor.v1.GetGroupResponse
+	339, // 623: stentor.v1.Encryption.GetWelcome:output_type -> stentor.v1.GetWelcomeResponse
+	340, // 624: stentor.v1.Encryption.ConfirmWelcome:output_type -> stentor.v1.ConfirmWelcomeResponse
+	342, // 625: stentor.v1.Encryption.ListGroupKeys:output_type -> stentor.v1.ListGroupKeysResponse
+	346, // 626: stentor.v1.Encryption.ClaimKeyPackages:output_type -> stentor.v1.ClaimKeyPackagesResponse
+	349, // 627: stentor.v1.Encryption.GetKeys:output_type -> stentor.v1.GetKeysResponse
+	351, // 628: stentor.v1.Encryption.PublishKeys:output_type -> stentor.v1.PublishKeysResponse
+	353, // 629: stentor.v1.Encryption.ShareSecrets:output_type -> stentor.v1.ShareSecretsResponse
+	355, // 630: stentor.v1.Encryption.PutArchivePart:output_type -> stentor.v1.PutArchivePartResponse
+	357, // 631: stentor.v1.Encryption.ListArchiveParts:output_type -> stentor.v1.ListArchivePartsResponse
+	360, // 632: stentor.v1.Encryption.GetArchivePart:output_type -> stentor.v1.GetArchivePartResponse
+	375, // 633: stentor.v1.Bots.ListInConversation:output_type -> stentor.v1.ListConversationBotsResponse
+	379, // 634: stentor.v1.Bots.PressButton:output_type -> stentor.v1.QueuedUpdate
+	379, // 635: stentor.v1.Bots.Invoke:output_type -> stentor.v1.QueuedUpdate
+	381, // 636: stentor.v1.Bots.LaunchMiniApp:output_type -> stentor.v1.LaunchMiniAppResponse
+	379, // 637: stentor.v1.Bots.SendMiniAppResult:output_type -> stentor.v1.QueuedUpdate
+	384, // 638: stentor.v1.Bots.GetMe:output_type -> stentor.v1.GetMeResponse
+	386, // 639: stentor.v1.Bots.GetUpdates:output_type -> stentor.v1.GetUpdatesResponse
+	389, // 640: stentor.v1.Bots.SetCommands:output_type -> stentor.v1.SetCommandsResponse
+	392, // 641: stentor.v1.Bots.SetWebhook:output_type -> stentor.v1.SetBotWebhookResponse
+	394, // 642: stentor.v1.Bots.Answer:output_type -> stentor.v1.BotAnswerResponse
+	396, // 643: stentor.v1.Bots.StreamText:output_type -> stentor.v1.StreamTextResponse
+	398, // 644: stentor.v1.Bots.ResolveNumber:output_type -> stentor.v1.ResolveNumberResponse
+	400, // 645: stentor.v1.Cards.Get:output_type -> stentor.v1.GetCardsResponse
+	492, // 646: stentor.v1.Cards.ChangeTask:output_type -> stentor.v1.RelateResponse
+	492, // 647: stentor.v1.Cards.Respond:output_type -> stentor.v1.RelateResponse
+	407, // 648: stentor.v1.Cards.GetCalendarFile:output_type -> stentor.v1.CalendarFile
+	410, // 649: stentor.v1.Payments.Checkout:output_type -> stentor.v1.CheckoutResponse
+	408, // 650: stentor.v1.Payments.Confirm:output_type -> stentor.v1.Payment
+	413, // 651: stentor.v1.Payments.List:output_type -> stentor.v1.ListPaymentsResponse
+	441, // [441:652] is the sub-list for method output_type
+	230, // [230:441] is the sub-list for method input_type
+	229, // [229:230] is the sub-list for extension type_name
+	227, // [227:229] is the sub-list for extension extendee
+	0,   // [0:227] is the sub-list for field type_name
 }
 
 func init() { file_stentor_v1_api_proto_init() }
@@ -28586,26 +28972,27 @@ func file_stentor_v1_api_proto_init() {
 	file_stentor_v1_api_proto_msgTypes[30].OneofWrappers = []any{}
 	file_stentor_v1_api_proto_msgTypes[62].OneofWrappers = []any{}
 	file_stentor_v1_api_proto_msgTypes[84].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[96].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[106].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[110].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[209].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[216].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[99].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[109].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[113].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[150].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[212].OneofWrappers = []any{}
 	file_stentor_v1_api_proto_msgTypes[219].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[233].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[249].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[251].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[268].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[308].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[341].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[379].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[222].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[236].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[252].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[254].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[271].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[311].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[344].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[382].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_stentor_v1_api_proto_rawDesc), len(file_stentor_v1_api_proto_rawDesc)),
 			NumEnums:      22,
-			NumMessages:   395,
+			NumMessages:   398,
 			NumExtensions: 2,
 			NumServices:   16,
 		},

@@ -1840,7 +1840,8 @@ type GetPresenceRequest struct {
 	Conversations []string `protobuf:"bytes,1,rep,name=conversations,proto3" json:"conversations,omitempty"`
 	// Participants of these conversations, contacts, or users who have a direct conversation with the caller.
 	Users         []string `protobuf:"bytes,2,rep,name=users,proto3" json:"users,omitempty"`
-	KeepAlive     bool     `protobuf:"varint,3,opt,name=keep_alive,json=keepAlive,proto3" json:"keep_alive,omitempty"` // `Presence/Watch` only: as in SubscribeRequest
+	KeepAlive     bool     `protobuf:"varint,3,opt,name=keep_alive,json=keepAlive,proto3" json:"keep_alive,omitempty"`            // `Presence/Watch` only: as in SubscribeRequest
+	AllowPartial  bool     `protobuf:"varint,670,opt,name=allow_partial,json=allowPartial,proto3" json:"allow_partial,omitempty"` // skip unavailable shards instead of failing, and set `partial`; a watch always does
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1896,9 +1897,17 @@ func (x *GetPresenceRequest) GetKeepAlive() bool {
 	return false
 }
 
+func (x *GetPresenceRequest) GetAllowPartial() bool {
+	if x != nil {
+		return x.AllowPartial
+	}
+	return false
+}
+
 type GetPresenceResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Users         []*UserPresence        `protobuf:"bytes,1,rep,name=users,proto3" json:"users,omitempty"`
+	Partial       bool                   `protobuf:"varint,670,opt,name=partial,proto3" json:"partial,omitempty"` // a shard was unavailable, so what is missing may still exist
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1938,6 +1947,13 @@ func (x *GetPresenceResponse) GetUsers() []*UserPresence {
 		return x.Users
 	}
 	return nil
+}
+
+func (x *GetPresenceResponse) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
 }
 
 type UserPresence struct {
@@ -3941,8 +3957,9 @@ type ListRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	After         string                 `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
 	Limit         uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
-	Archived      *bool                  `protobuf:"varint,3,opt,name=archived,proto3,oneof" json:"archived,omitempty"` // false: exclude archived conversations; true: only those; unset: all
-	Request       *bool                  `protobuf:"varint,130,opt,name=request,proto3,oneof" json:"request,omitempty"` // true: only message requests that are not declined; otherwise they are excluded
+	Archived      *bool                  `protobuf:"varint,3,opt,name=archived,proto3,oneof" json:"archived,omitempty"`                         // false: exclude archived conversations; true: only those; unset: all
+	Request       *bool                  `protobuf:"varint,130,opt,name=request,proto3,oneof" json:"request,omitempty"`                         // true: only message requests that are not declined; otherwise they are excluded
+	AllowPartial  bool                   `protobuf:"varint,670,opt,name=allow_partial,json=allowPartial,proto3" json:"allow_partial,omitempty"` // skip unavailable shards instead of failing, and set `partial`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4001,6 +4018,13 @@ func (x *ListRequest) GetArchived() bool {
 func (x *ListRequest) GetRequest() bool {
 	if x != nil && x.Request != nil {
 		return *x.Request
+	}
+	return false
+}
+
+func (x *ListRequest) GetAllowPartial() bool {
+	if x != nil {
+		return x.AllowPartial
 	}
 	return false
 }
@@ -5490,7 +5514,8 @@ func (*UpdateProfileResponse) Descriptor() ([]byte, []int) {
 // Refused with TOO_MANY_PARTICIPANTS for more than 100 users.
 type GetProfilesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Users         []string               `protobuf:"bytes,1,rep,name=users,proto3" json:"users,omitempty"` // empty: the caller
+	Users         []string               `protobuf:"bytes,1,rep,name=users,proto3" json:"users,omitempty"`                                      // empty: the caller
+	AllowPartial  bool                   `protobuf:"varint,670,opt,name=allow_partial,json=allowPartial,proto3" json:"allow_partial,omitempty"` // skip unavailable shards instead of failing, and set `partial`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5532,10 +5557,18 @@ func (x *GetProfilesRequest) GetUsers() []string {
 	return nil
 }
 
+func (x *GetProfilesRequest) GetAllowPartial() bool {
+	if x != nil {
+		return x.AllowPartial
+	}
+	return false
+}
+
 type GetProfilesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Profiles      []*UserProfile         `protobuf:"bytes,1,rep,name=profiles,proto3" json:"profiles,omitempty"` // in request order
-	Left          []string               `protobuf:"bytes,2,rep,name=left,proto3" json:"left,omitempty"`         // users who did not fit in the response; request them again
+	Profiles      []*UserProfile         `protobuf:"bytes,1,rep,name=profiles,proto3" json:"profiles,omitempty"`  // in request order
+	Left          []string               `protobuf:"bytes,2,rep,name=left,proto3" json:"left,omitempty"`          // users who did not fit in the response; request them again
+	Partial       bool                   `protobuf:"varint,670,opt,name=partial,proto3" json:"partial,omitempty"` // `left` has users of unavailable shards; wait before requesting them again
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5582,6 +5615,13 @@ func (x *GetProfilesResponse) GetLeft() []string {
 		return x.Left
 	}
 	return nil
+}
+
+func (x *GetProfilesResponse) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
 }
 
 type UserProfile struct {
@@ -6374,6 +6414,59 @@ func (x *UpToDate) GetConversations() uint32 {
 	return 0
 }
 
+// These streams wait for unavailable shards, and all others are up to date. They continue by themselves.
+type StreamsDelayed struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Conversations []string               `protobuf:"bytes,1,rep,name=conversations,proto3" json:"conversations,omitempty"` // at most 100 of them
+	Count         uint32                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StreamsDelayed) Reset() {
+	*x = StreamsDelayed{}
+	mi := &file_stentor_v1_client_proto_msgTypes[84]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StreamsDelayed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StreamsDelayed) ProtoMessage() {}
+
+func (x *StreamsDelayed) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_client_proto_msgTypes[84]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StreamsDelayed.ProtoReflect.Descriptor instead.
+func (*StreamsDelayed) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{84}
+}
+
+func (x *StreamsDelayed) GetConversations() []string {
+	if x != nil {
+		return x.Conversations
+	}
+	return nil
+}
+
+func (x *StreamsDelayed) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
 type Sent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -6388,7 +6481,7 @@ type Sent struct {
 
 func (x *Sent) Reset() {
 	*x = Sent{}
-	mi := &file_stentor_v1_client_proto_msgTypes[84]
+	mi := &file_stentor_v1_client_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6400,7 +6493,7 @@ func (x *Sent) String() string {
 func (*Sent) ProtoMessage() {}
 
 func (x *Sent) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[84]
+	mi := &file_stentor_v1_client_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6413,7 +6506,7 @@ func (x *Sent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sent.ProtoReflect.Descriptor instead.
 func (*Sent) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{84}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Sent) GetConversation() string {
@@ -6469,7 +6562,7 @@ type SendRefused struct {
 
 func (x *SendRefused) Reset() {
 	*x = SendRefused{}
-	mi := &file_stentor_v1_client_proto_msgTypes[85]
+	mi := &file_stentor_v1_client_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6481,7 +6574,7 @@ func (x *SendRefused) String() string {
 func (*SendRefused) ProtoMessage() {}
 
 func (x *SendRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[85]
+	mi := &file_stentor_v1_client_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6494,7 +6587,7 @@ func (x *SendRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendRefused.ProtoReflect.Descriptor instead.
 func (*SendRefused) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{85}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *SendRefused) GetConversation() string {
@@ -6559,7 +6652,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_stentor_v1_client_proto_msgTypes[86]
+	mi := &file_stentor_v1_client_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6571,7 +6664,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[86]
+	mi := &file_stentor_v1_client_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6584,7 +6677,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{86}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Response) GetId() uint64 {
@@ -7058,7 +7151,7 @@ type HistoryResponse struct {
 
 func (x *HistoryResponse) Reset() {
 	*x = HistoryResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[87]
+	mi := &file_stentor_v1_client_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7070,7 +7163,7 @@ func (x *HistoryResponse) String() string {
 func (*HistoryResponse) ProtoMessage() {}
 
 func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[87]
+	mi := &file_stentor_v1_client_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7083,7 +7176,7 @@ func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryResponse.ProtoReflect.Descriptor instead.
 func (*HistoryResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{87}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *HistoryResponse) GetItems() []*Item {
@@ -7167,7 +7260,7 @@ type Related struct {
 
 func (x *Related) Reset() {
 	*x = Related{}
-	mi := &file_stentor_v1_client_proto_msgTypes[88]
+	mi := &file_stentor_v1_client_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7179,7 +7272,7 @@ func (x *Related) String() string {
 func (*Related) ProtoMessage() {}
 
 func (x *Related) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[88]
+	mi := &file_stentor_v1_client_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7192,7 +7285,7 @@ func (x *Related) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Related.ProtoReflect.Descriptor instead.
 func (*Related) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{88}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Related) GetSeq() uint64 {
@@ -7278,7 +7371,7 @@ type CreateResponse struct {
 
 func (x *CreateResponse) Reset() {
 	*x = CreateResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[89]
+	mi := &file_stentor_v1_client_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7290,7 +7383,7 @@ func (x *CreateResponse) String() string {
 func (*CreateResponse) ProtoMessage() {}
 
 func (x *CreateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[89]
+	mi := &file_stentor_v1_client_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7303,7 +7396,7 @@ func (x *CreateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateResponse.ProtoReflect.Descriptor instead.
 func (*CreateResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{89}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *CreateResponse) GetConversation() string {
@@ -7353,7 +7446,7 @@ type ParticipantResponse struct {
 
 func (x *ParticipantResponse) Reset() {
 	*x = ParticipantResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[90]
+	mi := &file_stentor_v1_client_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7365,7 +7458,7 @@ func (x *ParticipantResponse) String() string {
 func (*ParticipantResponse) ProtoMessage() {}
 
 func (x *ParticipantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[90]
+	mi := &file_stentor_v1_client_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7378,7 +7471,7 @@ func (x *ParticipantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParticipantResponse.ProtoReflect.Descriptor instead.
 func (*ParticipantResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{90}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ParticipantResponse) GetSeq() uint64 {
@@ -7413,13 +7506,14 @@ type ListResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversations []*Conversation        `protobuf:"bytes,1,rep,name=conversations,proto3" json:"conversations,omitempty"`
 	Next          string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
+	Partial       bool                   `protobuf:"varint,670,opt,name=partial,proto3" json:"partial,omitempty"` // a shard was unavailable, so what is missing may still exist
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[91]
+	mi := &file_stentor_v1_client_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7431,7 +7525,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[91]
+	mi := &file_stentor_v1_client_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7444,7 +7538,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{91}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ListResponse) GetConversations() []*Conversation {
@@ -7461,6 +7555,13 @@ func (x *ListResponse) GetNext() string {
 	return ""
 }
 
+func (x *ListResponse) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
 type SendStateResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Last          uint64                 `protobuf:"varint,1,opt,name=last,proto3" json:"last,omitempty"`
@@ -7471,7 +7572,7 @@ type SendStateResponse struct {
 
 func (x *SendStateResponse) Reset() {
 	*x = SendStateResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[92]
+	mi := &file_stentor_v1_client_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7483,7 +7584,7 @@ func (x *SendStateResponse) String() string {
 func (*SendStateResponse) ProtoMessage() {}
 
 func (x *SendStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[92]
+	mi := &file_stentor_v1_client_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7496,7 +7597,7 @@ func (x *SendStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendStateResponse.ProtoReflect.Descriptor instead.
 func (*SendStateResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{92}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *SendStateResponse) GetLast() uint64 {
@@ -7525,7 +7626,7 @@ type CursorsMoved struct {
 
 func (x *CursorsMoved) Reset() {
 	*x = CursorsMoved{}
-	mi := &file_stentor_v1_client_proto_msgTypes[93]
+	mi := &file_stentor_v1_client_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7537,7 +7638,7 @@ func (x *CursorsMoved) String() string {
 func (*CursorsMoved) ProtoMessage() {}
 
 func (x *CursorsMoved) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[93]
+	mi := &file_stentor_v1_client_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7550,7 +7651,7 @@ func (x *CursorsMoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CursorsMoved.ProtoReflect.Descriptor instead.
 func (*CursorsMoved) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{93}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *CursorsMoved) GetDelivered() []*Cursor {
@@ -7584,7 +7685,7 @@ type CursorRefused struct {
 
 func (x *CursorRefused) Reset() {
 	*x = CursorRefused{}
-	mi := &file_stentor_v1_client_proto_msgTypes[94]
+	mi := &file_stentor_v1_client_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7596,7 +7697,7 @@ func (x *CursorRefused) String() string {
 func (*CursorRefused) ProtoMessage() {}
 
 func (x *CursorRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[94]
+	mi := &file_stentor_v1_client_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7609,7 +7710,7 @@ func (x *CursorRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CursorRefused.ProtoReflect.Descriptor instead.
 func (*CursorRefused) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{94}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *CursorRefused) GetConversation() string {
@@ -7641,7 +7742,7 @@ type Signaled struct {
 
 func (x *Signaled) Reset() {
 	*x = Signaled{}
-	mi := &file_stentor_v1_client_proto_msgTypes[95]
+	mi := &file_stentor_v1_client_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7653,7 +7754,7 @@ func (x *Signaled) String() string {
 func (*Signaled) ProtoMessage() {}
 
 func (x *Signaled) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[95]
+	mi := &file_stentor_v1_client_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7666,7 +7767,7 @@ func (x *Signaled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Signaled.ProtoReflect.Descriptor instead.
 func (*Signaled) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{95}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Signaled) GetConversation() string {
@@ -7730,7 +7831,7 @@ type SignalRefused struct {
 
 func (x *SignalRefused) Reset() {
 	*x = SignalRefused{}
-	mi := &file_stentor_v1_client_proto_msgTypes[96]
+	mi := &file_stentor_v1_client_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7742,7 +7843,7 @@ func (x *SignalRefused) String() string {
 func (*SignalRefused) ProtoMessage() {}
 
 func (x *SignalRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[96]
+	mi := &file_stentor_v1_client_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7755,7 +7856,7 @@ func (x *SignalRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRefused.ProtoReflect.Descriptor instead.
 func (*SignalRefused) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{96}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *SignalRefused) GetConversation() string {
@@ -7790,7 +7891,7 @@ type Received struct {
 
 func (x *Received) Reset() {
 	*x = Received{}
-	mi := &file_stentor_v1_client_proto_msgTypes[97]
+	mi := &file_stentor_v1_client_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7802,7 +7903,7 @@ func (x *Received) String() string {
 func (*Received) ProtoMessage() {}
 
 func (x *Received) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[97]
+	mi := &file_stentor_v1_client_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7815,7 +7916,7 @@ func (x *Received) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Received.ProtoReflect.Descriptor instead.
 func (*Received) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{97}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Received) GetConversation() string {
@@ -7843,7 +7944,7 @@ type ReceivedPosition struct {
 
 func (x *ReceivedPosition) Reset() {
 	*x = ReceivedPosition{}
-	mi := &file_stentor_v1_client_proto_msgTypes[98]
+	mi := &file_stentor_v1_client_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7855,7 +7956,7 @@ func (x *ReceivedPosition) String() string {
 func (*ReceivedPosition) ProtoMessage() {}
 
 func (x *ReceivedPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[98]
+	mi := &file_stentor_v1_client_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7868,7 +7969,7 @@ func (x *ReceivedPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceivedPosition.ProtoReflect.Descriptor instead.
 func (*ReceivedPosition) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{98}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ReceivedPosition) GetUser() string {
@@ -7904,7 +8005,7 @@ type Expired struct {
 
 func (x *Expired) Reset() {
 	*x = Expired{}
-	mi := &file_stentor_v1_client_proto_msgTypes[99]
+	mi := &file_stentor_v1_client_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7916,7 +8017,7 @@ func (x *Expired) String() string {
 func (*Expired) ProtoMessage() {}
 
 func (x *Expired) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[99]
+	mi := &file_stentor_v1_client_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7929,7 +8030,7 @@ func (x *Expired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expired.ProtoReflect.Descriptor instead.
 func (*Expired) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{99}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Expired) GetConversation() string {
@@ -7956,7 +8057,7 @@ type PresenceChanged struct {
 
 func (x *PresenceChanged) Reset() {
 	*x = PresenceChanged{}
-	mi := &file_stentor_v1_client_proto_msgTypes[100]
+	mi := &file_stentor_v1_client_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7968,7 +8069,7 @@ func (x *PresenceChanged) String() string {
 func (*PresenceChanged) ProtoMessage() {}
 
 func (x *PresenceChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[100]
+	mi := &file_stentor_v1_client_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7981,7 +8082,7 @@ func (x *PresenceChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceChanged.ProtoReflect.Descriptor instead.
 func (*PresenceChanged) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{100}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *PresenceChanged) GetUsers() []*UserPresence {
@@ -8001,7 +8102,7 @@ type ProfilesChanged struct {
 
 func (x *ProfilesChanged) Reset() {
 	*x = ProfilesChanged{}
-	mi := &file_stentor_v1_client_proto_msgTypes[101]
+	mi := &file_stentor_v1_client_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8013,7 +8114,7 @@ func (x *ProfilesChanged) String() string {
 func (*ProfilesChanged) ProtoMessage() {}
 
 func (x *ProfilesChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[101]
+	mi := &file_stentor_v1_client_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8026,7 +8127,7 @@ func (x *ProfilesChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProfilesChanged.ProtoReflect.Descriptor instead.
 func (*ProfilesChanged) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{101}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ProfilesChanged) GetUsers() []string {
@@ -8047,7 +8148,7 @@ type ViewChanged struct {
 
 func (x *ViewChanged) Reset() {
 	*x = ViewChanged{}
-	mi := &file_stentor_v1_client_proto_msgTypes[102]
+	mi := &file_stentor_v1_client_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8059,7 +8160,7 @@ func (x *ViewChanged) String() string {
 func (*ViewChanged) ProtoMessage() {}
 
 func (x *ViewChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[102]
+	mi := &file_stentor_v1_client_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8072,7 +8173,7 @@ func (x *ViewChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewChanged.ProtoReflect.Descriptor instead.
 func (*ViewChanged) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{102}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ViewChanged) GetConversation() string {
@@ -8101,7 +8202,7 @@ type ContactsChanged struct {
 
 func (x *ContactsChanged) Reset() {
 	*x = ContactsChanged{}
-	mi := &file_stentor_v1_client_proto_msgTypes[103]
+	mi := &file_stentor_v1_client_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8113,7 +8214,7 @@ func (x *ContactsChanged) String() string {
 func (*ContactsChanged) ProtoMessage() {}
 
 func (x *ContactsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[103]
+	mi := &file_stentor_v1_client_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8126,7 +8227,7 @@ func (x *ContactsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContactsChanged.ProtoReflect.Descriptor instead.
 func (*ContactsChanged) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{103}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ContactsChanged) GetContactsVersion() uint64 {
@@ -8154,7 +8255,7 @@ type GoAway struct {
 
 func (x *GoAway) Reset() {
 	*x = GoAway{}
-	mi := &file_stentor_v1_client_proto_msgTypes[104]
+	mi := &file_stentor_v1_client_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8166,7 +8267,7 @@ func (x *GoAway) String() string {
 func (*GoAway) ProtoMessage() {}
 
 func (x *GoAway) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[104]
+	mi := &file_stentor_v1_client_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8179,7 +8280,7 @@ func (x *GoAway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GoAway.ProtoReflect.Descriptor instead.
 func (*GoAway) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{104}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *GoAway) GetReason() string {
@@ -8213,7 +8314,7 @@ type Fatal struct {
 
 func (x *Fatal) Reset() {
 	*x = Fatal{}
-	mi := &file_stentor_v1_client_proto_msgTypes[105]
+	mi := &file_stentor_v1_client_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8225,7 +8326,7 @@ func (x *Fatal) String() string {
 func (*Fatal) ProtoMessage() {}
 
 func (x *Fatal) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[105]
+	mi := &file_stentor_v1_client_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8238,7 +8339,7 @@ func (x *Fatal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fatal.ProtoReflect.Descriptor instead.
 func (*Fatal) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{105}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *Fatal) GetRefusal() *Refusal {
@@ -8257,7 +8358,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_stentor_v1_client_proto_msgTypes[106]
+	mi := &file_stentor_v1_client_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8269,7 +8370,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[106]
+	mi := &file_stentor_v1_client_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8282,7 +8383,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{106}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *Pong) GetToken() uint64 {
@@ -8441,14 +8542,16 @@ const file_stentor_v1_client_proto_rawDesc = "" +
 	"\x04call\"7\n" +
 	"\x03Rpc\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x18\n" +
-	"\arequest\x18\x02 \x01(\fR\arequest\"o\n" +
+	"\arequest\x18\x02 \x01(\fR\arequest\"\x95\x01\n" +
 	"\x12GetPresenceRequest\x12$\n" +
 	"\rconversations\x18\x01 \x03(\tR\rconversations\x12\x14\n" +
 	"\x05users\x18\x02 \x03(\tR\x05users\x12\x1d\n" +
 	"\n" +
-	"keep_alive\x18\x03 \x01(\bR\tkeepAlive\"E\n" +
+	"keep_alive\x18\x03 \x01(\bR\tkeepAlive\x12$\n" +
+	"\rallow_partial\x18\x9e\x05 \x01(\bR\fallowPartial\"`\n" +
 	"\x13GetPresenceResponse\x12.\n" +
-	"\x05users\x18\x01 \x03(\v2\x18.stentor.v1.UserPresenceR\x05users\"\x89\x01\n" +
+	"\x05users\x18\x01 \x03(\v2\x18.stentor.v1.UserPresenceR\x05users\x12\x19\n" +
+	"\apartial\x18\x9e\x05 \x01(\bR\apartial\"\x89\x01\n" +
 	"\fUserPresence\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12/\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x19.stentor.v1.PresenceStateR\x05state\x12\x12\n" +
@@ -8622,12 +8725,13 @@ const file_stentor_v1_client_proto_rawDesc = "" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\"U\n" +
 	"\vShowRequest\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\"\n" +
-	"\flinearizable\x18\x02 \x01(\bR\flinearizable\"\x93\x01\n" +
+	"\flinearizable\x18\x02 \x01(\bR\flinearizable\"\xb9\x01\n" +
 	"\vListRequest\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\tR\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1f\n" +
 	"\barchived\x18\x03 \x01(\bH\x00R\barchived\x88\x01\x01\x12\x1e\n" +
-	"\arequest\x18\x82\x01 \x01(\bH\x01R\arequest\x88\x01\x01B\v\n" +
+	"\arequest\x18\x82\x01 \x01(\bH\x01R\arequest\x88\x01\x01\x12$\n" +
+	"\rallow_partial\x18\x9e\x05 \x01(\bR\fallowPartialB\v\n" +
 	"\t_archivedB\n" +
 	"\n" +
 	"\b_request\"6\n" +
@@ -8736,12 +8840,14 @@ const file_stentor_v1_client_proto_rawDesc = "" +
 	"\x14UpdateProfileRequest\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12-\n" +
 	"\aprofile\x18\x02 \x01(\v2\x13.stentor.v1.ProfileR\aprofile\"\x17\n" +
-	"\x15UpdateProfileResponse\"*\n" +
+	"\x15UpdateProfileResponse\"P\n" +
 	"\x12GetProfilesRequest\x12\x14\n" +
-	"\x05users\x18\x01 \x03(\tR\x05users\"^\n" +
+	"\x05users\x18\x01 \x03(\tR\x05users\x12$\n" +
+	"\rallow_partial\x18\x9e\x05 \x01(\bR\fallowPartial\"y\n" +
 	"\x13GetProfilesResponse\x123\n" +
 	"\bprofiles\x18\x01 \x03(\v2\x17.stentor.v1.UserProfileR\bprofiles\x12\x12\n" +
-	"\x04left\x18\x02 \x03(\tR\x04left\"P\n" +
+	"\x04left\x18\x02 \x03(\tR\x04left\x12\x19\n" +
+	"\apartial\x18\x9e\x05 \x01(\bR\apartial\"P\n" +
 	"\vUserProfile\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12-\n" +
 	"\aprofile\x18\x02 \x01(\v2\x13.stentor.v1.ProfileR\aprofile\"\xfa\x02\n" +
@@ -8813,7 +8919,10 @@ const file_stentor_v1_client_proto_rawDesc = "" +
 	"\tfirst_seq\x18\x97\x01 \x01(\x04R\bfirstSeqB\b\n" +
 	"\x06_sight\"0\n" +
 	"\bUpToDate\x12$\n" +
-	"\rconversations\x18\x01 \x01(\rR\rconversations\"\x9c\x01\n" +
+	"\rconversations\x18\x01 \x01(\rR\rconversations\"L\n" +
+	"\x0eStreamsDelayed\x12$\n" +
+	"\rconversations\x18\x01 \x03(\tR\rconversations\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\rR\x05count\"\x9c\x01\n" +
 	"\x04Sent\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x17\n" +
 	"\asend_no\x18\x02 \x01(\x04R\x06sendNo\x12\x10\n" +
@@ -8897,10 +9006,11 @@ const file_stentor_v1_client_proto_rawDesc = "" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06repeat\x18\x03 \x01(\bR\x06repeat\x12\x19\n" +
-	"\ainvited\x18\x82\x01 \x01(\bR\ainvited\"b\n" +
+	"\ainvited\x18\x82\x01 \x01(\bR\ainvited\"}\n" +
 	"\fListResponse\x12>\n" +
 	"\rconversations\x18\x01 \x03(\v2\x18.stentor.v1.ConversationR\rconversations\x12\x12\n" +
-	"\x04next\x18\x02 \x01(\tR\x04next\"@\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\x12\x19\n" +
+	"\apartial\x18\x9e\x05 \x01(\bR\apartial\"@\n" +
 	"\x11SendStateResponse\x12\x12\n" +
 	"\x04last\x18\x01 \x01(\x04R\x04last\x12\x17\n" +
 	"\adone_no\x18\x02 \x01(\x04R\x06doneNo\"\x9d\x01\n" +
@@ -8971,7 +9081,7 @@ func file_stentor_v1_client_proto_rawDescGZIP() []byte {
 }
 
 var file_stentor_v1_client_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_stentor_v1_client_proto_msgTypes = make([]protoimpl.MessageInfo, 112)
+var file_stentor_v1_client_proto_msgTypes = make([]protoimpl.MessageInfo, 113)
 var file_stentor_v1_client_proto_goTypes = []any{
 	(PresenceState)(0),               // 0: stentor.v1.PresenceState
 	(*Hello)(nil),                    // 1: stentor.v1.Hello
@@ -9058,60 +9168,61 @@ var file_stentor_v1_client_proto_goTypes = []any{
 	(*Events)(nil),                   // 82: stentor.v1.Events
 	(*ConversationState)(nil),        // 83: stentor.v1.ConversationState
 	(*UpToDate)(nil),                 // 84: stentor.v1.UpToDate
-	(*Sent)(nil),                     // 85: stentor.v1.Sent
-	(*SendRefused)(nil),              // 86: stentor.v1.SendRefused
-	(*Response)(nil),                 // 87: stentor.v1.Response
-	(*HistoryResponse)(nil),          // 88: stentor.v1.HistoryResponse
-	(*Related)(nil),                  // 89: stentor.v1.Related
-	(*CreateResponse)(nil),           // 90: stentor.v1.CreateResponse
-	(*ParticipantResponse)(nil),      // 91: stentor.v1.ParticipantResponse
-	(*ListResponse)(nil),             // 92: stentor.v1.ListResponse
-	(*SendStateResponse)(nil),        // 93: stentor.v1.SendStateResponse
-	(*CursorsMoved)(nil),             // 94: stentor.v1.CursorsMoved
-	(*CursorRefused)(nil),            // 95: stentor.v1.CursorRefused
-	(*Signaled)(nil),                 // 96: stentor.v1.Signaled
-	(*SignalRefused)(nil),            // 97: stentor.v1.SignalRefused
-	(*Received)(nil),                 // 98: stentor.v1.Received
-	(*ReceivedPosition)(nil),         // 99: stentor.v1.ReceivedPosition
-	(*Expired)(nil),                  // 100: stentor.v1.Expired
-	(*PresenceChanged)(nil),          // 101: stentor.v1.PresenceChanged
-	(*ProfilesChanged)(nil),          // 102: stentor.v1.ProfilesChanged
-	(*ViewChanged)(nil),              // 103: stentor.v1.ViewChanged
-	(*ContactsChanged)(nil),          // 104: stentor.v1.ContactsChanged
-	(*GoAway)(nil),                   // 105: stentor.v1.GoAway
-	(*Fatal)(nil),                    // 106: stentor.v1.Fatal
-	(*Pong)(nil),                     // 107: stentor.v1.Pong
-	nil,                              // 108: stentor.v1.Send.FieldsEntry
-	nil,                              // 109: stentor.v1.CreateRequest.RolesEntry
-	nil,                              // 110: stentor.v1.EditRequest.FieldsEntry
-	nil,                              // 111: stentor.v1.ScheduledMessage.FieldsEntry
-	nil,                              // 112: stentor.v1.Profile.FieldsEntry
-	(EventKind)(0),                   // 113: stentor.v1.EventKind
-	(*TextEntity)(nil),               // 114: stentor.v1.TextEntity
-	(ConversationKind)(0),            // 115: stentor.v1.ConversationKind
-	(*Details)(nil),                  // 116: stentor.v1.Details
-	(*Permissions)(nil),              // 117: stentor.v1.Permissions
-	(Role)(0),                        // 118: stentor.v1.Role
-	(*Participant)(nil),              // 119: stentor.v1.Participant
-	(Restriction)(0),                 // 120: stentor.v1.Restriction
-	(*JoinLink)(nil),                 // 121: stentor.v1.JoinLink
-	(Permission)(0),                  // 122: stentor.v1.Permission
-	(*Refusal)(nil),                  // 123: stentor.v1.Refusal
-	(EncryptionMode)(0),              // 124: stentor.v1.EncryptionMode
-	(*Item)(nil),                     // 125: stentor.v1.Item
-	(*Conversation)(nil),             // 126: stentor.v1.Conversation
-	(*Event)(nil),                    // 127: stentor.v1.Event
-	(*Reaction)(nil),                 // 128: stentor.v1.Reaction
-	(*PollResult)(nil),               // 129: stentor.v1.PollResult
-	(*ConversationView)(nil),         // 130: stentor.v1.ConversationView
+	(*StreamsDelayed)(nil),           // 85: stentor.v1.StreamsDelayed
+	(*Sent)(nil),                     // 86: stentor.v1.Sent
+	(*SendRefused)(nil),              // 87: stentor.v1.SendRefused
+	(*Response)(nil),                 // 88: stentor.v1.Response
+	(*HistoryResponse)(nil),          // 89: stentor.v1.HistoryResponse
+	(*Related)(nil),                  // 90: stentor.v1.Related
+	(*CreateResponse)(nil),           // 91: stentor.v1.CreateResponse
+	(*ParticipantResponse)(nil),      // 92: stentor.v1.ParticipantResponse
+	(*ListResponse)(nil),             // 93: stentor.v1.ListResponse
+	(*SendStateResponse)(nil),        // 94: stentor.v1.SendStateResponse
+	(*CursorsMoved)(nil),             // 95: stentor.v1.CursorsMoved
+	(*CursorRefused)(nil),            // 96: stentor.v1.CursorRefused
+	(*Signaled)(nil),                 // 97: stentor.v1.Signaled
+	(*SignalRefused)(nil),            // 98: stentor.v1.SignalRefused
+	(*Received)(nil),                 // 99: stentor.v1.Received
+	(*ReceivedPosition)(nil),         // 100: stentor.v1.ReceivedPosition
+	(*Expired)(nil),                  // 101: stentor.v1.Expired
+	(*PresenceChanged)(nil),          // 102: stentor.v1.PresenceChanged
+	(*ProfilesChanged)(nil),          // 103: stentor.v1.ProfilesChanged
+	(*ViewChanged)(nil),              // 104: stentor.v1.ViewChanged
+	(*ContactsChanged)(nil),          // 105: stentor.v1.ContactsChanged
+	(*GoAway)(nil),                   // 106: stentor.v1.GoAway
+	(*Fatal)(nil),                    // 107: stentor.v1.Fatal
+	(*Pong)(nil),                     // 108: stentor.v1.Pong
+	nil,                              // 109: stentor.v1.Send.FieldsEntry
+	nil,                              // 110: stentor.v1.CreateRequest.RolesEntry
+	nil,                              // 111: stentor.v1.EditRequest.FieldsEntry
+	nil,                              // 112: stentor.v1.ScheduledMessage.FieldsEntry
+	nil,                              // 113: stentor.v1.Profile.FieldsEntry
+	(EventKind)(0),                   // 114: stentor.v1.EventKind
+	(*TextEntity)(nil),               // 115: stentor.v1.TextEntity
+	(ConversationKind)(0),            // 116: stentor.v1.ConversationKind
+	(*Details)(nil),                  // 117: stentor.v1.Details
+	(*Permissions)(nil),              // 118: stentor.v1.Permissions
+	(Role)(0),                        // 119: stentor.v1.Role
+	(*Participant)(nil),              // 120: stentor.v1.Participant
+	(Restriction)(0),                 // 121: stentor.v1.Restriction
+	(*JoinLink)(nil),                 // 122: stentor.v1.JoinLink
+	(Permission)(0),                  // 123: stentor.v1.Permission
+	(*Refusal)(nil),                  // 124: stentor.v1.Refusal
+	(EncryptionMode)(0),              // 125: stentor.v1.EncryptionMode
+	(*Item)(nil),                     // 126: stentor.v1.Item
+	(*Conversation)(nil),             // 127: stentor.v1.Conversation
+	(*Event)(nil),                    // 128: stentor.v1.Event
+	(*Reaction)(nil),                 // 129: stentor.v1.Reaction
+	(*PollResult)(nil),               // 130: stentor.v1.PollResult
+	(*ConversationView)(nil),         // 131: stentor.v1.ConversationView
 }
 var file_stentor_v1_client_proto_depIdxs = []int32{
 	2,   // 0: stentor.v1.Resume.delivered:type_name -> stentor.v1.Cursor
-	113, // 1: stentor.v1.Send.kind:type_name -> stentor.v1.EventKind
-	114, // 2: stentor.v1.Send.entities:type_name -> stentor.v1.TextEntity
-	108, // 3: stentor.v1.Send.fields:type_name -> stentor.v1.Send.FieldsEntry
+	114, // 1: stentor.v1.Send.kind:type_name -> stentor.v1.EventKind
+	115, // 2: stentor.v1.Send.entities:type_name -> stentor.v1.TextEntity
+	109, // 3: stentor.v1.Send.fields:type_name -> stentor.v1.Send.FieldsEntry
 	8,   // 4: stentor.v1.SendRun.items:type_name -> stentor.v1.SendItem
-	113, // 5: stentor.v1.SendItem.kind:type_name -> stentor.v1.EventKind
+	114, // 5: stentor.v1.SendItem.kind:type_name -> stentor.v1.EventKind
 	2,   // 6: stentor.v1.MoveCursors.delivered:type_name -> stentor.v1.Cursor
 	2,   // 7: stentor.v1.MoveCursors.read:type_name -> stentor.v1.Cursor
 	21,  // 8: stentor.v1.Request.history:type_name -> stentor.v1.HistoryRequest
@@ -9157,48 +9268,48 @@ var file_stentor_v1_client_proto_depIdxs = []int32{
 	18,  // 48: stentor.v1.GetPresenceResponse.users:type_name -> stentor.v1.UserPresence
 	0,   // 49: stentor.v1.UserPresence.state:type_name -> stentor.v1.PresenceState
 	0,   // 50: stentor.v1.SetPresenceRequest.state:type_name -> stentor.v1.PresenceState
-	115, // 51: stentor.v1.CreateRequest.kind:type_name -> stentor.v1.ConversationKind
-	109, // 52: stentor.v1.CreateRequest.roles:type_name -> stentor.v1.CreateRequest.RolesEntry
-	116, // 53: stentor.v1.CreateRequest.details:type_name -> stentor.v1.Details
-	117, // 54: stentor.v1.CreateRequest.permissions:type_name -> stentor.v1.Permissions
-	118, // 55: stentor.v1.ParticipantRequest.role:type_name -> stentor.v1.Role
-	114, // 56: stentor.v1.EditRequest.entities:type_name -> stentor.v1.TextEntity
-	110, // 57: stentor.v1.EditRequest.fields:type_name -> stentor.v1.EditRequest.FieldsEntry
-	116, // 58: stentor.v1.UpdateRequest.details:type_name -> stentor.v1.Details
+	116, // 51: stentor.v1.CreateRequest.kind:type_name -> stentor.v1.ConversationKind
+	110, // 52: stentor.v1.CreateRequest.roles:type_name -> stentor.v1.CreateRequest.RolesEntry
+	117, // 53: stentor.v1.CreateRequest.details:type_name -> stentor.v1.Details
+	118, // 54: stentor.v1.CreateRequest.permissions:type_name -> stentor.v1.Permissions
+	119, // 55: stentor.v1.ParticipantRequest.role:type_name -> stentor.v1.Role
+	115, // 56: stentor.v1.EditRequest.entities:type_name -> stentor.v1.TextEntity
+	111, // 57: stentor.v1.EditRequest.fields:type_name -> stentor.v1.EditRequest.FieldsEntry
+	117, // 58: stentor.v1.UpdateRequest.details:type_name -> stentor.v1.Details
 	35,  // 59: stentor.v1.CountReceiptsResponse.counts:type_name -> stentor.v1.ReceiptCount
 	6,   // 60: stentor.v1.ScheduleRequest.message:type_name -> stentor.v1.Send
 	42,  // 61: stentor.v1.ListScheduledResponse.messages:type_name -> stentor.v1.ScheduledMessage
-	113, // 62: stentor.v1.ScheduledMessage.kind:type_name -> stentor.v1.EventKind
-	114, // 63: stentor.v1.ScheduledMessage.entities:type_name -> stentor.v1.TextEntity
-	111, // 64: stentor.v1.ScheduledMessage.fields:type_name -> stentor.v1.ScheduledMessage.FieldsEntry
-	119, // 65: stentor.v1.ListParticipantsResponse.participants:type_name -> stentor.v1.Participant
-	117, // 66: stentor.v1.SetPermissionsRequest.permissions:type_name -> stentor.v1.Permissions
-	120, // 67: stentor.v1.RestrictRequest.restriction:type_name -> stentor.v1.Restriction
+	114, // 62: stentor.v1.ScheduledMessage.kind:type_name -> stentor.v1.EventKind
+	115, // 63: stentor.v1.ScheduledMessage.entities:type_name -> stentor.v1.TextEntity
+	112, // 64: stentor.v1.ScheduledMessage.fields:type_name -> stentor.v1.ScheduledMessage.FieldsEntry
+	120, // 65: stentor.v1.ListParticipantsResponse.participants:type_name -> stentor.v1.Participant
+	118, // 66: stentor.v1.SetPermissionsRequest.permissions:type_name -> stentor.v1.Permissions
+	121, // 67: stentor.v1.RestrictRequest.restriction:type_name -> stentor.v1.Restriction
 	54,  // 68: stentor.v1.ListBansResponse.bans:type_name -> stentor.v1.Ban
-	121, // 69: stentor.v1.CreateLinkResponse.link:type_name -> stentor.v1.JoinLink
-	121, // 70: stentor.v1.ListLinksResponse.links:type_name -> stentor.v1.JoinLink
+	122, // 69: stentor.v1.CreateLinkResponse.link:type_name -> stentor.v1.JoinLink
+	122, // 70: stentor.v1.ListLinksResponse.links:type_name -> stentor.v1.JoinLink
 	64,  // 71: stentor.v1.ListApplicantsResponse.applicants:type_name -> stentor.v1.Applicant
-	118, // 72: stentor.v1.ExplainResponse.role:type_name -> stentor.v1.Role
+	119, // 72: stentor.v1.ExplainResponse.role:type_name -> stentor.v1.Role
 	68,  // 73: stentor.v1.ExplainResponse.explanations:type_name -> stentor.v1.Explanation
-	122, // 74: stentor.v1.Explanation.permission:type_name -> stentor.v1.Permission
-	118, // 75: stentor.v1.Explanation.needed:type_name -> stentor.v1.Role
-	123, // 76: stentor.v1.Explanation.refusal:type_name -> stentor.v1.Refusal
-	112, // 77: stentor.v1.Profile.fields:type_name -> stentor.v1.Profile.FieldsEntry
+	123, // 74: stentor.v1.Explanation.permission:type_name -> stentor.v1.Permission
+	119, // 75: stentor.v1.Explanation.needed:type_name -> stentor.v1.Role
+	124, // 76: stentor.v1.Explanation.refusal:type_name -> stentor.v1.Refusal
+	113, // 77: stentor.v1.Profile.fields:type_name -> stentor.v1.Profile.FieldsEntry
 	69,  // 78: stentor.v1.UpdateProfileRequest.profile:type_name -> stentor.v1.Profile
 	74,  // 79: stentor.v1.GetProfilesResponse.profiles:type_name -> stentor.v1.UserProfile
 	69,  // 80: stentor.v1.UserProfile.profile:type_name -> stentor.v1.Profile
-	124, // 81: stentor.v1.Welcome.encryption:type_name -> stentor.v1.EncryptionMode
-	125, // 82: stentor.v1.Events.items:type_name -> stentor.v1.Item
-	123, // 83: stentor.v1.ConversationState.refusal:type_name -> stentor.v1.Refusal
-	99,  // 84: stentor.v1.ConversationState.told:type_name -> stentor.v1.ReceivedPosition
-	123, // 85: stentor.v1.SendRefused.refusal:type_name -> stentor.v1.Refusal
-	123, // 86: stentor.v1.Response.refusal:type_name -> stentor.v1.Refusal
-	88,  // 87: stentor.v1.Response.history:type_name -> stentor.v1.HistoryResponse
-	90,  // 88: stentor.v1.Response.create:type_name -> stentor.v1.CreateResponse
-	91,  // 89: stentor.v1.Response.participant:type_name -> stentor.v1.ParticipantResponse
-	126, // 90: stentor.v1.Response.show:type_name -> stentor.v1.Conversation
-	92,  // 91: stentor.v1.Response.list:type_name -> stentor.v1.ListResponse
-	93,  // 92: stentor.v1.Response.send_state:type_name -> stentor.v1.SendStateResponse
+	125, // 81: stentor.v1.Welcome.encryption:type_name -> stentor.v1.EncryptionMode
+	126, // 82: stentor.v1.Events.items:type_name -> stentor.v1.Item
+	124, // 83: stentor.v1.ConversationState.refusal:type_name -> stentor.v1.Refusal
+	100, // 84: stentor.v1.ConversationState.told:type_name -> stentor.v1.ReceivedPosition
+	124, // 85: stentor.v1.SendRefused.refusal:type_name -> stentor.v1.Refusal
+	124, // 86: stentor.v1.Response.refusal:type_name -> stentor.v1.Refusal
+	89,  // 87: stentor.v1.Response.history:type_name -> stentor.v1.HistoryResponse
+	91,  // 88: stentor.v1.Response.create:type_name -> stentor.v1.CreateResponse
+	92,  // 89: stentor.v1.Response.participant:type_name -> stentor.v1.ParticipantResponse
+	127, // 90: stentor.v1.Response.show:type_name -> stentor.v1.Conversation
+	93,  // 91: stentor.v1.Response.list:type_name -> stentor.v1.ListResponse
+	94,  // 92: stentor.v1.Response.send_state:type_name -> stentor.v1.SendStateResponse
 	17,  // 93: stentor.v1.Response.presence:type_name -> stentor.v1.GetPresenceResponse
 	20,  // 94: stentor.v1.Response.presence_set:type_name -> stentor.v1.SetPresenceResponse
 	44,  // 95: stentor.v1.Response.related:type_name -> stentor.v1.RelateResponse
@@ -9220,22 +9331,22 @@ var file_stentor_v1_client_proto_depIdxs = []int32{
 	67,  // 111: stentor.v1.Response.explained:type_name -> stentor.v1.ExplainResponse
 	32,  // 112: stentor.v1.Response.thread_read:type_name -> stentor.v1.ReadThreadResponse
 	34,  // 113: stentor.v1.Response.receipts:type_name -> stentor.v1.CountReceiptsResponse
-	125, // 114: stentor.v1.HistoryResponse.items:type_name -> stentor.v1.Item
-	127, // 115: stentor.v1.HistoryResponse.events:type_name -> stentor.v1.Event
-	89,  // 116: stentor.v1.HistoryResponse.related:type_name -> stentor.v1.Related
-	128, // 117: stentor.v1.Related.reactions:type_name -> stentor.v1.Reaction
-	129, // 118: stentor.v1.Related.poll:type_name -> stentor.v1.PollResult
-	126, // 119: stentor.v1.ListResponse.conversations:type_name -> stentor.v1.Conversation
+	126, // 114: stentor.v1.HistoryResponse.items:type_name -> stentor.v1.Item
+	128, // 115: stentor.v1.HistoryResponse.events:type_name -> stentor.v1.Event
+	90,  // 116: stentor.v1.HistoryResponse.related:type_name -> stentor.v1.Related
+	129, // 117: stentor.v1.Related.reactions:type_name -> stentor.v1.Reaction
+	130, // 118: stentor.v1.Related.poll:type_name -> stentor.v1.PollResult
+	127, // 119: stentor.v1.ListResponse.conversations:type_name -> stentor.v1.Conversation
 	2,   // 120: stentor.v1.CursorsMoved.delivered:type_name -> stentor.v1.Cursor
 	2,   // 121: stentor.v1.CursorsMoved.read:type_name -> stentor.v1.Cursor
-	95,  // 122: stentor.v1.CursorsMoved.refused:type_name -> stentor.v1.CursorRefused
-	123, // 123: stentor.v1.CursorRefused.refusal:type_name -> stentor.v1.Refusal
-	123, // 124: stentor.v1.SignalRefused.refusal:type_name -> stentor.v1.Refusal
-	99,  // 125: stentor.v1.Received.positions:type_name -> stentor.v1.ReceivedPosition
+	96,  // 122: stentor.v1.CursorsMoved.refused:type_name -> stentor.v1.CursorRefused
+	124, // 123: stentor.v1.CursorRefused.refusal:type_name -> stentor.v1.Refusal
+	124, // 124: stentor.v1.SignalRefused.refusal:type_name -> stentor.v1.Refusal
+	100, // 125: stentor.v1.Received.positions:type_name -> stentor.v1.ReceivedPosition
 	18,  // 126: stentor.v1.PresenceChanged.users:type_name -> stentor.v1.UserPresence
-	130, // 127: stentor.v1.ViewChanged.view:type_name -> stentor.v1.ConversationView
-	123, // 128: stentor.v1.Fatal.refusal:type_name -> stentor.v1.Refusal
-	118, // 129: stentor.v1.CreateRequest.RolesEntry.value:type_name -> stentor.v1.Role
+	131, // 127: stentor.v1.ViewChanged.view:type_name -> stentor.v1.ConversationView
+	124, // 128: stentor.v1.Fatal.refusal:type_name -> stentor.v1.Refusal
+	119, // 129: stentor.v1.CreateRequest.RolesEntry.value:type_name -> stentor.v1.Role
 	130, // [130:130] is the sub-list for method output_type
 	130, // [130:130] is the sub-list for method input_type
 	130, // [130:130] is the sub-list for extension type_name
@@ -9303,7 +9414,7 @@ func file_stentor_v1_client_proto_init() {
 	file_stentor_v1_client_proto_msgTypes[68].OneofWrappers = []any{}
 	file_stentor_v1_client_proto_msgTypes[74].OneofWrappers = []any{}
 	file_stentor_v1_client_proto_msgTypes[82].OneofWrappers = []any{}
-	file_stentor_v1_client_proto_msgTypes[86].OneofWrappers = []any{
+	file_stentor_v1_client_proto_msgTypes[87].OneofWrappers = []any{
 		(*Response_Refusal)(nil),
 		(*Response_History)(nil),
 		(*Response_Create)(nil),
@@ -9334,14 +9445,14 @@ func file_stentor_v1_client_proto_init() {
 		(*Response_Receipts)(nil),
 		(*Response_Rpc)(nil),
 	}
-	file_stentor_v1_client_proto_msgTypes[87].OneofWrappers = []any{}
+	file_stentor_v1_client_proto_msgTypes[88].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_stentor_v1_client_proto_rawDesc), len(file_stentor_v1_client_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   112,
+			NumMessages:   113,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

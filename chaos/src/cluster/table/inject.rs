@@ -20,8 +20,8 @@ use crate::{
 };
 
 pub(super) const SHARDS: usize = 3;
-/// How long a starting broker runs before [`Action::Interrupt`] strikes. Its snapshots take longer.
-const INTERRUPT_AFTER: Duration = Duration::from_millis(1_500);
+/// How long [`Action::Launch`] waits. Snapshots take longer.
+const LAUNCH_TIME: Duration = Duration::from_millis(1_500);
 
 /// One step of a fault.
 #[derive(Debug, Clone, Copy)]
@@ -32,8 +32,8 @@ pub(super) enum Action {
     PowerLoss(&'static [Host]),
     Start(&'static [Host]),
     Restart(Host),
-    /// Starts the first broker, and kills the second while the first catches up.
-    Interrupt(Host, Host),
+    /// Starts a broker, and does not wait until it is ready.
+    Launch(Host),
     Pause(Host),
     Resume(Host),
     /// Both directions between two sets of hosts.
@@ -132,9 +132,8 @@ impl Lab {
                 self.run(&format!("cluster stop {node}")).await?;
                 self.run(&format!("cluster start {node}")).await?;
             }
-            Action::Interrupt(started, killed) => {
-                let _ = tokio::time::timeout(INTERRUPT_AFTER, self.run(&format!("cluster start {started}"))).await;
-                self.kill(&[killed]).await?;
+            Action::Launch(node) => {
+                drop(tokio::time::timeout(LAUNCH_TIME, self.run(&format!("cluster start {node}"))).await)
             }
             Action::Pause(node) => self.signal(node, Signal::STOP)?,
             Action::Resume(node) => self.signal(node, Signal::CONT)?,

@@ -106,7 +106,15 @@ fn partitions() -> Vec<Row> {
     let lost = Path { lost: 100, ..Path::default() };
     let cut = |one, other| Link(one, other, lost);
     let ring = [cut(&[B1], &[B3, B4]), cut(&[B2], &[B4, B5]), cut(&[B3], &[B5])];
+    let flaps = [cut(&[B2], NODES), Wait(2_500), Link(&[B2], NODES, Path::default()), Wait(1_500)];
+    let no_large = Path { drops: Some(|packet| packet.len() > 400), ..Path::default() };
+    let no_syn = Path { drops: Some(|packet| packet[9] == 6 && packet.get(33) == Some(&2)), ..Path::default() };
+    let firewall = [OneWay(NODES, &[B2], no_syn), Kill(&[B2]), Launch(B2)];
     vec![
+        row("flapping", "a broker's links fail and return every 4 s", &flaps).repeated(),
+        row("black-hole", "a broker's packets above 400 bytes are lost", &[Link(&[B2], BROKERS, no_large)])
+            .names(&["broker-2"]),
+        row("firewall", "a restarted broker can connect, but not be connected to", &firewall).names(&["broker-2"]),
         row("partition", "a broker loses the other brokers", &[cut(&[B2], BROKERS)]).names(&["broker-2"]),
         row("one-way", "a broker receives nothing", &[OneWay(NODES, &[B2], lost)]).names(&["broker-2"]),
         row("bridge", "two brokers lose their link", &[cut(&[B1], &[B2])]).names(&["link", "broker-1", "broker-2"]),
@@ -140,7 +148,9 @@ fn packets() -> Vec<Row> {
 
 fn disks() -> Vec<Row> {
     const DISK: &[&str] = &["disk of broker-2"];
+    let spikes = [Set(&[B2], SyncsHang, 1), Wait(2_000), Set(&[B2], SyncsHang, 0), Wait(3_000)];
     vec![
+        row("disk-spikes", "a broker's fsyncs hang for 2 s, repeatedly", &spikes).names(DISK).repeated().calm(),
         row("slow-disk", "a broker's fsyncs take 2 s", &[Set(&[B2], SyncMs, 2_000)]).names(DISK),
         row("slow-disks", "all fsyncs take 2 s", &[Set(BROKERS, SyncMs, 2_000)]).names(DISK).may_stall().calm(),
         row("hung-fsync", "a broker's fsyncs hang", &[Set(&[B2], SyncsHang, 1)]).names(DISK),
@@ -184,7 +194,7 @@ fn clocks() -> Vec<Row> {
 fn operations() -> Vec<Row> {
     let growth = [Run("cluster add --role broker"), Kill(&[B2]), Start(&[B2]), Run("cluster remove broker-4")];
     let transfers = [Lead(B1), Wait(1_000), Lead(B2), Kill(&[B3]), Lead(B3), Start(&[B3])];
-    let snapshot = [Kill(&[B2]), Wait(6_000), Interrupt(B2, B2), Interrupt(B2, B1), Start(&[B1])];
+    let snapshot = [Kill(&[B2]), Wait(6_000), Launch(B2), Kill(&[B2]), Launch(B2), Kill(&[B1]), Start(&[B1])];
     vec![
         row("membership", "a broker joins and leaves while another is killed", &growth),
         row("transfers", "leaders move, also to a dead broker", &transfers).repeated(),

@@ -41,6 +41,8 @@ pub(super) struct Path {
     pub(super) flipped: u64,
     pub(super) repeated: u64,
     pub(super) repeat_after_ms: u64,
+    /// Selects IP packets that are always lost.
+    pub(super) drops: Option<fn(&[u8]) -> bool>,
 }
 
 /// What the switch knows.
@@ -82,7 +84,7 @@ impl Switch {
                 self.deliver(packet);
                 continue;
             };
-            if dice.chance(path.lost, 100) {
+            if dice.chance(path.lost, 100) || path.drops.is_some_and(|drops| drops(packet)) {
                 continue;
             }
             if dice.chance(path.flipped, 100) {

@@ -614,6 +614,10 @@ class Admin:
         """Returns the state of each shard."""
         return self._client._call(Method("/stentor.v1.Admin/Shards", v1.RETRY_READ, v1.ShardsRequest, v1.ShardsResponse), request, timeout)
 
+    def cordon(self, request: v1.CordonRequest | None = None, *, timeout: float | None = None) -> v1.CordonResponse:
+        """Moves all leaders off a broker and keeps them off, unless no other replica can lead. Its replicas stay."""
+        return self._client._call(Method("/stentor.v1.Admin/Cordon", v1.RETRY_IDEMPOTENT, v1.CordonRequest, v1.CordonResponse), request, timeout)
+
     def transfer_leader(self, request: v1.TransferLeaderRequest | None = None, *, timeout: float | None = None) -> v1.TransferLeaderResponse:
         """Makes a broker the leader of a shard."""
         return self._client._call(Method("/stentor.v1.Admin/TransferLeader", v1.RETRY_IDEMPOTENT, v1.TransferLeaderRequest, v1.TransferLeaderResponse), request, timeout)

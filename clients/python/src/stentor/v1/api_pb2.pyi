@@ -319,7 +319,7 @@ class UserReaction(_message.Message):
     def __init__(self, user: _Optional[str] = ..., reaction: _Optional[str] = ..., choice: _Optional[int] = ...) -> None: ...
 
 class SubscribeRequest(_message.Message):
-    __slots__ = ("conversation", "cursors", "from_head", "with_deleted", "with_read_positions", "with_signals", "keep_alive", "with_erasures", "with_contacts")
+    __slots__ = ("conversation", "cursors", "from_head", "with_deleted", "with_read_positions", "with_signals", "keep_alive", "with_erasures", "with_contacts", "with_delayed")
     CONVERSATION_FIELD_NUMBER: _ClassVar[int]
     CURSORS_FIELD_NUMBER: _ClassVar[int]
     FROM_HEAD_FIELD_NUMBER: _ClassVar[int]
@@ -329,6 +329,7 @@ class SubscribeRequest(_message.Message):
     KEEP_ALIVE_FIELD_NUMBER: _ClassVar[int]
     WITH_ERASURES_FIELD_NUMBER: _ClassVar[int]
     WITH_CONTACTS_FIELD_NUMBER: _ClassVar[int]
+    WITH_DELAYED_FIELD_NUMBER: _ClassVar[int]
     conversation: str
     cursors: _containers.RepeatedCompositeFieldContainer[_client_pb2.Cursor]
     from_head: bool
@@ -338,10 +339,11 @@ class SubscribeRequest(_message.Message):
     keep_alive: bool
     with_erasures: bool
     with_contacts: bool
-    def __init__(self, conversation: _Optional[str] = ..., cursors: _Optional[_Iterable[_Union[_client_pb2.Cursor, _Mapping]]] = ..., from_head: bool = ..., with_deleted: bool = ..., with_read_positions: bool = ..., with_signals: bool = ..., keep_alive: bool = ..., with_erasures: bool = ..., with_contacts: bool = ...) -> None: ...
+    with_delayed: bool
+    def __init__(self, conversation: _Optional[str] = ..., cursors: _Optional[_Iterable[_Union[_client_pb2.Cursor, _Mapping]]] = ..., from_head: bool = ..., with_deleted: bool = ..., with_read_positions: bool = ..., with_signals: bool = ..., keep_alive: bool = ..., with_erasures: bool = ..., with_contacts: bool = ..., with_delayed: bool = ...) -> None: ...
 
 class SubscribeResponse(_message.Message):
-    __slots__ = ("conversation", "events", "after_seq", "refusal", "contacts", "up_to_date", "first_seq", "view", "read", "receipts", "signal")
+    __slots__ = ("conversation", "events", "after_seq", "refusal", "contacts", "up_to_date", "first_seq", "view", "read", "receipts", "signal", "delayed")
     CONVERSATION_FIELD_NUMBER: _ClassVar[int]
     EVENTS_FIELD_NUMBER: _ClassVar[int]
     AFTER_SEQ_FIELD_NUMBER: _ClassVar[int]
@@ -353,6 +355,7 @@ class SubscribeResponse(_message.Message):
     READ_FIELD_NUMBER: _ClassVar[int]
     RECEIPTS_FIELD_NUMBER: _ClassVar[int]
     SIGNAL_FIELD_NUMBER: _ClassVar[int]
+    DELAYED_FIELD_NUMBER: _ClassVar[int]
     conversation: str
     events: _containers.RepeatedCompositeFieldContainer[_event_pb2.Event]
     after_seq: int
@@ -364,7 +367,8 @@ class SubscribeResponse(_message.Message):
     read: int
     receipts: _containers.RepeatedCompositeFieldContainer[_client_pb2.ReceivedPosition]
     signal: _client_pb2.Signaled
-    def __init__(self, conversation: _Optional[str] = ..., events: _Optional[_Iterable[_Union[_event_pb2.Event, _Mapping]]] = ..., after_seq: _Optional[int] = ..., refusal: _Optional[_Union[_event_pb2.Refusal, _Mapping]] = ..., contacts: _Optional[_Union[_client_pb2.ContactsChanged, _Mapping]] = ..., up_to_date: bool = ..., first_seq: _Optional[int] = ..., view: _Optional[_Union[_event_pb2.ConversationView, _Mapping]] = ..., read: _Optional[int] = ..., receipts: _Optional[_Iterable[_Union[_client_pb2.ReceivedPosition, _Mapping]]] = ..., signal: _Optional[_Union[_client_pb2.Signaled, _Mapping]] = ...) -> None: ...
+    delayed: _client_pb2.StreamsDelayed
+    def __init__(self, conversation: _Optional[str] = ..., events: _Optional[_Iterable[_Union[_event_pb2.Event, _Mapping]]] = ..., after_seq: _Optional[int] = ..., refusal: _Optional[_Union[_event_pb2.Refusal, _Mapping]] = ..., contacts: _Optional[_Union[_client_pb2.ContactsChanged, _Mapping]] = ..., up_to_date: bool = ..., first_seq: _Optional[int] = ..., view: _Optional[_Union[_event_pb2.ConversationView, _Mapping]] = ..., read: _Optional[int] = ..., receipts: _Optional[_Iterable[_Union[_client_pb2.ReceivedPosition, _Mapping]]] = ..., signal: _Optional[_Union[_client_pb2.Signaled, _Mapping]] = ..., delayed: _Optional[_Union[_client_pb2.StreamsDelayed, _Mapping]] = ...) -> None: ...
 
 class ListDevicesRequest(_message.Message):
     __slots__ = ("user",)
@@ -457,22 +461,26 @@ class PreviewResponse(_message.Message):
     def __init__(self, moves: _Optional[_Iterable[_Union[Move, _Mapping]]] = ..., under_way: _Optional[_Iterable[int]] = ..., leaders: _Optional[_Iterable[_Union[Move, _Mapping]]] = ...) -> None: ...
 
 class FindConversationsRequest(_message.Message):
-    __slots__ = ("prefix", "after", "limit")
+    __slots__ = ("prefix", "after", "limit", "allow_partial")
     PREFIX_FIELD_NUMBER: _ClassVar[int]
     AFTER_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
+    ALLOW_PARTIAL_FIELD_NUMBER: _ClassVar[int]
     prefix: str
     after: str
     limit: int
-    def __init__(self, prefix: _Optional[str] = ..., after: _Optional[str] = ..., limit: _Optional[int] = ...) -> None: ...
+    allow_partial: bool
+    def __init__(self, prefix: _Optional[str] = ..., after: _Optional[str] = ..., limit: _Optional[int] = ..., allow_partial: bool = ...) -> None: ...
 
 class FindConversationsResponse(_message.Message):
-    __slots__ = ("conversations", "next")
+    __slots__ = ("conversations", "next", "partial")
     CONVERSATIONS_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_FIELD_NUMBER: _ClassVar[int]
     conversations: _containers.RepeatedCompositeFieldContainer[_event_pb2.Conversation]
     next: str
-    def __init__(self, conversations: _Optional[_Iterable[_Union[_event_pb2.Conversation, _Mapping]]] = ..., next: _Optional[str] = ...) -> None: ...
+    partial: bool
+    def __init__(self, conversations: _Optional[_Iterable[_Union[_event_pb2.Conversation, _Mapping]]] = ..., next: _Optional[str] = ..., partial: bool = ...) -> None: ...
 
 class InspectConversationRequest(_message.Message):
     __slots__ = ("conversation", "local")
@@ -1054,7 +1062,7 @@ class StatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class NodeStatus(_message.Message):
-    __slots__ = ("name", "role", "state", "leaders", "lag", "api", "zone", "version", "connections", "draining", "disk", "ahead_ms", "consumers")
+    __slots__ = ("name", "role", "state", "leaders", "lag", "api", "zone", "version", "connections", "draining", "disk", "ahead_ms", "consumers", "faults", "cordoned")
     NAME_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
@@ -1068,6 +1076,8 @@ class NodeStatus(_message.Message):
     DISK_FIELD_NUMBER: _ClassVar[int]
     AHEAD_MS_FIELD_NUMBER: _ClassVar[int]
     CONSUMERS_FIELD_NUMBER: _ClassVar[int]
+    FAULTS_FIELD_NUMBER: _ClassVar[int]
+    CORDONED_FIELD_NUMBER: _ClassVar[int]
     name: str
     role: str
     state: str
@@ -1081,7 +1091,9 @@ class NodeStatus(_message.Message):
     disk: DiskStatus
     ahead_ms: int
     consumers: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, name: _Optional[str] = ..., role: _Optional[str] = ..., state: _Optional[str] = ..., leaders: _Optional[int] = ..., lag: _Optional[int] = ..., api: _Optional[str] = ..., zone: _Optional[str] = ..., version: _Optional[str] = ..., connections: _Optional[int] = ..., draining: bool = ..., disk: _Optional[_Union[DiskStatus, _Mapping]] = ..., ahead_ms: _Optional[int] = ..., consumers: _Optional[_Iterable[str]] = ...) -> None: ...
+    faults: _containers.RepeatedCompositeFieldContainer[NodeFault]
+    cordoned: bool
+    def __init__(self, name: _Optional[str] = ..., role: _Optional[str] = ..., state: _Optional[str] = ..., leaders: _Optional[int] = ..., lag: _Optional[int] = ..., api: _Optional[str] = ..., zone: _Optional[str] = ..., version: _Optional[str] = ..., connections: _Optional[int] = ..., draining: bool = ..., disk: _Optional[_Union[DiskStatus, _Mapping]] = ..., ahead_ms: _Optional[int] = ..., consumers: _Optional[_Iterable[str]] = ..., faults: _Optional[_Iterable[_Union[NodeFault, _Mapping]]] = ..., cordoned: bool = ...) -> None: ...
 
 class DiskStatus(_message.Message):
     __slots__ = ("size_bytes", "free_bytes", "spare_bytes")
@@ -1165,19 +1177,47 @@ class StatusResponse(_message.Message):
     time_ms: int
     def __init__(self, cluster_id: _Optional[str] = ..., placement_version: _Optional[int] = ..., nodes: _Optional[_Iterable[_Union[NodeStatus, _Mapping]]] = ..., shards: _Optional[_Iterable[_Union[ShardStatus, _Mapping]]] = ..., backup_ms: _Optional[int] = ..., restoring: bool = ..., time_ms: _Optional[int] = ...) -> None: ...
 
+class NodeFault(_message.Message):
+    __slots__ = ("kind", "peer", "text")
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    PEER_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    kind: str
+    peer: str
+    text: str
+    def __init__(self, kind: _Optional[str] = ..., peer: _Optional[str] = ..., text: _Optional[str] = ...) -> None: ...
+
+class CordonRequest(_message.Message):
+    __slots__ = ("broker", "undo")
+    BROKER_FIELD_NUMBER: _ClassVar[int]
+    UNDO_FIELD_NUMBER: _ClassVar[int]
+    broker: str
+    undo: bool
+    def __init__(self, broker: _Optional[str] = ..., undo: bool = ...) -> None: ...
+
+class CordonResponse(_message.Message):
+    __slots__ = ("leaders",)
+    LEADERS_FIELD_NUMBER: _ClassVar[int]
+    leaders: int
+    def __init__(self, leaders: _Optional[int] = ...) -> None: ...
+
 class ShardsRequest(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("broker",)
+    BROKER_FIELD_NUMBER: _ClassVar[int]
+    broker: str
+    def __init__(self, broker: _Optional[str] = ...) -> None: ...
 
 class ShardsResponse(_message.Message):
-    __slots__ = ("shards", "time_ms", "disk")
+    __slots__ = ("shards", "time_ms", "disk", "broker")
     SHARDS_FIELD_NUMBER: _ClassVar[int]
     TIME_MS_FIELD_NUMBER: _ClassVar[int]
     DISK_FIELD_NUMBER: _ClassVar[int]
+    BROKER_FIELD_NUMBER: _ClassVar[int]
     shards: _containers.RepeatedCompositeFieldContainer[ShardStatus]
     time_ms: int
     disk: DiskStatus
-    def __init__(self, shards: _Optional[_Iterable[_Union[ShardStatus, _Mapping]]] = ..., time_ms: _Optional[int] = ..., disk: _Optional[_Union[DiskStatus, _Mapping]] = ...) -> None: ...
+    broker: str
+    def __init__(self, shards: _Optional[_Iterable[_Union[ShardStatus, _Mapping]]] = ..., time_ms: _Optional[int] = ..., disk: _Optional[_Union[DiskStatus, _Mapping]] = ..., broker: _Optional[str] = ...) -> None: ...
 
 class TransferLeaderRequest(_message.Message):
     __slots__ = ("shard", "broker")
@@ -1609,20 +1649,24 @@ class Contact(_message.Message):
     def __init__(self, user: _Optional[str] = ..., state: _Optional[_Union[ContactState, str]] = ..., since_ms: _Optional[int] = ...) -> None: ...
 
 class ListInvitationsRequest(_message.Message):
-    __slots__ = ("after", "limit")
+    __slots__ = ("after", "limit", "allow_partial")
     AFTER_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
+    ALLOW_PARTIAL_FIELD_NUMBER: _ClassVar[int]
     after: str
     limit: int
-    def __init__(self, after: _Optional[str] = ..., limit: _Optional[int] = ...) -> None: ...
+    allow_partial: bool
+    def __init__(self, after: _Optional[str] = ..., limit: _Optional[int] = ..., allow_partial: bool = ...) -> None: ...
 
 class ListInvitationsResponse(_message.Message):
-    __slots__ = ("invitations", "next")
+    __slots__ = ("invitations", "next", "partial")
     INVITATIONS_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_FIELD_NUMBER: _ClassVar[int]
     invitations: _containers.RepeatedCompositeFieldContainer[ReceivedInvitation]
     next: str
-    def __init__(self, invitations: _Optional[_Iterable[_Union[ReceivedInvitation, _Mapping]]] = ..., next: _Optional[str] = ...) -> None: ...
+    partial: bool
+    def __init__(self, invitations: _Optional[_Iterable[_Union[ReceivedInvitation, _Mapping]]] = ..., next: _Optional[str] = ..., partial: bool = ...) -> None: ...
 
 class ReceivedInvitation(_message.Message):
     __slots__ = ("conversation", "title", "inviter", "invited_ms")
@@ -1727,7 +1771,7 @@ class PinnedMessage(_message.Message):
     def __init__(self, seq: _Optional[int] = ..., hidden: bool = ...) -> None: ...
 
 class InboxRequest(_message.Message):
-    __slots__ = ("requests", "after", "limit", "archived", "unread", "favourites", "spaces", "conversations")
+    __slots__ = ("requests", "after", "limit", "archived", "unread", "favourites", "spaces", "conversations", "allow_partial")
     REQUESTS_FIELD_NUMBER: _ClassVar[int]
     AFTER_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
@@ -1736,6 +1780,7 @@ class InboxRequest(_message.Message):
     FAVOURITES_FIELD_NUMBER: _ClassVar[int]
     SPACES_FIELD_NUMBER: _ClassVar[int]
     CONVERSATIONS_FIELD_NUMBER: _ClassVar[int]
+    ALLOW_PARTIAL_FIELD_NUMBER: _ClassVar[int]
     requests: bool
     after: str
     limit: int
@@ -1744,47 +1789,56 @@ class InboxRequest(_message.Message):
     favourites: bool
     spaces: bool
     conversations: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, requests: bool = ..., after: _Optional[str] = ..., limit: _Optional[int] = ..., archived: bool = ..., unread: bool = ..., favourites: bool = ..., spaces: bool = ..., conversations: _Optional[_Iterable[str]] = ...) -> None: ...
+    allow_partial: bool
+    def __init__(self, requests: bool = ..., after: _Optional[str] = ..., limit: _Optional[int] = ..., archived: bool = ..., unread: bool = ..., favourites: bool = ..., spaces: bool = ..., conversations: _Optional[_Iterable[str]] = ..., allow_partial: bool = ...) -> None: ...
 
 class InboxResponse(_message.Message):
-    __slots__ = ("entries", "next", "unread")
+    __slots__ = ("entries", "next", "unread", "partial")
     ENTRIES_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
     UNREAD_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_FIELD_NUMBER: _ClassVar[int]
     entries: _containers.RepeatedCompositeFieldContainer[InboxEntry]
     next: str
     unread: UnreadTotal
-    def __init__(self, entries: _Optional[_Iterable[_Union[InboxEntry, _Mapping]]] = ..., next: _Optional[str] = ..., unread: _Optional[_Union[UnreadTotal, _Mapping]] = ...) -> None: ...
+    partial: bool
+    def __init__(self, entries: _Optional[_Iterable[_Union[InboxEntry, _Mapping]]] = ..., next: _Optional[str] = ..., unread: _Optional[_Union[UnreadTotal, _Mapping]] = ..., partial: bool = ...) -> None: ...
 
 class InboxEntry(_message.Message):
-    __slots__ = ("conversation", "last_message", "activity_ms", "vanishes_ms", "last_call")
+    __slots__ = ("conversation", "last_message", "activity_ms", "vanishes_ms", "last_call", "unavailable")
     CONVERSATION_FIELD_NUMBER: _ClassVar[int]
     LAST_MESSAGE_FIELD_NUMBER: _ClassVar[int]
     ACTIVITY_MS_FIELD_NUMBER: _ClassVar[int]
     VANISHES_MS_FIELD_NUMBER: _ClassVar[int]
     LAST_CALL_FIELD_NUMBER: _ClassVar[int]
+    UNAVAILABLE_FIELD_NUMBER: _ClassVar[int]
     conversation: _event_pb2.Conversation
     last_message: _event_pb2.Event
     activity_ms: int
     vanishes_ms: int
     last_call: _event_pb2.Event
-    def __init__(self, conversation: _Optional[_Union[_event_pb2.Conversation, _Mapping]] = ..., last_message: _Optional[_Union[_event_pb2.Event, _Mapping]] = ..., activity_ms: _Optional[int] = ..., vanishes_ms: _Optional[int] = ..., last_call: _Optional[_Union[_event_pb2.Event, _Mapping]] = ...) -> None: ...
+    unavailable: bool
+    def __init__(self, conversation: _Optional[_Union[_event_pb2.Conversation, _Mapping]] = ..., last_message: _Optional[_Union[_event_pb2.Event, _Mapping]] = ..., activity_ms: _Optional[int] = ..., vanishes_ms: _Optional[int] = ..., last_call: _Optional[_Union[_event_pb2.Event, _Mapping]] = ..., unavailable: bool = ...) -> None: ...
 
 class CountUnreadRequest(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("allow_partial",)
+    ALLOW_PARTIAL_FIELD_NUMBER: _ClassVar[int]
+    allow_partial: bool
+    def __init__(self, allow_partial: bool = ...) -> None: ...
 
 class UnreadTotal(_message.Message):
-    __slots__ = ("requests", "conversations", "messages", "more_messages")
+    __slots__ = ("requests", "conversations", "messages", "more_messages", "partial")
     REQUESTS_FIELD_NUMBER: _ClassVar[int]
     CONVERSATIONS_FIELD_NUMBER: _ClassVar[int]
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
     MORE_MESSAGES_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_FIELD_NUMBER: _ClassVar[int]
     requests: int
     conversations: int
     messages: int
     more_messages: bool
-    def __init__(self, requests: _Optional[int] = ..., conversations: _Optional[int] = ..., messages: _Optional[int] = ..., more_messages: bool = ...) -> None: ...
+    partial: bool
+    def __init__(self, requests: _Optional[int] = ..., conversations: _Optional[int] = ..., messages: _Optional[int] = ..., more_messages: bool = ..., partial: bool = ...) -> None: ...
 
 class DeleteConversationRequest(_message.Message):
     __slots__ = ("conversation", "client_id")
@@ -1903,24 +1957,28 @@ class BatchResult(_message.Message):
     def __init__(self, seq: _Optional[int] = ..., refusal: _Optional[_Union[_event_pb2.Refusal, _Mapping]] = ...) -> None: ...
 
 class ListPublicRequest(_message.Message):
-    __slots__ = ("prefix", "after", "limit", "query")
+    __slots__ = ("prefix", "after", "limit", "query", "allow_partial")
     PREFIX_FIELD_NUMBER: _ClassVar[int]
     AFTER_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     QUERY_FIELD_NUMBER: _ClassVar[int]
+    ALLOW_PARTIAL_FIELD_NUMBER: _ClassVar[int]
     prefix: str
     after: str
     limit: int
     query: str
-    def __init__(self, prefix: _Optional[str] = ..., after: _Optional[str] = ..., limit: _Optional[int] = ..., query: _Optional[str] = ...) -> None: ...
+    allow_partial: bool
+    def __init__(self, prefix: _Optional[str] = ..., after: _Optional[str] = ..., limit: _Optional[int] = ..., query: _Optional[str] = ..., allow_partial: bool = ...) -> None: ...
 
 class ListPublicResponse(_message.Message):
-    __slots__ = ("conversations", "next")
+    __slots__ = ("conversations", "next", "partial")
     CONVERSATIONS_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_FIELD_NUMBER: _ClassVar[int]
     conversations: _containers.RepeatedCompositeFieldContainer[PublicConversation]
     next: str
-    def __init__(self, conversations: _Optional[_Iterable[_Union[PublicConversation, _Mapping]]] = ..., next: _Optional[str] = ...) -> None: ...
+    partial: bool
+    def __init__(self, conversations: _Optional[_Iterable[_Union[PublicConversation, _Mapping]]] = ..., next: _Optional[str] = ..., partial: bool = ...) -> None: ...
 
 class PublicConversation(_message.Message):
     __slots__ = ("conversation", "kind", "participants", "title", "picture")
@@ -1937,26 +1995,30 @@ class PublicConversation(_message.Message):
     def __init__(self, conversation: _Optional[str] = ..., kind: _Optional[_Union[_event_pb2.ConversationKind, str]] = ..., participants: _Optional[int] = ..., title: _Optional[str] = ..., picture: _Optional[str] = ...) -> None: ...
 
 class SearchUsersRequest(_message.Message):
-    __slots__ = ("query", "after", "limit")
+    __slots__ = ("query", "after", "limit", "allow_partial")
     QUERY_FIELD_NUMBER: _ClassVar[int]
     AFTER_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
+    ALLOW_PARTIAL_FIELD_NUMBER: _ClassVar[int]
     query: str
     after: str
     limit: int
-    def __init__(self, query: _Optional[str] = ..., after: _Optional[str] = ..., limit: _Optional[int] = ...) -> None: ...
+    allow_partial: bool
+    def __init__(self, query: _Optional[str] = ..., after: _Optional[str] = ..., limit: _Optional[int] = ..., allow_partial: bool = ...) -> None: ...
 
 class SearchUsersResponse(_message.Message):
-    __slots__ = ("users", "next", "exact_id_only", "incomplete")
+    __slots__ = ("users", "next", "exact_id_only", "incomplete", "partial")
     USERS_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
     EXACT_ID_ONLY_FIELD_NUMBER: _ClassVar[int]
     INCOMPLETE_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_FIELD_NUMBER: _ClassVar[int]
     users: _containers.RepeatedCompositeFieldContainer[FoundUser]
     next: str
     exact_id_only: bool
     incomplete: bool
-    def __init__(self, users: _Optional[_Iterable[_Union[FoundUser, _Mapping]]] = ..., next: _Optional[str] = ..., exact_id_only: bool = ..., incomplete: bool = ...) -> None: ...
+    partial: bool
+    def __init__(self, users: _Optional[_Iterable[_Union[FoundUser, _Mapping]]] = ..., next: _Optional[str] = ..., exact_id_only: bool = ..., incomplete: bool = ..., partial: bool = ...) -> None: ...
 
 class FoundUser(_message.Message):
     __slots__ = ("user", "name", "picture", "bot")
@@ -1971,18 +2033,22 @@ class FoundUser(_message.Message):
     def __init__(self, user: _Optional[str] = ..., name: _Optional[str] = ..., picture: _Optional[str] = ..., bot: bool = ...) -> None: ...
 
 class WatchProfilesRequest(_message.Message):
-    __slots__ = ("users",)
+    __slots__ = ("users", "allow_partial")
     USERS_FIELD_NUMBER: _ClassVar[int]
+    ALLOW_PARTIAL_FIELD_NUMBER: _ClassVar[int]
     users: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, users: _Optional[_Iterable[str]] = ...) -> None: ...
+    allow_partial: bool
+    def __init__(self, users: _Optional[_Iterable[str]] = ..., allow_partial: bool = ...) -> None: ...
 
 class WatchProfilesResponse(_message.Message):
-    __slots__ = ("profiles", "left")
+    __slots__ = ("profiles", "left", "partial")
     PROFILES_FIELD_NUMBER: _ClassVar[int]
     LEFT_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_FIELD_NUMBER: _ClassVar[int]
     profiles: _containers.RepeatedCompositeFieldContainer[_client_pb2.UserProfile]
     left: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, profiles: _Optional[_Iterable[_Union[_client_pb2.UserProfile, _Mapping]]] = ..., left: _Optional[_Iterable[str]] = ...) -> None: ...
+    partial: bool
+    def __init__(self, profiles: _Optional[_Iterable[_Union[_client_pb2.UserProfile, _Mapping]]] = ..., left: _Optional[_Iterable[str]] = ..., partial: bool = ...) -> None: ...
 
 class SetUserAvatarRequest(_message.Message):
     __slots__ = ("user", "image")
@@ -2893,7 +2959,7 @@ class FcmProvider(_message.Message):
     def __init__(self, project_id: _Optional[str] = ..., client_email: _Optional[str] = ..., key_id: _Optional[str] = ..., token_url: _Optional[str] = ..., url: _Optional[str] = ...) -> None: ...
 
 class SearchRequest(_message.Message):
-    __slots__ = ("query", "conversation", "sender", "from_ms", "before_ms", "has_file", "newest_first", "after", "limit")
+    __slots__ = ("query", "conversation", "sender", "from_ms", "before_ms", "has_file", "newest_first", "after", "limit", "allow_partial")
     QUERY_FIELD_NUMBER: _ClassVar[int]
     CONVERSATION_FIELD_NUMBER: _ClassVar[int]
     SENDER_FIELD_NUMBER: _ClassVar[int]
@@ -2903,6 +2969,7 @@ class SearchRequest(_message.Message):
     NEWEST_FIRST_FIELD_NUMBER: _ClassVar[int]
     AFTER_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
+    ALLOW_PARTIAL_FIELD_NUMBER: _ClassVar[int]
     query: str
     conversation: str
     sender: str
@@ -2912,17 +2979,20 @@ class SearchRequest(_message.Message):
     newest_first: bool
     after: str
     limit: int
-    def __init__(self, query: _Optional[str] = ..., conversation: _Optional[str] = ..., sender: _Optional[str] = ..., from_ms: _Optional[int] = ..., before_ms: _Optional[int] = ..., has_file: bool = ..., newest_first: bool = ..., after: _Optional[str] = ..., limit: _Optional[int] = ...) -> None: ...
+    allow_partial: bool
+    def __init__(self, query: _Optional[str] = ..., conversation: _Optional[str] = ..., sender: _Optional[str] = ..., from_ms: _Optional[int] = ..., before_ms: _Optional[int] = ..., has_file: bool = ..., newest_first: bool = ..., after: _Optional[str] = ..., limit: _Optional[int] = ..., allow_partial: bool = ...) -> None: ...
 
 class SearchResponse(_message.Message):
-    __slots__ = ("hits", "next", "building")
+    __slots__ = ("hits", "next", "building", "partial")
     HITS_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
     BUILDING_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_FIELD_NUMBER: _ClassVar[int]
     hits: _containers.RepeatedCompositeFieldContainer[SearchHit]
     next: str
     building: bool
-    def __init__(self, hits: _Optional[_Iterable[_Union[SearchHit, _Mapping]]] = ..., next: _Optional[str] = ..., building: bool = ...) -> None: ...
+    partial: bool
+    def __init__(self, hits: _Optional[_Iterable[_Union[SearchHit, _Mapping]]] = ..., next: _Optional[str] = ..., building: bool = ..., partial: bool = ...) -> None: ...
 
 class SearchHit(_message.Message):
     __slots__ = ("conversation", "event", "highlights", "label", "label_highlights")

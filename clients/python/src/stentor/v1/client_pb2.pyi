@@ -303,20 +303,24 @@ class Rpc(_message.Message):
     def __init__(self, method: _Optional[str] = ..., request: _Optional[bytes] = ...) -> None: ...
 
 class GetPresenceRequest(_message.Message):
-    __slots__ = ("conversations", "users", "keep_alive")
+    __slots__ = ("conversations", "users", "keep_alive", "allow_partial")
     CONVERSATIONS_FIELD_NUMBER: _ClassVar[int]
     USERS_FIELD_NUMBER: _ClassVar[int]
     KEEP_ALIVE_FIELD_NUMBER: _ClassVar[int]
+    ALLOW_PARTIAL_FIELD_NUMBER: _ClassVar[int]
     conversations: _containers.RepeatedScalarFieldContainer[str]
     users: _containers.RepeatedScalarFieldContainer[str]
     keep_alive: bool
-    def __init__(self, conversations: _Optional[_Iterable[str]] = ..., users: _Optional[_Iterable[str]] = ..., keep_alive: bool = ...) -> None: ...
+    allow_partial: bool
+    def __init__(self, conversations: _Optional[_Iterable[str]] = ..., users: _Optional[_Iterable[str]] = ..., keep_alive: bool = ..., allow_partial: bool = ...) -> None: ...
 
 class GetPresenceResponse(_message.Message):
-    __slots__ = ("users",)
+    __slots__ = ("users", "partial")
     USERS_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_FIELD_NUMBER: _ClassVar[int]
     users: _containers.RepeatedCompositeFieldContainer[UserPresence]
-    def __init__(self, users: _Optional[_Iterable[_Union[UserPresence, _Mapping]]] = ...) -> None: ...
+    partial: bool
+    def __init__(self, users: _Optional[_Iterable[_Union[UserPresence, _Mapping]]] = ..., partial: bool = ...) -> None: ...
 
 class UserPresence(_message.Message):
     __slots__ = ("user", "state", "text", "last_seen_ms")
@@ -690,16 +694,18 @@ class ShowRequest(_message.Message):
     def __init__(self, conversation: _Optional[str] = ..., linearizable: bool = ...) -> None: ...
 
 class ListRequest(_message.Message):
-    __slots__ = ("after", "limit", "archived", "request")
+    __slots__ = ("after", "limit", "archived", "request", "allow_partial")
     AFTER_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     ARCHIVED_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FIELD_NUMBER: _ClassVar[int]
+    ALLOW_PARTIAL_FIELD_NUMBER: _ClassVar[int]
     after: str
     limit: int
     archived: bool
     request: bool
-    def __init__(self, after: _Optional[str] = ..., limit: _Optional[int] = ..., archived: bool = ..., request: bool = ...) -> None: ...
+    allow_partial: bool
+    def __init__(self, after: _Optional[str] = ..., limit: _Optional[int] = ..., archived: bool = ..., request: bool = ..., allow_partial: bool = ...) -> None: ...
 
 class SendStateRequest(_message.Message):
     __slots__ = ("conversation",)
@@ -949,18 +955,22 @@ class UpdateProfileResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class GetProfilesRequest(_message.Message):
-    __slots__ = ("users",)
+    __slots__ = ("users", "allow_partial")
     USERS_FIELD_NUMBER: _ClassVar[int]
+    ALLOW_PARTIAL_FIELD_NUMBER: _ClassVar[int]
     users: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, users: _Optional[_Iterable[str]] = ...) -> None: ...
+    allow_partial: bool
+    def __init__(self, users: _Optional[_Iterable[str]] = ..., allow_partial: bool = ...) -> None: ...
 
 class GetProfilesResponse(_message.Message):
-    __slots__ = ("profiles", "left")
+    __slots__ = ("profiles", "left", "partial")
     PROFILES_FIELD_NUMBER: _ClassVar[int]
     LEFT_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_FIELD_NUMBER: _ClassVar[int]
     profiles: _containers.RepeatedCompositeFieldContainer[UserProfile]
     left: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, profiles: _Optional[_Iterable[_Union[UserProfile, _Mapping]]] = ..., left: _Optional[_Iterable[str]] = ...) -> None: ...
+    partial: bool
+    def __init__(self, profiles: _Optional[_Iterable[_Union[UserProfile, _Mapping]]] = ..., left: _Optional[_Iterable[str]] = ..., partial: bool = ...) -> None: ...
 
 class UserProfile(_message.Message):
     __slots__ = ("user", "profile")
@@ -1101,6 +1111,14 @@ class UpToDate(_message.Message):
     CONVERSATIONS_FIELD_NUMBER: _ClassVar[int]
     conversations: int
     def __init__(self, conversations: _Optional[int] = ...) -> None: ...
+
+class StreamsDelayed(_message.Message):
+    __slots__ = ("conversations", "count")
+    CONVERSATIONS_FIELD_NUMBER: _ClassVar[int]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    conversations: _containers.RepeatedScalarFieldContainer[str]
+    count: int
+    def __init__(self, conversations: _Optional[_Iterable[str]] = ..., count: _Optional[int] = ...) -> None: ...
 
 class Sent(_message.Message):
     __slots__ = ("conversation", "send_no", "seq", "stamp_ms", "repeat", "more")
@@ -1265,12 +1283,14 @@ class ParticipantResponse(_message.Message):
     def __init__(self, seq: _Optional[int] = ..., version: _Optional[int] = ..., repeat: bool = ..., invited: bool = ...) -> None: ...
 
 class ListResponse(_message.Message):
-    __slots__ = ("conversations", "next")
+    __slots__ = ("conversations", "next", "partial")
     CONVERSATIONS_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_FIELD_NUMBER: _ClassVar[int]
     conversations: _containers.RepeatedCompositeFieldContainer[_event_pb2.Conversation]
     next: str
-    def __init__(self, conversations: _Optional[_Iterable[_Union[_event_pb2.Conversation, _Mapping]]] = ..., next: _Optional[str] = ...) -> None: ...
+    partial: bool
+    def __init__(self, conversations: _Optional[_Iterable[_Union[_event_pb2.Conversation, _Mapping]]] = ..., next: _Optional[str] = ..., partial: bool = ...) -> None: ...
 
 class SendStateResponse(_message.Message):
     __slots__ = ("last", "done_no")
