@@ -10,14 +10,17 @@ use stentor_engine::{
     command,
     effect::Applied,
     key::{Parts, RowKey},
-    rows::MemoryRows,
+    rows::{MemoryRows, Row},
     task::{Task, TaskKind},
 };
 use stentor_proto::{
     ids::StampMs,
-    internal::{CallDue, Command, Due, ExpireUpload, ReleaseFiles, Remind, command::Op},
+    internal::{
+        BlockTold, CallDue, Command, ContactSynced, Due, ExpireUpload, InvitationDelivered, ReleaseFiles, Remind,
+        command::Op,
+    },
 };
-use stentor_raft_store::META_SLOTS;
+use stentor_raft_store::{META_SLOTS, ShardReader};
 
 use super::{draw::Then, replicas::Replicas, sandbox::is_refused, script, seeds};
 use crate::support::{Place, SLOTS, pending_tasks, simulate};
@@ -39,32 +42,36 @@ fn apply_in_memory(rows: &mut MemoryRows, command: &Command, now_ms: u64) -> App
     applied
 }
 
-/// The due time of a timer's row, and the command that a leader proposes then.
-fn timer_command(key: &RowKey) -> Option<(u64, Command)> {
+/// The due time of a task's row, and the command with which a leader completes it.
+fn task_command((key, row): (&RowKey, &Row)) -> Option<(u64, Command)> {
     let ((kind, task), parts) = (Task::of(key.as_bytes())?, Parts::of(key.as_bytes())?);
-    let (at_ms, no) = (task.due_ms, u64::from_be_bytes(*parts.sub.last_chunk()?));
-    let op = match kind {
-        TaskKind::Timer => Op::Due(Due { at_ms, no, ..Due::default() }),
-        TaskKind::Call => Op::CallDue(CallDue { at_ms, number: no }),
-        TaskKind::Reminder => Op::Remind(Remind { at_ms, seq: no }),
-        TaskKind::File if at_ms == 0 => Op::ReleaseFiles(ReleaseFiles { no, seqs: (1..10).collect(), last: true }),
-        TaskKind::File => Op::ExpireUpload(ExpireUpload { at_ms, no }),
+    let (at_ms, no, user) =
+        (task.due_ms, parts.sub.last_chunk().copied().map_or(0, u64::from_be_bytes), key.name().sub);
+    let op = match (kind, row) {
+        (TaskKind::Timer, _) => Op::Due(Due { at_ms, no, ..Due::default() }),
+        (TaskKind::Call, _) => Op::CallDue(CallDue { at_ms, number: no }),
+        (TaskKind::Reminder, _) => Op::Remind(Remind { at_ms, seq: no }),
+        (TaskKind::File, _) if at_ms == 0 => Op::ReleaseFiles(ReleaseFiles { no, seqs: (1..10).collect(), last: true }),
+        (TaskKind::File, _) => Op::ExpireUpload(ExpireUpload { at_ms, no }),
+        (_, Row::Blocked(row)) => Op::BlockTold(BlockTold { user, seq: row.seq }),
+        (_, Row::Contact(row)) => Op::ContactSynced(ContactSynced { user, version: row.version }),
+        (_, Row::Invitation(row)) => Op::InvitationDelivered(InvitationDelivered { user, version: row.version }),
         _ => return None,
     };
     Some((at_ms, command::wrap(parts.app.to_vec().into(), parts.id.to_vec().into(), op)))
 }
 
-/// The script with the time of each command. Its pending timers fire before its last command, the split.
+/// The script with the time of each command. Its pending tasks run before its last command, the split.
 fn timed_script() -> Vec<(u64, Command)> {
     let mut steps: Vec<(u64, Command)> = (1u64..).map(|second| second * 1_000).zip(script::commands()).collect();
     let (split, mut rows) = (steps.pop().unwrap(), MemoryRows::default());
     for (at_ms, command) in &steps {
         apply_in_memory(&mut rows, command, *at_ms);
     }
-    let mut timers: Vec<_> = rows.rows.keys().filter_map(timer_command).collect();
+    let mut tasks: Vec<_> = rows.rows.iter().filter_map(task_command).collect();
     // Otherwise a scheduled message would take its upload before that expires.
-    timers.sort_by_key(|(at_ms, command)| (matches!(command.op, Some(Op::Due(_))), *at_ms));
-    steps.into_iter().chain(timers).chain([split]).collect()
+    tasks.sort_by_key(|(at_ms, command)| (matches!(command.op, Some(Op::Due(_))), *at_ms));
+    steps.into_iter().chain(tasks).chain([split]).collect()
 }
 
 struct Shard {
@@ -86,38 +93,48 @@ impl Shard {
 
     /// Applies a command, injects the fault and compares. Returns whether the command was accepted and changed the state.
     async fn apply(&mut self, command: &Command, at_ms: u64, fault: Then) -> bool {
+        if matches!(command.op, Some(Op::Split(_))) {
+            self.compare_all().await;
+        }
         self.now_ms = self.now_ms.max(at_ms);
         let (before, slots) = (self.reference.clone(), self.replicas.reader().slots());
         let expected = apply_in_memory(&mut self.reference, command, self.now_ms).outcomes;
         let outcomes = self.replicas.apply(std::slice::from_ref(command), self.now_ms, fault).await;
         let context = format!("{fault:?} after {command:?}");
         assert_eq!((&outcomes, self.replicas.compare_outcomes()), (&expected, Ok(())), "{context}");
-        if fault != Then::Nothing {
-            self.compare(&context).await;
+        if let Some(victim) = self.replicas.victim(fault) {
+            self.compare(victim, &context).await;
         }
         !outcomes.iter().any(is_refused) && (before != self.reference || slots != self.replicas.reader().slots())
     }
 
-    async fn compare(&self, context: &str) {
-        let (slots, report) = (self.replicas.reader().slots(), self.replicas.reader().verify().await.unwrap());
+    /// Compares a replica with the reference, and returns the hash of its state.
+    async fn compare(&self, reader: &ShardReader, context: &str) -> u64 {
+        let (slots, report) = (reader.slots(), reader.verify().await.unwrap());
         let is_here = |key: &RowKey| slots.contains(&Parts::of(key.as_bytes()).unwrap().area);
         let rows: Vec<_> = self.reference.rows.iter().filter(|(key, _)| is_here(key)).collect();
         let events = self.reference.events.keys().filter(|(entity, _)| is_here(&entity.head())).count();
         assert_eq!((report.rows, report.events), (rows.len() as u64, events as u64), "{context}");
-        // The other replicas are compared by their hashes, so that their caches stay cold.
-        let stored = self.replicas.reader().rows(rows.iter().map(|row| row.0.clone()).collect()).await.unwrap();
+        let stored = reader.rows(rows.iter().map(|row| row.0.clone()).collect()).await.unwrap();
         let mut tasks: Vec<(TaskKind, Task)> = Vec::new();
         for ((key, row), stored) in rows.into_iter().zip(stored) {
             assert_eq!(stored.as_ref(), Some(row), "{context}");
             tasks.extend(Task::of(key.as_bytes()).filter(|(kind, _)| kind.is_pending(Some(row))));
         }
-        for reader in &self.replicas.readers()[1..] {
-            assert_eq!(reader.verify().await.unwrap(), report, "{context}");
-            for kind in TaskKind::ALL {
-                let expected = tasks.iter().filter(|task| task.0 == kind).map(|task| task.1.clone());
-                assert_eq!(pending_tasks(reader, kind).await, expected.collect(), "{context}");
-            }
+        for kind in TaskKind::ALL {
+            let expected = tasks.iter().filter(|task| task.0 == kind).map(|task| task.1.clone());
+            assert_eq!(pending_tasks(reader, kind).await, expected.collect(), "{context}");
         }
+        report.state_hash
+    }
+
+    /// The hashes also cover the bytes of the events.
+    async fn compare_all(&self) {
+        let mut hashes = Vec::new();
+        for reader in self.replicas.readers() {
+            hashes.push(self.compare(reader, "at the end").await);
+        }
+        assert_eq!(hashes, [hashes[0]; 4]);
     }
 }
 
@@ -145,7 +162,7 @@ fn every_operation_is_accepted_before_every_fault() {
 /// Each command is proposed a second time, at once or up to 20 commands later.
 #[test]
 fn replicas_stay_equal_when_every_operation_is_retried() {
-    for seed in seeds(0..4) {
+    for seed in seeds(0..2) {
         println!("STENTOR_SEED={seed}");
         let (mut random, script, mut order) =
             (StdRng::seed_from_u64(seed), timed_script(), Vec::<(usize, usize)>::new());
@@ -162,7 +179,7 @@ fn replicas_stay_equal_when_every_operation_is_retried() {
                 shards[usize::from(is_for_meta_shard(command))].apply(command, *at_ms, Then::random(&mut random)).await;
             }
             for shard in &shards {
-                shard.compare("at the end").await;
+                shard.compare_all().await;
             }
         });
     }

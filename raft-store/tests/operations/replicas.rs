@@ -20,7 +20,7 @@ use stentor_proto::{
     Bytes,
     bundle::Builder,
     ids::{ReplicaId, Seq, ShardId, StampMs},
-    internal::Command,
+    internal::{Command, command::Op},
     record,
 };
 use stentor_raft_store::{
@@ -219,6 +219,10 @@ impl Replicas {
 
     /// An entry of these commands, and what happens then. The outcomes.
     pub(super) async fn apply(&mut self, commands: &[Command], stamp_ms: u64, then: Then) -> Vec<Outcome> {
+        // A split waits for the delayed checkpoint, which no other task would write here.
+        if commands.iter().any(|command| matches!(command.op, Some(Op::Split(_)))) {
+            self.checkpoints.checkpoint().await;
+        }
         let mut bundle = Builder::new();
         commands.iter().for_each(|command| bundle.push(&stentor_engine::command::encode(command)));
         let bundle = BundleBytes::new(bundle.finish(apply::LEVEL, StampMs(stamp_ms)));
@@ -258,6 +262,16 @@ impl Replicas {
 
     pub(super) fn readers(&self) -> [&ShardReader; 4] {
         [&self.plain, &self.checkpoints, &self.restarts, &self.snapshots].map(One::reader)
+    }
+
+    /// The replica that a fault hits.
+    pub(super) fn victim(&self, fault: Then) -> Option<&ShardReader> {
+        match fault {
+            Then::Cut | Then::Checkpoint => Some(self.checkpoints.reader()),
+            Then::Restart(_) => Some(self.restarts.reader()),
+            Then::Snapshot => Some(self.snapshots.reader()),
+            Then::Nothing | Then::Compare => None,
+        }
     }
 
     /// Fails if an entry had other outcomes or effects on some replica, or in a replay.

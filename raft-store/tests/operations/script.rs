@@ -44,6 +44,7 @@ pub fn commands() -> Vec<Command> {
     let restored = vec![op!(Restore { rows: vec![restored(Kind::Conversation, "", &head)] })];
     let removed = vec![
         op!(Create { actor: actor("ann"), kind: v1::ConversationKind::Group as i32 }),
+        op!(EnableEncryption { actor: actor("ann"), mode: v1::EncryptionMode::Allow as i32 }),
         op!(RemoveConversation { rows: vec![name(Kind::Participant, b"ann")] }),
         op!(RemoveConversation { last: true }),
     ];
@@ -300,6 +301,7 @@ fn user() -> Vec<Op> {
         op!(Block { user: "bob".into() }),
         op!(BlockTold { user: "bob".into(), seq: 4 }),
         op!(UserConversation { conversation: "c".into(), seq: 9, removed: true }),
+        op!(ForgetConversation { conversation: "c".into(), device: vec!["d".into()], cursors_only: true }),
         op!(ForgetConversation { conversation: "c".into(), device: vec!["d".into()] }),
         op!(RemoveDevice { device: "d".into() }),
         op!(RestoreUser { rows: vec![restored(Kind::Read, "r", &CursorRow { seq: 2 })] }),
@@ -340,6 +342,7 @@ fn contacts() -> Vec<Op> {
         op!(ChangeBotInbox { bot: 7, step: Some(change_bot_inbox::Step::Events(BotEvents { updates: vec![bot_update()] })) }),
         op!(ChangeBotInbox { bot: 7, step: Some(change_bot_inbox::Step::Request(BotRequest { update: Some(bot_update()), client_id: "k".into() })) }),
         op!(ChangeBotInbox { step: Some(change_bot_inbox::Step::Confirm(1)) }),
+        op!(Block { user: "dan".into() }),
         op!(PutSignInCode { hash: vec![1; 32].into(), sealed_token: "x".into(), lifetime_s: 600 }),
         op!(PutDevicePassword { password: Some(Box::new(DevicePassword { device: "gajim".into(), hash: vec![1; 32].into(), created_ms: 0, creator: Some(message!(PasswordCreator { token: vec![2; 32].into(), device: "d".into() })) })) }),
         op!(RevokeDevicePasswords { tokens: Some(message!(KeyRevocation { all_devices: true, issued_upto_ms: 5 })) }),
