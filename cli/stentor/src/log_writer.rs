@@ -1,15 +1,53 @@
 //! Writes the log to stderr, escaped so that quoted text can neither control a terminal nor forge a line.
 
-use std::io::{self, Write};
+use std::{
+    io::{self, Write},
+    sync::{
+        LazyLock,
+        mpsc::{SyncSender, sync_channel},
+    },
+};
 
 use stentor_proto::text::push_harmless;
+use tracing::Metadata;
+use tracing_subscriber::fmt::MakeWriter;
+
+/// The lines that wait for a stalled stderr. More are dropped.
+const QUEUE_LINES: usize = 1_024;
+
+static QUEUE: LazyLock<SyncSender<String>> = LazyLock::new(|| {
+    let (queue, lines) = sync_channel::<String>(QUEUE_LINES);
+    let write = move || lines.into_iter().for_each(|line| drop(io::stderr().write_all(line.as_bytes())));
+    drop(std::thread::Builder::new().name("log".into()).spawn(write));
+    queue
+});
 
 /// Takes whole events, one a write, as `tracing_subscriber::fmt` hands them over.
-pub(crate) struct Log;
+pub(crate) enum Log {
+    Direct,
+    /// For `request_failed`. Any caller can cause these lines, so they must not block a thread that serves.
+    Queued,
+}
+
+impl<'a> MakeWriter<'a> for Log {
+    type Writer = Self;
+
+    fn make_writer(&'a self) -> Self {
+        Self::Direct
+    }
+
+    fn make_writer_for(&'a self, event: &Metadata<'_>) -> Self {
+        if event.fields().field("request_id").is_some() { Self::Queued } else { Self::Direct }
+    }
+}
 
 impl Write for Log {
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
-        io::stderr().lock().write_all(line(&String::from_utf8_lossy(event)).as_bytes())?;
+        let line = line(&String::from_utf8_lossy(event));
+        match self {
+            Self::Direct => io::stderr().lock().write_all(line.as_bytes())?,
+            Self::Queued => drop(QUEUE.try_send(line)),
+        }
         Ok(event.len())
     }
 

@@ -47,7 +47,7 @@ pub(crate) fn begin(is_node: bool) {
     let colours = stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|set| set.is_empty());
     let line = if are_json() { Line::Json } else { Line::Text(Box::new(Format::default().with_ansi(colours))) };
     let line = Limited { line, recent: Mutex::default() };
-    let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(|| Log).with_ansi(colours);
+    let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(Log::Direct).with_ansi(colours);
     // A log that cannot be written, on a full disk for example, must not bring down the thread that logs.
     log.log_internal_errors(false).event_format(line).init();
     if are_json() {
@@ -97,7 +97,7 @@ where
             let Some(skipped) = recent.admit(hasher.finish(), Instant::now()) else { return Ok(()) };
             left_out = skipped;
         }
-        // Every line that a request causes has its id.
+        // A line from a request's own task gets its id.
         let has_id = event.metadata().fields().field("request_id").is_some();
         let request_id = request_context::with_current(|request| (!has_id).then(|| request.id().to_owned()));
         match &self.line {

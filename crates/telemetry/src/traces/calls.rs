@@ -22,8 +22,8 @@ use twox_hash::XxHash3_64;
 
 use super::{Hop, Traces, WAITING, span_data};
 
-/// The traced calls of one user.
-const USER_LIMIT: BurstLimit = BurstLimit::new(100, Duration::from_millis(10));
+/// The traced calls, commands and reads of one user.
+const USER_LIMIT: BurstLimit = BurstLimit::new(250, Duration::from_millis(4));
 /// Users share this many limits, by a hash.
 const USER_BUCKETS: usize = 256;
 /// The traced calls, commands and reads of a node.
@@ -41,11 +41,8 @@ impl Default for Limits {
     }
 }
 
-impl Limits {
-    fn of_user(&self, app: &str, user: &str) -> &Mutex<BurstLimit> {
-        let hash = XxHash3_64::oneshot_with_seed(XxHash3_64::oneshot(app.as_bytes()), user.as_bytes());
-        &self.users[hash as usize % USER_BUCKETS]
-    }
+fn bucket_of((app, user): (&str, &str)) -> usize {
+    XxHash3_64::oneshot_with_seed(XxHash3_64::oneshot(app.as_bytes()), user.as_bytes()) as usize % USER_BUCKETS
 }
 
 fn admit(limit: &Mutex<BurstLimit>) -> Option<u64> {
@@ -58,6 +55,8 @@ pub struct Span {
     traces: Traces,
     context: TraceContext,
     parent: u64,
+    /// The caller's place in [`Limits::users`].
+    bucket: Option<usize>,
     name: Cow<'static, str>,
     began: Instant,
     attributes: Vec<KeyValue>,
@@ -71,12 +70,14 @@ impl Traces {
     pub fn continue_request(&self, caller: Option<(&str, &str)>) {
         request_context::with_current(|request| {
             let parent = request.sampled_parent()?;
-            if let Some((app, user)) = caller {
-                admit(self.0.limits.of_user(app, user))?;
+            let bucket = caller.map(bucket_of);
+            if let Some(bucket) = bucket {
+                admit(&self.0.limits.users[bucket])?;
             }
             let mut span = self.span(parent, request.method().to_owned().into())?;
             span.attributes.push(KeyValue::new("stentor.request_id", request.id().to_owned()));
             span.attributes.extend(caller.map(|(app, _)| KeyValue::new("stentor.app", app.to_owned())));
+            span.bucket = bucket;
             request.set_span(span);
             Some(())
         });
@@ -95,6 +96,7 @@ impl Traces {
             traces: self.clone(),
             context: child_of(parent),
             parent: parent.span,
+            bucket: None,
             name,
             began: Instant::now(),
             attributes: Vec::new(),
@@ -120,6 +122,10 @@ impl Span {
 impl OpenSpan for Span {
     fn context(&self) -> TraceContext {
         self.context
+    }
+
+    fn admit_child(&self) -> bool {
+        self.bucket.is_none_or(|bucket| admit(&self.traces.0.limits.users[bucket]).is_some())
     }
 
     fn fail(&self, reason: &str, is_error: bool) {
@@ -166,11 +172,14 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_flood_leaves_room_for_other_users_and_for_messages() {
         let (traces, queue) = traces("broker-1", 1);
-        let calls = |user: &str| (0..5_000).filter_map(|_| admit(traces.0.limits.of_user("app", user))).count();
-        assert_eq!((calls("eve"), calls("ann")), (100, 100));
+        for user in ["eve", "ann"] {
+            let mut call = traces.span(PARENT, "call".into()).unwrap();
+            call.bucket = Some(bucket_of(("app", user)));
+            assert_eq!((0..5_000).filter(|_| call.admit_child()).count(), 250);
+        }
         for _ in 0..5 {
-            assert_eq!((0..5_000).filter_map(|_| traces.shard_span(PARENT, "read", 1)).count(), 1_000);
             tokio::time::advance(Duration::from_secs(1)).await;
+            assert_eq!((0..5_000).filter_map(|_| traces.shard_span(PARENT, "read", 1)).count(), 1_000);
         }
         traces.sent("app", "tea", 1..=1, Instant::now());
         assert_eq!(queue.len(), WAITING / 4 * 3 + 1);

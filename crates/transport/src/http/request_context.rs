@@ -7,6 +7,7 @@ mod headers;
 mod tests;
 
 use std::{
+    collections::BTreeMap,
     convert::Infallible,
     sync::{
         Arc, OnceLock,
@@ -33,12 +34,12 @@ pub const REQUEST_ID: &str = "x-request-id";
 /// What pages of other origins may send. Tracing libraries add the last two by themselves.
 pub(crate) const REQUEST_HEADERS: [&str; 4] = [REQUEST_ID, "traceparent", "tracestate", "baggage"];
 
-static ID_HEADER: HeaderName = HeaderName::from_static(REQUEST_ID);
+pub(crate) static ID_HEADER: HeaderName = HeaderName::from_static(REQUEST_ID);
 static TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 
 /// The log target that nodes show by default, as in `stentor_engine::health`.
 const NEWS: &str = "stentor::node";
-/// Each gRPC code has a limit of its own, so that a flood of bad tokens hides no timeout.
+/// Each reason has a limit of its own, so that a flood of bad tokens hides no timeout.
 const LOG_LIMIT: BurstLimit = BurstLimit::new(100, Duration::from_secs(1));
 const MAX_METHOD_BYTES: usize = 80;
 const MAX_DETAIL_CHARS: usize = 300;
@@ -53,6 +54,9 @@ tokio::task_local! {
 pub trait OpenSpan: Send + Sync {
     /// The context of its children.
     fn context(&self) -> TraceContext;
+
+    /// Charges one child to the caller's rate. False if that is used up.
+    fn admit_child(&self) -> bool;
 
     /// Records the reason of a refusal. `is_error` is false if the caller caused it.
     fn fail(&self, reason: &str, is_error: bool);
@@ -84,7 +88,10 @@ pub fn with_current<T>(read: impl FnOnce(&Arc<RequestContext>) -> Option<T>) -> 
 
 /// The trace context for one command or read of the current request, if that is traced.
 pub fn child_trace() -> Option<TraceContext> {
-    with_current(|request| request.trace().filter(|_| request.child_spans.fetch_add(1, Relaxed) < MAX_CHILD_SPANS))
+    with_current(|request| {
+        let span = request.span.get()?;
+        (request.child_spans.fetch_add(1, Relaxed) < MAX_CHILD_SPANS && span.admit_child()).then(|| span.context())
+    })
 }
 
 /// Adds the current request's id and trace context to the headers of a call to another node.
@@ -125,13 +132,19 @@ pub(crate) async fn serve<B>(
     Ok(response)
 }
 
+/// The caller's id, or for a client a new one.
+pub(crate) fn id_of<B>(request: &Request<B>, is_client: bool) -> Option<HeaderValue> {
+    let id = request.headers().get(&ID_HEADER).and_then(headers::valid_id);
+    let mut id = id.or_else(|| is_client.then(headers::new_id).flatten())?;
+    // Unique values would evict the useful entries of HPACK's table.
+    id.set_sensitive(true);
+    Some(id)
+}
+
 impl RequestContext {
     /// `None` for a call that a node makes on no client's behalf.
     pub(crate) fn of<B>(request: &Request<B>, is_client: bool) -> Option<Arc<Self>> {
-        let id = request.headers().get(&ID_HEADER).and_then(headers::valid_id);
-        let mut id = id.or_else(|| is_client.then(headers::new_id).flatten())?;
-        // Unique values would evict the useful entries of HPACK's table.
-        id.set_sensitive(true);
+        let id = id_of(request, is_client)?;
         let mut parents = request.headers().get_all(&TRACEPARENT).iter();
         Some(Arc::new(Self {
             id,
@@ -176,7 +189,7 @@ impl RequestContext {
     }
 
     /// Adds the id to the response, and records a failure that its head shows.
-    pub(crate) fn respond<B>(&self, response: &mut Response<B>) {
+    fn respond<B>(&self, response: &mut Response<B>) {
         self.has_response.store(true, Relaxed);
         let (http, headers) = (response.status(), response.headers());
         if http.as_u16() >= 400 {
@@ -197,22 +210,24 @@ impl RequestContext {
         self.record_failure(status.code(), status.message(), reason);
     }
 
-    fn record_failure(&self, code: Code, message: &str, reason: impl Fn() -> String) {
-        static LIMITS: Mutex<[BurstLimit; 17]> = Mutex::new([LOG_LIMIT; 17]);
+    fn record_failure(&self, code: Code, message: &str, reason: impl FnOnce() -> String) {
+        // No caller chooses the text of a reason, so the map is bounded.
+        static LIMITS: Mutex<BTreeMap<String, BurstLimit>> = Mutex::new(BTreeMap::new());
         if self.has_failed.swap(true, Relaxed) || self.method.is_none() {
             return;
         }
+        let reason = reason();
         if let Some(span) = self.span.get() {
-            span.fail(&reason(), is_server_failure(code));
+            span.fail(&reason, is_server_failure(code));
         }
         let now = Instant::now();
-        let admitted = LIMITS.lock().get_mut(code as usize).and_then(|limit| limit.admit(now));
+        let admitted = LIMITS.lock().entry(reason.clone()).or_insert(LOG_LIMIT).admit(now);
         let Some(skipped) = admitted else { return };
         // Other refusals quote the caller's input.
         let has_detail = is_server_failure(code) && !message.is_empty();
         let detail = has_detail.then(|| message.chars().take(MAX_DETAIL_CHARS).collect::<String>());
         let trace_id = self.parent.map(|(parent, _)| format!("{:016x}{:016x}", parent.trace_high, parent.trace_low));
-        let (reason, elapsed_ms) = (reason(), now.duration_since(self.began).as_millis() as u64);
+        let elapsed_ms = now.duration_since(self.began).as_millis() as u64;
         tracing::info!(
             target: NEWS,
             event = "request_failed",

@@ -13,7 +13,11 @@ use http::{HeaderValue, Request, Response, header};
 use stentor_proto::reason::Reason;
 use tonic::Status;
 
-use crate::{connect::grpc_refusal, request_context::RequestContext, status::from_refusal};
+use crate::{
+    connect::grpc_refusal,
+    request_context::{ID_HEADER, id_of},
+    status::from_refusal,
+};
 
 /// Input that has waited this long is a backlog, whose age pings measure.
 const BACKLOG_AFTER: Duration = Duration::from_millis(100);
@@ -38,12 +42,10 @@ impl Late {
     }
 
     pub(super) fn grpc_response<B>(request: &Request<B>) -> Response<()> {
-        static STATUS: LazyLock<Status> = LazyLock::new(Late::status);
         static RESPONSE: LazyLock<Response<()>> = LazyLock::new(|| grpc_refusal(Late::status()).map(drop));
         let mut response = RESPONSE.clone();
-        if let Some(context) = RequestContext::of(request, true) {
-            context.fail(&STATUS);
-            context.respond(&mut response);
+        if let Some(id) = id_of(request, true) {
+            response.headers_mut().insert(&ID_HEADER, id);
         }
         response
     }

@@ -19,6 +19,10 @@ impl OpenSpan for Failures {
         CONTEXT
     }
 
+    fn admit_child(&self) -> bool {
+        true
+    }
+
     fn fail(&self, reason: &str, _: bool) {
         self.0.lock().push(reason.to_owned());
     }
