@@ -138,7 +138,7 @@ async fn read_lists() {
     let total = setup.call::<users::CountUnread>(v1::CountUnreadRequest { allow_partial: true }).await.unwrap();
     assert_eq!((total.messages as usize, total.partial, total.more_messages), (setup.working.len(), true, true));
 
-    // What released clients get: a refusal, or over HTTP and gRPC an inbox that lacks no id.
+    // What released clients get: a refusal, or in JSON an inbox that lacks no id.
     assert_eq!(setup.lists(false).await, vec![Err("UNAVAILABLE".to_owned()); 6]);
     let mut page = setup.handlers.inbox(&setup.ann, inbox(None), MAX_BYTES).await.unwrap();
     assert_eq!(ids_of(page.entries.clone()), all);

@@ -153,6 +153,9 @@ async fn read(client: &Client, filter: InboxFilter, limit: usize) -> Result<(Inb
     Ok((inbox, changes_ms, is_partial))
 }
 
+/// The pause after a partial inbox. Each read loads all working shards, and an event causes one anyway.
+const PARTIAL_RETRY: Duration = Duration::from_secs(30);
+
 struct States {
     core: Arc<Core>,
     filter: InboxFilter,
@@ -188,7 +191,7 @@ impl States {
                 Ok((mut inbox, changes_ms, is_partial)) => {
                     self.wait = changes_ms.map(until);
                     if is_partial {
-                        self.wait = Some(self.wait.map_or(RETRY_AFTER, |wait| wait.min(RETRY_AFTER)));
+                        self.wait = Some(self.wait.map_or(PARTIAL_RETRY, |wait| wait.min(PARTIAL_RETRY)));
                         // The store has these entries now, and the last known ones of the unavailable shards.
                         let stored = read(&self.core.client.local(), self.filter, self.limit).await;
                         inbox = stored.map_or(inbox, |(stored, ..)| stored);

@@ -301,14 +301,14 @@ fn forward<'a, M: Method>(h: &'a Handlers, claims: &'a Claims, call: Call, _: Vi
     }
 }
 
-/// Released device SDKs would overwrite their stored entries with `unavailable` ones. After a refusal they keep them.
+/// Released protobuf clients drop the unknown field `unavailable`, and would take such an entry for an empty conversation.
 async fn inbox(
     h: &Handlers,
     claims: &Claims,
     mut request: v1::InboxRequest,
     via: Via,
 ) -> Result<v1::InboxResponse, Refusal> {
-    if matches!(via, Via::Frame(_)) {
+    if via != Via::Json {
         request.allow_partial.get_or_insert(false);
     }
     h.inbox(claims, request, via.max_bytes_or(4 * limits::PAGE_BYTES)).await

@@ -90,7 +90,8 @@ export class OfflineLayer implements Layer {
     this.#note(notice);
     this.context.up(notice);
     if (notice.type === "status") this.#setStatus(notice.status);
-    if (notice.type === "upToDate") this.#refresh();
+    const isDelayed = notice.type === "status" && notice.status.state === "online" && notice.status.delayed;
+    if (notice.type === "upToDate" || isDelayed) this.#refresh();
   }
 
   close(): Promise<void> {
@@ -213,7 +214,7 @@ export class OfflineLayer implements Layer {
     } else if (status.state === "online") {
       clearTimeout(this.#timer);
       [this.#isOffline, this.#wasOnline] = [false, true];
-      if (status.upToDate) this.#sync.connected();
+      if (status.upToDate || status.delayed) this.#sync.connected();
       else this.#sync.disconnected();
     } else if (before.state === "online") {
       this.#sync.disconnected();

@@ -65,7 +65,7 @@ export class Tracker extends Emitter<{ change: [conversation: string] }> {
         else this.#needsScan = true;
       }),
       client.on("status", (status) => {
-        if (status.state !== "online" || !status.upToDate) return;
+        if (status.state !== "online" || !(status.upToDate || status.delayed)) return;
         for (const [conversation, known] of this.known) if (known.isWatched) this.#readSoon(conversation);
         void this.#scan();
       }),

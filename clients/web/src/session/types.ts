@@ -54,8 +54,8 @@ export type Output =
   | { type: "welcome"; welcome: Welcome }
   | { type: "gateways"; gateways: string[] }
   /** The moment to look for another gateway has come. */
-  | { type: "delayed"; conversations: string[] }
   | { type: "goAway" }
+  | { type: "delayed"; conversations: string[] }
   /** All answers have come that will: the connection may end. */
   | { type: "leave" }
   /** The session is refused for good. */

@@ -22,7 +22,7 @@ test("a partial response removes nothing, and is read again until it is complete
   const list = new InboxStore(client as unknown as Client).list();
   list.subscribe(() => {});
   const shown = async (): Promise<unknown> => {
-    await vi.advanceTimersByTimeAsync(6_000);
+    await vi.advanceTimersByTimeAsync(61_000);
     const { items, isPartial, error } = list.getSnapshot();
     return error ?? [items.map(({ id }) => id).join(""), isPartial];
   };

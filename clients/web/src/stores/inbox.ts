@@ -151,7 +151,7 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
     if (status.state !== "online") return;
     this.#clockOffsetMs = status.clockOffsetMs ?? 0;
     // Until a session is up to date, it is not told of views and of reading elsewhere.
-    if (status.upToDate || this.#error) void this.#reload();
+    if (status.upToDate || status.delayed || this.#error) void this.#reload();
     else this.#later("reload", DELAY_MS.catchUp, () => this.#reload());
   }
 
@@ -339,8 +339,8 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
   }
 
   #retryPartial(): void {
-    this.#partials++;
-    this.#later("reload", DELAY_MS.retry, () => this.#reload());
+    const delayMs = Math.min(DELAY_MS.retry * 2 ** this.#partials++, DELAY_MS.check);
+    this.#later("reload", delayMs * (1 - Math.random() / 2), () => this.#reload());
   }
 
   #readStale(): Promise<void> {

@@ -18,6 +18,8 @@ export class ProfileStore extends Emitter<{ change: [user: string] }> {
   /** Users whom this connection watches. */
   readonly #watched = new Set<string>();
   readonly #wanted = new Set<string>();
+  /** Users of unavailable shards, who wait for the next load. */
+  readonly #deferred: string[] = [];
   #isLoading = false;
   #retry: ReturnType<typeof setTimeout> | undefined;
 
@@ -29,7 +31,7 @@ export class ProfileStore extends Emitter<{ change: [user: string] }> {
     });
     client.on("status", (status) => {
       // When another tab takes the device over, the status can go from online to online.
-      const isNew = status.state === "online" && (!wasOnline || !status.upToDate);
+      const isNew = status.state === "online" && (!wasOnline || !(status.upToDate || status.delayed));
       wasOnline = status.state === "online";
       if (status.state === "closed") clearTimeout(this.#retry);
       if (!isNew) return;
@@ -80,20 +82,22 @@ export class ProfileStore extends Emitter<{ change: [user: string] }> {
       isWell = await this.#fetch(users, shown.length > 0);
     }
     this.#isLoading = false;
+    for (const user of this.#deferred.splice(0)) this.#wanted.add(user);
     if (this.#wanted.size && this.client.status.state === "online")
       this.#retry = setTimeout(() => this.#load(), RETRY_MS);
   }
 
   async #fetch(users: string[], watch: boolean): Promise<boolean> {
     try {
-      const { profiles, left } = await (watch ? this.client.watchProfiles : this.client.getProfiles)({
+      const { profiles, left, partial } = await (watch ? this.client.watchProfiles : this.client.getProfiles)({
         users,
         allowPartial: true,
       });
       for (const profile of profiles) this.#set(profile);
       for (const { user } of watch ? profiles : []) this.#watched.add(user);
-      for (const user of left) this.#wanted.add(user);
-      return profiles.length > 0;
+      if (partial) this.#deferred.push(...left);
+      else for (const user of left) this.#wanted.add(user);
+      return partial || profiles.length > 0;
     } catch (error) {
       const { reason, retryable } = Object(error);
       if (retryable) for (const user of users) this.#wanted.add(user);

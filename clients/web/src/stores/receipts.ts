@@ -32,7 +32,7 @@ export class ReceiptStore {
     client.on("ended", (conversation) => this.#cells.get(conversation)?.set(NONE));
     // Receipts are not replayed after a reconnect.
     client.on("status", (status) => {
-      if (status.state !== "online" || !status.upToDate) return;
+      if (status.state !== "online" || !(status.upToDate || status.delayed)) return;
       for (const [conversation, cell] of this.#cells) if (cell.isActive) this.#load(conversation);
     });
   }

@@ -63,8 +63,8 @@ impl Ranked {
     fn passes(&self, filters: &InboxRequest) -> bool {
         self.is_in(filters.requests)
             && self.is_archived() == filters.archived
-            && (!filters.spaces || self.activity.is_space || self.is_unavailable)
-            && (!filters.unread || self.is_unread() || self.is_unavailable)
+            && (!filters.spaces || self.activity.is_space)
+            && (!filters.unread || self.is_unread())
             && (!filters.favourites || self.view.as_ref().is_some_and(|view| view.favourite > 0))
     }
 
@@ -81,7 +81,9 @@ impl Handlers {
         request: InboxRequest,
         max_bytes: usize,
     ) -> Result<InboxResponse, Refusal> {
-        let handlers = self.allowing_partial(request.allow_partial.unwrap_or(request.conversations.is_empty()));
+        // Only a conversation's own shard can tell whether it belongs in such a selection.
+        let needs_shards = request.unread || request.spaces || !request.conversations.is_empty();
+        let handlers = self.allowing_partial(request.allow_partial.unwrap_or(!needs_shards));
         handlers.user_inbox_page(claims, request, max_bytes).await
     }
 

@@ -21,13 +21,33 @@ const FURTHER_TIMEOUT: Duration = Duration::from_secs(1);
 /// For a shard that has timed out within [`OUTAGE_TTL`].
 const OUTAGE_TIMEOUT: Duration = Duration::from_millis(250);
 const OUTAGE_TTL: Duration = Duration::from_secs(30);
+/// During an outage one read in this time gets [`FURTHER_TIMEOUT`], so that a distant shard can end it.
+const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 /// An earlier `UNAVAILABLE` is retried: a new leader refuses some reads while it loads their data.
 const RETRY_WITHIN: Duration = Duration::from_millis(limits::LOST_SHARD_MS);
 const RETRY_DELAY: Duration = Duration::from_millis(250);
 
-/// When the reads of a node last timed out, by shard.
+/// The shards whose reads have timed out at this node.
 #[derive(Default)]
-pub(crate) struct Outages(Mutex<BTreeMap<ShardId, Instant>>);
+pub(crate) struct Outages(Mutex<BTreeMap<ShardId, Outage>>);
+
+struct Outage {
+    since: Instant,
+    probed: Instant,
+}
+
+impl Outages {
+    /// The timeout of the next read of a shard, if that has an outage.
+    fn next_timeout(&self, shard: ShardId) -> Option<Duration> {
+        let mut outages = self.0.lock();
+        let outage = outages.get_mut(&shard).filter(|outage| outage.since.elapsed() < OUTAGE_TTL)?;
+        if outage.probed.elapsed() < PROBE_INTERVAL {
+            return Some(OUTAGE_TIMEOUT);
+        }
+        outage.probed = Instant::now();
+        Some(FURTHER_TIMEOUT)
+    }
+}
 
 /// Whether each shard that one call has asked was available.
 #[derive(Default)]
@@ -48,11 +68,14 @@ impl Availability {
         shard: ShardId,
         read: impl Fn() -> F,
     ) -> Result<Option<T>, Refusal> {
-        let has_outage = outages.0.lock().get(&shard).is_some_and(|since| since.elapsed() < OUTAGE_TTL);
-        let timeout = match self.of(shard) {
-            Some(false) => return Ok(None),
-            None if has_outage => OUTAGE_TIMEOUT,
-            None if self.is_partial() => FURTHER_TIMEOUT,
+        let known = self.of(shard);
+        if known == Some(false) {
+            return Ok(None);
+        }
+        let outage_timeout = outages.next_timeout(shard);
+        let timeout = match (known, outage_timeout) {
+            (None, Some(timeout)) => timeout,
+            (None, None) if self.is_partial() => FURTHER_TIMEOUT,
             _ => TIMEOUT,
         };
         let started = Instant::now();
@@ -73,8 +96,8 @@ impl Availability {
             sleep(RETRY_DELAY).await;
         }
         // The short timeout must not prolong the outage, or a distant shard would never be used again.
-        if !has_outage {
-            outages.0.lock().insert(shard, Instant::now());
+        if outage_timeout.is_none() {
+            outages.0.lock().insert(shard, Outage { since: Instant::now(), probed: Instant::now() });
         }
         self.0.lock().insert(shard, false);
         Ok(None)
@@ -157,10 +180,14 @@ mod tests {
         for (delay_ms, expected) in [(NEVER, (false, 4_000)), (10, (true, 10)), (NEVER, (false, 4_000))] {
             assert_eq!(read(&Availability::default(), &outages, 1, delay_ms).await, expected);
         }
-        for _ in 0..120 {
+        for _ in 0..20 {
             assert_eq!(read(&Availability::default(), &outages, 1, 600).await, (false, 250));
         }
         assert_eq!(read(&Availability::default(), &outages, 1, 600).await, (true, 600));
+        assert_eq!(read(&Availability::default(), &outages, 1, NEVER).await, (false, 4_000));
+        sleep(OUTAGE_TTL - FURTHER_TIMEOUT).await;
+        assert_eq!(read(&Availability::default(), &outages, 1, 2_000).await, (false, 1_000));
+        assert_eq!(read(&Availability::default(), &outages, 1, 2_000).await, (true, 2_000));
     }
 
     #[tokio::test(start_paused = true)]

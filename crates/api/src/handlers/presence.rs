@@ -137,7 +137,7 @@ impl Handlers {
     }
 
     /// Refuses users who are not in one of these conversations, have no direct one with the caller and are no contacts.
-    /// If this call has skipped a shard that could tell, it returns them instead.
+    /// If this call has skipped any shard, it returns them instead.
     async fn check_known(
         &self,
         claims: &Claims,

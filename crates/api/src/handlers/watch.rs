@@ -19,10 +19,7 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 use tokio::time::{Instant, sleep_until};
 
-use super::{
-    Handlers,
-    presence::{MOST_CONVERSATIONS, MOST_USERS},
-};
+use super::{Handlers, presence::MOST_CONVERSATIONS};
 
 /// What is told at a time, and how long nothing more is told after it.
 const USERS_AT_ONCE: usize = 50;
@@ -167,7 +164,7 @@ impl Watching {
     async fn look(&mut self) -> Result<(), Refusal> {
         self.look_at = Instant::now() + LOOK_AGAIN;
         let handlers = self.handlers.allowing_partial(true);
-        let mut users = match handlers.visible(&self.claims, &self.request).await {
+        let users = match handlers.visible(&self.claims, &self.request).await {
             Ok(users) => users,
             // For now it stays as it was, unless it has not begun.
             Err(refusal) if refusal.retryable && !self.users.is_empty() => {
@@ -178,11 +175,8 @@ impl Watching {
         };
         self.is_partial = handlers.is_partial();
         if self.is_partial {
-            // The skipped shards may still allow the users who are missing now.
+            // The next poll adds the users whom the skipped shards allow.
             self.look_at = Instant::now();
-            let missing: Vec<UserId> = self.users.difference(&users).cloned().collect();
-            let room = MOST_USERS.saturating_sub(users.len());
-            users.extend(missing.into_iter().take(room));
         }
         self.watch.set(users.iter().map(|user| user_key(self.claims.app.as_str(), user.as_str())).collect());
         self.waiting.extend(users.difference(&self.users).cloned());

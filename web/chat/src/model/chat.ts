@@ -231,7 +231,7 @@ export class Chat {
     );
     let wasOnline = false;
     client.on("status", (status) => {
-      const isNew = status.state === "online" && (!wasOnline || !status.upToDate);
+      const isNew = status.state === "online" && (!wasOnline || !(status.upToDate || status.delayed));
       wasOnline = status.state === "online";
       if (status.state === "closed" && status.refusal.reason === "SIGNED_OUT") this.isSignedOut.value = true;
       if (!isNew) return;
