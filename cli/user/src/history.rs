@@ -4,6 +4,7 @@
 use std::collections::VecDeque;
 
 use clap::Args;
+use futures_util::future::join_all;
 use stentor_cli_core::{
     args::{ContextArgs, timestamp},
     event_line,
@@ -15,6 +16,8 @@ use stentor_client::{Client, ConversationId, EventKind, Hidden, History, History
 
 /// Items asked for at once; the server's own bound is on bytes.
 const PAGE: u32 = 1_000;
+/// The most pages per round trip: the unanswered calls of a connection.
+const MAX_PAGES: u32 = 8;
 
 /// What is wanted of a conversation.
 struct Query {
@@ -120,6 +123,42 @@ fn below(item: Item, before: Option<u64>) -> Item {
     }
 }
 
+/// Requests several pages per round trip. Seqs are dense, so the length of one page predicts where the next ones begin.
+#[derive(Default)]
+struct ReadAhead {
+    /// The pages to request before the last one, which has no limit of its own and measures the next stride.
+    pages: u32,
+    stride: u32,
+}
+
+impl ReadAhead {
+    /// Returns consecutive items after `after`, and whether there are more. Pages behind a wrong prediction are dropped.
+    async fn next<F, E>(&mut self, after: u64, read: impl Fn(u64, u32) -> F) -> Result<(Vec<Item>, bool), E>
+    where
+        F: Future<Output = Result<(Vec<Item>, bool), E>>,
+    {
+        let Self { pages, stride } = *self;
+        let start = |index: u32| after.saturating_add(u64::from(index * stride));
+        let requests = (0..=pages).map(|index| read(start(index), if index < pages { stride } else { PAGE }));
+        let mut items = Vec::new();
+        for (index, page) in (0..).zip(join_all(requests).await) {
+            if items.last().map_or(after, last_seq) != start(index) {
+                self.pages /= 2;
+                return Ok((items, true));
+            }
+            let (page, more) = page?;
+            // A margin for events of different sizes.
+            self.stride = (page.len() as u32 * 3 / 4).max(1);
+            items.extend(page);
+            if !more {
+                return Ok((items, false));
+            }
+        }
+        self.pages = (2 * pages + 1).min(MAX_PAGES - 1);
+        Ok((items, true))
+    }
+}
+
 /// From `after` (or the beginning) on, as far as `before` (or the head), at most `limit` events.
 async fn ascending(
     client: &Client,
@@ -131,8 +170,10 @@ async fn ascending(
 ) -> Result<(), Failure> {
     let mut after = after.unwrap_or(0);
     let mut left = limit.unwrap_or(u64::MAX);
+    let mut read_ahead = ReadAhead::default();
     loop {
-        let (items, more) = query.page(client, History::after(Seq(after)).limit(PAGE)).await?;
+        let read = |after: u64, limit: u32| query.page(client, History::after(Seq(after)).limit(limit));
+        let (items, more) = read_ahead.next(after, read).await?;
         let last = items.last().map(last_seq);
         let (mut wanted, mut is_done) = (Vec::new(), false);
         for item in items {
@@ -224,6 +265,26 @@ mod tests {
     use stentor_client::HiddenReason;
 
     use super::*;
+
+    #[tokio::test]
+    async fn read_ahead_returns_each_item_once_in_few_round_trips() {
+        const HEAD: u64 = 4_000;
+        let item = |seq| Item::Hidden(Hidden { from: Seq(seq), to: Seq(seq), reason: HiddenReason::NotParticipant });
+        // A page has room for at least 20 items, so one page per round trip takes up to 200.
+        for (variation, max_round_trips) in [(1, 40), (97, 200)] {
+            let read = |after: u64, limit: u32| {
+                let end = HEAD.min(after + u64::from(limit).min(20 + after * after % variation));
+                let page: Vec<Item> = (after + 1..=end).map(item).collect();
+                std::future::ready(if after > HEAD { Err("beyond the head") } else { Ok((page, end < HEAD)) })
+            };
+            let (mut read_ahead, mut seqs) = (ReadAhead::default(), vec![0]);
+            for _ in 0..max_round_trips {
+                let (items, _) = read_ahead.next(seqs[seqs.len() - 1], read).await.unwrap();
+                seqs.extend(items.iter().map(last_seq));
+            }
+            assert!(seqs.into_iter().eq(0..=HEAD), "variation {variation}");
+        }
+    }
 
     #[test]
     fn a_hidden_stretch_ends_where_the_reader_wants_no_more() {
