@@ -6,7 +6,7 @@ use stentor_telemetry::Figures;
 use stentor_transport::{
     admission::subscriber,
     connect::late_calls,
-    memory::{MemoryBudget, Reservation},
+    memory::{MemoryBudget, Reservation, WindowBudgets},
     token::Claims,
 };
 use tonic::{Extensions, transport::server::TcpConnectInfo};
@@ -19,13 +19,13 @@ pub struct RequestMemory {
     callers: MemoryBudget,
     anonymous: MemoryBudget,
     /// The growth of flow-control windows, for callers with a token.
-    windows: MemoryBudget,
+    windows: WindowBudgets,
 }
 
 impl RequestMemory {
     pub(crate) fn for_node(memory_bytes: u64) -> Self {
         let bytes = memory_bytes.max(MIN_NODE_BYTES) as usize;
-        let windows = MemoryBudget::new(bytes / 16);
+        let windows = WindowBudgets::new(bytes / 16);
         let callers = MemoryBudget::new(bytes / 8).with_windows(windows.clone());
         Self { callers, anonymous: MemoryBudget::new(bytes / 32), windows }
     }
@@ -52,8 +52,12 @@ impl RequestMemory {
 
     /// Writes the metrics of a `broker` or a `gateway`.
     pub fn figures(&self, role: &str, out: &mut Figures<'_>) -> fmt::Result {
-        let budgets =
-            [("token", self.callers.usage()), ("anonymous", self.anonymous.usage()), ("windows", self.windows.usage())];
+        let budgets = [
+            ("token", self.callers.usage()),
+            ("anonymous", self.anonymous.usage()),
+            ("transfer_windows", self.windows.transfers.usage()),
+            ("connection_windows", self.windows.connections.usage()),
+        ];
         let name = |end| format!("stentor_{role}_request_memory_{end}");
         let used = budgets.map(|(budget, usage)| (budget, usage.used as u64));
         out.gauges((&name("bytes"), "budget"), "The estimated memory of open requests.", used)?;

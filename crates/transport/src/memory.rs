@@ -25,7 +25,23 @@ struct Ledger {
     /// By the hash of a group or of a member.
     held: HashMap<u64, usize>,
     refusals: u64,
-    windows: Option<MemoryBudget>,
+    windows: Option<WindowBudgets>,
+}
+
+/// The budgets within which flow-control windows grow.
+#[derive(Debug, Clone)]
+pub struct WindowBudgets {
+    /// For growth that ends with its transfer.
+    pub transfers: MemoryBudget,
+    /// For QUIC's receive windows, which idle connections keep.
+    pub connections: MemoryBudget,
+}
+
+impl WindowBudgets {
+    /// Two unused budgets of `limit` bytes each.
+    pub fn new(limit: usize) -> Self {
+        Self { transfers: MemoryBudget::new(limit), connections: MemoryBudget::new(limit) }
+    }
 }
 
 /// A budget's figures.
@@ -45,10 +61,10 @@ impl MemoryBudget {
         Self(Arc::new(Mutex::new(Ledger { limit, ..Ledger::default() })))
     }
 
-    /// Lets the flow-control windows of this budget's members grow within `windows`. That budget is separate, so that unused
+    /// Lets the flow-control windows of this budget's members grow within `windows`. Those are separate, so that unused
     /// credit never causes the refusal of a request.
     #[must_use]
-    pub fn with_windows(self, windows: Self) -> Self {
+    pub fn with_windows(self, windows: WindowBudgets) -> Self {
         self.0.lock().windows = Some(windows);
         self
     }
@@ -147,9 +163,15 @@ impl Reservation {
         Self { budget: self.budget.clone(), owner: self.owner, bytes: 0 }
     }
 
-    /// An empty reservation of the same owner in the budget for windows, if there is one.
+    /// An empty reservation of the same owner in [`WindowBudgets::transfers`], if its windows may grow.
     pub(crate) fn for_window(&self) -> Option<Self> {
-        let budget = self.budget.0.lock().windows.clone()?;
+        let budget = self.budget.0.lock().windows.as_ref()?.transfers.clone();
+        Some(Self { budget, owner: self.owner, bytes: 0 })
+    }
+
+    /// The same in [`WindowBudgets::connections`].
+    pub(crate) fn for_connection_window(&self) -> Option<Self> {
+        let budget = self.budget.0.lock().windows.as_ref()?.connections.clone();
         Some(Self { budget, owner: self.owner, bytes: 0 })
     }
 

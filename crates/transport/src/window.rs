@@ -67,7 +67,7 @@ impl ReceiveWindow {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::memory::MemoryBudget;
+    use crate::memory::{MemoryBudget, WindowBudgets};
 
     const KIB: usize = 1024;
 
@@ -100,13 +100,13 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_greedy_user_leaves_windows_to_others_and_takes_nothing_from_requests() {
-        let (windows, mut open) = (MemoryBudget::new(64 << 20), Vec::new());
+        let (windows, mut open) = (WindowBudgets::new(64 << 20), Vec::new());
         let requests = MemoryBudget::new(KIB).with_windows(windows.clone());
         for user in ["greedy"; 20].into_iter().chain(["ann"]) {
             open.push(after_transfer(requests.account("app", user).for_window().unwrap(), 150, 99_999, 16).await);
         }
         assert_eq!([open[19].size / KIB, open[20].size / KIB, requests.usage().used], [256, 4_096, 0]);
         drop(open);
-        assert_eq!(windows.usage().used, 0);
+        assert_eq!(windows.transfers.usage().used, 0);
     }
 }

@@ -148,8 +148,8 @@ impl FrameReader {
 
     /// Charges the frames that exceed the ordinary limit while they arrive, and lets the connection's windows grow.
     pub fn charge_to(&mut self, memory: Reservation) {
-        if let (Receive::Wire(receive), Some(account)) = (&self.receive, memory.for_window()) {
-            receive.allow_window_growth(account);
+        if let Receive::Wire(receive) = &self.receive {
+            receive.allow_window_growth(&memory);
         }
         self.memory = Some(memory);
     }

@@ -13,7 +13,7 @@ use tokio::{net::UdpSocket, sync::Notify, time::timeout};
 
 use super::*;
 use crate::{
-    memory::MemoryBudget,
+    memory::{MemoryBudget, WindowBudgets},
     pki::Pki,
     tls::{ClientTls, ServerTls},
 };
@@ -428,16 +428,17 @@ async fn both_windows_grow_on_a_long_path_and_their_memory_returns() {
     let (writer, mut reader) = soon(server.accept_stream()).await.unwrap();
     soon(reader.next()).await.unwrap();
 
-    let budget = MemoryBudget::new(64 << 20);
+    let budgets = WindowBudgets::new(64 << 20);
     let until_unused = async || {
-        while budget.usage().used > 0 {
+        while budgets.transfers.usage().used + budgets.connections.usage().used > 0 {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    reader.charge_to(MemoryBudget::new(1 << 20).with_windows(budget.clone()).account(0, 0));
-    transfer_until_charged(writer, &mut device_reader, &budget).await;
+    reader.charge_to(MemoryBudget::new(1 << 20).with_windows(budgets.clone()).account(0, 0));
+    transfer_until_charged(writer, &mut device_reader, &budgets.transfers).await;
     soon(until_unused()).await;
-    transfer_until_charged(device_writer, &mut reader, &budget).await;
+    transfer_until_charged(device_writer, &mut reader, &budgets.connections).await;
+    assert_eq!(budgets.transfers.usage().used, 0, "an idle connection takes nothing from transfers");
     drop((server, reader));
     soon(until_unused()).await;
 }

@@ -19,6 +19,7 @@ use http::{Method, Request, Response, header};
 use http_body_util::BodyExt;
 use hyper::body::{Body as _, Frame};
 use parking_lot::Mutex;
+use stentor_proto::v1::Refusal;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     time::{Instant, timeout},
@@ -312,14 +313,11 @@ impl Backlog {
         while let Poll::Ready(Some(data)) = frames.poll_data(context).map(|next| unread.note_end(next)) {
             if unread.end.is_some() {
                 let _ = frames.flow_control().release_capacity(data.len());
-            } else if let Some(Err(refusal)) = unread.memory.as_mut().map(|memory| memory.grow(data.len())) {
+            } else if let Err(refusal) = unread.charge(data.len()) {
                 unread.end = Some(Err(from_refusal(&refusal)));
             } else {
                 unread.bytes.extend_from_slice(&data);
             }
-        }
-        if let Some(window) = &mut unread.window {
-            window.record_backlog(unread.bytes.len());
         }
         let is_ready = unread.end.is_some() || !unread.bytes.is_empty();
         if let Some(reader) = unread.reader.take_if(|_| is_ready).filter(|it| !it.will_wake(context.waker())) {
@@ -341,6 +339,13 @@ impl Drop for CloseOnDrop<'_> {
 }
 
 impl Unread {
+    /// Charges arriving bytes, except for those that the window has reserved.
+    fn charge(&mut self, arriving: usize) -> Result<(), Refusal> {
+        let bytes = self.bytes.len() + arriving;
+        let reserved = self.window.as_mut().map_or(0, |window| window.record_backlog(bytes));
+        self.memory.as_mut().map_or(Ok(()), |memory| memory.grow_to(bytes.saturating_sub(reserved)))
+    }
+
     fn note_end(&mut self, next: Option<Result<Bytes, h2::Error>>) -> Option<Bytes> {
         match next {
             Some(Ok(data)) => return Some(data),

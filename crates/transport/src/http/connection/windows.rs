@@ -58,7 +58,7 @@ pub(super) struct Windows {
 impl Windows {
     pub(super) fn new(is_client: bool) -> Self {
         let base = match is_client {
-            // Other calls continue beside 63 streams that wait with full windows.
+            // Other calls continue beside 63 streams that wait with full base windows, or 3 with the largest ones.
             true => Sizes { stream: UPLOAD_WINDOW_BYTES, connection: 64 * UPLOAD_WINDOW_BYTES },
             false => Sizes { stream: STREAM_WINDOW_BYTES, connection: CONNECTION_WINDOW_BYTES },
         };
@@ -101,10 +101,12 @@ impl StreamWindow {
     }
 
     /// Reserves the unread bytes that another request's growth has let in, so that they do not block the connection.
-    pub(super) fn record_backlog(&mut self, bytes: usize) {
+    /// Returns all reserved bytes.
+    pub(super) fn record_backlog(&mut self, bytes: usize) -> usize {
         if let added @ 1.. = self.window.grow_to(bytes) {
             self.turns.lock().windows.reserved += added;
         }
+        self.window.growth()
     }
 }
 

@@ -141,10 +141,12 @@ impl ReceiveHalf {
         self.connection.0.set_busy(busy);
     }
 
-    /// Lets both windows of the connection grow at the cost of `account`.
-    pub(in crate::quic) fn allow_window_growth(&self, account: Reservation) {
+    /// Lets both windows of the connection grow at the cost of `owner`.
+    pub(in crate::quic) fn allow_window_growth(&self, owner: &Reservation) {
         self.connection.0.look(|state| {
-            state.windows.get_or_insert_with(|| Box::new(Windows::new(account)));
+            if state.windows.is_none() {
+                state.windows = Windows::new(owner).map(Box::new);
+            }
         });
     }
 

@@ -19,8 +19,10 @@ pub(super) struct Windows {
 }
 
 impl Windows {
-    pub(super) fn new(account: Reservation) -> Self {
-        Self { receive: ReceiveWindow::new(BASE_RECEIVE_BYTES, MAX_WINDOW_BYTES, account.sibling()), account }
+    /// `None` if the owner's windows may not grow.
+    pub(super) fn new(owner: &Reservation) -> Option<Self> {
+        let receive = ReceiveWindow::new(BASE_RECEIVE_BYTES, MAX_WINDOW_BYTES, owner.for_connection_window()?);
+        Some(Self { receive, account: owner.for_window()? })
     }
 
     /// Returns whether there is a larger window to announce.
