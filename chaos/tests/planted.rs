@@ -163,8 +163,8 @@ fn a_vote_that_is_not_persisted_is_found_by_entries_that_differ() {
     found("VoteNotPersisted", "agreement", &plan, |seed| run(seed, &forgetful));
 }
 
-fn lasting(fault: &str) -> Plan {
-    lasting_faults().into_iter().find(|(name, _)| *name == fault).unwrap().1
+fn lasting(fault: &str, lasts: Duration) -> Plan {
+    lasting_faults(lasts).into_iter().find(|(name, _)| *name == fault).unwrap().1
 }
 
 /// The pause outlasts an election, but not the reader's connection.
@@ -177,12 +177,12 @@ fn an_ignored_lease_is_found_by_a_pause() {
 
 #[test]
 fn a_latched_readiness_is_found_to_be_untrue() {
-    found_bug(Bug::LatchedReadiness, "T", &lasting("zone cut off"));
+    found_bug(Bug::LatchedReadiness, "T", &lasting("zone cut off", s(35)));
 }
 
 #[test]
 fn a_leader_that_never_steps_down_is_found_to_stop_its_shard() {
     for fault in ["hung disk", "hung reads", "leader at 700 ms"] {
-        found_bug(Bug::StubbornLeader, "L2", &lasting(fault));
+        found_bug(Bug::StubbornLeader, "L2", &lasting(fault, s(12)));
     }
 }

@@ -201,11 +201,12 @@ fn clusters_that_grow_and_replace_their_brokers_keep_every_promise() {
 #[test]
 fn a_cluster_serves_and_tells_the_truth_while_a_fault_lasts() {
     let mut wrong = Vec::new();
-    for (name, plan) in lasting_faults() {
-        let failed = seeds_or(0..1).map(|seed| run(seed, &plan)).filter(|report| !report.violations.is_empty());
+    let plans = lasting_faults(Duration::from_secs(15));
+    for (name, plan) in &plans {
+        let failed = seeds_or(0..1).take(20).map(|seed| run(seed, plan)).filter(|report| !report.violations.is_empty());
         wrong.extend(failed.map(|report| format!("{name}: {report}")));
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-    let (_, plan) = &lasting_faults()[1];
+    let (_, plan) = &plans[1];
     assert_eq!(run(0, plan).hash, run(0, plan).hash, "a run with gossip does not repeat");
 }

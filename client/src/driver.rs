@@ -211,9 +211,9 @@ impl Driver {
         }
     }
 
-    /// In the foreground, checks periodically that packets arrive from the gateway. Returns false if it is silent.
+    /// In the foreground, and while sends are overdue, checks that packets arrive. Returns false if the gateway is silent.
     fn is_there(&mut self, link: &Link) -> bool {
-        if !self.shared.is_foreground() {
+        if !self.shared.is_foreground() && self.session.overdue_at().is_none_or(|at| self.now() < at) {
             self.vigil = None;
             return true;
         }
@@ -388,7 +388,9 @@ impl Driver {
 
     fn deadline(&self) -> Instant {
         let session = self.session.deadline().map(|ms| self.began + Duration::from_millis(ms));
-        let vigil = self.vigil.map(|vigil| self.began + Duration::from_millis(vigil.due()));
+        let overdue = || self.session.overdue_at().filter(|at| *at > self.now());
+        let vigil =
+            self.vigil.map(|vigil| vigil.due()).or_else(overdue).map(|at| self.began + Duration::from_millis(at));
         let due = [session, vigil, self.due()].into_iter().flatten().min();
         due.unwrap_or_else(|| Instant::now() + Duration::from_secs(3_600))
     }

@@ -1,12 +1,12 @@
 //! Checks the cluster's health every second, for logs, metrics and refusals (`stentor_engine::health` decides). It uses
 //! only local knowledge, so it works when no peer responds.
 
-use std::{sync::Arc, time::Duration};
+use std::{cell::LazyCell, sync::Arc, time::Duration};
 
 use stentor_engine::health::{NEWS, News, in_short};
 use tokio::time::Instant;
 
-use super::{readiness::Readiness, replication};
+use super::{readiness::Readiness, replication, step_down};
 use crate::{node::Node, replica::shard::HostedShard};
 
 /// Between two looks.
@@ -38,7 +38,11 @@ fn look(node: &Node, has_begun: bool) {
     let ticking = parking.ticking(&node.replicas);
     let peers = node.links.peers().into_iter();
     let silent = peers.filter(|peer| has_begun && !node.links.reaches(*peer));
-    let without = ticking.iter().filter(|hosted| has_begun && !has_quorum(node, hosted)).map(|hosted| hosted.shard);
+    let reports = LazyCell::new(|| (node.uplinks.report(), node.reports.of_brokers()));
+    let unconfirmed = ticking.iter().filter(|hosted| has_begun && !has_quorum(node, hosted));
+    let (elsewhere, without): (Vec<_>, Vec<_>) =
+        unconfirmed.partition(|hosted| step_down::works_elsewhere(hosted, &reports));
+    let without = without.iter().map(|hosted| hosted.shard);
     let disk = node.store.disk_space().map(|disk| (disk.free, disk.total));
     if let Some((free, all)) = disk {
         node.metrics.disk.0.set(free as i64);
@@ -50,7 +54,8 @@ fn look(node: &Node, has_begun: bool) {
     let lost = health.lost_shards();
     // A parked shard has a quorum for as long as it is parked.
     let led = ticking.iter().filter(|hosted| hosted.leadership().leads && !lost.contains(&hosted.shard)).count();
-    let led = led + parking.leaders();
+    let deposed = elsewhere.iter().filter(|hosted| hosted.leadership().leads).count();
+    let led = led.saturating_sub(deposed) + parking.leaders();
     node.metrics.leaders.set(led as i64);
     node.metrics.without_quorum.set(lost.len() as i64);
     news.extend(health.leads(led));
@@ -61,7 +66,7 @@ fn look(node: &Node, has_begun: bool) {
     if has_begun {
         node.uplinks.publish_faults(|broker| node.name_of(broker));
     }
-    let known = std::cell::LazyCell::new(|| node.gossip.nodes());
+    let known = LazyCell::new(|| node.gossip.nodes());
     node.reports.prune(|name| known.iter().any(|known| known.card.name == name));
 }
 
@@ -71,10 +76,7 @@ fn has_quorum(node: &Node, hosted: &HostedShard) -> bool {
     match known.leader {
         _ if known.leads => hosted.is_confirmed(),
         // A follower keeps the name of a leader that is gone, until there is another.
-        Some(leader) => {
-            leader.broker != node.broker
-                && (node.links.reaches(leader.broker) || node.uplinks.is_relayed(leader.broker))
-        }
+        Some(leader) => leader.broker != node.broker && node.links.reaches(leader.broker),
         // A newer directory is in this one's place, and nobody tells it any more.
         None => node.links.replaced.has(hosted.shard),
     }

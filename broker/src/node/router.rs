@@ -56,7 +56,10 @@ impl<'a> LeaderFinder<'a> {
         if let Some(hint) = self.hint.take() {
             return Some(hint);
         }
-        if let Some(hosted) = self.node.replicas.get(self.shard) {
+        // A replica behind a broken link never hears of a new leader, so every second retry asks the replicas in turn.
+        let hosted = self.node.replicas.get(self.shard);
+        let turn = if hosted.is_some() { self.attempt / 2 } else { self.attempt };
+        if let Some(hosted) = hosted.filter(|_| self.attempt < 4 || self.attempt % 2 == 1) {
             let known = hosted.leadership();
             if known.leads {
                 return Some(self.node.broker);
@@ -67,7 +70,7 @@ impl<'a> LeaderFinder<'a> {
         }
         let view = self.node.meta.view()?;
         let replicas = view.slots.replicas(self.shard);
-        replicas.get(self.attempt % replicas.len().max(1)).map(|replica| replica.broker)
+        replicas.get(turn % replicas.len().max(1)).map(|replica| replica.broker)
     }
 
     /// The shard has refused these slots. The search continues in its child once the placement lists that.

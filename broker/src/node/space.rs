@@ -39,6 +39,12 @@ pub(crate) fn is_any_low(node: &Node) -> bool {
     node.store.is_low_on_space() || node.low_brokers.any(|_| true)
 }
 
+/// Whether the broker of any of a shard's replicas is low on space.
+pub(crate) fn has_low_member(node: &Node, hosted: &HostedShard) -> bool {
+    let is_member = |broker| hosted.raft.voter_ids().chain(hosted.raft.learner_ids()).any(|id| id.broker == broker);
+    node.store.is_low_on_space() || node.low_brokers.any(is_member)
+}
+
 /// Sleeps, but only briefly while any broker is low on space.
 pub(crate) async fn sleep_unless_low(node: &Node, duration: Duration) {
     let end = Instant::now() + duration;
@@ -53,9 +59,7 @@ pub(crate) async fn sleep_unless_low(node: &Node, duration: Duration) {
 /// Whether a command of this size is refused with `DISK_FULL`. Every replica counts, not just a majority: one that fell
 /// behind would miss the deletions that free its space.
 pub(crate) fn refuses(node: &Node, hosted: &HostedShard, command: &Command, bytes: usize) -> bool {
-    let is_member = |broker| hosted.raft.voter_ids().chain(hosted.raft.learner_ids()).any(|id| id.broker == broker);
-    let is_low = || node.store.is_low_on_space() || node.low_brokers.any(is_member);
-    let refuses = adds_data(command) && is_low() || !node.store.has_space_for_entries(bytes);
+    let refuses = adds_data(command) && has_low_member(node, hosted) || !node.store.has_space_for_entries(bytes);
     // A follower redirects to the leader instead.
     refuses && hosted.shard != META_SHARD && hosted.ready()
 }

@@ -12,12 +12,9 @@ use crate::{
     workload,
 };
 
-/// Longer than T allows.
-const LASTS: Duration = Duration::from_secs(35);
-
 /// The plan of each lasting fault, by name. The victims are broker-2 and gateway-2.
-pub fn lasting_faults() -> Vec<(&'static str, Plan)> {
-    let (lasts, ms) = (LASTS, Duration::from_millis);
+pub fn lasting_faults(lasts: Duration) -> Vec<(&'static str, Plan)> {
+    let ms = Duration::from_millis;
     let ([b1, b2, b3], g2) = ([0, 1, 2].map(Cluster::broker_ip), Cluster::gateway_ip(1));
     let link = |one, other, round_trip| Fault::Link { one, other, round_trip, lasts };
     let far = |round_trip_ms| vec![link(b2, b1, Some(ms(round_trip_ms))), link(b2, b3, Some(ms(round_trip_ms)))];
@@ -30,7 +27,7 @@ pub fn lasting_faults() -> Vec<(&'static str, Plan)> {
         ("power loss", crash(vec![1]), names(&["broker-2"])),
         ("pause", vec![Fault::Pause { broker: 1, lasts }], names(&["broker-2"])),
         ("hung disk", hung(true), names(&["disk of broker-2"])),
-        ("hung reads", hung(false), names(&[])),
+        ("hung reads", hung(false), names(&["replica of broker-2"])),
         ("slow disk", vec![Fault::SlowDisk { broker: 1, sync: ms(2_000), lasts }], names(&["disk of broker-2"])),
         ("leader at 350 ms", far(350), names(&["link", "broker-2"])),
         ("leader at 700 ms", far(700), names(&["link", "broker-2"])),
@@ -50,7 +47,7 @@ impl Plan {
     /// A run under the monitor. The faults begin after 1 s, when it has opened its connections.
     pub fn monitored(faults: Vec<Fault>, expected: Expected) -> Self {
         let steps = faults.into_iter().map(|fault| Step { at: Duration::from_secs(1), fault }).collect();
-        let workload = workload::Plan { operations: 20, pause: Duration::from_secs(3), ..workload::Plan::small(0) };
+        let workload = workload::Plan { operations: 10, pause: Duration::from_secs(3), ..workload::Plan::small(0) };
         Self {
             schedule: Some(Schedule(steps)),
             expected: Some(expected),

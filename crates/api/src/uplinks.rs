@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{Stream, StreamExt, future::select_ok, stream};
 use parking_lot::Mutex;
 use prometheus_client::metrics::{family::Family, gauge::Gauge};
 use stentor_engine::health::{NEWS, faults, round_trip::RoundTrip};
@@ -135,11 +135,6 @@ impl Uplinks {
         self.paths.lock().get(&broker).map_or(0, |path| path.state.lock().round_trip.latest_ms())
     }
 
-    /// Whether the line to a broker goes through another one.
-    pub fn is_relayed(&self, broker: BrokerId) -> bool {
-        self.paths.lock().get(&broker).is_some_and(|path| path.state.lock().relay.is_some())
-    }
-
     /// The dialler of a broker whose direct link works.
     pub fn direct(&self, broker: BrokerId) -> Option<Dialler> {
         self.paths.lock().get(&broker).filter(|path| path.state.lock().is_direct()).map(|path| path.dialler.clone())
@@ -149,12 +144,17 @@ impl Uplinks {
         self.origin.elapsed().as_millis() as u64
     }
 
-    /// Opens a line through a random broker. The next attempt may pick a better one.
+    /// Opens a line through the faster of two random brokers. The next attempt may pick better ones.
     async fn dial_relayed(&self, target: BrokerId) -> Option<(Line, Option<BrokerId>)> {
         let brokers: Vec<BrokerId> = self.paths.lock().keys().copied().collect();
         let relays: Vec<_> = brokers.into_iter().filter_map(|broker| Some((broker, self.direct(broker)?))).collect();
-        let (relay, dialler) = relays.get(self.host.random::<u32>() as usize % relays.len().max(1))?;
-        Some((dialler.dial_relayed(target).await.ok()?, Some(*relay)))
+        let first = (self.host.random::<u32>() as usize).checked_rem(relays.len())?;
+        let mut attempts = Vec::new();
+        for n in first..first + relays.len().min(2) {
+            let (relay, dialler) = &relays[n % relays.len()];
+            attempts.push(Box::pin(async move { dialler.dial_relayed(target).await.map(|line| (line, Some(*relay))) }));
+        }
+        Some(select_ok(attempts).await.ok()?.0)
     }
 }
 

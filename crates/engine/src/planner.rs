@@ -294,7 +294,7 @@ impl<'a> Picture<'a> {
     /// Whether five voters of the meta shard would give a zone the majority, and three would not.
     fn crowds_meta(&self) -> bool {
         let mut zones: BTreeMap<&str, usize> = BTreeMap::new();
-        for broker in self.brokers.values().filter(|broker| broker.duty != Duty::Leaves) {
+        for broker in self.brokers.values().filter(|broker| matches!(broker.duty, Duty::Serves | Duty::Away)) {
             *zones.entry(&broker.zone).or_default() += 1;
         }
         let unnamed = zones.remove("").unwrap_or(0);

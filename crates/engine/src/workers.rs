@@ -2,16 +2,17 @@
 
 use stentor_proto::ids::{ShardId, Slot};
 
-use crate::gossip::Node;
+use crate::{gossip::Node, health::cut_off::is_cut_off};
 
 /// The first wait after a failure, in ms.
 const FIRST_WAIT_MS: u64 = 250;
 /// The longest wait, in ms. A run that lasts this long counts as a success.
 const LONGEST_WAIT_MS: u64 = 30_000;
 
-/// The names of the nodes that are up and run consumers of this kind.
+/// The names of the nodes that are up, are not cut off, and run consumers of this kind.
 pub fn members<'a>(nodes: &'a [Node], kind: &str) -> Vec<&'a str> {
     let running = nodes.iter().filter(|node| node.is_up && node.card.consumers.iter().any(|it| it == kind));
+    let running = running.filter(|node| !is_cut_off(&node.card));
     running.map(|node| node.card.name.as_str()).collect()
 }
 

@@ -186,10 +186,8 @@ impl Api {
                 Reason::OutcomeUnknown.with("the broker's disk has not stored it; it holds until a restart"),
             ));
         }
-        let mut changes = node.leaders.subscribe();
-        let _ =
-            tokio::time::timeout(TRANSFER_TIMEOUT, changes.wait_for(|()| !on || node.replicas.leaders().is_empty()))
-                .await;
+        let (mut changes, deadline) = (node.leaders.subscribe(), 3 * TRANSFER_TIMEOUT);
+        let _ = tokio::time::timeout(deadline, changes.wait_for(|()| !on || node.replicas.leaders().is_empty())).await;
         Ok(v1::CordonResponse { leaders: node.replicas.leaders().len() as u32 })
     }
 
@@ -219,6 +217,10 @@ impl Api {
 async fn transfer(node: &Node, hosted: &HostedShard, target: ReplicaId) -> Result<(), Status> {
     if target == hosted.own {
         return Ok(());
+    }
+    // A transfer cannot be taken back, and would stop the shard until an election.
+    if !node.links.reaches(target.broker) {
+        return Err(refused(Reason::Unavailable.with("the leader does not reach that broker")));
     }
     parking::settle(&node.links.parking, &[hosted]).await;
     hosted.raft.trigger().transfer_leader(target).await.map_err(|_| because(Reason::Unavailable))?;

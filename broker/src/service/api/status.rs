@@ -7,11 +7,11 @@ use std::{
 
 use futures_util::{StreamExt, future::select_ok, stream};
 use openraft::async_runtime::WatchReceiver;
-use stentor_engine::health::faults;
+use stentor_engine::health::{cut_off::is_cut_off, faults};
 use stentor_proto::method::admin;
 use stentor_proto::{
     ids::{BrokerId, ReplicaId, ShardId},
-    internal::{BrokerInfo, BrokerState},
+    internal::{BrokerInfo, BrokerState, NodeReport},
     reason::Reason,
     v1::{DiskStatus, NodeStatus, ReplicaStatus, ShardStatus, ShardsRequest, ShardsResponse, StatusResponse},
 };
@@ -74,9 +74,16 @@ impl Api {
     fn add_faults(&self, view: &MetaView, nodes: &mut [NodeStatus]) {
         let down: BTreeSet<String> = nodes.iter().filter(|it| it.state != "up").map(|it| it.name.clone()).collect();
         let own = self.node.uplinks.report();
+        let cards = self.node.gossip.nodes().into_iter().map(|node| node.card);
+        let cut_off: BTreeSet<String> = cards.filter(is_cut_off).map(|card| card.name).collect();
         for node in nodes.iter_mut().filter(|node| node.state == "up") {
             let report = if node.name == own.name { Some(own.clone()) } else { self.node.reports.of(&node.name) };
-            let Some(report) = report else { continue };
+            let by_gossip = cut_off.get(&node.name).map(|name| NodeReport {
+                name: name.clone(),
+                cut_off: true,
+                ..NodeReport::default()
+            });
+            let Some(report) = report.or(by_gossip) else { continue };
             node.faults = faults::of(&report, |broker| view.broker_name(broker));
             node.faults.retain(|fault| fault.kind != "link_down" || !down.contains(&fault.peer));
             node.cordoned = report.cordoned;

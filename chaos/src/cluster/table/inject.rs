@@ -99,8 +99,11 @@ impl Lab {
         for broker in brokers {
             let path = self.processes.dir().join(format!("config/{broker}.toml"));
             let text = std::fs::read_to_string(&path).map_err(failed)?;
-            let store = "[store]\ncheckpoint_interval_ms = 1000\nkeep_log_bytes = 64\n";
-            std::fs::write(path, format!("snapshot_bytes_per_s = 100000\n{text}\n{store}")).map_err(failed)?;
+            let is_replaced =
+                |line: &str| line.starts_with("checkpoint_interval_ms") || line.starts_with("keep_log_bytes");
+            let text = text.lines().filter(|line| !is_replaced(line)).collect::<Vec<_>>().join("\n");
+            let text = text.replace("[store]", "[store]\ncheckpoint_interval_ms = 1000\nkeep_log_bytes = 64");
+            std::fs::write(path, format!("snapshot_bytes_per_s = 50000\n{text}\n")).map_err(failed)?;
         }
         self.processes.start_all(&names(brokers)).await
     }

@@ -48,7 +48,8 @@ impl Outcome {
         let verdict = judge(history);
         let count = |invariant| verdict.violations.iter().filter(|it| it.invariant == invariant).count();
         (self.acknowledged, self.lost, self.doubled) = (verdict.judged.acknowledged, count("I1"), count("I3"));
-        self.violations.extend(verdict.violations.iter().map(|it| format!("{}: {:.300}", it.invariant, it.what)));
+        let first_of_each = verdict.violations.chunk_by(|a, b| a.invariant == b.invariant).map(|same| &same[0]);
+        self.violations.extend(first_of_each.map(|it| format!("{}: {:.300}", it.invariant, it.what)));
         self.violations.extend(sends.is_empty().then(|| "L: nothing was sent".into()));
         for &(at, latency) in sends {
             let [first, last] = [at, at + latency].map(|time| (time - began).as_secs() as usize);

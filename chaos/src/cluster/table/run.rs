@@ -24,7 +24,7 @@ const WARM_UP: Duration = Duration::from_secs(4);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 const SETTLE_WITHIN: Duration = Duration::from_secs(30);
 /// The checks of `doctor` that blame a node, link, disk or clock.
-const BLAMING_CHECKS: [&str; 4] = ["nodes", "links", "disk_latency", "clocks"];
+const BLAMING_CHECKS: [&str; 4] = ["nodes", "links", "progress", "clocks"];
 
 fn plan(seed: u64) -> Plan {
     Plan { operations: u64::MAX, users: 4, conversations: 9, pause: Duration::from_millis(400), ..Plan::small(seed) }

@@ -18,9 +18,9 @@ pub(super) fn check(cluster: &StatusResponse) -> [Finding; 3] {
         "Traffic is slow or takes a detour, and a replica behind a broken link falls behind.",
         "check routes, firewalls and network policies between these nodes, and their CPU load",
     );
-    let disks = reported(cluster, "disk_latency", (&["disk_stalled"], "disk_slow")).explained(
+    let disks = reported(cluster, "progress", (&["disk_stalled", "stuck"], "disk_slow")).explained(
         "Its replicas fall behind, so their shards survive no further fault.",
-        "check or replace the volume; to keep leaders off it: stentor admin cordon NAME",
+        "check its volume, and the MTU of its links; to keep leaders off it: stentor admin cordon NAME",
     );
     [links, disks, zones(cluster)]
 }

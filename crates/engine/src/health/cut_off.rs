@@ -10,6 +10,11 @@ const CONFIRM_MS: u64 = 2_000;
 /// A peer that vanished this shortly before the brokers did may be on their side of a partition.
 const VANISHED_WITHIN_MS: u64 = 10_000;
 
+/// Whether a node's card says that it is cut off. It drains, so that older releases avoid it too.
+pub fn is_cut_off(card: &NodeCard) -> bool {
+    card.draining && card.unreachable_shards > Some(0)
+}
+
 /// See the module.
 #[derive(Debug, Default)]
 pub struct CutOff {
@@ -72,6 +77,22 @@ mod tests {
         assert!(after(&[(1, &[0, 1])]));
         assert!(after(&[(0, &[0, 0]), (10, &[10])]));
         assert!(!after(&[(0, &[0]), (10, &[]), (0, &[])]));
+    }
+
+    #[test]
+    fn a_worker_that_is_cut_off_gets_no_shards() {
+        let node = |(name, draining): (&str, bool)| crate::gossip::Node {
+            addr: ([127, 0, 0, 1], 1).into(),
+            is_up: true,
+            card: NodeCard {
+                name: name.into(),
+                draining,
+                unreachable_shards: Some(1),
+                consumers: vec!["push".into()],
+                ..NodeCard::default()
+            },
+        };
+        assert_eq!(crate::workers::members(&[("in", false), ("out", true)].map(node), "push"), ["in"]);
     }
 
     #[test]

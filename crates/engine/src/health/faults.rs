@@ -34,6 +34,9 @@ pub fn of(report: &NodeReport, name: impl Fn(BrokerId) -> String) -> Vec<NodeFau
         let way = if report.ahead_ms > 0 { "ahead" } else { "behind" };
         add("clock", format!("the clock of {node} is {} s {way}", report.ahead_ms.unsigned_abs() / 1_000));
     }
+    if report.stuck {
+        add("stuck", format!("a replica of {node} makes no progress"));
+    }
     if report.cut_off {
         add("cut_off", format!("{node} is cut off from brokers"));
     }

@@ -8,6 +8,9 @@ use super::faults::{SLOW_DISK_MS, SLOW_LINK_MS, STALLED_DISK_MS};
 /// A leader is stuck when it has entries to commit or apply, and has applied none for this long.
 pub const STUCK_MS: u64 = 4_500;
 
+/// After a stall of this length, a successor's disk may have had spikes.
+const LONG_STALL_MS: u64 = 6_000;
+
 /// Why a leader should step down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cause {
@@ -51,7 +54,9 @@ pub fn cause(broker: &NodeReport, voters: &[BrokerId], stuck_ms: u64) -> Option<
 
 /// The voters that can take over. `others` has the current reports of the other voters.
 pub fn successors(why: Cause, leader: &NodeReport, voters: &[BrokerId], others: &[NodeReport]) -> Vec<BrokerId> {
-    let healthy = || others.iter().filter(|other| other.disk_peak_ms < SLOW_DISK_MS);
+    let peak_limit_ms = if leader.disk_stall_ms >= LONG_STALL_MS { STALLED_DISK_MS } else { SLOW_DISK_MS };
+    let healthy =
+        || others.iter().filter(|it| it.disk_peak_ms < peak_limit_ms && it.disk_stall_ms < SLOW_DISK_MS && !it.stuck);
     // After a fault, the successor needs a quorum without the leader.
     let counts = |voter: BrokerId| why == Cause::Cordon || healthy().any(|other| other.broker == voter.0);
     let leader_ms = quorum_ms(leader, voters, |_| true).unwrap_or(u64::MAX);
@@ -59,10 +64,17 @@ pub fn successors(why: Cause, leader: &NodeReport, voters: &[BrokerId], others: 
         quorum_ms(other, voters, counts).is_some_and(|ms| match why {
             Cause::Disk | Cause::Stuck => true,
             Cause::Links => ms <= leader_ms / 2,
-            Cause::Cordon => cause(other, voters, 0).is_none(),
+            // The shard works, so it risks no election that may time out. A vote can wait for two fsyncs.
+            Cause::Cordon => cause(other, voters, 0).is_none() && 2 * other.disk_peak_ms + ms < SLOW_DISK_MS,
         })
     };
     healthy().filter(is_better).map(|other| BrokerId(other.broker)).collect()
+}
+
+/// Whether the reporting voters are a connected majority with working disks, which needs no other voter.
+pub fn is_working_majority(voters: &[BrokerId], reports: &[NodeReport]) -> bool {
+    let working = || reports.iter().filter(|report| report.disk_stall_ms < STALLED_DISK_MS);
+    working().any(|report| quorum_ms(report, voters, |voter| working().any(|it| it.broker == voter.0)).is_some())
 }
 
 /// A broker's round trip to a majority of the voters, over direct links to those that count.
@@ -118,6 +130,16 @@ mod tests {
             all[2].disk_peak_ms = 2_000;
             assert!(takers(&all, stuck_ms).is_empty());
         }
+    }
+
+    #[test]
+    fn spikes_delay_a_successor_and_a_stuck_one_gets_nothing_back() {
+        let mut all = brokers([1; 3]);
+        (all[0].disk_stall_ms, all[2].disk_peak_ms) = (LONG_STALL_MS, 2_000);
+        assert_eq!(takers(&all, 0), [2, 3]);
+        let mut all = brokers([1; 3]);
+        (all[0].cordoned, all[1].stuck) = (true, true);
+        assert_eq!(takers(&all, 0), [3]);
     }
 
     #[test]

@@ -310,6 +310,12 @@ impl<S, R> DeviceSession<S, R> {
         Ok(())
     }
 
+    /// From when on the sends in flight have waited so long that the driver should check whether the gateway is alive.
+    pub fn overdue_at(&self) -> Option<u64> {
+        const OVERDUE_MS: u64 = 3_000;
+        (self.phase == Phase::Open && self.in_flight > 0).then_some(self.times.answered + OVERDUE_MS)
+    }
+
     fn wake(&mut self, now: u64, id: &ConversationId) {
         self.settle(now, id.as_str());
         let Some(stream) = self.conversations.get_mut(id.as_str()).and_then(|c| c.stream.as_mut()) else { return };
