@@ -6740,7 +6740,7 @@ func (x *StatusResponse) GetTimeMs() uint64 {
 // A fault that a node has observed.
 type NodeFault struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "link_down", "link_relayed", "link_slow", "disk_stalled", "disk_slow", "clock" or "cut_off". More may be added.
+	// "link_down", "link_relayed", "link_slow", "disk_stalled", "disk_slow", "stuck", "clock" or "cut_off". More may be added.
 	Kind          string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Peer          string `protobuf:"bytes,2,opt,name=peer,proto3" json:"peer,omitempty"` // of a link: the broker at its other end
 	Text          string `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"` // for people
@@ -10349,8 +10349,8 @@ type InboxRequest struct {
 	// Only these, also if they are archived, hidden or requests; those that the caller is not in are left out. The
 	// response has no total.
 	Conversations []string `protobuf:"bytes,282,rep,name=conversations,proto3" json:"conversations,omitempty"`
-	// While a shard is unavailable, true leaves out its conversations, and false fails the call. Unset returns them as
-	// `unavailable` entries; but on a device's connection, or with `conversations`, it means false.
+	// While a shard is unavailable, true leaves out its conversations, and false fails the call. Unset means false,
+	// except in JSON without `conversations`, `unread` or `spaces`: there they are `unavailable` entries.
 	AllowPartial  *bool `protobuf:"varint,670,opt,name=allow_partial,json=allowPartial,proto3,oneof" json:"allow_partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
