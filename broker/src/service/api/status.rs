@@ -47,24 +47,29 @@ impl Api {
         let mut status = merged(&view, &told);
         status.nodes.iter_mut().zip(machines).for_each(|(node, machine)| (node.ahead_ms, node.disk) = machine);
         status.time_ms = self.node.host.machine_ms();
-        gossip_key::add_nodes(&mut status.nodes, self.node.gossip.nodes());
+        let mut gossiped = self.node.gossip.nodes();
+        // A broker that was removed and stopped is not missing.
+        gossiped.retain(|it| it.is_up || it.card.role != "broker" || view.find(&it.card.name).is_ok());
+        gossip_key::add_nodes(&mut status.nodes, gossiped);
         self.add_far_brokers(&view, &mut status);
         self.add_faults(&view, &mut status.nodes);
         Ok(status)
     }
 
-    /// A broker that is too far for a call in time is up while its pings arrive. A leader there has a quorum if the
-    /// replica here completes it.
+    /// A broker that takes no call in time may still lead: it has a quorum if the replica here completes one. It is up
+    /// if its distance explains the timeout.
     fn add_far_brokers(&self, view: &MetaView, status: &mut StatusResponse) {
-        let is_far = |broker: &BrokerId| self.node.uplinks.round_trip_ms(*broker) > faults::SLOW_LINK_MS;
-        let far: BTreeSet<_> =
-            self.node.reports.of_brokers().into_keys().filter(is_far).map(|it| view.broker_name(it)).collect();
+        let pinging = self.node.reports.of_brokers().into_keys().filter(|broker| self.node.links.reaches(*broker));
+        let pinging: BTreeMap<_, _> = pinging.map(|broker| (view.broker_name(broker), broker)).collect();
         let hears_leader = |shard: &ShardStatus| {
             let hosted = self.node.replicas.get(ShardId(shard.shard));
             hosted.is_some_and(|it| it.idle.is_parked() || it.idle.is_used_within(self.node.links.parking.now(), LEASE))
         };
-        for node in status.nodes.iter_mut().filter(|node| node.state != "up" && far.contains(&node.name)) {
-            node.state = "up".into();
+        for node in status.nodes.iter_mut().filter(|node| node.state != "up") {
+            let Some(broker) = pinging.get(&node.name) else { continue };
+            if self.node.uplinks.round_trip_ms(*broker) > faults::SLOW_LINK_MS {
+                node.state = "up".into();
+            }
             let led = status.shards.iter_mut().filter(|shard| shard.leader == node.name && shard.voters.len() <= 3);
             led.for_each(|shard| shard.quorum = hears_leader(shard));
         }
