@@ -133,7 +133,7 @@ fn calls_keep_their_rules_and_take_every_step() {
     let workload = workload::Plan { operations: 1, ..workload::Plan::small(0) };
     let plan = Plan { calls: true, background: false, shards: 1, splits: 2, workload, ..Plan::default() };
     let mut steps = BTreeSet::new();
-    for seed in seeds_or(0..6) {
+    for seed in seeds_or(0..13) {
         let report = run(seed, &plan);
         assert!(report.violations.is_empty(), "{report}");
         steps.extend(report.call_steps);
