@@ -211,7 +211,7 @@ impl Driver {
         }
     }
 
-    /// In the foreground, and while sends are overdue, checks that packets arrive. Returns false if the gateway is silent.
+    /// In the foreground, and while a response is overdue, checks that packets arrive. Returns false if the gateway is silent.
     fn is_there(&mut self, link: &Link) -> bool {
         if !self.shared.is_foreground() && self.session.overdue_at().is_none_or(|at| self.now() < at) {
             self.vigil = None;

@@ -199,6 +199,8 @@ struct Times {
     heard: u64,
     pinged: Option<u64>,
     answered: u64,
+    /// The first request since the last incoming frame.
+    requested: Option<u64>,
     moves_due: Option<u64>,
     /// The gateway goes away; then another one is looked for.
     away: Option<u64>,

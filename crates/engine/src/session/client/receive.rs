@@ -21,7 +21,7 @@ impl<S, R> DeviceSession<S, R> {
     /// Takes one frame of the gateway: its kind byte and its message.
     pub fn handle(&mut self, now: u64, kind: u8, message: Bytes) -> Result<(), Violation> {
         self.times.heard = now;
-        self.times.pinged = None;
+        (self.times.pinged, self.times.requested) = (None, None);
         let Some(frame) = ServerFrame::decode(kind, message)? else { return Ok(()) };
         match (self.phase, frame) {
             (Phase::Greeting, ServerFrame::Welcome(welcome)) => self.welcome(now, welcome)?,

@@ -106,7 +106,7 @@ impl<S, R> DeviceSession<S, R> {
             self.write_cursors(out);
             return true;
         }
-        if self.calls_out < limits::SESSION_CALLS_IN_FLIGHT && self.write_call(out) {
+        if self.calls_out < limits::SESSION_CALLS_IN_FLIGHT && self.write_call(now, out) {
             return true;
         }
         if self.times.leaving || !self.window_has_room(now) {
@@ -244,7 +244,7 @@ impl<S, R> DeviceSession<S, R> {
 
     /// Writes the next question for a count, or the next request: a gateway stops reading when too many are open, and
     /// sends must not wait behind them.
-    fn write_call(&mut self, out: &mut BytesMut) -> bool {
+    fn write_call(&mut self, now: u64, out: &mut BytesMut) -> bool {
         let (id, call) = if let Some((id, call)) = self.next_question() {
             (id, Some(call))
         } else if let Some(id) = self.calls.pop_front() {
@@ -253,6 +253,7 @@ impl<S, R> DeviceSession<S, R> {
             return false;
         };
         if call.is_some() {
+            self.times.requested.get_or_insert(now);
             self.calls_out += 1;
             ClientFrame::from(v1::Request { id, call }).encode(out);
         }
@@ -310,10 +311,12 @@ impl<S, R> DeviceSession<S, R> {
         Ok(())
     }
 
-    /// From when on the sends in flight have waited so long that the driver should check whether the gateway is alive.
+    /// From when on sends or requests have waited so long that the driver should check whether the gateway is alive.
     pub fn overdue_at(&self) -> Option<u64> {
         const OVERDUE_MS: u64 = 3_000;
-        (self.phase == Phase::Open && self.in_flight > 0).then_some(self.times.answered + OVERDUE_MS)
+        let sends = (self.in_flight > 0).then_some(self.times.answered);
+        let requests = (self.calls_out > 0).then(|| self.times.requested.unwrap_or(self.times.heard));
+        sends.into_iter().chain(requests).min().filter(|_| self.phase == Phase::Open).map(|since| since + OVERDUE_MS)
     }
 
     fn wake(&mut self, now: u64, id: &ConversationId) {

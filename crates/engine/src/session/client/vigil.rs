@@ -1,4 +1,4 @@
-//! Fast detection of a dead gateway while the application is in the foreground, or sends are overdue. Any incoming data
+//! Fast detection of a dead gateway while the application is in the foreground, or a response is overdue. Any incoming data
 //! counts as a sign of life, since a long message may be arriving slowly.
 
 /// Between two looks, in ms. With each the gateway is asked for a sign of life.

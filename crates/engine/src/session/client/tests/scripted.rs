@@ -137,6 +137,20 @@ fn sending(last: u64, bodies: &[&'static str]) -> (Device, Vec<ClientFrame>) {
 }
 
 #[test]
+fn a_request_without_a_response_becomes_overdue_like_a_send() {
+    let mut device = opened();
+    assert_eq!(device.overdue_at(), None);
+    device.send(20_000, &id("c"), text("a"), "a").unwrap();
+    let asked = question(&written(&mut device, 20_000)).unwrap();
+    assert_eq!(device.overdue_at(), Some(23_000));
+    give(&mut device, 21_000, state(asked, 0)).unwrap();
+    written(&mut device, 21_000);
+    assert_eq!(device.overdue_at(), Some(24_000));
+    give(&mut device, 22_000, sent(1, 1)).unwrap();
+    assert_eq!(device.overdue_at(), None);
+}
+
+#[test]
 fn one_resume_has_every_cursor_and_nothing_else_is_said() {
     let mut device = device();
     (0..300).for_each(|n| device.subscribe(&id(&format!("c{n}")), Start::After(Seq(n))).unwrap());
