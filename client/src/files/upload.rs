@@ -99,8 +99,16 @@ impl Transfers {
         progress: impl FnMut(Progress),
     ) -> Result<String, TransferError> {
         let size = source.seek(SeekFrom::End(0)).await?;
-        let id = self.create_upload(conversation, upload, size).await?;
-        self.resume_upload(conversation, &id, source, progress).await?;
+        #[cfg(feature = "encryption")]
+        if let Some(sealed) = self.sealed(conversation).await? {
+            let id = Box::pin(sealed.create(upload, size)).await?;
+            return Box::pin(sealed.resume(&id, source, progress)).await.map(|()| id);
+        }
+        let mut attempts = self.attempts();
+        let id = self.create_with(&mut attempts, conversation, upload, size).await?;
+        attempts.progressed();
+        let (path, is_new) = (path(conversation, &id)?, upload.client_id.is_none() && size > 0);
+        Sending { attempts, path, source: Plain(source), size, stored: 0, is_new, progress }.run().await?;
         Ok(id)
     }
 
@@ -125,12 +133,21 @@ impl Transfers {
         upload: &Upload,
         size: u64,
     ) -> Result<String, TransferError> {
+        self.create_with(&mut self.attempts(), conversation, upload, size).await
+    }
+
+    async fn create_with(
+        &self,
+        attempts: &mut Attempts,
+        conversation: &ConversationId,
+        upload: &Upload,
+        size: u64,
+    ) -> Result<String, TransferError> {
         let key = upload.client_id.as_ref().map_or_else(|| self.new_key(), |id| id.as_str().to_owned());
         let headers =
             tus(&[("upload-length", size.to_string()), ("upload-metadata", upload.metadata(conversation, key))]);
-        let mut attempts = self.attempts();
         let response = loop {
-            match creation(&mut attempts, headers.clone()).await {
+            match creation(attempts, headers.clone()).await {
                 Ok(response) => break response,
                 Err(setback) => attempts.recover(setback).await?,
             }
@@ -174,13 +191,7 @@ impl Transfers {
         size: u64,
         progress: impl FnMut(Progress),
     ) -> Result<(), TransferError> {
-        let mut sending = Sending { attempts: self.attempts(), path, source, size, stored: 0, progress };
-        loop {
-            match Box::pin(sending.attempt()).await {
-                Ok(()) => return Ok(()),
-                Err(setback) => sending.attempts.recover(setback).await?,
-            }
-        }
+        Sending { attempts: self.attempts(), path, source, size, stored: 0, is_new: false, progress }.run().await
     }
 
     /// Removes an upload that was not sent.
@@ -287,18 +298,37 @@ struct Sending<S, P> {
     size: u64,
     /// The most bytes that the server has confirmed.
     stored: u64,
+    /// Nothing was sent yet, so the first attempt need not ask for the offset.
+    is_new: bool,
     progress: P,
 }
 
 impl<S: Source, P: FnMut(Progress)> Sending<S, P> {
-    async fn attempt(&mut self) -> Result<(), Setback> {
+    async fn run(&mut self) -> Result<(), TransferError> {
+        loop {
+            match Box::pin(self.attempt()).await {
+                Ok(()) => return Ok(()),
+                Err(setback) => self.attempts.recover(setback).await?,
+            }
+        }
+    }
+
+    async fn start_offset(&mut self) -> Result<u64, Setback> {
+        if std::mem::take(&mut self.is_new) {
+            (self.progress)(Progress { done: 0, total: self.size });
+            return Ok(0);
+        }
         let head = exchange(&mut self.attempts, ("HEAD", &self.path), tus(&[]), COMPLETION_TIMEOUT).await?;
         let length = number(&head, "upload-length")?;
         if length != self.size {
             let why = format!("the upload has {length} bytes, and its source has {}", self.size);
             return Err(TransferError::Config(why).into());
         }
-        let mut offset = self.confirmed(&head)?;
+        Ok(self.confirmed(&head)?)
+    }
+
+    async fn attempt(&mut self) -> Result<(), Setback> {
+        let mut offset = self.start_offset().await?;
         while offset < self.size {
             let response = self.patch(offset, self.size.min(offset + REQUEST_BYTES)).await?;
             if response.status() == 409 {

@@ -106,12 +106,14 @@ pub(super) async fn upload(
     for Local { path, file, size, upload } in locals {
         let bar = output.transfer(size, &upload.name);
         let uploading = async {
-            let id = transfers.create_upload(conversation, &upload, size).await?;
             let (source, progress) = (tokio::fs::File::from_std(file), |at: Progress| bar.set_position(at.done));
+            if upload.client_id.is_none() {
+                return transfers.upload(conversation, &upload, source, progress).await;
+            }
+            let id = transfers.create_upload(conversation, &upload, size).await?;
             match transfers.resume_upload(conversation, &id, source, progress).await {
                 // An earlier run has sent it, so it is no upload any more. The send gets that run's result.
-                Err(TransferError::Refused(refusal))
-                    if upload.client_id.is_some() && refusal.reason == Reason::UnknownFile.code() => {}
+                Err(TransferError::Refused(refusal)) if refusal.reason == Reason::UnknownFile.code() => {}
                 outcome => outcome?,
             }
             Ok::<_, TransferError>(id)
