@@ -22,7 +22,7 @@ pub(crate) async fn all(node: &Node) {
     let mut transfers: Vec<_> = led.iter().filter_map(|hosted| Some((hosted, successor(hosted, |_| true)?))).collect();
     for (hosted, successor) in &transfers {
         // An error means that the replica has stopped.
-        let _ = hosted.raft.trigger().transfer_leader(*successor).await;
+        let _ = hosted.control().transfer_leadership(*successor).await;
     }
     let is_reachable =
         |successor: &ReplicaId| node.links.peer(successor.broker).is_some_and(|peer| peer.control.is_connected());
@@ -50,7 +50,7 @@ pub(crate) async fn to(node: &Node, hosted: &HostedShard, successor: ReplicaId) 
     }
     parking::settle(&node.links.parking, &[hosted]).await;
     // An error means that the replica has stopped.
-    let _ = hosted.raft.trigger().transfer_leader(successor).await;
+    let _ = hosted.control().transfer_leadership(successor).await;
 }
 
 /// A voter that has answered lately; different ones for different shards, so that none gets everything.

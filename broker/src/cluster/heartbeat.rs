@@ -3,7 +3,6 @@
 
 use std::{sync::Arc, time::Duration};
 
-use futures_util::FutureExt;
 use tokio::time::Instant;
 
 use super::{parking, succession};
@@ -24,8 +23,7 @@ pub(crate) async fn run(node: Arc<Node>) {
             let leads = hosted.leadership().leads;
             ticking += i64::from(hosted.idle.tick(!leads && !hosted.idle.is_used_within(now, TICK_AFTER)));
             if leads {
-                // Polled once, whatever this task has used of its turn: a full queue or a stopped replica gets none.
-                let _ = tokio::task::unconstrained(hosted.raft.trigger().heartbeat()).now_or_never();
+                hosted.control().try_send_heartbeat();
             }
         }
         node.metrics.ticking.set(ticking);

@@ -70,7 +70,7 @@ fn is_back(known: &Weak<Node>, peer: BrokerId, lane: Lane) {
             let replicas: Vec<_> = hosted.raft.voter_ids().chain(hosted.raft.learner_ids()).collect();
             let back = replicas.into_iter().filter(|replica| replica.broker == peer);
             // An error means that the replica has stopped.
-            let _ = hosted.raft.trigger().reset_backoff(back).await;
+            let _ = hosted.control().reset_backoff(back.collect()).await;
         }
     });
 }

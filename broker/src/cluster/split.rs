@@ -70,7 +70,7 @@ async fn open_children(node: &Arc<Node>) -> Result<(), HostError> {
 /// Repeats the pre-vote until an election has begun. If that one fails, the usual timeouts apply.
 async fn elect(child: Arc<HostedShard>) {
     let pre_votes = async {
-        while child.leadership().term == 0 && child.raft.trigger().elect(true).await.is_ok() {
+        while child.leadership().term == 0 && child.control().start_election().await.is_ok() {
             tokio::time::sleep(PRE_VOTE_INTERVAL).await;
         }
     };
@@ -116,9 +116,9 @@ async fn take(node: Arc<Node>, hosted: Arc<HostedShard>, step: Step) -> ShardId 
             Step::Purge => {
                 // A purge needs a durable checkpoint. Errors mean that the replica has stopped.
                 if hosted.raft.metrics().borrow_watched().snapshot.is_none_or(|id| id.index == 0) {
-                    let _ = hosted.raft.trigger().snapshot().await;
+                    let _ = hosted.control().start_checkpoint().await;
                 }
-                let _ = hosted.raft.trigger().purge_log(1).await;
+                let _ = hosted.control().purge_log(1).await;
                 false
             }
         }

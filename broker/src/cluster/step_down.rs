@@ -7,7 +7,6 @@ use std::{
     sync::Arc,
 };
 
-use futures_util::FutureExt;
 use openraft::async_runtime::WatchReceiver;
 use stentor_engine::health::{
     NEWS,
@@ -94,7 +93,7 @@ fn round(node: &Node, leaderships: &mut BTreeMap<(ShardId, u64), Progress>, stuc
         progress.rounds = progress.rounds.wrapping_add(1);
         if progress.rounds % RETRY_ROUNDS == TRANSFER_ROUND {
             // The leader's heartbeats stop, so the followers elect even if the request never arrives.
-            let _ = tokio::task::unconstrained(hosted.raft.trigger().transfer_leader(next)).now_or_never();
+            hosted.control().try_transfer_leadership(next);
         }
         if progress.rounds == TRANSFER_ROUND {
             *transfers.entry(cause.name()).or_default() += 1;

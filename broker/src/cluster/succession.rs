@@ -1,7 +1,6 @@
 //! Starts elections early when the leader's broker has closed its connection. They begin with a pre-vote, which fails
 //! during the leader's lease, so a leader that others still reach is not disturbed.
 
-use futures_util::FutureExt;
 use rand::Rng;
 
 use crate::{node::Node, replica::shard::HostedShard};
@@ -12,8 +11,8 @@ pub(crate) fn look(node: &Node, ticking: &[std::sync::Arc<HostedShard>]) {
         let Some(leader) = hosted.leadership().elsewhere() else { continue };
         // By lot: two who stand at the same time split the votes.
         if !node.links.reaches(leader) && may_stand(node, hosted) && node.host.rng().random_bool(0.5) {
-            // Polled once: a full queue or a stopped replica gets no word, and openraft's own time comes later.
-            let _ = tokio::task::unconstrained(hosted.raft.trigger().elect(true)).now_or_never();
+            // If this is dropped, the election timeout starts one later.
+            hosted.control().try_start_election();
         }
     }
 }

@@ -37,7 +37,7 @@ pub(crate) async fn checkpoints(node: Arc<Node>) {
             tokio::time::sleep(STARTING).await;
             continue;
         };
-        if hosted.raft.trigger().snapshot().await.is_err() && !node.stop.is_cancelled() {
+        if hosted.control().start_checkpoint().await.is_err() && !node.stop.is_cancelled() {
             tokio::time::sleep(ROUND).await;
         }
     }
@@ -140,7 +140,7 @@ async fn purge(
         && purged.is_none_or(|purged| purged.index < upto.index)
     {
         // An error means that this replica has stopped; the next round sees it.
-        let _ = hosted.raft.trigger().purge_log(upto.index).await;
+        let _ = hosted.control().purge_log(upto.index).await;
         return false;
     }
     position.durable == position.applied && !position.is_stale && position.purgeable_later <= purged

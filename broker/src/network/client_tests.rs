@@ -324,3 +324,11 @@ async fn answers_are_handed_on_while_the_line_has_no_room() {
     let sent = Peer::heard(&mut frames).await;
     assert_eq!(sent.iter().map(|(_, entries, _)| *entries).collect::<Vec<_>>(), [1, 1]);
 }
+
+/// openraft's default for this method grants the pre-vote without asking.
+#[tokio::test(start_paused = true)]
+async fn a_pre_vote_needs_the_peers_answer() {
+    let (mut peer, _frames) = Peer::new(Lane::Control);
+    let request = VoteRequest::<TypeConfig>::new(Vote::new(4, replica(1)), Some(id(5)));
+    assert!(peer.way.pre_vote(request, RPCOption::new(APPEND_TIMEOUT)).await.is_err());
+}

@@ -10,13 +10,12 @@ use std::{
     time::Duration,
 };
 
-use futures_util::FutureExt;
 use openraft::{Instant as _, ReadPolicy, async_runtime::WatchReceiver};
 use parking_lot::Mutex;
 use stentor_proto::ids::ShardId;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::parked::Parking;
+use super::{control::Control, parked::Parking};
 use crate::base::raft::{HEARTBEAT, LEASE, READ_LEASE, Raft};
 
 /// A parked leader wakes when its Raft has not answered for this long. If that Raft is stuck, the followers then miss its
@@ -61,8 +60,8 @@ impl Idle {
         state.disturbed = true;
         if self.parked.swap(false, Ordering::AcqRel) {
             state.woke = Some(Instant::now());
-            // Polled once: a full queue or a stopped replica sends none, and the next round does. A follower sends none.
-            let _ = tokio::task::unconstrained(self.raft.trigger().heartbeat()).now_or_never();
+            // If this one is dropped, the next round sends another.
+            Control(&self.raft).try_send_heartbeat();
             self.parking.ticking.lock().insert(self.shard);
             self.parking.woken.lock().push(self.shard);
         }
@@ -103,7 +102,7 @@ impl Idle {
 
     fn set_ticks(&self, state: &mut State, on: bool) {
         if std::mem::replace(&mut state.ticks, on) != on {
-            self.raft.runtime_config().tick(on);
+            Control(&self.raft).set_ticks(on);
         }
     }
 

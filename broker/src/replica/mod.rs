@@ -1,6 +1,7 @@
 //! One replica of a shard: its Raft handle, its command batcher and the effects of applied entries.
 
 pub(crate) mod batcher;
+pub(crate) mod control;
 pub(crate) mod effects;
 pub(crate) mod feeds;
 pub(crate) mod idle;

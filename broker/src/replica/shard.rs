@@ -15,7 +15,9 @@ use stentor_raft_store::{ShardReader, types::RaftLogId};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::{batcher::Proposer, effects::ShardEffects, idle::Idle, leadership::Leadership, names::Names};
+use super::{
+    batcher::Proposer, control::Control, effects::ShardEffects, idle::Idle, leadership::Leadership, names::Names,
+};
 use crate::base::raft::{LEASE, Raft};
 
 /// A replica of this broker.
@@ -41,6 +43,11 @@ pub(crate) struct HostedShard {
 }
 
 impl HostedShard {
+    /// Commands to its Raft.
+    pub(crate) fn control(&self) -> Control<'_> {
+        Control(&self.raft)
+    }
+
     /// Its slots. Their end moves down when a split is applied, before the placement lists the child.
     pub(crate) fn slots(&self) -> Range<u16> {
         self.reader.slots()

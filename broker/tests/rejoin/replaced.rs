@@ -340,3 +340,22 @@ async fn an_empty_directory_lets_an_announcing_broker_retry() {
     assert_eq!((refusal.reason.as_str(), refusal.retryable), ("UNAVAILABLE", true));
     cluster.stop().await;
 }
+
+/// Checks only a lower bound on the time, which a slow machine cannot break.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restarted_broker_answers_no_vote_for_one_lease() {
+    let mut cluster = Cluster::start(3, 1).await;
+    cluster.halt(0).await;
+    let restarted = tokio::time::Instant::now();
+    cluster.start_one(0).await;
+    let from = id(2, 1);
+    let vote = VoteRequest { vote: Some(RaftVote { term: 1, node: from, committed: false }), ..Default::default() };
+    eventually("an answer to a vote or a pre-vote", || async {
+        let frames = vec![frame(1, 0, from, Message::Vote(vote)), frame(2, 0, from, Message::PreVote(vote))];
+        let told = answers(&cluster, false, frames).await;
+        told.iter().any(|answer| matches!(answer, Message::VoteResponse(_))).then_some(())
+    })
+    .await;
+    assert!(restarted.elapsed().as_millis() >= 1_000);
+    cluster.stop().await;
+}

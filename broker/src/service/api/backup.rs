@@ -162,7 +162,7 @@ async fn as_of_now(hosted: &HostedShard, class: Class) -> Result<SnapshotRows, R
         if Instant::now() >= deadline {
             return Err(unavailable(&"the disk is too slow"));
         }
-        hosted.raft.trigger().snapshot().await.map_err(|error| unavailable(&error))?;
+        hosted.control().start_checkpoint().await.map_err(|error| unavailable(&error))?;
         tokio::time::sleep(RETRY_DELAY).await;
     }
 }

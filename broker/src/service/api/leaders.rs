@@ -223,7 +223,7 @@ async fn transfer(node: &Node, hosted: &HostedShard, target: ReplicaId) -> Resul
         return Err(refused(Reason::Unavailable.with("the leader does not reach that broker")));
     }
     parking::settle(&node.links.parking, &[hosted]).await;
-    hosted.raft.trigger().transfer_leader(target).await.map_err(|_| because(Reason::Unavailable))?;
+    hosted.control().transfer_leadership(target).await.map_err(|_| because(Reason::Unavailable))?;
     let mut leadership = hosted.leadership.clone();
     let moved = leadership.wait_for(|known| known.leader == Some(target));
     match tokio::time::timeout(TRANSFER_TIMEOUT, moved).await {

@@ -95,7 +95,7 @@ async fn checkpoint(node: &Node, positions: &[ShardPosition]) {
             let Some(hosted) = node.replicas.get(*shard) else { continue };
             if hosted.reader.applied().borrow().is_some_and(|id| id.index >= *index) {
                 // An error means that the replica has stopped. A checkpoint that is under way ignores the trigger.
-                let _ = hosted.raft.trigger().snapshot().await;
+                let _ = hosted.control().start_checkpoint().await;
             }
         }
         tokio::time::sleep(POLL_INTERVAL).await;
