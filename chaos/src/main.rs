@@ -13,6 +13,10 @@ use stentor_chaos::cluster::{
     ClusterError, Gateways, Kind, Scenario, find,
     table::{self, Outcome, Row},
 };
+use tokio::{
+    signal::unix::{SignalKind, signal},
+    sync::Notify,
+};
 
 /// Breaks real processes of Stentor under load, and judges what clients were promised.
 #[derive(Debug, Parser)]
@@ -75,7 +79,10 @@ enum Mode {
         /// A private key of that app (PEM), whose name without extension is its key id.
         #[arg(long)]
         signing_key: PathBuf,
-        /// How long the workload runs. End your faults before that.
+        /// How many conversations it writes to. Four per shard reach nearly all shards.
+        #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u16).range(1..=1_000))]
+        conversations: u16,
+        /// How long the workload runs, unless Ctrl-C ends it. End your faults before that.
         #[arg(long, default_value_t = 300, value_parser = clap::value_parser!(u64).range(1..=80_000))]
         seconds: u64,
     },
@@ -92,9 +99,18 @@ fn known_rows() -> impl Iterator<Item = Row> {
 async fn main() -> ExitCode {
     let args = Args::parse();
     // So that Ctrl-C takes the cluster down too: its end is in a drop.
+    let stop = Notify::new();
+    let abort = async {
+        interrupt().await;
+        if matches!(args.mode, Some(Mode::Remote { .. })) {
+            eprintln!("the workload ends and is checked; a second Ctrl-C aborts");
+            stop.notify_one();
+            interrupt().await;
+        }
+    };
     let outcome = tokio::select! {
-        outcome = Box::pin(run(&args)) => outcome,
-        _ = tokio::signal::ctrl_c() => Err(ClusterError::Interrupted),
+        outcome = Box::pin(run(&args, &stop)) => outcome,
+        () = abort => Err(ClusterError::Interrupted),
     };
     match outcome {
         Ok(true) => ExitCode::SUCCESS,
@@ -106,7 +122,14 @@ async fn main() -> ExitCode {
     }
 }
 
-async fn run(args: &Args) -> Result<bool, ClusterError> {
+async fn interrupt() {
+    tokio::select! {
+        _ = tokio::signal::ctrl_c() => {}
+        Some(()) = async { signal(SignalKind::terminate()).ok()?.recv().await } => {}
+    }
+}
+
+async fn run(args: &Args, stop: &Notify) -> Result<bool, ClusterError> {
     let binary = || match &args.stentor {
         Some(named) if named.is_file() => Ok(named.clone()),
         Some(named) => Err(ClusterError::NoBinary(named.clone())),
@@ -120,14 +143,15 @@ async fn run(args: &Args) -> Result<bool, ClusterError> {
             let outcomes = stream::iter(&rows).map(|row| row.run(&binary, args.seed, *seconds));
             publish(args, outcomes.buffered(usize::from(*jobs))).await
         }
-        Some(Mode::Remote { server, ca, app, signing_key, seconds }) => {
+        Some(Mode::Remote { server, ca, app, signing_key, conversations, seconds }) => {
             let gateways = Gateways::new(server.clone(), ca.as_deref(), app, signing_key)?;
             let end = async {
                 eprintln!("the workload runs for {seconds} s");
-                tokio::time::sleep(Duration::from_secs(*seconds)).await;
+                let _ = tokio::time::timeout(Duration::from_secs(*seconds), stop.notified()).await;
             };
             // The seed names the conversations, which must be new.
-            publish(args, stream::iter([table::remote(gateways, rand::random(), end).await?])).await
+            let outcome = table::remote(gateways, rand::random(), usize::from(*conversations), end).await?;
+            publish(args, stream::iter([outcome])).await
         }
         Some(Mode::Row { name, seconds }) => {
             let Some(row) = known_rows().find(|row| row.name == name) else { return Ok(false) };
@@ -137,15 +161,18 @@ async fn run(args: &Args) -> Result<bool, ClusterError> {
     }
 }
 
-/// Prints each outcome as it comes, and writes the page.
-async fn publish(args: &Args, outcomes: impl stream::Stream<Item = Outcome>) -> Result<bool, ClusterError> {
+/// Prints each outcome as it comes, and adds it to the page.
+async fn publish(args: &Args, rows: impl stream::Stream<Item = Outcome>) -> Result<bool, ClusterError> {
     if !args.json {
         println!("{}", Outcome::HEADER);
     }
-    let outcomes: Vec<Outcome> = outcomes.inspect(|outcome| print(outcome, args.json)).collect().await;
-    let page = args.page.display().to_string();
-    std::fs::write(&args.page, Outcome::page(&outcomes))
-        .map_err(|source| ClusterError::Io { what: page.clone(), source })?;
+    let (mut rows, mut outcomes, page) = (Box::pin(rows), Vec::new(), args.page.display().to_string());
+    while let Some(outcome) = rows.next().await {
+        print(&outcome, args.json);
+        outcomes.push(outcome);
+        std::fs::write(&args.page, Outcome::page(&outcomes))
+            .map_err(|source| ClusterError::Io { what: page.clone(), source })?;
+    }
     eprintln!("the timelines are in {page}");
     Ok(outcomes.iter().all(|outcome| outcome.violations.is_empty()))
 }

@@ -148,18 +148,23 @@ impl Monitor {
     pub(crate) async fn verdict(&self, cluster: &impl Monitored, samples: &Samples, expected: Expected) -> Vec<String> {
         let mut found = samples.check(expected);
         found.extend(self.stale_reads.lock().first().cloned());
-        let recovered = eventually(TELLS_WITHIN, async || {
-            let ready = join_all((0..self.endpoints.gateways.len()).map(|gateway| cluster.is_ready(gateway))).await;
-            match cluster.diagnose().await {
-                Some(it) if it.complaints.is_empty() && !it.calls_shards_lost && !ready.contains(&false) => Ok(()),
-                diagnosis => Err(format!("T: after the fault, readiness is {ready:?}, with {diagnosis:?}")),
-            }
-        });
-        found.extend(recovered.await.err());
+        found.extend(self.healthy(cluster).await.err().map(|state| format!("T: after the fault, {state}")));
         if expected.serves {
             found.extend(eventually(PRESENCE_WITHIN, async || self.check_presence().await).await.err());
         }
         found
+    }
+
+    /// Waits until all gateways are ready and the diagnosis blames nothing.
+    pub(crate) async fn healthy(&self, cluster: &impl Monitored) -> Result<(), String> {
+        let check = async || {
+            let ready = join_all((0..self.endpoints.gateways.len()).map(|gateway| cluster.is_ready(gateway))).await;
+            match cluster.diagnose().await {
+                Some(it) if it.complaints.is_empty() && !it.calls_shards_lost && !ready.contains(&false) => Ok(()),
+                diagnosis => Err(format!("readiness is {ready:?}, with {diagnosis:?}")),
+            }
+        };
+        eventually(TELLS_WITHIN, check).await
     }
 
     async fn check_presence(&self) -> Result<(), String> {
@@ -177,7 +182,7 @@ impl Monitor {
     }
 }
 
-async fn eventually(within: Duration, check: impl AsyncFn() -> Result<(), String>) -> Result<(), String> {
+pub(crate) async fn eventually(within: Duration, check: impl AsyncFn() -> Result<(), String>) -> Result<(), String> {
     let deadline = Instant::now() + within;
     loop {
         match check().await {

@@ -29,6 +29,6 @@ fn a_power_loss_loses_nothing_unless_fsyncs_were_skipped() {
     // T has deadlines and thresholds, which a busy machine can break.
     assert!(synced.violations.iter().all(|it| it.starts_with("T:")) && synced.acknowledged > 20, "{synced}");
     assert!(skipped.lost > 0 && !output.status.success(), "{skipped}");
-    std::fs::remove_dir_all(skipped.kept.as_ref().unwrap()).unwrap();
+    std::fs::remove_dir_all(skipped.kept.as_ref().unwrap().parent().unwrap()).unwrap();
     assert!(std::fs::read_to_string(page).unwrap().contains("<h2 id=skipped-fsync>"));
 }

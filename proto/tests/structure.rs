@@ -376,3 +376,10 @@ fn nothing_is_put_off() {
     }
     none(problems);
 }
+
+#[test]
+fn only_the_control_module_commands_openraft() {
+    let files = sources().into_iter().filter(|f| f.starts_with("broker/src") && !f.ends_with("replica/control.rs"));
+    let calls = |file: &PathBuf| [".trigger()", ".runtime_config()"].iter().any(|call| code(file).contains(*call));
+    none(files.filter(calls).map(|file| format!("{} must use replica/control.rs", file.display())));
+}

@@ -7,6 +7,8 @@ use std::{collections::BTreeMap, time::Duration};
 pub const SERVES_WITHIN: Duration = Duration::from_secs(10);
 /// T: the time for naming a fault, and for withdrawing that after its end.
 pub const TELLS_WITHIN: Duration = Duration::from_secs(30);
+/// So many wrong diagnoses in a row violate T. Fewer can fall into one election.
+const STREAK: usize = 3;
 
 /// What must hold while one fault lasts.
 #[derive(Debug, Clone, Copy, Default)]
@@ -15,8 +17,8 @@ pub struct Expected {
     pub serves: bool,
     /// Words that one complaint of the diagnosis must contain; empty: it need not complain.
     pub culprit: &'static [&'static str],
-    /// No gateway may become unready, since none is worse off than the others.
-    pub stays_ready: bool,
+    /// The gateways that are no worse off than the others, and so must stay ready. They are numbered from 0.
+    pub stay_ready: &'static [usize],
 }
 
 /// What an operator reads.
@@ -26,6 +28,12 @@ pub struct Diagnosis {
     pub complaints: Vec<String>,
     /// It says that a shard has no quorum.
     pub calls_shards_lost: bool,
+}
+
+impl Diagnosis {
+    fn names(&self, culprit: &[&str]) -> bool {
+        self.complaints.iter().any(|complaint| culprit.iter().all(|word| complaint.contains(word)))
+    }
 }
 
 /// The samples of one fault. Times count from its beginning.
@@ -44,8 +52,7 @@ pub struct Samples {
 impl Samples {
     /// When the culprit was first named.
     pub fn named_after(&self, expected: Expected) -> Option<Duration> {
-        let names = |complaint: &String| expected.culprit.iter().all(|word| complaint.contains(word));
-        let first = self.diagnoses.iter().find(|(.., diagnosis)| diagnosis.complaints.iter().any(names));
+        let first = self.diagnoses.iter().find(|(.., diagnosis)| diagnosis.names(expected.culprit));
         first.map(|(_, at, _)| *at).filter(|_| !expected.culprit.is_empty())
     }
 
@@ -55,6 +62,11 @@ impl Samples {
         let mut marks: Vec<_> = marks.chain([&Duration::ZERO, &self.lasted]).copied().collect();
         marks.sort_unstable();
         marks.windows(2).fold(Default::default(), |(longest, _), it| (longest.max(it[1] - it[0]), it[1] - it[0]))
+    }
+
+    /// The longest time in which any ready gateway acknowledged nothing in some shard.
+    pub fn longest_stall(&self) -> Duration {
+        self.acknowledged.iter().map(|(&(gateway, _), times)| self.stalls(gateway, times).0).max().unwrap_or_default()
     }
 
     /// The violations, each beginning with its invariant.
@@ -73,14 +85,21 @@ impl Samples {
         if expected.serves && !self.acknowledged.values().flatten().any(is_recent) {
             found.push("L2: no gateway serves".into());
         }
-        if let Some((gateway, times)) = self.unready.first_key_value().filter(|_| expected.stays_ready) {
+        if let Some((gateway, times)) = self.unready.iter().find(|(gateway, _)| expected.stay_ready.contains(gateway)) {
             found.push(format!("T: gateway-{} was not ready at {:.1?}", gateway + 1, times.first()));
         }
-        if !expected.culprit.is_empty() && self.named_after(expected).is_none_or(|after| after > TELLS_WITHIN) {
-            found.push(format!("T: {:?} was not named; at last: {:?}", expected.culprit, self.diagnoses.last()));
+        let is_named = self.named_after(expected).is_some_and(|after| after <= TELLS_WITHIN)
+            && self.diagnoses.iter().rev().take(STREAK).any(|(.., it)| it.names(expected.culprit));
+        if !expected.culprit.is_empty() && !is_named {
+            found.push(format!(
+                "T: {:?} was not named in time, or not until the end; at last: {:?}",
+                expected.culprit,
+                self.diagnoses.last()
+            ));
         }
-        let mut settled = self.diagnoses.iter().filter(|(asked, ..)| *asked > SERVES_WITHIN).peekable();
-        if expected.serves && settled.peek().is_some() && settled.all(|(.., it)| it.calls_shards_lost) {
+        let settled: Vec<_> = self.diagnoses.iter().filter(|(asked, ..)| *asked > SERVES_WITHIN).collect();
+        let mut streaks = settled.windows(settled.len().clamp(1, STREAK));
+        if expected.serves && streaks.any(|streak| streak.iter().all(|(.., it)| it.calls_shards_lost)) {
             found.push("T: shards with a healthy majority are called lost".into());
         }
         found
@@ -91,7 +110,7 @@ impl Samples {
 mod tests {
     use super::*;
 
-    const SERVES: Expected = Expected { serves: true, culprit: &[], stays_ready: false };
+    const SERVES: Expected = Expected { serves: true, culprit: &[], stay_ready: &[] };
 
     /// 40 s in which the second of two gateways acknowledges nothing.
     fn samples(unready_from_s: u64) -> Samples {
@@ -111,7 +130,7 @@ mod tests {
     #[test]
     fn a_gateway_that_does_not_serve_must_not_be_ready() {
         assert_eq!([9, 11, 40].map(|from| broken(&samples(from), SERVES)), ["", "L2:", "L2:T:"]);
-        assert_eq!(broken(&samples(9), Expected { stays_ready: true, ..SERVES }), "T:");
+        assert_eq!([&[0], &[1]].map(|stay_ready| broken(&samples(9), Expected { stay_ready, ..SERVES })), ["", "T:"]);
     }
 
     #[test]
@@ -123,5 +142,17 @@ mod tests {
         };
         assert_eq!(judged(20, "a disk", false), "");
         assert_eq!([judged(31, "a disk", false), judged(20, "a link", false), judged(20, "a disk", true)], ["T:"; 3]);
+    }
+
+    #[test]
+    fn one_right_diagnosis_does_not_excuse_later_wrong_ones() {
+        let diagnosis = |complaint: &str, calls_shards_lost| {
+            let at = Duration::from_secs(20);
+            (at, at, Diagnosis { complaints: vec![complaint.into()], calls_shards_lost })
+        };
+        for wrong in [diagnosis("a link", false), diagnosis("a disk", true)] {
+            let diagnoses = [vec![diagnosis("a disk", false)], vec![wrong; STREAK]].concat();
+            assert_eq!(broken(&Samples { diagnoses, ..samples(0) }, Expected { culprit: &["disk"], ..SERVES }), "T:");
+        }
     }
 }

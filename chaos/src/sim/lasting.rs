@@ -21,8 +21,8 @@ pub fn lasting_faults(lasts: Duration) -> Vec<(&'static str, Plan)> {
     let apart = |brokers, gateways| vec![Fault::Partition { side: Side { brokers, gateways }, lasts }];
     let hung = |syncs| vec![Fault::HungDisk { broker: 1, syncs, lasts }];
     let crash = |brokers| vec![Fault::Crash { brokers, death: Death::Power, down: lasts }];
-    let names = |culprit| Expected { serves: true, culprit, stays_ready: true };
-    let cuts_off = Expected { stays_ready: false, ..names(&["gateway-2"]) };
+    let names = |culprit| Expected { serves: true, culprit, stay_ready: &[0, 1] };
+    let cuts_off = Expected { stay_ready: &[0], ..names(&["gateway-2"]) };
     let table = [
         ("power loss", crash(vec![1]), names(&["broker-2"])),
         ("pause", vec![Fault::Pause { broker: 1, lasts }], names(&["broker-2"])),

@@ -66,8 +66,15 @@ pub(crate) struct Stage<C> {
     pub(crate) said: said::Said,
     /// The devices begin no further operation.
     pub(crate) is_stopped: AtomicBool,
-    /// The beginning and the latency of each send.
-    pub(crate) sends: Mutex<Vec<(Instant, Duration)>>,
+    pub(crate) sends: Mutex<Vec<TimedSend>>,
+}
+
+/// A send until its response or its timeout.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct TimedSend {
+    pub(crate) began: Instant,
+    pub(crate) latency: Duration,
+    pub(crate) is_acknowledged: bool,
 }
 
 /// A workload on its way.
@@ -156,11 +163,10 @@ impl<C: Connect> Workload<C> {
 
     /// The longest time that a send has waited for its answer.
     pub fn longest_send(&self) -> Duration {
-        self.stage.sends.lock().iter().map(|(_, latency)| *latency).max().unwrap_or_default()
+        self.stage.sends.lock().iter().map(|send| send.latency).max().unwrap_or_default()
     }
 
-    /// The beginning and the latency of each send.
-    pub fn sends(&self) -> Vec<(Instant, Duration)> {
+    pub(crate) fn sends(&self) -> Vec<TimedSend> {
         self.stage.sends.lock().clone()
     }
 

@@ -52,7 +52,7 @@ impl Plan {
         format!("chaos-{:x}-{number}", self.seed).into()
     }
 
-    pub(super) fn owner(&self, number: usize) -> Device {
+    pub(crate) fn owner(&self, number: usize) -> Device {
         Device { user: format!("user-{}", number % self.users.max(1)).into(), name: "desk".into() }
     }
 }

@@ -6,7 +6,7 @@ use stentor_client::Message;
 use tokio::time::{Instant, timeout_at};
 
 use super::{
-    Connect, Dice,
+    Connect, Dice, TimedSend,
     actor::{Actor, Asked},
     answers, said,
 };
@@ -44,7 +44,8 @@ impl Send {
             actor.waiting.spawn(async move {
                 let Asked { operation, answer } = asked;
                 let answer = timeout_at(until, answer).await;
-                stage.sends.lock().push((began, began.elapsed()));
+                let is_acknowledged = matches!(answer, Ok(Ok(_)));
+                stage.sends.lock().push(TimedSend { began, latency: began.elapsed(), is_acknowledged });
                 if let Ok(answer) = answer {
                     if let Ok(sent) = &answer {
                         let message = said::Message { seq: sent.seq.0, by, is_poll: self.is_poll };

@@ -1,13 +1,18 @@
 //! The cluster of one row, and the actions that break and heal it.
 
-use std::{io, path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    io,
+    path::PathBuf,
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
 
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::{Instant, sleep};
 
 use super::{
     Host, Row, clients,
-    machine::{self, Knob},
+    machine::{self, Corruption, Knob},
     switch::{Path, Switch},
 };
 use crate::{
@@ -16,12 +21,14 @@ use crate::{
         devices::Gateways,
         processes::{Node, Processes},
     },
+    monitor::eventually,
     workload::Dice,
 };
 
 pub(super) const SHARDS: usize = 3;
 /// How long [`Action::Launch`] waits. Snapshots take longer.
 const LAUNCH_TIME: Duration = Duration::from_millis(1_500);
+const ACTION_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// One step of a fault.
 #[derive(Debug, Clone, Copy)]
@@ -34,6 +41,10 @@ pub(super) enum Action {
     Restart(Host),
     /// Starts a broker, and does not wait until it is ready.
     Launch(Host),
+    /// Launches a broker, and waits until it receives a snapshot of shard 1.
+    AwaitSnapshot(Host),
+    /// Writes so much to shard 1 that its snapshot takes 8 s.
+    Fill,
     Pause(Host),
     Resume(Host),
     /// Both directions between two sets of hosts.
@@ -43,20 +54,36 @@ pub(super) enum Action {
     Damage {
         node: Host,
         file: &'static str,
-        truncates: bool,
+        corruption: Corruption,
     },
     /// Removes the file by which brokers notice a lost end of their log.
     ForgetSyncedPosition,
     /// A broker must find its damage and stop. It then starts with an empty directory, as its message advises.
     Rebuild(Host),
-    /// Tries to make a broker the leader of shard 2.
+    /// Makes a broker the leader of shard 2.
     Lead(Host),
+    /// Tries the same with a broker that does not run.
+    LeadDead(Host),
     /// A command of the binary.
     Run(&'static str),
     Storm(usize),
     /// They stay until the fault ends.
     SlowConsumers(usize),
     BadFrames,
+}
+
+impl Action {
+    /// Whether the node runs after this action; `None` if that does not change.
+    pub(super) fn leaves_running(self, node: Host) -> Option<bool> {
+        match self {
+            Self::Kill(nodes) | Self::PowerLoss(nodes) | Self::Set(nodes, Knob::SyncErrno | Knob::WriteErrno, _) => {
+                nodes.contains(&node).then_some(false)
+            }
+            Self::Start(nodes) => nodes.contains(&node).then_some(true),
+            Self::Launch(one) | Self::AwaitSnapshot(one) | Self::Rebuild(one) => (one == node).then_some(true),
+            _ => None,
+        }
+    }
 }
 
 pub(super) struct Lab {
@@ -72,6 +99,10 @@ fn names(nodes: &[Host]) -> Vec<String> {
 
 fn failed(error: io::Error) -> ClusterError {
     ClusterError::io("inject a fault")(error)
+}
+
+async fn succeeds(attempt: impl AsyncFn() -> Result<(), String>) -> Result<(), ClusterError> {
+    eventually(ACTION_TIMEOUT, attempt).await.map_err(io::Error::other).map_err(failed)
 }
 
 impl Lab {
@@ -103,7 +134,7 @@ impl Lab {
                 |line: &str| line.starts_with("checkpoint_interval_ms") || line.starts_with("keep_log_bytes");
             let text = text.lines().filter(|line| !is_replaced(line)).collect::<Vec<_>>().join("\n");
             let text = text.replace("[store]", "[store]\ncheckpoint_interval_ms = 1000\nkeep_log_bytes = 64");
-            std::fs::write(path, format!("snapshot_bytes_per_s = 50000\n{text}\n")).map_err(failed)?;
+            std::fs::write(path, format!("snapshot_bytes_per_s = 500000\n{text}\n")).map_err(failed)?;
         }
         self.processes.start_all(&names(brokers)).await
     }
@@ -135,9 +166,9 @@ impl Lab {
                 self.run(&format!("cluster stop {node}")).await?;
                 self.run(&format!("cluster start {node}")).await?;
             }
-            Action::Launch(node) => {
-                drop(tokio::time::timeout(LAUNCH_TIME, self.run(&format!("cluster start {node}"))).await)
-            }
+            Action::Launch(node) => self.launch(node).await,
+            Action::AwaitSnapshot(node) => self.await_snapshot(node).await?,
+            Action::Fill => clients::fill(&self.gateways, &self.processes.file()?.app, dice).await?,
             Action::Pause(node) => self.signal(node, Signal::STOP)?,
             Action::Resume(node) => self.signal(node, Signal::CONT)?,
             Action::Link(one, other, path) => {
@@ -148,24 +179,37 @@ impl Lab {
             Action::Set(nodes, knob, value) => {
                 nodes.iter().try_for_each(|node| machine::set(*node, knob, value)).map_err(failed)?;
             }
-            Action::Damage { node, file, truncates } => {
-                machine::damage(&self.data_dir(node), file, truncates, dice).map_err(failed)?;
+            Action::Damage { node, file, corruption } => {
+                machine::damage(&self.data_dir(node), file, corruption, dice).map_err(failed)?;
             }
             Action::ForgetSyncedPosition => {
                 let files = self.nodes.iter().map(|node| self.data_dir(*node).join("synced"));
                 files.filter(|file| file.exists()).try_for_each(std::fs::remove_file).map_err(failed)?;
             }
             Action::Rebuild(node) => self.rebuild(node).await?,
-            Action::Lead(broker) => {
-                let command = format!("admin transfer-leader 2 {broker}");
-                let _ = tokio::time::timeout(Duration::from_secs(3), self.run(&command)).await;
-            }
+            Action::Lead(broker) => succeeds(async || self.lead(broker).await).await?,
+            Action::LeadDead(broker) => drop(tokio::time::timeout(Duration::from_secs(3), self.lead(broker)).await),
             Action::Run(command) => drop(self.run(command).await?),
             Action::Storm(devices) => clients::storm(&self.gateways, devices).await?,
             Action::SlowConsumers(devices) => clients::slow_consumers(&self.gateways, devices, until).await?,
             Action::BadFrames => clients::bad_frames(&self.gateways, dice).await.map_err(failed)?,
         }
         Ok(())
+    }
+
+    async fn launch(&self, node: Host) {
+        let _ = tokio::time::timeout(LAUNCH_TIME, self.run(&format!("cluster start {node}"))).await;
+    }
+
+    async fn await_snapshot(&self, node: Host) -> Result<(), ClusterError> {
+        let (dir, since) = (self.data_dir(node), SystemTime::now());
+        self.launch(node).await;
+        succeeds(async || machine::receives_snapshot(&dir, since).then_some(()).ok_or("no snapshot arrives".into()))
+            .await
+    }
+
+    async fn lead(&self, broker: Host) -> Result<(), String> {
+        self.run(&format!("admin transfer-leader 2 {broker}")).await.map(drop).map_err(|error| error.to_string())
     }
 
     fn set_paths(&self, from: &[Host], to: &[Host], path: Path) {
@@ -175,8 +219,8 @@ impl Lab {
 
     /// The row has a PID namespace of its own, so no other process can have the number.
     fn signal(&self, node: Host, signal: Signal) -> Result<(), ClusterError> {
-        self.node(node)?.pid.and_then(Pid::from_raw).into_iter().for_each(|pid| _ = kill_process(pid, signal));
-        Ok(())
+        let pid = self.node(node)?.pid.and_then(Pid::from_raw).ok_or(rustix::io::Errno::SRCH);
+        pid.and_then(|pid| kill_process(pid, signal)).map_err(|error| failed(error.into()))
     }
 
     async fn kill(&self, nodes: &[Host]) -> Result<(), ClusterError> {
@@ -207,7 +251,8 @@ impl Lab {
         self.switch.rules.lock().paths.clear();
         for &node in &self.nodes {
             machine::reset(node).map_err(failed)?;
-            self.signal(node, Signal::CONT)?;
+            // It fails for a node that was killed.
+            let _ = self.signal(node, Signal::CONT);
         }
         self.processes.start_all(&names(&self.nodes)).await
     }

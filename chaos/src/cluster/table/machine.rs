@@ -5,6 +5,7 @@ use std::{
     io,
     os::unix::fs::FileExt,
     path::{Path, PathBuf},
+    time::SystemTime,
 };
 
 use super::Host;
@@ -23,6 +24,16 @@ pub(super) enum Knob {
     WriteErrno,
     SyncsLie,
     ClockSeconds,
+    /// How much faster the monotonic clock runs. A process drifts only once.
+    DriftPercent,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Corruption {
+    Flip,
+    Truncate,
+    /// A page returns to the zeros that it had before it was written.
+    RollBack,
 }
 
 fn control_file(node: Host) -> io::Result<File> {
@@ -36,7 +47,7 @@ pub(super) fn set(node: Host, knob: Knob, value: i64) -> io::Result<()> {
 
 /// Creates a node's control file, or ends its faults.
 pub(super) fn reset(node: Host) -> io::Result<()> {
-    let mut values = [0; Knob::ClockSeconds as usize + 1];
+    let mut values = [0; Knob::DriftPercent as usize + 1];
     values[0] = node.0.into();
     control_file(node)?.write_all_at(values.map(i64::to_ne_bytes).as_flattened(), 0)
 }
@@ -63,13 +74,24 @@ pub(super) fn lose_power(dir: &Path, dice: &mut Dice) -> io::Result<()> {
     Ok(())
 }
 
-/// Flips a bit in the first half of the largest file whose name contains `kind`, or cuts the file there.
-pub(super) fn damage(dir: &Path, kind: &str, truncates: bool, dice: &mut Dice) -> io::Result<()> {
+/// Damages the first half of the largest file whose name contains `kind`.
+pub(super) fn damage(dir: &Path, kind: &str, corruption: Corruption, dice: &mut Dice) -> io::Result<()> {
     let is_of_kind = |path: &PathBuf| path.file_name().is_some_and(|name| name.to_string_lossy().contains(kind));
     let files = database_files(dir)?.into_iter().filter(is_of_kind);
     let path = files.max_by_key(|path| path.metadata().map_or(0, |it| it.len())).ok_or(io::ErrorKind::NotFound)?;
     let mut bytes = fs::read(&path)?;
     let at = dice.below(bytes.len() as u64 / 2) as usize;
-    *bytes.get_mut(at).ok_or(io::ErrorKind::UnexpectedEof)? ^= 1 << dice.below(8);
-    fs::write(path, if truncates { &bytes[..at] } else { &bytes })
+    match corruption {
+        Corruption::Flip => *bytes.get_mut(at).ok_or(io::ErrorKind::UnexpectedEof)? ^= 1 << dice.below(8),
+        Corruption::Truncate => bytes.truncate(at),
+        Corruption::RollBack => bytes.chunks_mut(4_096).nth(at / 4_096).ok_or(io::ErrorKind::UnexpectedEof)?.fill(0),
+    }
+    fs::write(path, bytes)
+}
+
+/// Whether a broker has staged rows of a snapshot of shard 1 since that time.
+pub(super) fn receives_snapshot(dir: &Path, since: SystemTime) -> bool {
+    let files = fs::read_dir(dir.join("install")).into_iter().flatten().flatten();
+    let mut staged = files.filter(|file| file.file_name().to_string_lossy().starts_with("1."));
+    staged.any(|file| file.metadata().and_then(|it| it.modified()).is_ok_and(|at| at > since))
 }

@@ -58,7 +58,7 @@ impl Row {
     }
 
     async fn spawn(&self, binary: &Path, seed: u64, seconds: u64) -> io::Result<Outcome> {
-        let folder = tempfile::tempdir()?;
+        let mut folder = tempfile::tempdir()?;
         let (source, shim) = (folder.path().join("shim.c"), folder.path().join("shim.so"));
         std::fs::write(&source, include_str!("shim.c"))?;
         output(Command::new("cc").args(["-O1", "-shared", "-fPIC", "-o"]).args([&shim, &source]).arg("-ldl")).await?;
@@ -67,7 +67,10 @@ impl Row {
         child.arg("env").arg(format!("LD_PRELOAD={}", shim.display())).arg(std::env::current_exe()?);
         child.args(["row", self.name, &seconds.to_string(), "--seed", &seed.to_string()]);
         child.env("STENTOR_BIN", binary).env("CHAOS_TUN", switch::DEVICE).env(machine::CONTROLS, folder.path());
-        Ok(serde_json::from_slice(&output(&mut child).await?)?)
+        // A child that is killed cannot remove its cluster's folder.
+        let outcome: Outcome = serde_json::from_slice(&output(child.env("TMPDIR", folder.path())).await?)?;
+        folder.disable_cleanup(outcome.kept.is_some());
+        Ok(outcome)
     }
 }
 

@@ -1,11 +1,14 @@
 //! The result of a row: a line of the table, and a timeline on the page.
 
-use std::{fmt, path::PathBuf, time::Duration};
+use std::{collections::BTreeSet, fmt, ops::Range, path::PathBuf};
 
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use crate::oracle::{History, judge};
+use crate::{
+    oracle::{History, Violation, judge},
+    workload::TimedSend,
+};
 
 /// The result of a row. Times are in ms since its workload began.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -13,14 +16,14 @@ pub struct Outcome {
     /// The row.
     pub name: String,
     what: String,
-    /// The workload's acknowledged operations.
+    /// The workload's acknowledged events.
     pub acknowledged: u64,
-    /// Violations of I1, counted up to 20.
+    /// Violations of I1 in the conversations that were read at the end, counted up to 20.
     pub lost: usize,
     /// Violations of I3, counted up to 20.
     pub doubled: usize,
-    /// The longest time from a device's send to its response.
-    longest_stall_ms: u64,
+    /// The longest wait of a send, or the longest time without an acknowledgement.
+    pub(super) longest_stall_ms: u64,
     /// From the beginning of the fault until `doctor` named it.
     pub(super) named_ms: Option<u64>,
     /// Empty if the row has passed.
@@ -30,7 +33,7 @@ pub struct Outcome {
     /// The beginning and the end of the fault.
     pub(super) fault_ms: Option<[u64; 2]>,
     pub(super) marks: Vec<(u64, String)>,
-    /// For each second: the sends that ended in it, and the longest latency of those that began in it.
+    /// For each second: the sends that were acknowledged in it, and the longest latency of those that began in it.
     timeline: Vec<[u64; 2]>,
 }
 
@@ -43,21 +46,38 @@ impl Outcome {
         Self { name: name.into(), what: what.into(), ..Self::default() }
     }
 
-    /// Adds the oracle's verdict, and the beginning and latency of each send.
-    pub(super) fn judged(mut self, history: &History, began: Instant, sends: &[(Instant, Duration)]) -> Self {
+    /// Adds the oracle's verdict.
+    pub(super) fn add_verdict(&mut self, history: &History) {
         let verdict = judge(history);
-        let count = |invariant| verdict.violations.iter().filter(|it| it.invariant == invariant).count();
-        (self.acknowledged, self.lost, self.doubled) = (verdict.judged.acknowledged, count("I1"), count("I3"));
+        let was_read = |it: &&Violation| history.finals.iter().any(|last| *last.conversation == it.conversation);
+        let of = |invariant| verdict.violations.iter().filter(move |it| it.invariant == invariant);
+        (self.lost, self.doubled) = (of("I1").filter(was_read).count(), of("I3").count());
+        let events = history.operations.iter().filter_map(|it| Some((&it.conversation, it.event()?.0)));
+        self.acknowledged = events.collect::<BTreeSet<_>>().len() as u64;
         let first_of_each = verdict.violations.chunk_by(|a, b| a.invariant == b.invariant).map(|same| &same[0]);
         self.violations.extend(first_of_each.map(|it| format!("{}: {:.300}", it.invariant, it.what)));
-        self.violations.extend(sends.is_empty().then(|| "L: nothing was sent".into()));
-        for &(at, latency) in sends {
-            let [first, last] = [at, at + latency].map(|time| (time - began).as_secs() as usize);
-            self.timeline.resize(self.timeline.len().max(last + 1), [0; 2]);
-            self.timeline[last][0] += 1;
-            self.timeline[first][1] = self.timeline[first][1].max(latency.as_millis() as u64);
+        if verdict.more_violations > 0 {
+            self.violations.push(format!("{} further violations are not counted", verdict.more_violations));
         }
-        Self { longest_stall_ms: self.timeline.iter().map(|second| second[1]).max().unwrap_or(0), ..self }
+    }
+
+    /// Adds the sends of a workload that ran during `run`.
+    pub(super) fn add_sends(&mut self, run: Range<Instant>, sends: &[TimedSend]) {
+        let second = |time: Instant| (time - run.start).as_secs() as usize;
+        self.timeline.resize(second(run.end) + 1, [0; 2]);
+        let mut acknowledgements = Vec::new();
+        for &TimedSend { began, latency, is_acknowledged } in sends {
+            let [first, last] = [began, began + latency].map(second);
+            self.timeline.resize(self.timeline.len().max(last + 1), [0; 2]);
+            self.timeline[last][0] += u64::from(is_acknowledged);
+            self.timeline[first][1] = self.timeline[first][1].max(latency.as_millis() as u64);
+            acknowledgements.extend(is_acknowledged.then_some(began + latency));
+        }
+        self.violations.extend(acknowledgements.is_empty().then(|| "L: no send was acknowledged".into()));
+        acknowledgements.extend([run.start, run.end]);
+        acknowledgements.sort_unstable();
+        let stalls = acknowledgements.windows(2).map(|it| it[1] - it[0]).chain(sends.iter().map(|it| it.latency));
+        self.longest_stall_ms = self.longest_stall_ms.max(stalls.max().unwrap_or_default().as_millis() as u64);
     }
 
     /// One column of the timeline as a bar chart. The horizontal unit is one second.
@@ -103,11 +123,13 @@ impl Outcome {
             div{display:flex;flex-wrap:wrap;gap:1em}figure{flex:1 20em;margin:0}li{color:#b91c1c}\
             svg{width:100%;height:6em;border-bottom:1px solid}.bar{fill:#2563eb}.fault{fill:#fde68a}.mark{fill:#b91c1c}";
         let passed = outcomes.iter().filter(|it| it.violations.is_empty()).count();
+        let has_faults = outcomes.iter().any(|it| it.fault_ms.is_some());
+        let legend = if has_faults { "Yellow marks the fault, and red lines its steps." } else { "" };
         let sections: String = outcomes.iter().map(Self::section).collect();
         format!(
             "<!doctype html><html lang=en><meta charset=utf-8><meta name=viewport content='width=device-width'>\
              <title>Stentor under faults</title><style>{STYLE}</style><h1>Stentor under faults</h1>\
-             <p>{passed} of {} rows passed. Yellow marks the fault, and red lines its steps.\n{sections}",
+             <p>{passed} of {} rows passed. {legend}\n{sections}",
             outcomes.len()
         )
     }
@@ -130,5 +152,22 @@ impl fmt::Display for Outcome {
         write!(f, "| `{name}` | {what} | {acknowledged} | {lost} | {doubled} | {stall:.1} s | {named} | {result} |")?;
         self.violations.iter().try_for_each(|violation| write!(f, "\n    {violation}"))?;
         self.kept.iter().try_for_each(|folder| write!(f, "\n    data and logs are kept in {}", folder.display()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn quick_refusals_are_a_stall() {
+        let start = Instant::now();
+        let at = |second| start + Duration::from_secs(second);
+        let send = |second| TimedSend { began: at(second), latency: Duration::ZERO, is_acknowledged: second <= 10 };
+        let mut outcome = Outcome::default();
+        outcome.add_sends(start..at(100), &(0..100).map(send).collect::<Vec<_>>());
+        assert_eq!((outcome.longest_stall_ms, outcome.timeline[10][0], outcome.timeline[11][0]), (90_000, 1, 0));
     }
 }

@@ -3,7 +3,7 @@
 use super::{
     Host,
     inject::Action::{self, *},
-    machine::Knob::*,
+    machine::{Corruption, Knob::*},
     switch::Path,
 };
 use crate::invariants::availability::Expected;
@@ -20,6 +20,15 @@ const NODES: &[Host] = &[B1, B2, B3, G1, G2];
 const EIO: i64 = 5;
 const ENOSPC: i64 = 28;
 
+/// What users get under a fault of most nodes.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Service {
+    /// Every shard still acknowledges sends.
+    Slow,
+    /// The diagnosis says that shards have no majority.
+    Lost,
+}
+
 /// One fault.
 #[derive(Debug, Clone)]
 pub struct Row {
@@ -29,6 +38,7 @@ pub struct Row {
     pub what: &'static str,
     pub(super) actions: Vec<Action>,
     pub(super) expected: Expected,
+    pub(super) degraded: Option<Service>,
     /// The actions are repeated while the fault lasts.
     pub(super) repeats: bool,
     /// No election, restart or unready broker may happen.
@@ -40,8 +50,18 @@ pub struct Row {
 
 /// A fault under which all shards serve and all gateways stay ready.
 fn row(name: &'static str, what: &'static str, actions: &[Action]) -> Row {
-    let (actions, expected) = (actions.into(), Expected { serves: true, culprit: &[], stays_ready: true });
-    Row { name, what, actions, expected, repeats: false, is_calm: false, brokers: 3, has_short_logs: false }
+    let (actions, expected) = (actions.into(), Expected { serves: true, culprit: &[], stay_ready: &[0, 1] });
+    Row {
+        name,
+        what,
+        actions,
+        expected,
+        degraded: None,
+        repeats: false,
+        is_calm: false,
+        brokers: 3,
+        has_short_logs: false,
+    }
 }
 
 impl Row {
@@ -53,8 +73,16 @@ impl Row {
         Self { expected: Expected { serves: false, ..self.expected }, ..self }
     }
 
+    fn degrades(self, service: Service) -> Self {
+        Self { degraded: Some(service), ..self.may_stall() }
+    }
+
+    fn hits_gateway_2(self) -> Self {
+        Self { expected: Expected { stay_ready: &[0], ..self.expected }, ..self }
+    }
+
     fn hits_gateways(self) -> Self {
-        Self { expected: Expected { stays_ready: false, ..self.expected }, ..self }
+        Self { expected: Expected { stay_ready: &[], ..self.expected }, ..self }
     }
 
     fn repeated(self) -> Self {
@@ -89,12 +117,12 @@ fn processes() -> Vec<Row> {
     let pauses = [500, 1_200, 4_000].map(|ms| [Lead(B2), Wait(2_000), Pause(B2), Wait(ms), Resume(B2)]).concat();
     vec![
         row("kill", "a broker is killed", &[Kill(&[B2])]).names(&["broker-2"]),
-        row("kill-majority", "two brokers are killed", &[Kill(&[B2, B3])]).names(&["broker-2"]).may_stall(),
+        row("kill-majority", "two brokers are killed", &[Kill(&[B2, B3])]).names(&["broker-2"]).degrades(Service::Lost),
         row("kill-all", "all brokers are killed, repeatedly", &cycle(Kill, BROKERS)).repeated().may_stall(),
         row("pause", "a broker is paused", &[Pause(B2)]).names(&["broker-2"]),
         row("pauses", "a leader is paused for 0.5 to 4 s, repeatedly", &pauses).repeated(),
-        row("pause-gateway", "a gateway is paused", &[Pause(G2)]).names(&["gateway-2"]).hits_gateways(),
-        row("gateway-loss", "a gateway is killed", &[Kill(&[G2])]).names(&["gateway-2"]).hits_gateways(),
+        row("pause-gateway", "a gateway is paused", &[Pause(G2)]).names(&["gateway-2"]).hits_gateway_2(),
+        row("gateway-loss", "a gateway is killed", &[Kill(&[G2])]).names(&["gateway-2"]).hits_gateway_2(),
         row("gateway-loss-all", "all gateways are killed, repeatedly", &cycle(Kill, &[G1, G2]))
             .repeated()
             .hits_gateways()
@@ -117,13 +145,15 @@ fn partitions() -> Vec<Row> {
         row("firewall", "a restarted broker can connect, but not be connected to", &firewall).names(&["broker-2"]),
         row("partition", "a broker loses the other brokers", &[cut(&[B2], BROKERS)]).names(&["broker-2"]),
         row("one-way", "a broker receives nothing", &[OneWay(NODES, &[B2], lost)]).names(&["broker-2"]),
-        row("bridge", "two brokers lose their link", &[cut(&[B1], &[B2])]).names(&["link", "broker-1", "broker-2"]),
-        Row { brokers: 5, ..row("ring", "five brokers reach only their neighbors", &ring).names(&["link"]) },
+        row("bridge", "two brokers lose their link", &[cut(&[B1], &[B2])]).names(&["is down", "broker-1", "broker-2"]),
+        Row { brokers: 5, ..row("ring", "five brokers reach only their neighbors", &ring).names(&["link", "is down"]) },
         row("gateway-link", "a gateway loses one broker", &[cut(&[G2], &[B2])]).names(&["gateway-2", "broker-2"]),
-        row("gateway-cut", "a gateway loses all brokers", &[cut(&[G2], BROKERS)]).names(&["gateway-2"]).hits_gateways(),
+        row("gateway-cut", "a gateway loses all brokers", &[cut(&[G2], BROKERS)])
+            .names(&["gateway-2"])
+            .hits_gateway_2(),
         row("zone-cut", "a broker and a gateway lose the rest", &[cut(&[B2, G2], &[B1, B3, G1])])
             .names(&["broker-2", "gateway-2"])
-            .hits_gateways(),
+            .hits_gateway_2(),
     ]
 }
 
@@ -139,9 +169,10 @@ fn packets() -> Vec<Row> {
             .names(&["gateway-2", "broker-2"]),
         row("far-zone", "a broker and a gateway are 700 ms away", &[Link(&[B2, G2], &[B1, B3, G1], far(700))])
             .names(&["link", "broker-2"]),
-        row("loss-10", "10 % of the packets are lost", &loss(10)).may_stall(),
+        row("loss-10", "10 % of the packets are lost", &loss(10)).degrades(Service::Slow),
         row("loss-30", "30 % of the packets are lost", &loss(30)).may_stall().hits_gateways(),
-        row("packets", "100 ± 50 ms each way, 20 % repeated, 1 % damaged", &[Link(NODES, NODES, messy)]).may_stall(),
+        row("packets", "100 ± 50 ms each way, 20 % repeated, 1 % damaged", &[Link(NODES, NODES, messy)])
+            .degrades(Service::Slow),
         row("no-false-alarm", "80 ms, 1 % loss and 200 ms fsyncs on all brokers", &modest).calm(),
     ]
 }
@@ -152,7 +183,10 @@ fn disks() -> Vec<Row> {
     vec![
         row("disk-spikes", "a broker's fsyncs hang for 2 s, repeatedly", &spikes).names(DISK).repeated().calm(),
         row("slow-disk", "a broker's fsyncs take 2 s", &[Set(&[B2], SyncMs, 2_000)]).names(DISK),
-        row("slow-disks", "all fsyncs take 2 s", &[Set(BROKERS, SyncMs, 2_000)]).names(DISK).may_stall().calm(),
+        row("slow-disks", "all fsyncs take 2 s", &[Set(BROKERS, SyncMs, 2_000)])
+            .names(DISK)
+            .degrades(Service::Slow)
+            .calm(),
         row("hung-fsync", "a broker's fsyncs hang", &[Set(&[B2], SyncsHang, 1)]).names(DISK),
         row("hung-disk", "a broker's reads and writes hang", &[Set(&[B2], IoHangs, 1)]).names(DISK).with_short_logs(),
         row("failed-fsync", "a broker's fsyncs fail", &[Set(&[B2], SyncErrno, EIO)]).names(&["no answer", "broker-2"]),
@@ -161,7 +195,7 @@ fn disks() -> Vec<Row> {
 }
 
 fn damage() -> Vec<Row> {
-    let damaged = |file, truncates| [Kill(&[B2]), Damage { node: B2, file, truncates }, Rebuild(B2)];
+    let damaged = |file, corruption| [Kill(&[B2]), Damage { node: B2, file, corruption }, Rebuild(B2)];
     let lies = [Set(&[B2], SyncsLie, 1), Wait(3_000), PowerLoss(&[B2]), Set(&[B2], SyncsLie, 0), Rebuild(B2)];
     // With slow fsyncs, there is always something to lose.
     let power = |nodes| [&[Set(nodes, SyncMs, 20), Wait(500)], &cycle(PowerLoss, nodes)[..]].concat();
@@ -172,34 +206,38 @@ fn damage() -> Vec<Row> {
             .may_stall()
             .with_short_logs(),
         row("lying-fsync", "a broker skips its fsyncs and loses power", &lies),
-        row("flip-log", "a bit of a broker's log flips", &damaged(".log", false)),
-        row("flip-table", "a bit of a table flips", &damaged(".sst", false)).with_short_logs(),
-        row("flip-manifest", "a bit of a manifest flips", &damaged("MANIFEST", false)),
-        row("truncate-log", "a broker's log is truncated", &damaged(".log", true)),
+        row("flip-log", "a bit of a broker's log flips", &damaged(".log", Corruption::Flip)),
+        row("flip-table", "a bit of a table flips", &damaged(".sst", Corruption::Flip)).with_short_logs(),
+        row("flip-manifest", "a bit of a manifest flips", &damaged("MANIFEST", Corruption::Flip)),
+        row("truncate-log", "a broker's log is truncated", &damaged(".log", Corruption::Truncate)),
+        row("roll-back-log", "a page of a broker's log rolls back", &damaged(".log", Corruption::RollBack)),
     ]
 }
 
 fn clocks() -> Vec<Row> {
     const YEAR_S: i64 = 365 * 86_400;
     let strobe = [600, -600].map(|seconds| [Set(&[B2, G2], ClockSeconds, seconds), Wait(300)]).concat();
+    let drift = [Set(&[B2], DriftPercent, -50), Set(&[B3], DriftPercent, 100)];
     let away = [Set(&[B2], ClockSeconds, 2 * YEAR_S), Wait(5_000), Kill(&[B3])];
     vec![
         row("clock-broker", "a broker is 2 years ahead, and another is killed", &away).names(&["broker-2", "ahead"]),
         row("clock-gateway", "a gateway is 2 years ahead", &[Set(&[G2], ClockSeconds, 2 * YEAR_S)])
             .names(&["gateway-2", "ahead"]),
         row("clock-strobe", "two clocks jump by ± 600 s", &strobe).repeated().calm(),
+        row("clock-drift", "two brokers' monotonic clocks run at half and double speed", &drift),
     ]
 }
 
 fn operations() -> Vec<Row> {
     let growth = [Run("cluster add --role broker"), Kill(&[B2]), Start(&[B2]), Run("cluster remove broker-4")];
-    let transfers = [Lead(B1), Wait(1_000), Lead(B2), Kill(&[B3]), Lead(B3), Start(&[B3])];
-    let snapshot = [Kill(&[B2]), Wait(6_000), Launch(B2), Kill(&[B2]), Launch(B2), Kill(&[B1]), Start(&[B1])];
+    let transfers = [Lead(B1), Wait(1_000), Lead(B2), Kill(&[B3]), LeadDead(B3), Start(&[B3])];
+    let snapshot =
+        [Kill(&[B2]), Fill, Wait(6_000), AwaitSnapshot(B2), Kill(&[B2]), AwaitSnapshot(B2), Kill(&[B1]), Start(&[B1])];
     vec![
         row("membership", "a broker joins and leaves while another is killed", &growth),
         row("transfers", "leaders move, also to a dead broker", &transfers).repeated(),
         row("restarts", "all nodes restart in turn", &[B1, B2, B3, G1, G2].map(Restart)).repeated().hits_gateways(),
-        row("snapshot", "a snapshot's receiver is killed, then a sender", &snapshot).may_stall().with_short_logs(),
+        row("snapshot", "a snapshot's receiver is killed, then its sender", &snapshot).may_stall().with_short_logs(),
     ]
 }
 
@@ -208,7 +246,7 @@ fn clients() -> Vec<Row> {
     vec![
         row("storm", "500 devices connect at once, repeatedly", &[Storm(500), Wait(1_000)]).repeated(),
         row("slow-consumers", "20 devices stop reading a busy group", &[SlowConsumers(20)]),
-        row("bad-frames", "connections send truncated, huge and random frames", &[BadFrames]).repeated(),
+        row("bad-frames", "connections send misplaced, truncated, huge and random frames", &[BadFrames]).repeated(),
         row("replay", "every packet of a client comes again after 3 s", &[OneWay(&[Host::CLIENTS], NODES, replayed)]),
     ]
 }

@@ -1,28 +1,33 @@
 //! Runs one row inside its namespaces, or the workload alone against a remote cluster.
 
-use std::{net::SocketAddr, path::PathBuf, time::Duration};
+use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
-use futures_util::future::join_all;
+use futures_util::{FutureExt, future::join_all};
 use serde_json::Value;
+use stentor_client::MemoryCursors;
 use stentor_transport::{grpc, probe};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{
     Host, Outcome, Row,
     inject::{Action, Lab, SHARDS},
+    rows::Service,
 };
 use crate::{
     cluster::{ClusterError, devices::Gateways},
-    invariants::availability::{Diagnosis, SERVES_WITHIN},
+    invariants::availability::{Diagnosis, SERVES_WITHIN, Samples},
     monitor::{Endpoints, Monitor, Monitored},
     oracle::{Device, Recorder},
-    workload::{Dice, Plan, Workload},
+    workload::{Connect, Dice, Plan, Workload},
 };
 
 /// The workload runs this long before the fault, so that shards park and logs fill.
 const WARM_UP: Duration = Duration::from_secs(4);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 const SETTLE_WITHIN: Duration = Duration::from_secs(30);
+/// The workload then stays below the default rate limit of a user.
+const REMOTE_PAUSE: Duration = Duration::from_millis(1_500);
+const MAX_NODE_MEMORY_MIB: u64 = 512;
 /// The checks of `doctor` that blame a node, link, disk or clock.
 const BLAMING_CHECKS: [&str; 4] = ["nodes", "links", "progress", "clocks"];
 
@@ -34,13 +39,23 @@ fn plan(seed: u64) -> Plan {
 ///
 /// # Errors
 /// The workload cannot begin.
-pub async fn remote(gateways: Gateways, seed: u64, end: impl Future) -> Result<Outcome, ClusterError> {
-    let recorder = Recorder::new();
-    let mut workload = Workload::begin(plan(seed), gateways, recorder.clone()).await?;
-    let (began, mut outcome) = (Instant::now(), Outcome::new("remote", "the operator's faults"));
-    workload.run_during(end).await;
+pub async fn remote(
+    gateways: Gateways,
+    seed: u64,
+    conversations: usize,
+    end: impl Future,
+) -> Result<Outcome, ClusterError> {
+    // The workload would retry a wrong key for a minute.
+    gateways.connect(&plan(seed).owner(0), Arc::new(MemoryCursors::new()), 0).await?.close().await;
+    let (plan, recorder) = (Plan { conversations, pause: REMOTE_PAUSE, ..plan(seed) }, Recorder::new());
+    let mut workload = Workload::begin(plan, gateways, recorder.clone()).await?;
+    let now = stentor_proto::text::utc(stentor_transport::Host::real().wall_ms());
+    let (began, mut outcome) = (Instant::now(), Outcome::new("remote", &format!("the operator's faults since {now}")));
+    let ended = workload.run_during(end.map(|_| Instant::now())).await;
     outcome.violations.extend(workload.settle(SETTLE_WITHIN).await);
-    Ok(outcome.judged(&recorder.history(), began, &workload.sends()))
+    outcome.add_verdict(&recorder.history());
+    outcome.add_sends(began..ended, &workload.sends());
+    Ok(outcome)
 }
 
 impl Row {
@@ -56,27 +71,59 @@ impl Row {
         let mut workload = Workload::begin(plan(seed), lab.gateways.clone(), recorder.clone()).await?;
         let (began, mut outcome) = (Instant::now(), Outcome::new(self.name, self.what));
         let faults = async {
-            sleep(WARM_UP).await;
+            let ((), healthy) = tokio::join!(sleep(WARM_UP), monitor.healthy(&lab));
+            outcome.violations.extend(healthy.err().map(|state| format!("T: before the fault, {state}")));
             let (terms, from) = (lab.terms().await, began.elapsed());
             let fault = self.inject(&lab, (began, Instant::now() + lasts), &mut dice, &mut outcome);
             let (injected, samples) = Box::pin(monitor.during(&lab, fault)).await;
             outcome.fault_ms = Some([from, began.elapsed()].map(|time| time.as_millis() as u64));
             outcome.named_ms = samples.named_after(self.expected).map(|after| after.as_millis() as u64);
+            outcome.longest_stall_ms = samples.longest_stall().as_millis() as u64;
+            outcome.violations.extend(self.check_service(&samples));
+            outcome.violations.extend(lab.nodes.iter().filter_map(|node| self.check_process(&lab, *node)));
             outcome.violations.extend(injected.and(lab.heal().await).err().map(|error| format!("L: {error}")));
             outcome.violations.extend(monitor.verdict(&lab, &samples, self.expected).await);
             if self.is_calm && (terms.is_empty() || terms != lab.terms().await) {
                 outcome.violations.push("T: there was an election without a cause".into());
             }
+            Instant::now()
         };
-        Box::pin(workload.run_during(faults)).await;
+        let ended = Box::pin(workload.run_during(faults)).await;
         outcome.violations.extend(workload.settle(SETTLE_WITHIN).await.iter().map(|missing| format!("L: {missing}")));
         outcome.violations.extend(lab.run("admin verify").await.err().map(|error| format!("I4: {error}")));
         if self.expected.serves && workload.longest_send() > SERVES_WITHIN {
             outcome.violations.push(format!("L2: a device's send took {:.1?}", workload.longest_send()));
         }
-        let mut outcome = outcome.judged(&recorder.history(), began, &workload.sends());
+        outcome.add_verdict(&recorder.history());
+        outcome.add_sends(began..ended, &workload.sends());
         outcome.kept = (!outcome.violations.is_empty()).then(|| lab.processes.keep());
         Ok(outcome)
+    }
+
+    /// What holds where L2 does not.
+    fn check_service(&self, samples: &Samples) -> Option<String> {
+        let serves_late = |shard| {
+            let times = samples.acknowledged.iter().filter(|((_, of), _)| *of == shard);
+            times.flat_map(|(_, times)| times).any(|at| *at > samples.lasted / 2)
+        };
+        match self.degraded? {
+            Service::Slow if !(0..SHARDS).all(serves_late) => Some("L: a shard has stopped".into()),
+            Service::Lost if samples.diagnoses.last().is_none_or(|(.., it)| !it.calls_shards_lost) => {
+                Some("T: shards without a majority are not called lost".into())
+            }
+            _ => None,
+        }
+    }
+
+    /// Healing starts every node, so it would hide a crash.
+    fn check_process(&self, lab: &Lab, node: Host) -> Option<String> {
+        let must_run = self.actions.iter().rev().find_map(|action| action.leaves_running(node)).unwrap_or(true);
+        match lab.peak_memory_mib(node) {
+            None if must_run => Some(format!("L: {node} has crashed")),
+            Some(_) if !must_run => Some(format!("I1: {node} has not stopped")),
+            Some(mib) if mib > MAX_NODE_MEMORY_MIB => Some(format!("L: {node} has used {mib} MiB")),
+            _ => None,
+        }
     }
 
     async fn inject(
@@ -129,6 +176,12 @@ impl Lab {
             app: file.app,
             shards: SHARDS,
         })
+    }
+
+    /// `None` if the node does not run.
+    fn peak_memory_mib(&self, node: Host) -> Option<u64> {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.node(node).ok()?.pid?)).ok()?;
+        Some(status.split_once("VmHWM:")?.1.split_whitespace().next()?.parse::<u64>().ok()? / 1_024)
     }
 
     async fn terms(&self) -> Vec<Value> {

@@ -5,22 +5,26 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/futex.h>
 #include <linux/if_tun.h>
 #include <net/if.h>
 #include <netinet/in.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/xattr.h>
 #include <time.h>
 #include <unistd.h>
 
 // In the order of `Knob`.
 static struct control {
-    int64_t address, sync_ms, syncs_hang, io_hangs, sync_errno, write_errno, syncs_lie, clock_s;
+    int64_t address, sync_ms, syncs_hang, io_hangs, sync_errno, write_errno, syncs_lie, clock_s, drift_percent;
 } no_faults;
 static const volatile struct control *control = &no_faults;
 
@@ -115,10 +119,46 @@ ssize_t pread(int file, void *bytes, size_t length, off_t offset) {
     return pread64(file, bytes, length, offset);
 }
 
+static int64_t to_ns(const struct timespec *time) { return time->tv_sec * 1000000000 + time->tv_nsec; }
+
+static struct timespec from_ns(int64_t ns) { return (struct timespec){ns / 1000000000, ns % 1000000000}; }
+
+// What the monotonic clock has gained. It keeps that after the drift.
+static _Atomic int64_t drift_ns;
+
+static void drift(struct timespec *time) {
+    static _Atomic int64_t since_ns;
+    int64_t percent = control->drift_percent, now = to_ns(time);
+    if (percent && !since_ns) since_ns = now;
+    *time = from_ns(now + (percent ? (drift_ns = (now - since_ns) * percent / 100) : drift_ns));
+}
+
+int epoll_wait(int epoll, struct epoll_event *events, int count, int ms) {
+    NEXT(epoll_wait);
+    return next(epoll, events, count, ms > 1 && control->drift_percent > 0 ? ms * 100L / (100 + control->drift_percent) : ms);
+}
+
+// Rust's locks give the kernel deadlines of the monotonic clock.
+long syscall(long number, ...) {
+    NEXT(syscall);
+    long a[6];
+    va_list list;
+    va_start(list, number);
+    for (int n = 0; n < 6; n++) a[n] = va_arg(list, long);
+    va_end(list);
+    struct timespec deadline;
+    if (drift_ns && number == SYS_futex && (int)a[1] == FUTEX_WAIT_BITSET_PRIVATE && a[3]) {
+        deadline = from_ns(to_ns((struct timespec *)a[3]) - drift_ns);
+        a[3] = (long)&deadline;
+    }
+    return next(number, a[0], a[1], a[2], a[3], a[4], a[5]);
+}
+
 int clock_gettime(clockid_t clock, struct timespec *time) {
     NEXT(clock_gettime);
     int result = next(clock, time);
     if (clock == CLOCK_REALTIME) time->tv_sec += control->clock_s;
+    if (clock == CLOCK_MONOTONIC) drift(time);
     return result;
 }
 
