@@ -15,6 +15,7 @@
 //! - One initialization: `a_replica_with_a_log_refuses_initialization`.
 //! - An empty disk is another voter: `a_wiped_broker_comes_back_empty_and_votes` (`broker/tests/rejoin/`).
 //! - Heartbeats: `a_leader_without_ticks_sends_heartbeats_only_on_request`.
+//! - Synced positions: `a_slow_fsync_delays_only_the_responses_that_depend_on_it`.
 //! - Elections: `an_election_timeout_begins_after_the_lease`, `a_requested_election_waits_only_for_the_lease`.
 //! - Commit notices without ticks: `traffic_starts_no_ticks_and_no_heartbeats` (`broker/tests/`).
 //! - A rescue's append: `two_of_three_brokers_are_lost_with_messages_that_the_survivor_lacks` (`cli/stentor/tests/`).

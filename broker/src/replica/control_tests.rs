@@ -9,6 +9,7 @@ use openraft::{
     alias::SnapshotOf,
     async_runtime::WatchReceiver,
     base::{BoxFuture, BoxStream},
+    entry::RaftEntry,
     errors::{InitializeError, RPCError, RaftError, ReplicationClosed, StreamingError, Unreachable},
     network::RPCOption,
     raft::{
@@ -25,9 +26,9 @@ use stentor_raft_store::{
     types::{RaftLogId, TypeConfig, Vote},
     wire::log_id,
 };
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
-use super::Control;
+use super::{super::follower, Control};
 use crate::base::raft::{LEASE, READ_LEASE, Raft, config};
 
 type Rpc<T> = Result<T, RPCError<TypeConfig>>;
@@ -339,4 +340,23 @@ async fn a_lease_counts_from_the_newest_covered_request() {
     sleep(entry_delay * 2).await;
     let age = replica.settle().await.last_quorum_acked.unwrap().elapsed();
     assert!(age.abs_diff(committed.elapsed()) < MOMENT, "{age:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_fsync_delays_only_the_responses_that_depend_on_it() {
+    let replica = Replica::follower().await;
+    replica.disk.set_sync_delay(10 * LEASE);
+    let (synced, unsynced) = (log_id(1, 1), log_id(2, 2));
+    let succeeds = async |term, previous, entries, is_stalled| {
+        let vote = Vote::new_committed(term, id(2));
+        let request = AppendEntriesRequest { vote, prev_log_id: Some(previous), entries, leader_commit: None };
+        let response = follower::append(&replica.raft, request, || is_stalled);
+        matches!(timeout(LEASE / 5, response).await, Ok(Ok(AppendEntriesResponse::Success)))
+    };
+    assert!(!succeeds(2, synced, vec![RaftEntry::new_blank(unsynced)], false).await, "an entry");
+    assert!(succeeds(2, synced, Vec::new(), false).await);
+    assert!(!succeeds(2, synced, Vec::new(), true).await, "a stalled disk");
+    assert!(!succeeds(2, unsynced, Vec::new(), false).await, "an unsynced position");
+    assert!(!succeeds(3, synced, Vec::new(), false).await, "an unsynced vote");
+    assert!(!succeeds(2, synced, Vec::new(), false).await, "a deposed leader");
 }

@@ -4,6 +4,7 @@ pub(crate) mod batcher;
 pub(crate) mod control;
 pub(crate) mod effects;
 pub(crate) mod feeds;
+pub(crate) mod follower;
 pub(crate) mod idle;
 pub(crate) mod interest;
 pub(crate) mod leadership;

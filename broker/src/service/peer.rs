@@ -13,7 +13,7 @@ use openraft::{
     errors::RaftError,
     raft::{AppendEntriesRequest, AppendEntriesResponse, VoteResponse},
 };
-use stentor_engine::{limits, parking::PARKS_AT_ONCE};
+use stentor_engine::{health::faults::STALLED_DISK_MS, limits, parking::PARKS_AT_ONCE};
 use stentor_proto::{
     Bytes,
     ids::{BrokerId, Incarnation, META_SHARD, ReplicaId, ShardId},
@@ -45,7 +45,7 @@ use crate::{
         snapshot::{Announced, Receiver},
     },
     node::{Node, meta_view::Meta},
-    replica::shard::HostedShard,
+    replica::{follower, shard::HostedShard},
     status::from_refusal,
 };
 
@@ -307,7 +307,7 @@ fn dispatch(node: &Arc<Node>, hosted: Arc<HostedShard>, message: Message) -> Res
             if request.entries.is_empty() && hosted.shard != META_SHARD {
                 node.metrics.empty_appends.inc();
             }
-            Box::pin(append(hosted, request))
+            Box::pin(append(node.clone(), hosted, request))
         }
         Message::Vote(_) | Message::PreVote(_) | Message::Transfer(_) if silent => {
             return Err(error("FIRST_LEASE", "this broker started less than one lease ago"));
@@ -345,12 +345,13 @@ fn dispatch(node: &Arc<Node>, hosted: Arc<HostedShard>, message: Message) -> Res
 }
 
 /// An append wakes no parked replica, unless it changes the members. Another leader does so through `cluster/leadership.rs`.
-async fn append(hosted: Arc<HostedShard>, request: AppendEntriesRequest<TypeConfig>) -> Message {
+async fn append(node: Arc<Node>, hosted: Arc<HostedShard>, request: AppendEntriesRequest<TypeConfig>) -> Message {
     let changes_members = request.entries.iter().any(|entry| matches!(entry.payload, EntryPayload::Membership(_)));
     if changes_members {
         hosted.idle.wake();
     }
-    match hosted.raft.append_entries(request).await {
+    let is_disk_stalled = || node.uplinks.own(|own| own.disk_stall_ms) >= STALLED_DISK_MS;
+    match follower::append(&hosted.raft, request, is_disk_stalled).await {
         Ok(response) => {
             if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
                 hosted.idle.note_use();

@@ -20,6 +20,7 @@ pub fn lasting_faults(lasts: Duration) -> Vec<(&'static str, Plan)> {
     let far = |round_trip_ms| vec![link(b2, b1, Some(ms(round_trip_ms))), link(b2, b3, Some(ms(round_trip_ms)))];
     let apart = |brokers, gateways| vec![Fault::Partition { side: Side { brokers, gateways }, lasts }];
     let hung = |syncs| vec![Fault::HungDisk { broker: 1, syncs, lasts }];
+    let slow = |broker| Fault::SlowDisk { broker, sync: ms(2_000), lasts };
     let crash = |brokers| vec![Fault::Crash { brokers, death: Death::Power, down: lasts }];
     let names = |culprit| Expected { serves: true, culprit, stay_ready: &[0, 1] };
     let cuts_off = Expected { stay_ready: &[0], ..names(&["gateway-2"]) };
@@ -28,7 +29,8 @@ pub fn lasting_faults(lasts: Duration) -> Vec<(&'static str, Plan)> {
         ("pause", vec![Fault::Pause { broker: 1, lasts }], names(&["broker-2"])),
         ("hung disk", hung(true), names(&["disk of broker-2"])),
         ("hung reads", hung(false), names(&["replica of broker-2"])),
-        ("slow disk", vec![Fault::SlowDisk { broker: 1, sync: ms(2_000), lasts }], names(&["disk of broker-2"])),
+        ("slow disk", vec![slow(1)], names(&["disk of broker-2"])),
+        ("all disks slow", [0, 1, 2].map(slow).into(), names(&["disk of broker-2"])),
         ("leader at 350 ms", far(350), names(&["link", "broker-2"])),
         ("leader at 700 ms", far(700), names(&["link", "broker-2"])),
         ("leader at 2 s", far(2_000), names(&["broker-2"])),
