@@ -4,7 +4,7 @@
 use std::{
     cell::LazyCell,
     collections::{BTreeMap, VecDeque},
-    sync::Arc,
+    sync::{Arc, atomic::Ordering::Relaxed},
 };
 
 use openraft::async_runtime::WatchReceiver;
@@ -32,6 +32,8 @@ const PEAK_ROUNDS: usize = 66;
 const TRANSFER_ROUND: u32 = 4;
 /// A transfer is repeated after so many rounds.
 const RETRY_ROUNDS: u32 = 20;
+/// A broker is unreachable after so many rounds, about 2 s, in which it had only outgoing lines.
+const UNREACHABLE_ROUNDS: u32 = 14;
 
 /// Shards that a cordon transfers at a time, so that their votes do not time out behind each other.
 const CORDON_BATCH: usize = 128;
@@ -54,6 +56,7 @@ pub(crate) async fn run(node: Arc<Node>) {
     for cause in [Cause::Disk, Cause::Links, Cause::Stuck, Cause::Cordon] {
         node.metrics.step_downs.get_or_create(&[("cause", cause.name())]).inc_by(0);
     }
+    let mut one_way_rounds = 0_u32;
     loop {
         node.heartbeats.notified().await;
         let stall_ms = node.store.disk_stall_ms(ROUND_MS);
@@ -63,16 +66,19 @@ pub(crate) async fn run(node: Arc<Node>) {
         stuck.retain(|shard, index| node.replicas.get(*shard).is_some_and(|hosted| applied(&hosted) == *index));
         node.uplinks
             .own(|own| (own.disk_stall_ms, own.disk_peak_ms, own.stuck) = (stall_ms, peak_ms, !stuck.is_empty()));
-        round(&node, &mut leaderships, &mut stuck);
+        let links = &node.links;
+        let is_one_way = links.incoming.load(Relaxed) == 0 && links.peers().into_iter().any(|peer| links.reaches(peer));
+        one_way_rounds = if is_one_way { one_way_rounds.saturating_add(1) } else { 0 };
+        round(&node, &mut leaderships, &mut stuck, one_way_rounds >= UNREACHABLE_ROUNDS);
     }
 }
 
-fn round(node: &Node, leaderships: &mut BTreeMap<(ShardId, u64), Progress>, stuck: &mut Stuck) {
+fn round(node: &Node, leaderships: &mut BTreeMap<(ShardId, u64), Progress>, stuck: &mut Stuck, is_unreachable: bool) {
     let (own, others) = (node.uplinks.report(), LazyCell::new(|| node.reports.of_brokers()));
     // A shard wakes by itself when it is stuck or its links are slow.
-    let shards = match step_down::cause(&own, &[], 0) {
-        Some(_) => node.replicas.leaders(),
-        None => node.links.parking.ticking(&node.replicas),
+    let shards = match is_unreachable || step_down::cause(&own, &[], 0).is_some() {
+        true => node.replicas.leaders(),
+        false => node.links.parking.ticking(&node.replicas),
     };
     let (mut before, mut transfers) = (std::mem::take(leaderships), BTreeMap::<_, u64>::new());
     let mut moving = 0;
@@ -84,7 +90,8 @@ fn round(node: &Node, leaderships: &mut BTreeMap<(ShardId, u64), Progress>, stuc
         let cause = step_down::cause(&own, &voters, progress.stuck_ms);
         let cause = cause.filter(|cause| *cause != Cause::Cordon || moving < CORDON_BATCH);
         let next = cause.and_then(|cause| successor(hosted, cause, (&own, &others), &voters));
-        let Some((cause, next)) = cause.zip(next) else {
+        let reachable = is_unreachable.then(|| reachable_successor(node, hosted)).flatten();
+        let Some((cause, next)) = cause.zip(next).or(reachable.map(|next| (Cause::Links, next))) else {
             progress.rounds = 0;
             continue;
         };
@@ -138,6 +145,13 @@ fn successor(
     let (near, behind): (Vec<_>, Vec<_>) = fit.partition(|id| hand_over::is_near(hosted, id));
     let best = if near.is_empty() && cause != Cause::Cordon { behind } else { near };
     best.get(hosted.shard.0 as usize % best.len().max(1)).copied()
+}
+
+/// A broker that accepts no connection can still win elections, but gets neither requests nor reports.
+fn reachable_successor(node: &Node, hosted: &HostedShard) -> Option<ReplicaId> {
+    let others = || hosted.raft.voter_ids().filter(|id| *id != hosted.own && node.links.reaches(id.broker));
+    let are_majority = others().count() > hosted.raft.voter_ids().count() / 2;
+    others().find(|id| are_majority && hand_over::is_near(hosted, id))
 }
 
 /// Whether a fault of this broker hides a shard's leader from it, while the other voters work without it.

@@ -69,6 +69,8 @@ pub(crate) struct Links {
     pub(crate) snapshots: Pace,
     /// The id of the next snapshot transfer.
     pub(crate) transfers: AtomicU64,
+    /// The open lines that peers have dialled.
+    pub(crate) incoming: AtomicU64,
     /// When each shard last sent a chunk of a snapshot.
     pub(crate) snapshot_progress: Mutex<BTreeMap<ShardId, Instant>>,
 }
@@ -86,6 +88,7 @@ impl Links {
             feed_hints: Arc::default(),
             snapshots,
             transfers: AtomicU64::new(1),
+            incoming: AtomicU64::new(0),
             snapshot_progress: Mutex::default(),
         })
     }

@@ -9,7 +9,10 @@ use openraft::{
     raft::{AppendEntriesRequest, AppendEntriesResponse},
 };
 use stentor_raft_store::types::{TypeConfig, Vote};
-use tokio::time::{Instant, timeout};
+use tokio::{
+    sync::oneshot,
+    time::{Instant, timeout},
+};
 
 use crate::base::raft::Raft;
 
@@ -39,6 +42,10 @@ pub(crate) async fn append(
 }
 
 async fn has_renewed_lease(raft: &Raft, vote: Vote, since: Instant) -> bool {
-    let renewed = raft.with_raft_state(move |state| state.vote_last_modified().filter(|_| *state.vote_ref() == vote));
-    renewed.await.ok().flatten().is_some_and(|at| since.elapsed() >= at.elapsed())
+    // `with_raft_state` would log an error if the peer's connection ends meanwhile.
+    let (sender, renewed) = oneshot::channel();
+    let request = raft.external_request(move |state| {
+        let _ = sender.send(state.vote_last_modified().filter(|_| *state.vote_ref() == vote));
+    });
+    request.await.is_ok() && renewed.await.ok().flatten().is_some_and(|at| since.elapsed() >= at.elapsed())
 }

@@ -3,7 +3,7 @@
 
 use std::{
     pin::{Pin, pin},
-    sync::Arc,
+    sync::{Arc, atomic::Ordering::Relaxed},
 };
 
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
@@ -205,6 +205,7 @@ async fn serve(node: Arc<Node>, lane: Lane, line: Line) {
     let mut writing = pin!(writer.carry(batches(queue.clone(), lane, node.broker, node.host.clone())));
     let mut in_flight = FuturesUnordered::new();
     let mut stopped = pin!(node.stop.cancelled());
+    node.links.incoming.fetch_add(1, Relaxed);
     loop {
         let room = in_flight.len() < limits::PEER_REQUESTS_IN_FLIGHT;
         tokio::select! {
@@ -231,6 +232,7 @@ async fn serve(node: Arc<Node>, lane: Lane, line: Line) {
             },
         }
     }
+    node.links.incoming.fetch_sub(1, Relaxed);
     queue.close();
 }
 

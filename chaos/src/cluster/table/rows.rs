@@ -137,12 +137,16 @@ fn partitions() -> Vec<Row> {
     let flaps = [cut(&[B2], NODES), Wait(2_500), Link(&[B2], NODES, Path::default()), Wait(1_500)];
     let no_large = Path { drops: Some(|packet| packet.len() > 400), ..Path::default() };
     let no_syn = Path { drops: Some(|packet| packet[9] == 6 && packet.get(33) == Some(&2)), ..Path::default() };
+    // Nodes listen on 127.0.0.1.
+    let no_inbound = Path { drops: Some(|packet| packet[9] == 6 && packet[19] == 1), ..Path::default() };
     let firewall = [OneWay(NODES, &[B2], no_syn), Kill(&[B2]), Launch(B2)];
     vec![
         row("flapping", "a broker's links fail and return every 4 s", &flaps).repeated(),
         row("black-hole", "a broker's packets above 400 bytes are lost", &[Link(&[B2], BROKERS, no_large)])
             .names(&["broker-2"]),
         row("firewall", "a restarted broker can connect, but not be connected to", &firewall).names(&["broker-2"]),
+        row("closed-ports", "a leader keeps only its outgoing connections", &[OneWay(NODES, &[B2], no_inbound)])
+            .names(&["broker-2"]),
         row("partition", "a broker loses the other brokers", &[cut(&[B2], BROKERS)]).names(&["broker-2"]),
         row("one-way", "a broker receives nothing", &[OneWay(NODES, &[B2], lost)]).names(&["broker-2"]),
         row("bridge", "two brokers lose their link", &[cut(&[B1], &[B2])]).names(&["is down", "broker-1", "broker-2"]),
