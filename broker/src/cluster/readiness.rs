@@ -3,7 +3,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{Arc, atomic::Ordering::Relaxed},
     time::Duration,
 };
 
@@ -177,7 +177,8 @@ pub(crate) async fn probes(node: Arc<Node>, probes: Probes, health: Health) {
         }
         let stall_ms = node.uplinks.own(|own| own.disk_stall_ms);
         let has_a_quorum = node.health.lock().lost_shards().len() < node.replicas.all().len();
-        let ready = readiness.is_ready(&node) && has_a_quorum && stall_ms < UNREADY_DISK_MS;
+        let is_reachable = !node.links.is_unreachable.load(Relaxed);
+        let ready = readiness.is_ready(&node) && has_a_quorum && is_reachable && stall_ms < UNREADY_DISK_MS;
         probes.set_ready(ready);
         let is_live = node.failed.borrow().is_none() && stall_ms < DEAD_DISK_MS;
         probes.set_live(is_live);

@@ -69,11 +69,13 @@ pub(crate) async fn run(node: Arc<Node>) {
         let links = &node.links;
         let is_one_way = links.incoming.load(Relaxed) == 0 && links.peers().into_iter().any(|peer| links.reaches(peer));
         one_way_rounds = if is_one_way { one_way_rounds.saturating_add(1) } else { 0 };
-        round(&node, &mut leaderships, &mut stuck, one_way_rounds >= UNREACHABLE_ROUNDS);
+        links.is_unreachable.store(one_way_rounds >= UNREACHABLE_ROUNDS, Relaxed);
+        round(&node, &mut leaderships, &mut stuck);
     }
 }
 
-fn round(node: &Node, leaderships: &mut BTreeMap<(ShardId, u64), Progress>, stuck: &mut Stuck, is_unreachable: bool) {
+fn round(node: &Node, leaderships: &mut BTreeMap<(ShardId, u64), Progress>, stuck: &mut Stuck) {
+    let is_unreachable = node.links.is_unreachable.load(Relaxed);
     let (own, others) = (node.uplinks.report(), LazyCell::new(|| node.reports.of_brokers()));
     // A shard wakes by itself when it is stuck or its links are slow.
     let shards = match is_unreachable || step_down::cause(&own, &[], 0).is_some() {

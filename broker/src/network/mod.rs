@@ -10,7 +10,10 @@ pub(crate) mod snapshot;
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, atomic::AtomicU64},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64},
+    },
 };
 
 use arc_swap::ArcSwap;
@@ -71,6 +74,8 @@ pub(crate) struct Links {
     pub(crate) transfers: AtomicU64,
     /// The open lines that peers have dialled.
     pub(crate) incoming: AtomicU64,
+    /// This broker reaches a peer, and no peer reaches it.
+    pub(crate) is_unreachable: AtomicBool,
     /// When each shard last sent a chunk of a snapshot.
     pub(crate) snapshot_progress: Mutex<BTreeMap<ShardId, Instant>>,
 }
@@ -89,6 +94,7 @@ impl Links {
             snapshots,
             transfers: AtomicU64::new(1),
             incoming: AtomicU64::new(0),
+            is_unreachable: AtomicBool::new(false),
             snapshot_progress: Mutex::default(),
         })
     }
