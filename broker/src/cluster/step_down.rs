@@ -67,7 +67,9 @@ pub(crate) async fn run(node: Arc<Node>) {
         node.uplinks
             .own(|own| (own.disk_stall_ms, own.disk_peak_ms, own.stuck) = (stall_ms, peak_ms, !stuck.is_empty()));
         let links = &node.links;
-        let is_one_way = links.incoming.load(Relaxed) == 0 && links.peers().into_iter().any(|peer| links.reaches(peer));
+        // With a single peer, the fault may be that peer's.
+        let reached = || links.peers().into_iter().filter(|peer| links.reaches(*peer)).count();
+        let is_one_way = links.incoming.load(Relaxed) == 0 && reached() >= 2;
         one_way_rounds = if is_one_way { one_way_rounds.saturating_add(1) } else { 0 };
         links.is_unreachable.store(one_way_rounds >= UNREACHABLE_ROUNDS, Relaxed);
         round(&node, &mut leaderships, &mut stuck);
@@ -153,7 +155,8 @@ fn successor(
 fn reachable_successor(node: &Node, hosted: &HostedShard) -> Option<ReplicaId> {
     let others = || hosted.raft.voter_ids().filter(|id| *id != hosted.own && node.links.reaches(id.broker));
     let are_majority = others().count() > hosted.raft.voter_ids().count() / 2;
-    others().find(|id| are_majority && hand_over::is_near(hosted, id))
+    let near: Vec<_> = others().filter(|id| are_majority && hand_over::is_near(hosted, id)).collect();
+    near.get(hosted.shard.0 as usize % near.len().max(1)).copied()
 }
 
 /// Whether a fault of this broker hides a shard's leader from it, while the other voters work without it.

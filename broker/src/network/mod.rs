@@ -74,7 +74,7 @@ pub(crate) struct Links {
     pub(crate) transfers: AtomicU64,
     /// The open lines that peers have dialled.
     pub(crate) incoming: AtomicU64,
-    /// This broker reaches a peer, and no peer reaches it.
+    /// This broker reaches several peers, and no peer reaches it.
     pub(crate) is_unreachable: AtomicBool,
     /// When each shard last sent a chunk of a snapshot.
     pub(crate) snapshot_progress: Mutex<BTreeMap<ShardId, Instant>>,
