@@ -83,6 +83,9 @@ impl<S, R> DeviceSession<S, R> {
     pub fn write_frames(&mut self, now: u64, out: &mut BytesMut, max_bytes: usize) {
         while out.len() < max_bytes && self.phase != Phase::Offline {
             if let Some(frame) = self.control.pop_front() {
+                if matches!(frame, ClientFrame::Request(_)) {
+                    self.times.requested.get_or_insert(now);
+                }
                 frame.encode(out);
             } else if self.phase != Phase::Open || !self.write_next(now, out) {
                 return;

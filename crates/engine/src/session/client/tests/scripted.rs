@@ -148,6 +148,9 @@ fn a_request_without_a_response_becomes_overdue_like_a_send() {
     assert_eq!(device.overdue_at(), Some(24_000));
     give(&mut device, 22_000, sent(1, 1)).unwrap();
     assert_eq!(device.overdue_at(), None);
+    device.watch_presence(v1::GetPresenceRequest::default());
+    written(&mut device, 40_000);
+    assert_eq!(device.overdue_at(), Some(43_000));
 }
 
 #[test]
