@@ -192,8 +192,9 @@ impl Client {
     }
 
     /// Sets whether the application is in the foreground; the default is false. In the foreground, the client detects a dead
-    /// gateway within 3 s, at the cost of one packet per second on an idle connection. That takes up to 40 s in the background,
-    /// and always up to 30 s over WebSocket. A user whose devices are all in the background is shown as away.
+    /// gateway within 3 s, at the cost of one packet per second on an idle connection. In the background and over WebSocket,
+    /// that takes up to 8 s while a send or call waits, and otherwise up to 40 s.
+    /// A user whose devices are all in the background is shown as away.
     pub fn set_foreground(&self, is_foreground: bool) {
         self.shared.set_foreground(is_foreground);
         // Without room a hundred other things are being said, and each of them shows that he is here.

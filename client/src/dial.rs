@@ -68,6 +68,10 @@ impl From<QuicError> for NoLink {
 }
 
 impl Link {
+    pub(crate) fn is_websocket(&self) -> bool {
+        self.connection.is_none()
+    }
+
     /// Pings the gateway, and returns the number of packets received so far and the round-trip time. `None` unless this is
     /// QUIC.
     pub(crate) fn probe(&self) -> Option<(u64, Duration)> {

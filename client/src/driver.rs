@@ -138,11 +138,18 @@ impl Driver {
         }
     }
 
-    /// Runs one connection, from `Hello` to its end.
-    async fn online(&mut self, link: &mut Link, token: Arc<str>) -> End {
+    fn begin_connection(&mut self, link: &mut Link, token: &str) {
         (self.leaving, self.welcomed, self.vigil) = (false, None, None);
         link.reader.set_max_frame_bytes(limits::MAX_CLIENT_FRAME_BYTES);
-        self.session.connected(self.now(), &token, &self.nonce);
+        self.session.connected(self.now(), token, &self.nonce);
+        if link.is_websocket() {
+            self.session.shorten_timeouts();
+        }
+    }
+
+    /// Runs one connection, from `Hello` to its end.
+    async fn online(&mut self, link: &mut Link, token: Arc<str>) -> End {
+        self.begin_connection(link, &token);
         drop(token);
         let (mut out, mut frames, mut writing) = (BytesMut::new(), [Bytes::new()], false);
         let mut timer = pin!(sleep_until(Instant::now()));

@@ -127,8 +127,6 @@ pub(crate) struct Shard {
     /// Counts attachments and re-registrations, so that an answer to an older registration is known as such.
     epoch: u64,
     attached_ms: u64,
-    /// The broker that was last left for its silence, and when.
-    timed_out: Option<(BrokerId, u64)>,
     beat_ms: u64,
     term: u64,
     not_before_ms: u64,
@@ -170,7 +168,6 @@ impl Shard {
             attached: None,
             epoch: 0,
             attached_ms: 0,
-            timed_out: None,
             beat_ms: 0,
             term: 0,
             not_before_ms: 0,
@@ -278,10 +275,11 @@ impl Shard {
             oldest.remove().ticket.answer(unavailable());
         }
         if let Some(broker) = self.attached {
-            let allowance_ms = || self.allowance_ms(broker, around);
+            let allowance_ms =
+                || self.route.allowance_ms(broker, around.links.uplinks.round_trip_ms(broker), around.now_ms);
             if self.is_silent(around.now_ms) && self.is_silent(around.now_ms.saturating_sub(allowance_ms())) {
                 tracing::info!(shard = %self.id, %broker, "the leader is silent; looking elsewhere");
-                self.timed_out = Some((broker, around.now_ms));
+                self.route.timed_out(broker, around.now_ms);
                 self.lost(broker, around);
             } else {
                 self.register_again(around);
@@ -298,16 +296,6 @@ impl Shard {
     /// Whether nothing waits for an answer that a caller stored nowhere else.
     pub(crate) fn is_idle(&self) -> bool {
         self.pipe.is_empty()
-    }
-
-    /// What a leader gets beyond the usual timeouts. One that still leads after a timeout is slow, and its retries would
-    /// time out too.
-    fn allowance_ms(&self, broker: BrokerId, around: &Around<'_>) -> u64 {
-        const BACKOFF_MS: u64 = 2_000;
-        let is_retry =
-            self.timed_out.is_some_and(|(of, ms)| of == broker && around.now_ms < ms + limits::ANSWER_WITHIN_MS);
-        let round_trips_ms = (2 * around.links.uplinks.round_trip_ms(broker)).min(limits::ROUND_TRIP_ALLOWANCE_MS);
-        round_trips_ms.max(if is_retry { BACKOFF_MS } else { 0 })
     }
 
     /// A slow leader is not silent. Served reads excuse no proposal, since a leader with a hung disk still serves them.

@@ -212,3 +212,15 @@ test("a client whose token ends goes on with a fresh one", async ({ cluster }) =
   await expect.poll(() => got).toEqual(["before", "after"]);
   await client.close();
 });
+
+test("a client in the background leaves a hung gateway", async ({ cluster }) => {
+  const client = new Client({ url: cluster.url(), token: await cluster.token("hal") });
+  const conversation = await client.direct("ida");
+  await client.send(conversation, "before");
+  await whileFrozen(cluster, "gateway-1", async () => {
+    const since = Date.now();
+    await client.send(conversation, "after");
+    expect(Date.now() - since).toBeLessThan(14_000);
+    figure("from a hang until a send in the background returns", Date.now() - since, 10_000);
+  }).finally(() => client.close());
+});

@@ -25,7 +25,7 @@ pub(crate) fn meet(node: &Arc<Node>, broker: BrokerId, addr: &Address) -> Result
         addr: addr.clone(),
         control: Link::new(broker, &links.replaced),
         append: Link::new(broker, &links.replaced),
-        forwarder: Forwarder::new(broker, node.links.feed_hints.clone(), &node.metrics.shed),
+        forwarder: Forwarder::new(broker, node.links.feed_hints.clone(), node.reports.clone(), &node.metrics.shed),
         bulk: node.host.channel(addr.clone(), &node.tls.peers)?,
         end: node.stop.child_token(),
     });

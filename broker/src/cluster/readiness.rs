@@ -3,7 +3,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, atomic::Ordering::Relaxed},
+    sync::Arc,
     time::Duration,
 };
 
@@ -175,9 +175,8 @@ pub(crate) async fn probes(node: Arc<Node>, probes: Probes, health: Health) {
             () = node.heartbeats.notified() => {}
             _ = node.stop.run_until_cancelled(node.services.drained()) => break,
         }
-        let stall_ms = node.uplinks.own(|own| own.disk_stall_ms);
+        let (stall_ms, is_reachable) = node.uplinks.own(|own| (own.disk_stall_ms, !own.unreachable));
         let has_a_quorum = node.health.lock().lost_shards().len() < node.replicas.all().len();
-        let is_reachable = !node.links.is_unreachable.load(Relaxed);
         let ready = readiness.is_ready(&node) && has_a_quorum && is_reachable && stall_ms < UNREADY_DISK_MS;
         probes.set_ready(ready);
         let is_live = node.failed.borrow().is_none() && stall_ms < DEAD_DISK_MS;

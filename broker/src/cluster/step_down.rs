@@ -53,7 +53,7 @@ struct Progress {
 /// Runs until the broker stops.
 pub(crate) async fn run(node: Arc<Node>) {
     let (mut stalls_ms, mut leaderships, mut stuck) = (VecDeque::new(), BTreeMap::new(), Stuck::new());
-    for cause in [Cause::Disk, Cause::Links, Cause::Stuck, Cause::Cordon] {
+    for cause in [Cause::Disk, Cause::Links, Cause::Unreachable, Cause::Stuck, Cause::Cordon] {
         node.metrics.step_downs.get_or_create(&[("cause", cause.name())]).inc_by(0);
     }
     let mut one_way_rounds = 0_u32;
@@ -71,16 +71,15 @@ pub(crate) async fn run(node: Arc<Node>) {
         let reached = || links.peers().into_iter().filter(|peer| links.reaches(*peer)).count();
         let is_one_way = links.incoming.load(Relaxed) == 0 && reached() >= 2;
         one_way_rounds = if is_one_way { one_way_rounds.saturating_add(1) } else { 0 };
-        links.is_unreachable.store(one_way_rounds >= UNREACHABLE_ROUNDS, Relaxed);
+        node.uplinks.own(|own| own.unreachable = one_way_rounds >= UNREACHABLE_ROUNDS);
         round(&node, &mut leaderships, &mut stuck);
     }
 }
 
 fn round(node: &Node, leaderships: &mut BTreeMap<(ShardId, u64), Progress>, stuck: &mut Stuck) {
-    let is_unreachable = node.links.is_unreachable.load(Relaxed);
     let (own, others) = (node.uplinks.report(), LazyCell::new(|| node.reports.of_brokers()));
     // A shard wakes by itself when it is stuck or its links are slow.
-    let shards = match is_unreachable || step_down::cause(&own, &[], 0).is_some() {
+    let shards = match step_down::cause(&own, &[], 0).is_some() {
         true => node.replicas.leaders(),
         false => node.links.parking.ticking(&node.replicas),
     };
@@ -94,8 +93,7 @@ fn round(node: &Node, leaderships: &mut BTreeMap<(ShardId, u64), Progress>, stuc
         let cause = step_down::cause(&own, &voters, progress.stuck_ms);
         let cause = cause.filter(|cause| *cause != Cause::Cordon || moving < CORDON_BATCH);
         let next = cause.and_then(|cause| successor(hosted, cause, (&own, &others), &voters));
-        let reachable = is_unreachable.then(|| reachable_successor(node, hosted)).flatten();
-        let Some((cause, next)) = cause.zip(next).or(reachable.map(|next| (Cause::Links, next))) else {
+        let Some((cause, next)) = cause.zip(next) else {
             progress.rounds = 0;
             continue;
         };
@@ -149,14 +147,6 @@ fn successor(
     let (near, behind): (Vec<_>, Vec<_>) = fit.partition(|id| hand_over::is_near(hosted, id));
     let best = if near.is_empty() && cause != Cause::Cordon { behind } else { near };
     best.get(hosted.shard.0 as usize % best.len().max(1)).copied()
-}
-
-/// A broker that accepts no connection can still win elections, but gets neither requests nor reports.
-fn reachable_successor(node: &Node, hosted: &HostedShard) -> Option<ReplicaId> {
-    let others = || hosted.raft.voter_ids().filter(|id| *id != hosted.own && node.links.reaches(id.broker));
-    let are_majority = others().count() > hosted.raft.voter_ids().count() / 2;
-    let near: Vec<_> = others().filter(|id| are_majority && hand_over::is_near(hosted, id)).collect();
-    near.get(hosted.shard.0 as usize % near.len().max(1)).copied()
 }
 
 /// Whether a fault of this broker hides a shard's leader from it, while the other voters work without it.

@@ -31,6 +31,7 @@ use tokio::{sync::oneshot, time::Instant};
 
 use super::link::wait_to_reconnect;
 use crate::base::queue::{Batches, FrameQueue};
+use crate::node::reports::Reports;
 
 /// Why a call has no answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,6 +48,7 @@ pub(crate) enum NoAnswer {
 pub(crate) struct Forwarder {
     peer: BrokerId,
     feed_hints: Arc<FeedHints>,
+    reports: Arc<Reports>,
     gate: Gate,
     next_id: AtomicU64,
     state: Mutex<ForwarderState>,
@@ -60,9 +62,14 @@ struct ForwarderState {
 }
 
 impl Forwarder {
-    pub(crate) fn new(peer: BrokerId, feed_hints: Arc<FeedHints>, shed: &ShedCounters) -> Arc<Self> {
+    pub(crate) fn new(
+        peer: BrokerId,
+        feed_hints: Arc<FeedHints>,
+        reports: Arc<Reports>,
+        shed: &ShedCounters,
+    ) -> Arc<Self> {
         let gate = Gate::new(Policy::FORWARDED, "forwarded", shed);
-        Arc::new(Self { peer, feed_hints, gate, next_id: AtomicU64::new(1), state: Mutex::default() })
+        Arc::new(Self { peer, feed_hints, reports, gate, next_id: AtomicU64::new(1), state: Mutex::default() })
     }
 
     /// Sends a frame that has no id. It is lost if the line is down or full.
@@ -103,8 +110,8 @@ impl Forwarder {
             In::Heads(done) => done.id,
             In::Lookup(done) => done.id,
             In::FeedMoved(moved) => return self.feed_hints.moved(moved.clone()),
+            In::Pong(pong) => return self.reports.keep(pong.report.clone()),
             In::Interest(_)
-            | In::Pong(_)
             | In::Live(_)
             | In::Beat(_)
             | In::Head(_)

@@ -10,10 +10,7 @@ pub(crate) mod snapshot;
 
 use std::{
     collections::BTreeMap,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicU64},
-    },
+    sync::{Arc, atomic::AtomicU64},
 };
 
 use arc_swap::ArcSwap;
@@ -74,8 +71,6 @@ pub(crate) struct Links {
     pub(crate) transfers: AtomicU64,
     /// The open lines that peers have dialled.
     pub(crate) incoming: AtomicU64,
-    /// This broker reaches several peers, and no peer reaches it.
-    pub(crate) is_unreachable: AtomicBool,
     /// When each shard last sent a chunk of a snapshot.
     pub(crate) snapshot_progress: Mutex<BTreeMap<ShardId, Instant>>,
 }
@@ -94,7 +89,6 @@ impl Links {
             snapshots,
             transfers: AtomicU64::new(1),
             incoming: AtomicU64::new(0),
-            is_unreachable: AtomicBool::new(false),
             snapshot_progress: Mutex::default(),
         })
     }

@@ -50,7 +50,7 @@ pub(crate) struct Node {
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) links: Arc<Links>,
     pub(crate) uplinks: Arc<Uplinks>,
-    pub(crate) reports: Reports,
+    pub(crate) reports: Arc<Reports>,
     /// Set in a simulation.
     pub(crate) pause: Option<Pause>,
     pub(crate) tls: Outgoing,
@@ -138,7 +138,7 @@ impl Node {
         let report = NodeReport { name: config.name.clone(), broker: config.broker.0, ..NodeReport::default() };
         Arc::new(Self {
             uplinks: Uplinks::new(environment.host.clone(), report, metrics.faults.clone()),
-            reports: Reports::default(),
+            reports: Arc::default(),
             pause: Pause::current(),
             levels: Arc::new(Levels::new(environment.level)),
             broker: config.broker,

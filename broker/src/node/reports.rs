@@ -21,6 +21,10 @@ const SILENT_AGE: Duration = Duration::from_secs(8);
 pub(crate) struct Reports(Mutex<BTreeMap<String, (NodeReport, Instant)>>);
 
 impl Reports {
+    pub(crate) fn keep(&self, report: Option<NodeReport>) {
+        self.0.lock().extend(report.map(|report| (report.name.clone(), (report, Instant::now()))));
+    }
+
     /// The current reports of brokers.
     pub(crate) fn of_brokers(&self) -> BTreeMap<BrokerId, NodeReport> {
         let all = self.0.lock();
@@ -50,9 +54,8 @@ impl Reports {
 
 /// Keeps a ping's report, and returns the response.
 pub(crate) fn receive(node: &Node, ping: Ping) -> Pong {
-    if let Some(report) = ping.report {
-        node.reports.0.lock().insert(report.name.clone(), (report, Instant::now()));
-    }
+    let report = ping.report.as_ref().filter(|sender| sender.unreachable).map(|_| node.uplinks.report());
+    node.reports.keep(ping.report);
     let time = node.time();
-    Pong { sent_ms: ping.sent_ms, agreed_time_ms: if time.is_agreed { time.now_ms } else { 0 } }
+    Pong { sent_ms: ping.sent_ms, agreed_time_ms: if time.is_agreed { time.now_ms } else { 0 }, report }
 }

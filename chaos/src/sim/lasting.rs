@@ -15,7 +15,8 @@ use crate::{
 /// The plan of each lasting fault, by name. The victims are broker-2 and gateway-2.
 pub fn lasting_faults(lasts: Duration) -> Vec<(&'static str, Plan)> {
     let ms = Duration::from_millis;
-    let ([b1, b2, b3], g2) = ([0, 1, 2].map(Cluster::broker_ip), Cluster::gateway_ip(1));
+    let ([b1, b2, b3], [g1, g2]) = ([0, 1, 2].map(Cluster::broker_ip), [0, 1].map(Cluster::gateway_ip));
+    let closed = |from| Fault::Firewall { from, to: b2, lasts };
     let link = |one, other, round_trip| Fault::Link { one, other, round_trip, lasts };
     let far = |round_trip_ms| vec![link(b2, b1, Some(ms(round_trip_ms))), link(b2, b3, Some(ms(round_trip_ms)))];
     let apart = |brokers, gateways| vec![Fault::Partition { side: Side { brokers, gateways }, lasts }];
@@ -36,6 +37,8 @@ pub fn lasting_faults(lasts: Duration) -> Vec<(&'static str, Plan)> {
         ("leader at 2 s", far(2_000), names(&["broker-2"])),
         ("bridge", vec![link(b1, b2, None)], names(&["broker-1", "broker-2"])),
         ("deaf broker", [0, 2].map(|from| Fault::OneWay { from, to: 1, lasts }).into(), names(&["broker-2"])),
+        ("closed ports", [b1, b3, g1, g2].map(closed).into(), names(&["broker-2"])),
+        ("bridge with closed ports", vec![closed(b1), closed(b3), link(b1, b3, None)], names(&["broker-"])),
         ("gateway link cut", vec![link(g2, b2, None)], names(&["gateway-2", "broker-2"])),
         ("gateway link at 2 s", vec![link(g2, b2, Some(ms(2_000)))], names(&["gateway-2", "broker-2"])),
         ("gateway without brokers", [b1, b2, b3].map(|broker| link(g2, broker, None)).into(), cuts_off),

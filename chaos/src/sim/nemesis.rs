@@ -53,6 +53,15 @@ pub enum Fault {
         /// For how long.
         lasts: Duration,
     },
+    /// A firewall resets the connections between two hosts, and refuses new ones in one direction.
+    Firewall {
+        /// The host that cannot connect.
+        from: IpAddr,
+        /// The host behind the firewall.
+        to: IpAddr,
+        /// For how long.
+        lasts: Duration,
+    },
     /// Only one broker can talk to all others, which cannot talk to each other.
     Bridge {
         /// Who can.
@@ -336,6 +345,7 @@ impl Fault {
             }
             Self::Partition { side, lasts } => last(&cluster, across(&cluster, &side), lasts).await,
             Self::Link { one, other, round_trip, lasts } => link(&cluster, (one, other), round_trip, lasts).await,
+            Self::Firewall { from, to, lasts } => firewall(&cluster, from, to, lasts).await,
             Self::Pause { broker, lasts } => pause(&cluster, broker, lasts).await,
             Self::HungDisk { broker, syncs, lasts } => hang(&cluster, broker, syncs, lasts).await,
             Self::OneWay { from, to, lasts } => {
@@ -392,6 +402,13 @@ async fn link(cluster: &Cluster, (one, other): (IpAddr, IpAddr), round_trip: Opt
     set(round_trip / 2);
     tokio::time::sleep(lasts).await;
     set(Duration::ZERO);
+}
+
+async fn firewall(cluster: &Cluster, from: IpAddr, to: IpAddr, lasts: Duration) {
+    cluster.network().set_blocked(from, to, true);
+    cluster.network().reset(from, to);
+    tokio::time::sleep(lasts).await;
+    cluster.network().set_blocked(from, to, false);
 }
 
 /// Its gRPC handlers and its gossip keep running, as if they were the first threads to continue.

@@ -1,15 +1,16 @@
-//! Tests that the command line and the SDK connect by TCP over a link with a round trip of 1.4 s.
+//! Tests that the command line and the SDK connect by TCP over a link with a round trip of 1.4 s, and that a WebSocket
+//! leaves a hung gateway.
 
 use std::{net::SocketAddr, time::Duration};
 
-use stentor_client::Client;
+use stentor_client::{Client, Connection, Message};
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
     net::{TcpListener, TcpStream},
-    time::sleep,
+    time::{sleep, timeout},
 };
 
-use crate::support::processes::Processes;
+use crate::support::{kill, processes::Processes};
 
 const ONE_WAY: Duration = Duration::from_millis(700);
 
@@ -44,4 +45,20 @@ async fn commands_and_websockets_work_over_a_slow_link() {
     let connecting = tokio::spawn(client.connect());
     cluster.run(&["conversation", "list", "--server", &slow.to_string(), "--token", &token], b"").well();
     connecting.await.unwrap().unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_websocket_leaves_a_hung_gateway_in_time() {
+    let cluster = Processes::with(&["--brokers", "1", "--gateways", "2", "--shards", "1"]);
+    let [one, two] = ["gateway-1", "gateway-2"].map(|name| format!("wss://{}", cluster.quic(name)));
+    let builder = Client::builder().gateway(one).gateway(two).tls(cluster.tls.clone());
+    let client = builder.token(cluster.token("ann", "phone")).connect().await.unwrap();
+    cluster.run(&["conversation", "create", "--id", "tea", "--participant", "ann"], b"").well();
+    let chat = "tea".parse().unwrap();
+    client.send(&chat, Message::text("before")).await.unwrap();
+    let Connection::Online { gateway, .. } = client.connection() else { panic!("the client is offline") };
+    kill("-STOP", cluster.pid(&gateway));
+    let sent = timeout(Duration::from_secs(10), client.send(&chat, Message::text("after"))).await;
+    kill("-CONT", cluster.pid(&gateway));
+    sent.unwrap().unwrap();
 }

@@ -8,6 +8,8 @@ use std::collections::VecDeque;
 
 use stentor_proto::{Bytes, ids::BrokerId};
 
+use crate::limits::{ANSWER_WITHIN_MS, ROUND_TRIP_ALLOWANCE_MS};
+
 /// The pipe has no room: the caller answers `OVERLOADED`, which is retryable; nothing changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("too many unanswered proposals for one shard")]
@@ -254,6 +256,8 @@ pub struct Route {
     failures: u32,
     /// How often in a row the target has said that it leads and cannot answer yet.
     claims: u32,
+    /// The broker that last timed out, and when.
+    timed_out: Option<(BrokerId, u64)>,
 }
 
 impl Route {
@@ -304,6 +308,19 @@ impl Route {
         }
         (self.target, self.claims) = (self.after(from), 0);
         Some(self.pause(false))
+    }
+
+    /// Records that a broker was left for its silence.
+    pub fn timed_out(&mut self, broker: BrokerId, now_ms: u64) {
+        self.timed_out = Some((broker, now_ms));
+    }
+
+    /// What a leader gets beyond the usual timeouts. One that still leads after a timeout is slow, and its retries would
+    /// time out too.
+    pub fn allowance_ms(&self, broker: BrokerId, round_trip_ms: u64, now_ms: u64) -> u64 {
+        const BACKOFF_MS: u64 = 2_000;
+        let is_retry = self.timed_out.is_some_and(|(of, ms)| of == broker && now_ms < ms + ANSWER_WITHIN_MS);
+        (2 * round_trip_ms).clamp(if is_retry { BACKOFF_MS } else { 0 }, ROUND_TRIP_ALLOWANCE_MS)
     }
 
     fn after(&self, broker: BrokerId) -> Option<BrokerId> {

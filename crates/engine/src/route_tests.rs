@@ -363,3 +363,12 @@ fn a_parked_proposal_is_no_silence_of_the_leader_and_expires_as_unsent() {
     pipe.expire(30, |tag, expired| gone.push((tag, expired)));
     assert_eq!(gone, [(1, Expired::Unknown), (3, Expired::Unsent)], "an earlier attempt may have been applied");
 }
+
+#[test]
+fn a_far_leader_gets_more_time_and_so_does_one_that_has_just_timed_out() {
+    let (mut route, slow) = (Route::default(), BrokerId(1));
+    assert_eq!([0, 350, 9_000].map(|round_trip_ms| route.allowance_ms(slow, round_trip_ms, 0)), [0, 700, 5_000]);
+    route.timed_out(slow, 1_000);
+    assert_eq!([2_000, 11_000].map(|now_ms| route.allowance_ms(slow, 1, now_ms)), [2_000, 2]);
+    assert_eq!(route.allowance_ms(BrokerId(2), 1, 2_000), 2);
+}

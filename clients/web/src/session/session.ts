@@ -70,6 +70,8 @@ export class Session {
   readonly outputs: Output[] = [];
   readonly requests: Requests;
   patience: Patience = BACKGROUND;
+  /** When a connection last ended for its silence. */
+  timedOutAt = -Infinity;
   readonly #draws: Draws;
   /** Refused subscriptions must not use up the budget of sends. */
   readonly #streamRetries = new RetryBudget((bound) => this.#draws.below(bound));
@@ -189,7 +191,10 @@ export class Session {
     if (!connection) return;
     this.#wake(now, connection);
     if (now >= this.#sends.overdueAt) throw unavailable("the gateway does not answer sends");
-    if (now >= this.#silentAt(connection)) throw unavailable("the gateway is silent");
+    if (now >= this.#silentAt(connection)) {
+      this.timedOutAt = now;
+      throw unavailable("the gateway is silent");
+    }
     if (now >= this.#pingAt(connection)) this.ping(now);
     if (now >= this.requests.watchAgainAt) this.#watch();
     if (now >= connection.awayAt) {

@@ -18,6 +18,8 @@ pub enum Cause {
     Disk,
     /// The round trip to a quorum is slow.
     Links,
+    /// The broker accepts no connections. It can still win elections, but gets no requests.
+    Unreachable,
     /// See [`STUCK_MS`].
     Stuck,
     /// An operator has cordoned the broker.
@@ -30,6 +32,7 @@ impl Cause {
         match self {
             Self::Disk => "disk",
             Self::Links => "links",
+            Self::Unreachable => "unreachable",
             Self::Stuck => "stuck",
             Self::Cordon => "cordon",
         }
@@ -44,6 +47,7 @@ pub fn cause(broker: &NodeReport, voters: &[BrokerId], stuck_ms: u64) -> Option<
     }
     let causes = [
         (Cause::Disk, broker.disk_stall_ms >= STALLED_DISK_MS),
+        (Cause::Unreachable, broker.unreachable),
         // Links that are down need no decision, since the followers then elect.
         (Cause::Links, quorum_ms(broker, voters, |_| true).is_some_and(|ms| ms > SLOW_LINK_MS)),
         (Cause::Stuck, stuck_ms >= STUCK_MS),
@@ -62,13 +66,13 @@ pub fn successors(why: Cause, leader: &NodeReport, voters: &[BrokerId], others: 
     let leader_ms = quorum_ms(leader, voters, |_| true).unwrap_or(u64::MAX);
     let is_better = |other: &&NodeReport| {
         quorum_ms(other, voters, counts).is_some_and(|ms| match why {
-            Cause::Disk | Cause::Stuck => true,
+            Cause::Disk | Cause::Unreachable | Cause::Stuck => true,
             Cause::Links => ms <= leader_ms / 2,
             // The shard works, so it risks no election that may time out. A vote can wait for two fsyncs.
             Cause::Cordon => cause(other, voters, 0).is_none() && 2 * other.disk_peak_ms + ms < SLOW_DISK_MS,
         })
     };
-    healthy().filter(is_better).map(|other| BrokerId(other.broker)).collect()
+    healthy().filter(|other| !other.unreachable).filter(is_better).map(|other| BrokerId(other.broker)).collect()
 }
 
 /// Whether the reporting voters are a connected majority with working disks, which needs no other voter.
@@ -130,6 +134,16 @@ mod tests {
             all[2].disk_peak_ms = 2_000;
             assert!(takers(&all, stuck_ms).is_empty());
         }
+    }
+
+    #[test]
+    fn an_unreachable_leader_stays_unless_the_others_reach_each_other() {
+        let mut all = brokers([1; 3]);
+        all[0].unreachable = true;
+        all[1..].iter_mut().for_each(|other| other.links[0].down_ms = Some(0));
+        assert_eq!(takers(&all, 0), [2, 3]);
+        all[1..].iter_mut().for_each(|other| other.links[1].down_ms = Some(0));
+        assert!(takers(&all, 0).is_empty());
     }
 
     #[test]

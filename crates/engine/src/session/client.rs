@@ -174,6 +174,8 @@ pub struct DeviceSession<S, R> {
     stuck: usize,
     credit: credit::Credit,
     times: Times,
+    /// When a connection last ended for its silence.
+    timed_out_at: Option<u64>,
     presence: Presence,
     /// See [`DeviceSession::take_retry_reason`].
     retry_reason: Option<Box<v1::Refusal>>,
@@ -198,6 +200,8 @@ struct Limits {
 struct Times {
     heard: u64,
     pinged: Option<u64>,
+    /// See [`DeviceSession::shorten_timeouts`].
+    are_short: bool,
     answered: u64,
     /// The first request since the last incoming frame.
     requested: Option<u64>,
@@ -237,6 +241,7 @@ impl<S, R> DeviceSession<S, R> {
             stuck: 0,
             credit: credit::Credit::default(),
             times: Times::default(),
+            timed_out_at: None,
             presence: Presence::default(),
             retry_reason: None,
             send_retries: RetryBudget::default(),

@@ -18,7 +18,7 @@ mod wire;
 mod tests;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     net::{IpAddr, SocketAddr},
     sync::{Arc, Weak, atomic::Ordering},
     time::Duration,
@@ -105,6 +105,8 @@ pub(crate) struct NetworkState {
     machines: BTreeMap<IpAddr, Machine>,
     /// One-way cuts, and what waits for their end.
     cuts: BTreeMap<(IpAddr, IpAddr), Vec<Event>>,
+    /// The hosts that may not dial another, with that host.
+    blocked: BTreeSet<[IpAddr; 2]>,
     /// One-way delays on top of `latency`.
     delays: BTreeMap<(IpAddr, IpAddr), Duration>,
     /// `None`: the network carries no datagrams.
@@ -140,6 +142,7 @@ impl Network {
             latency: Latency::default(),
             machines: BTreeMap::new(),
             cuts: BTreeMap::new(),
+            blocked: BTreeSet::new(),
             delays: BTreeMap::new(),
             datagram_sockets: None,
             events: BTreeMap::new(),
@@ -232,8 +235,16 @@ impl Network {
         held.into_iter().for_each(|event| self.0.again(event));
     }
 
-    /// Ends all cuts.
+    /// Refuses the connections that one host opens to the other, or accepts them again.
+    pub fn set_blocked(&self, from: IpAddr, to: IpAddr, is_blocked: bool) {
+        let blocked = &mut self.0.state.lock().blocked;
+        blocked.remove(&[from, to]);
+        blocked.extend(is_blocked.then_some([from, to]));
+    }
+
+    /// Ends all cuts and blocks.
     pub fn heal_all(&self) {
+        self.0.state.lock().blocked.clear();
         let cuts: Vec<_> = self.0.state.lock().cuts.keys().copied().collect();
         cuts.into_iter().for_each(|(from, to)| self.heal(from, to));
     }
@@ -396,7 +407,8 @@ impl Shared {
         let (backlog, life) = {
             let state = self.state.lock();
             let life = state.machines.get(&addr.ip()).map_or(0, |machine| machine.life);
-            (state.listeners.get(&(addr, wire.kind)).cloned(), life)
+            let is_open = !state.blocked.contains(&wire.ends.map(|end| end.ip()));
+            (state.listeners.get(&(addr, wire.kind)).filter(|_| is_open).cloned(), life)
         };
         wire.lives[1].store(life, Ordering::Relaxed);
         match backlog {

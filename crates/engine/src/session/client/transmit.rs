@@ -10,7 +10,7 @@ use stentor_proto::{
     v1::{self, request::Call},
 };
 
-use super::{Config, DeviceSession, Output, Phase, Question, SendAnswer, Violation, outbox::Want, subscription};
+use super::{DeviceSession, Output, Phase, Question, SendAnswer, Violation, outbox::Want, subscription};
 use crate::limits;
 
 /// After the moment to leave has come, sends in flight get this long for their answers, in ms.
@@ -54,7 +54,7 @@ impl<S, R> DeviceSession<S, R> {
         self.moved.clear();
         (self.in_flight, self.stuck) = (0, 0);
         (self.times.away, self.times.leave, self.times.leaving) = (None, None, false);
-        (self.times.moves_due, self.times.room) = (None, None);
+        (self.times.moves_due, self.times.room, self.times.are_short) = (None, None, false);
         for conversation in self.conversations.values_mut() {
             (conversation.is_ready, conversation.streamed, conversation.question) = (false, false, Question::None);
             (conversation.stuck, conversation.wakes_at) = (false, 0);
@@ -298,6 +298,7 @@ impl<S, R> DeviceSession<S, R> {
             return Err(Violation::NoAnswer);
         }
         if now >= self.silent_at() {
+            self.timed_out_at = Some(now);
             return Err(Violation::Silent);
         }
         if self.phase == Phase::Open && self.times.pinged.is_none() && now >= self.ping_at() {
@@ -352,16 +353,31 @@ impl<S, R> DeviceSession<S, R> {
         }
     }
 
+    /// Detects a hung gateway sooner on the current connection, whose transport has no probe for a [`super::Vigil`].
+    pub fn shorten_timeouts(&mut self) {
+        self.times.are_short = true;
+    }
+
+    /// The time until a ping while a response is awaited, and the ping's timeout. A recent timeout may have come from a
+    /// long frame on a slow link, which needs the full time.
+    fn timeouts_ms(&self) -> (u64, u64) {
+        const SHORT_MS: (u64, u64) = (1_500, 6_000);
+        const RECENT_MS: u64 = 60_000;
+        match self.times.are_short && self.timed_out_at.is_none_or(|at| self.times.heard >= at + RECENT_MS) {
+            true => SHORT_MS,
+            false => (self.config.ping_busy_ms, self.config.silent_ms),
+        }
+    }
+
     fn ping_at(&self) -> u64 {
-        let Config { ping_busy_ms, ping_idle_ms, .. } = self.config;
         let busy = self.in_flight > 0 || !self.requests.is_empty() || !self.asks.is_empty();
-        self.times.heard + if busy { ping_busy_ms } else { ping_idle_ms }
+        self.times.heard + if busy { self.timeouts_ms().0 } else { self.config.ping_idle_ms }
     }
 
     fn silent_at(&self) -> u64 {
         match (self.phase, self.times.pinged) {
             (Phase::Greeting, _) => self.times.heard + self.config.silent_ms,
-            (_, Some(at)) => at + self.config.silent_ms,
+            (_, Some(at)) => at + self.timeouts_ms().1,
             _ => u64::MAX,
         }
     }
