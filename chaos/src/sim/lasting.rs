@@ -38,7 +38,6 @@ pub fn lasting_faults(lasts: Duration) -> Vec<(&'static str, Plan)> {
         ("bridge", vec![link(b1, b2, None)], names(&["broker-1", "broker-2"])),
         ("deaf broker", [0, 2].map(|from| Fault::OneWay { from, to: 1, lasts }).into(), names(&["broker-2"])),
         ("closed ports", [b1, b3, g1, g2].map(closed).into(), names(&["broker-2"])),
-        ("bridge with closed ports", vec![closed(b1), closed(b3), link(b1, b3, None)], names(&["broker-"])),
         ("gateway link cut", vec![link(g2, b2, None)], names(&["gateway-2", "broker-2"])),
         ("gateway link at 2 s", vec![link(g2, b2, Some(ms(2_000)))], names(&["gateway-2", "broker-2"])),
         ("gateway without brokers", [b1, b2, b3].map(|broker| link(g2, broker, None)).into(), cuts_off),

@@ -3,7 +3,7 @@
 
 use std::{net::SocketAddr, time::Duration};
 
-use stentor_client::{Client, Connection, Message};
+use stentor_client::{Client, Connection, ConversationId, Message};
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
     net::{TcpListener, TcpStream},
@@ -54,7 +54,7 @@ async fn a_websocket_leaves_a_hung_gateway_in_time() {
     let builder = Client::builder().gateway(one).gateway(two).tls(cluster.tls.clone());
     let client = builder.token(cluster.token("ann", "phone")).connect().await.unwrap();
     cluster.run(&["conversation", "create", "--id", "tea", "--participant", "ann"], b"").well();
-    let chat = "tea".parse().unwrap();
+    let chat = ConversationId::new("tea").unwrap();
     client.send(&chat, Message::text("before")).await.unwrap();
     let Connection::Online { gateway, .. } = client.connection() else { panic!("the client is offline") };
     kill("-STOP", cluster.pid(&gateway));

@@ -66,7 +66,9 @@ pub fn successors(why: Cause, leader: &NodeReport, voters: &[BrokerId], others: 
     let leader_ms = quorum_ms(leader, voters, |_| true).unwrap_or(u64::MAX);
     let is_better = |other: &&NodeReport| {
         quorum_ms(other, voters, counts).is_some_and(|ms| match why {
-            Cause::Disk | Cause::Unreachable | Cause::Stuck => true,
+            Cause::Disk | Cause::Stuck => true,
+            // A link that has just failed looks slow until it times out.
+            Cause::Unreachable => ms < 2 * SLOW_LINK_MS,
             Cause::Links => ms <= leader_ms / 2,
             // The shard works, so it risks no election that may time out. A vote can wait for two fsyncs.
             Cause::Cordon => cause(other, voters, 0).is_none() && 2 * other.disk_peak_ms + ms < SLOW_DISK_MS,
@@ -142,7 +144,7 @@ mod tests {
         all[0].unreachable = true;
         all[1..].iter_mut().for_each(|other| other.links[0].down_ms = Some(0));
         assert_eq!(takers(&all, 0), [2, 3]);
-        all[1..].iter_mut().for_each(|other| other.links[1].down_ms = Some(0));
+        all[1..].iter_mut().for_each(|other| other.links[1].round_trip_ms = 500);
         assert!(takers(&all, 0).is_empty());
     }
 
