@@ -18,9 +18,6 @@ const STEADY_MS = 10_000;
 /** While attempts fail, their cause is looked for at most so often. */
 const DIAGNOSE_EVERY_MS = 10_000;
 const SHAKY = { ...FOREGROUND, silentMs: BACKGROUND.silentMs };
-/** The background's timeouts, unless a connection has timed out within `RECENT_MS`. */
-const SHORT = { ...BACKGROUND, busyMs: 1_500, silentMs: 6_000 };
-const RECENT_MS = 60_000;
 /** After these, a fresh token may be good. */
 const OF_OLD_TOKENS = ["TOKEN_EXPIRED", "TOKEN_REVOKED"];
 
@@ -110,8 +107,7 @@ export class Driver {
   #setPatience(): void {
     const isShaky = this.#failures > 2 && !this.#isSteady();
     const watched = isShaky ? SHAKY : FOREGROUND;
-    const hidden = now() < this.session.timedOutAt + RECENT_MS ? BACKGROUND : SHORT;
-    this.session.patience = this.foreground ? watched : hidden;
+    this.session.patience = this.foreground ? watched : this.session.backgroundPatience;
   }
 
   #isSteady(): boolean {

@@ -28,6 +28,10 @@ import type { Output, Patience, Watched } from "./types.js";
 export const BACKGROUND: Patience = { idleMs: 30_000, busyMs: 5_000, silentMs: 10_000 };
 /** While a person looks. A gateway that has died says nothing over UDP. */
 export const FOREGROUND: Patience = { idleMs: 3_000, busyMs: 1_000, silentMs: 3_000 };
+const SHORT: Patience = { ...BACKGROUND, busyMs: 1_500, silentMs: 6_000 };
+/** A pong that takes this long with `BACKGROUND` might have missed `SHORT`. */
+const SLOW_PONG_MS = 2_500;
+const RECENT_MS = 60_000;
 const WELCOME_MS = 10_000;
 /** After the moment to leave has come, sends in flight get this long for their answers. */
 const LEAVE_GRACE_MS = 1_000;
@@ -70,8 +74,7 @@ export class Session {
   readonly outputs: Output[] = [];
   readonly requests: Requests;
   patience: Patience = BACKGROUND;
-  /** When a connection last ended for its silence. */
-  timedOutAt = -Infinity;
+  #longSilenceAt = -Infinity;
   readonly #draws: Draws;
   /** Refused subscriptions must not use up the budget of sends. */
   readonly #streamRetries = new RetryBudget((bound) => this.#draws.below(bound));
@@ -164,6 +167,11 @@ export class Session {
     this.#watch();
   }
 
+  /** A recent silence may have come from a long frame on a slow link, which needs the full time. */
+  get backgroundPatience(): Patience {
+    return (this.#connection?.heardAt ?? 0) < this.#longSilenceAt + RECENT_MS ? BACKGROUND : SHORT;
+  }
+
   /** Asks the gateway for a sign of life. */
   ping(now: number): void {
     const open = this.#open;
@@ -180,6 +188,7 @@ export class Session {
   receive(now: number, bytes: Uint8Array): void {
     const connection = this.#connection;
     if (!connection) return;
+    if (now >= connection.pingedAt + SLOW_PONG_MS) this.#longSilenceAt = now;
     connection.heardAt = now;
     connection.pingedAt = Infinity;
     for (const frame of connection.reader.read(bytes)) this.#handle(now, connection, frame);
@@ -192,7 +201,7 @@ export class Session {
     this.#wake(now, connection);
     if (now >= this.#sends.overdueAt) throw unavailable("the gateway does not answer sends");
     if (now >= this.#silentAt(connection)) {
-      this.timedOutAt = now;
+      this.#longSilenceAt = now;
       throw unavailable("the gateway is silent");
     }
     if (now >= this.#pingAt(connection)) this.ping(now);

@@ -59,8 +59,12 @@ pub fn cause(broker: &NodeReport, voters: &[BrokerId], stuck_ms: u64) -> Option<
 /// The voters that can take over. `others` has the current reports of the other voters.
 pub fn successors(why: Cause, leader: &NodeReport, voters: &[BrokerId], others: &[NodeReport]) -> Vec<BrokerId> {
     let peak_limit_ms = if leader.disk_stall_ms >= LONG_STALL_MS { STALLED_DISK_MS } else { SLOW_DISK_MS };
-    let healthy =
-        || others.iter().filter(|it| it.disk_peak_ms < peak_limit_ms && it.disk_stall_ms < SLOW_DISK_MS && !it.stuck);
+    let has_good_disk = |it: &NodeReport| match why {
+        // The leader serves nobody, so a slow disk is still better.
+        Cause::Unreachable => it.disk_stall_ms < STALLED_DISK_MS,
+        _ => it.disk_peak_ms < peak_limit_ms && it.disk_stall_ms < SLOW_DISK_MS,
+    };
+    let healthy = || others.iter().filter(|it| has_good_disk(it) && !it.stuck);
     // After a fault, the successor needs a quorum without the leader.
     let counts = |voter: BrokerId| why == Cause::Cordon || healthy().any(|other| other.broker == voter.0);
     let leader_ms = quorum_ms(leader, voters, |_| true).unwrap_or(u64::MAX);
@@ -141,7 +145,7 @@ mod tests {
     #[test]
     fn an_unreachable_leader_stays_unless_the_others_reach_each_other() {
         let mut all = brokers([1; 3]);
-        all[0].unreachable = true;
+        (all[0].unreachable, all[2].disk_peak_ms) = (true, 800);
         all[1..].iter_mut().for_each(|other| other.links[0].down_ms = Some(0));
         assert_eq!(takers(&all, 0), [2, 3]);
         all[1..].iter_mut().for_each(|other| other.links[1].round_trip_ms = 500);

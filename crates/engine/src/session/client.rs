@@ -40,6 +40,11 @@ pub use self::{
 use self::{cursors::Cursors, outbox::Outbox, presence::Presence, stream::Stream};
 use crate::limits;
 
+/// What [`DeviceSession::shorten_timeouts`] uses for `ping_busy_ms` and `silent_ms`.
+const SHORT_TIMEOUTS_MS: (u64, u64) = (1_500, 6_000);
+/// A pong that takes this long with the default timeouts might have missed the short ones.
+const SLOW_PONG_MS: u64 = 2_500;
+
 /// How a session behaves. All times in ms.
 #[derive(Debug, Clone)]
 pub struct Config {
@@ -174,8 +179,8 @@ pub struct DeviceSession<S, R> {
     stuck: usize,
     credit: credit::Credit,
     times: Times,
-    /// When a connection last ended for its silence.
-    timed_out_at: Option<u64>,
+    /// The time of the last timeout or slow pong.
+    long_silence_at: Option<u64>,
     presence: Presence,
     /// See [`DeviceSession::take_retry_reason`].
     retry_reason: Option<Box<v1::Refusal>>,
@@ -241,7 +246,7 @@ impl<S, R> DeviceSession<S, R> {
             stuck: 0,
             credit: credit::Credit::default(),
             times: Times::default(),
-            timed_out_at: None,
+            long_silence_at: None,
             presence: Presence::default(),
             retry_reason: None,
             send_retries: RetryBudget::default(),

@@ -20,6 +20,9 @@ use super::{
 impl<S, R> DeviceSession<S, R> {
     /// Takes one frame of the gateway: its kind byte and its message.
     pub fn handle(&mut self, now: u64, kind: u8, message: Bytes) -> Result<(), Violation> {
+        if self.times.pinged.is_some_and(|at| now >= at + super::SLOW_PONG_MS) {
+            self.long_silence_at = Some(now);
+        }
         self.times.heard = now;
         (self.times.pinged, self.times.requested) = (None, None);
         let Some(frame) = ServerFrame::decode(kind, message)? else { return Ok(()) };

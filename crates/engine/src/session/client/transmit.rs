@@ -298,7 +298,7 @@ impl<S, R> DeviceSession<S, R> {
             return Err(Violation::NoAnswer);
         }
         if now >= self.silent_at() {
-            self.timed_out_at = Some(now);
+            self.long_silence_at = Some(now);
             return Err(Violation::Silent);
         }
         if self.phase == Phase::Open && self.times.pinged.is_none() && now >= self.ping_at() {
@@ -358,13 +358,12 @@ impl<S, R> DeviceSession<S, R> {
         self.times.are_short = true;
     }
 
-    /// The time until a ping while a response is awaited, and the ping's timeout. A recent timeout may have come from a
+    /// The time until a ping while a response is awaited, and the ping's timeout. A recent silence may have come from a
     /// long frame on a slow link, which needs the full time.
     fn timeouts_ms(&self) -> (u64, u64) {
-        const SHORT_MS: (u64, u64) = (1_500, 6_000);
         const RECENT_MS: u64 = 60_000;
-        match self.times.are_short && self.timed_out_at.is_none_or(|at| self.times.heard >= at + RECENT_MS) {
-            true => SHORT_MS,
+        match self.times.are_short && self.long_silence_at.is_none_or(|at| self.times.heard >= at + RECENT_MS) {
+            true => super::SHORT_TIMEOUTS_MS,
             false => (self.config.ping_busy_ms, self.config.silent_ms),
         }
     }

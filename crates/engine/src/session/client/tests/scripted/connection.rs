@@ -210,3 +210,23 @@ fn short_timeouts_are_suspended_for_a_minute_after_a_timeout() {
         device.disconnected();
     }
 }
+
+#[test]
+fn a_link_that_stays_slow_times_out_only_once() {
+    let (mut device, _) = sending(0, &["a"]);
+    device.shorten_timeouts();
+    assert_eq!((device.tick(1_500), device.tick(7_500)), (Ok(()), Err(Violation::Silent)));
+    device.disconnected();
+    open(&mut device, 12_000);
+    device.shorten_timeouts();
+    // Only a question waits, which has no timeout of its own.
+    device.send(12_000, &id("d"), text("b"), "b").unwrap();
+    written(&mut device, 12_000);
+    give(&mut device, 12_000, sent(1, 1)).unwrap();
+    for now in (13_000..200_000).step_by(1_000) {
+        assert_eq!(device.tick(now), Ok(()), "at {now}");
+        if now % 12_000 == 0 {
+            give(&mut device, now, v1::Pong::default()).unwrap();
+        }
+    }
+}
