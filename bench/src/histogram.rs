@@ -32,6 +32,9 @@ pub struct Latency {
     pub p99_ms: f64,
     /// 999 of 1,000 took at most this.
     pub p999_ms: f64,
+    /// 9,999 of 10,000 took at most this.
+    #[serde(default)]
+    pub p9999_ms: f64,
     /// The longest.
     pub max_ms: f64,
 }
@@ -46,8 +49,13 @@ impl Default for Histogram {
 impl Histogram {
     /// Notes one.
     pub fn record(&mut self, took: Duration) {
+        self.record_many(took, 1);
+    }
+
+    /// Notes several with the same latency.
+    pub fn record_many(&mut self, took: Duration, count: u64) {
         let ns = u64::try_from(took.as_nanos()).unwrap_or(u64::MAX);
-        self.inner.saturating_record(ns.clamp(LOWEST_NS, HIGHEST_NS));
+        self.inner.saturating_record_n(ns.clamp(LOWEST_NS, HIGHEST_NS), count);
     }
 
     /// Takes in all of another one.
@@ -104,6 +112,7 @@ impl Histogram {
             p90_ms: self.percentile_ms(90.0),
             p99_ms: self.percentile_ms(99.0),
             p999_ms: self.percentile_ms(99.9),
+            p9999_ms: self.percentile_ms(99.99),
             max_ms: ms(self.inner.max()),
         }
     }

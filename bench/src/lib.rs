@@ -4,6 +4,7 @@
 #![forbid(unsafe_code)]
 
 pub mod body;
+mod caller;
 mod error;
 pub mod feature;
 pub mod fsyncs;
@@ -12,6 +13,7 @@ pub mod hold;
 pub mod max_rate;
 pub mod measure;
 pub mod meter;
+mod observer;
 pub mod outcome;
 pub mod pace;
 pub mod parse;
@@ -26,8 +28,9 @@ pub mod workers;
 
 pub use error::BenchError;
 pub use histogram::{Histogram, Latency};
-pub use measure::{Live, Observer, Timing};
-pub use outcome::Outcome;
+pub use measure::Timing;
+pub use observer::Observer;
+pub use outcome::{Interval, Outcome};
 pub use pace::Pace;
 pub use processes::{Spent, Usage};
 pub use report::Report;

@@ -62,7 +62,7 @@ impl Wanted {
     /// Whether a run at this rate of messages did all of it in time, without an error.
     pub fn held(&self, outcome: &Outcome, rate_per_s: f64) -> bool {
         let reached = outcome.rate_per_s >= rate_per_s * self.units * REACHED;
-        outcome.errors == 0 && reached && outcome.latency.p99_ms <= self.p99.as_secs_f64() * 1e3
+        outcome.errors + outcome.unanswered == 0 && reached && outcome.latency.p99_ms <= self.p99.as_secs_f64() * 1e3
     }
 }
 

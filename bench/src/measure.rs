@@ -1,9 +1,8 @@
-//! The timing of a run, progress observers, and the coordinator's snapshots of the cluster's resource usage. Measuring
+//! The timing of a run, and the coordinator's snapshots of the cluster's resource usage. Measuring
 //! must not stall the load.
 
 use std::{
-    collections::BTreeMap,
-    sync::Arc,
+    collections::{BTreeMap, BTreeSet},
     time::{Duration, Instant},
 };
 
@@ -17,9 +16,12 @@ use crate::{
 
 /// A broker's count of fsynced log batches.
 const FSYNCS: &str = "stentor_store_wal_syncs";
+const ENTRIES: &str = "stentor_broker_bundles_total";
 
 /// How the figures of kinds of threads end: CPU of all servers, µs per unit.
 pub(crate) const THREAD_FIGURE: &str = "_threads_cpu_us";
+/// How the longest latency of a meter ends.
+pub(crate) const MAX_FIGURE: &str = "_max_ms";
 /// Kinds that need less for a unit are not told.
 const LEAST_THREAD_US: f64 = 0.05;
 
@@ -34,61 +36,18 @@ pub struct Timing {
     pub repeats: u32,
 }
 
-/// What somebody who watches sees.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct Live {
-    /// The repeat, from 1; 0 is the warm-up.
-    pub repeat: u32,
-    /// How long it has run.
-    pub elapsed: Duration,
-    /// Units per second in it.
-    pub rate_per_s: f64,
-    /// Half took at most this.
-    pub p50_ms: f64,
-    /// 99 of 100 took at most this.
-    pub p99_ms: f64,
-    /// Units that failed.
-    pub errors: u64,
-}
-
-type Watch = dyn Fn(&Live) + Send + Sync;
-
-/// Who watches; called a few times a second.
-#[derive(Clone, Default)]
-pub struct Observer(Option<Arc<Watch>>);
-
-impl std::fmt::Debug for Observer {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_tuple("Observer").field(&self.0.is_some()).finish()
-    }
-}
-
-impl Observer {
-    /// This one.
-    pub fn new(watch: impl Fn(&Live) + Send + Sync + 'static) -> Self {
-        Self(Some(Arc::new(watch)))
-    }
-
-    /// Whether anybody watches.
-    pub(crate) fn is_there(&self) -> bool {
-        self.0.is_some()
-    }
-
-    pub(crate) fn look(&self, live: &Live) {
-        if let Some(watch) = &self.0 {
-            watch(live);
-        }
-    }
-}
-
 /// The cluster's processes at one moment.
 #[derive(Debug, Clone)]
 pub struct Snapshot {
     at: Instant,
     servers: BTreeMap<String, Usage>,
+    pids: BTreeMap<u32, String>,
     /// CPU time in µs, over all servers.
     threads: BTreeMap<String, u64>,
-    fsyncs: Option<u64>,
+    /// The brokers' fsyncs and entries.
+    counters: Option<[u64; 2]>,
+    /// The nodes whose metrics could not be read.
+    silent: Vec<String>,
 }
 
 /// What they used between two moments.
@@ -102,27 +61,46 @@ pub struct Cost {
     pub threads: BTreeMap<String, u64>,
     /// Batches of the brokers' logs that were fsynced.
     pub fsyncs: Option<u64>,
+    /// Raft entries that were proposed.
+    pub entries: Option<u64>,
+    /// Why figures are missing.
+    pub missing: Option<String>,
 }
 
 impl Snapshot {
     /// Looks at everything.
     pub async fn take(target: &Target) -> Self {
-        let fsyncs = fsyncs(target).await;
-        let pids = processes_of(target.nodes().iter().filter_map(|node| Some((node.name.as_str(), node.pid?))));
+        let (at, nodes) = (Instant::now(), target.current_nodes().await);
+        let pids = processes_of(nodes.iter().filter_map(|node| Some((node.name.as_str(), node.pid?))));
         let mut threads = BTreeMap::new();
         for (kind, us) in pids.keys().copied().flat_map(processes::threads) {
             *threads.entry(kind).or_default() += us;
         }
-        Self { servers: usages(target, None).await, threads, fsyncs, at: Instant::now() }
+        let scraped: Vec<_> = nodes.iter().filter(|node| node.role == "broker" || target.is_remote()).collect();
+        let scrapes = join_all(scraped.iter().map(|node| async { Some(Scrape::of(node.http?).await.ok()) }));
+        let (servers, scrapes) = tokio::join!(usages(target, None), scrapes);
+        let scrapes = || scraped.iter().zip(&scrapes).filter_map(|(node, scrape)| Some((node, scrape.as_ref()?)));
+        let silent = scrapes().filter(|(_, scrape)| scrape.is_none()).map(|(node, _)| node.name.clone()).collect();
+        let sum = |name| {
+            let brokers = scrapes().filter(|(node, _)| node.role == "broker");
+            brokers.map(|(_, scrape)| scrape.as_ref()?.value(name)).reduce(|a, b| Some(a? + b?)).flatten()
+        };
+        let counters = sum(FSYNCS).zip(sum(ENTRIES)).map(|(fsyncs, entries)| [fsyncs as u64, entries as u64]);
+        Self { at, servers, pids, threads, counters, silent }
     }
 
     /// What was used since an earlier moment.
     pub fn since(&self, earlier: &Self) -> Cost {
         let spent = |(name, now): (&String, &Usage)| Some((name.clone(), now.since(earlier.servers.get(name)?)));
         // A restart resets the counters, and a sum without that node would be too low.
-        let restarted = self.servers.iter().any(|(name, now)| {
-            earlier.servers.get(name).is_some_and(|then| then.scraped_start_us != now.scraped_start_us)
-        });
+        let names: BTreeSet<_> = self.servers.keys().chain(earlier.servers.keys()).cloned().collect();
+        let changed: Vec<_> = names.into_iter().filter(|name| self.process(name) != earlier.process(name)).collect();
+        let restarted = !changed.is_empty();
+        let silent = Vec::from_iter(self.silent.iter().chain(&earlier.silent).cloned().collect::<BTreeSet<_>>());
+        let causes = [(silent, "served no metrics"), (changed, "stopped or restarted")];
+        let cause = causes.into_iter().find(|(nodes, _)| !nodes.is_empty());
+        let counters = self.counters.zip(earlier.counters).filter(|_| !restarted);
+        let [fsyncs, entries] = [0, 1].map(|n| counters.and_then(|(now, then)| now[n].checked_sub(then[n])));
         Cost {
             elapsed: self.at - earlier.at,
             servers: self.servers.iter().filter(|_| !restarted).filter_map(spent).collect(),
@@ -131,8 +109,16 @@ impl Snapshot {
                 .iter()
                 .filter_map(|(kind, now)| Some((kind.clone(), now.checked_sub(*earlier.threads.get(kind)?)?)))
                 .collect(),
-            fsyncs: self.fsyncs.zip(earlier.fsyncs).filter(|_| !restarted).map(|(now, then)| now.saturating_sub(then)),
+            fsyncs,
+            entries,
+            missing: cause.map(|(nodes, what)| format!("server figures are missing: {} {what}", nodes.join(", "))),
         }
+    }
+
+    /// What identifies a node's process.
+    fn process(&self, name: &str) -> Option<u64> {
+        let pid = self.pids.iter().find(|(_, names)| *names == name).map(|(pid, _)| u64::from(*pid));
+        self.servers.get(name)?.scraped_start_us.or(pid)
     }
 }
 
@@ -140,6 +126,8 @@ impl Cost {
     /// Puts it to what was counted, with what the load generators used, by their names.
     pub fn of(self, mut outcome: Outcome, benches: BTreeMap<String, Spent>) -> Outcome {
         outcome.flushes_per_message = self.fsyncs.and_then(|fsyncs| outcome.per_unit(fsyncs as f64));
+        outcome.entries_per_message = self.entries.and_then(|entries| outcome.per_unit(entries as f64));
+        outcome.warnings.extend(self.missing);
         if self.servers.is_empty() {
             return outcome.with_benches(benches);
         }
@@ -155,7 +143,8 @@ impl Cost {
 
 /// The processes of all nodes, or of those with one role: from `/metrics` for a remote cluster, otherwise from `/proc`.
 pub(crate) async fn usages(target: &Target, role: Option<&str>) -> BTreeMap<String, Usage> {
-    let nodes: Vec<_> = target.nodes().iter().filter(|node| role.is_none_or(|role| node.role == role)).collect();
+    let nodes = target.current_nodes().await;
+    let nodes: Vec<_> = nodes.iter().filter(|node| role.is_none_or(|role| node.role == role)).collect();
     if target.is_remote() {
         return scrape::processes(&nodes).await.into_iter().flatten().collect();
     }
@@ -176,13 +165,6 @@ fn processes_of<'a>(nodes: impl Iterator<Item = (&'a str, u32)>) -> BTreeMap<u32
     pids
 }
 
-/// Of all brokers together; `None` when one does not say.
-async fn fsyncs(target: &Target) -> Option<u64> {
-    let brokers: Vec<_> = target.nodes().iter().filter(|node| node.role == "broker").collect();
-    let asked = brokers.iter().map(|node| async { metric(node.http?, FSYNCS).await });
-    join_all(asked).await.into_iter().sum::<Option<f64>>().filter(|_| !brokers.is_empty()).map(|count| count as u64)
-}
-
 /// One figure of a node's `/metrics`.
 pub async fn metric(http: std::net::SocketAddr, name: &str) -> Option<f64> {
     Scrape::of(http).await.ok()?.value(name)
@@ -197,12 +179,14 @@ mod tests {
         let snapshot = |cpu_us, start_us| {
             let usage = |start_us| Usage { cpu_us, scraped_start_us: Some(start_us), ..Usage::default() };
             let servers = BTreeMap::from([("a".into(), usage(1)), ("b".into(), usage(start_us))]);
-            Snapshot { at: Instant::now(), servers, threads: BTreeMap::new(), fsyncs: Some(cpu_us) }
+            let (pids, threads, silent) = Default::default();
+            Snapshot { at: Instant::now(), servers, pids, threads, counters: Some([cpu_us; 2]), silent }
         };
         let before = snapshot(10, 2);
         let (steady, restarted) = (snapshot(30, 2).since(&before), snapshot(30, 3).since(&before));
         assert_eq!((steady.servers["b"].cpu_us(), steady.servers["b"].scraped, steady.fsyncs), (20, true, Some(20)));
         assert_eq!((restarted.servers.len(), restarted.fsyncs), (0, None));
+        assert_eq!(restarted.missing.unwrap(), "server figures are missing: b stopped or restarted");
     }
 
     #[test]

@@ -96,8 +96,10 @@ impl Meter {
         let mut all = Tally::default();
         for part in &self.parts {
             let mut part = part.lock();
-            all.add(&part);
-            part.reset();
+            if part.count + part.errors > 0 {
+                all.add(&part);
+                part.reset();
+            }
         }
         all
     }

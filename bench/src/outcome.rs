@@ -5,7 +5,32 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Histogram, Latency, Spent};
+use crate::{Histogram, Latency, Spent, meter::Tally};
+
+/// One point of a time series.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+pub struct Interval {
+    /// Its end, from the start of the load.
+    pub at_s: f64,
+    /// Units that were answered, per second.
+    pub rate_per_s: f64,
+    /// Their median latency; `None` without any.
+    pub p50_ms: Option<f64>,
+    /// 99 of 100 took at most this.
+    pub p99_ms: Option<f64>,
+    /// The longest.
+    pub max_ms: Option<f64>,
+    /// Units that failed.
+    pub errors: u64,
+}
+
+impl Interval {
+    pub(crate) fn new(at_s: f64, rate_per_s: f64, units: &Tally) -> Self {
+        let percentile = |percent| (units.count > 0).then(|| units.latencies.percentile_ms(percent));
+        let [p50_ms, p99_ms, max_ms] = [50.0, 99.0, 100.0].map(percentile);
+        Self { at_s, rate_per_s, p50_ms, p99_ms, max_ms, errors: units.errors }
+    }
+}
 
 /// One work, run for a while after its warm-up.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -16,7 +41,13 @@ pub struct Outcome {
     pub count: u64,
     /// Units per second.
     pub rate_per_s: f64,
-    /// Of single units.
+    /// Units that were answered after the last repeat's end. They are not in `count`.
+    #[serde(default)]
+    pub drained: u64,
+    /// Units that were due, but never started or got no response.
+    #[serde(default)]
+    pub unanswered: u64,
+    /// Of the answered, drained and unanswered units. An unanswered one counts with the time that it had waited.
     pub latency: Latency,
     /// CPU of all server processes together, µs per unit.
     pub server_cpu_us: Option<f64>,
@@ -24,6 +55,8 @@ pub struct Outcome {
     pub client_cpu_us: Option<f64>,
     /// Calls of fsync and fdatasync by the servers, per unit.
     pub flushes_per_message: Option<f64>,
+    /// Raft entries that were proposed, per unit.
+    pub entries_per_message: Option<f64>,
     /// What the servers sent to the disk, bytes per unit.
     pub bytes_written_per_message: Option<f64>,
     /// Units that failed; they are not in `count`.
@@ -40,6 +73,12 @@ pub struct Outcome {
     /// The latencies themselves, for plots: (percent of the units, at most so many ms).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub curve: Vec<(f64, f64)>,
+    /// The intervals of a repeat.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub series: Vec<Interval>,
+    /// What is missing from the figures, or makes them doubtful.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 impl Outcome {

@@ -20,6 +20,14 @@ pub enum Pace {
     },
 }
 
+impl Pace {
+    /// The share of the `task`-th of `tasks` in an open loop.
+    pub(crate) fn schedule(self, began: Instant, task: usize, tasks: usize) -> Option<Schedule> {
+        let Self::Open { rate_per_s } = self else { return None };
+        Some(Schedule::new(began, rate_per_s, task, tasks))
+    }
+}
+
 /// One task's share of an open loop.
 #[derive(Debug, Clone, Copy)]
 pub struct Schedule {
@@ -42,6 +50,16 @@ impl Schedule {
         self.began + Duration::from_nanos((self.offset_ns + self.period_ns * self.done as f64) as u64)
     }
 
+    /// The units that were due by `end` and were not taken, in at most 100 groups: the first one's due time, and a count.
+    pub(crate) fn backlog(self, end: Instant) -> impl Iterator<Item = (Instant, u64)> {
+        let behind = end.checked_duration_since(self.due());
+        let count = behind.map_or(0, |behind| (behind.as_nanos() as f64 / self.period_ns) as u64 + 1);
+        let group = count.div_ceil(100).max(1);
+        (0..count)
+            .step_by(group as usize)
+            .map(move |n| (Self { done: self.done + n, ..self }.due(), group.min(count - n)))
+    }
+
     /// The next unit, if it is due by now: when it was.
     pub fn take(&mut self, now: Instant) -> Option<Instant> {
         let due = self.due();
@@ -52,33 +70,38 @@ impl Schedule {
     }
 }
 
-/// When a task that does one thing at a time begins the next.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Turns(Option<Schedule>);
+/// When a task that does one thing at a time begins the next. What it leaves undone counts as unanswered.
+#[derive(Debug)]
+pub(crate) struct Turns {
+    schedule: Option<Schedule>,
+    /// When the running unit was due.
+    running: Option<Instant>,
+    stop: Stop,
+}
 
 impl Turns {
     /// The `task`-th of `tasks`.
-    pub(crate) fn new(pace: Pace, began: Instant, task: usize, tasks: usize) -> Self {
-        match pace {
-            Pace::Closed => Self(None),
-            Pace::Open { rate_per_s } => Self(Some(Schedule::new(began, rate_per_s, task, tasks))),
-        }
+    pub(crate) fn new(pace: Pace, began: Instant, task: usize, tasks: usize, stop: &Stop) -> Self {
+        Self { schedule: pace.schedule(began, task, tasks), running: None, stop: stop.clone() }
     }
 
     /// Waits for the next turn and returns when it was due, or `None` once the load has stopped.
-    pub(crate) async fn next(&mut self, stop: &Stop) -> Option<Instant> {
-        tokio::select! {
-            biased;
-            due = self.due() => (!stop.is_set()).then_some(due),
-            () = stop.wait() => None,
+    pub(crate) async fn next(&mut self) -> Option<Instant> {
+        self.running = None;
+        let due = self.schedule.as_ref().map_or_else(Instant::now, Schedule::due);
+        if due > Instant::now() {
+            let _ = tokio::time::timeout_at(due.into(), self.stop.wait()).await;
         }
+        if !self.stop.cancels(due) {
+            self.running = self.schedule.as_mut().map_or(Some(due), |schedule| schedule.take(due));
+        }
+        self.running
     }
+}
 
-    async fn due(&mut self) -> Instant {
-        let Some(schedule) = &mut self.0 else { return Instant::now() };
-        let due = schedule.due();
-        tokio::time::sleep_until(due.into()).await;
-        schedule.take(Instant::now()).unwrap_or(due)
+impl Drop for Turns {
+    fn drop(&mut self) {
+        self.stop.abandon(self.running, self.schedule);
     }
 }
 

@@ -40,16 +40,20 @@ impl Scrape {
 }
 
 /// The nodes at these addresses, each once. A name stands for all its hosts, as that of a headless Service does.
-pub async fn discover(addresses: &[Address]) -> Result<Vec<Node>, BenchError> {
+/// The `known` nodes are not asked again.
+pub async fn discover(addresses: &[Address], known: &[Node]) -> Result<Vec<Node>, BenchError> {
     let hosts = try_join_all(addresses.iter().map(Address::hosts)).await;
     let hosts = hosts.map_err(BenchError::io("resolve the addresses of --metrics"))?;
-    let mut nodes = try_join_all(hosts.into_iter().flatten().map(node_at)).await?;
+    let mut nodes = try_join_all(hosts.into_iter().flatten().map(|http| node_at(http, known))).await?;
     nodes.sort_by(|a, b| a.name.cmp(&b.name));
     nodes.dedup_by(|a, b| a.name == b.name);
     Ok(nodes)
 }
 
-async fn node_at(http: SocketAddr) -> Result<Node, BenchError> {
+async fn node_at(http: SocketAddr, known: &[Node]) -> Result<Node, BenchError> {
+    if let Some(node) = known.iter().find(|node| node.http == Some(http)) {
+        return Ok(node.clone());
+    }
     let scrape = Scrape::of(http).await.map_err(BenchError::io(format!("read http://{http}/metrics")))?;
     let (Some(name), Some(role), Some(_)) = (scrape.build_label("name"), scrape.build_label("role"), scrape.usage())
     else {

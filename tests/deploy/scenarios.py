@@ -235,7 +235,7 @@ def bench(release: Release) -> str:
     log = release.kubectl("logs", f"job/{NAME}-bench").splitlines()
     (report,) = (json.loads(line) for line in log if line.startswith('{"format"'))
     outcome = report["phases"][0]["median"]
-    expect("workers and errors", (len(report["workers"]), outcome["errors"]), (2, 0))
+    expect("workers and errors", (len(report["workers"]), outcome["errors"] + outcome["unanswered"]), (2, 0))
     if not (outcome["count"] and outcome["server_cpu_us"]):
         raise Failed(f"the report has no messages, or no CPU time of the servers: {outcome}")
     selector = f"--selector=app.kubernetes.io/instance={RELEASE},app.kubernetes.io/component=bench"

@@ -56,7 +56,7 @@ def measure(binary: Path, folder: Path) -> Figures:
     def bench(cluster: MeasuredCluster, scenario: str, *options: object) -> list[Object]:
         log(scenario)
         runs: list[Object] = cluster.json("bench", scenario, *options)["phases"][0]["runs"]
-        if any(run["errors"] or not run["count"] for run in runs):
+        if any(run["errors"] or run.get("unanswered") or not run["count"] for run in runs):
             raise Failure(f"`bench {scenario}` had errors")
         return runs
 

@@ -77,8 +77,9 @@ class Trickle:
         generator.binary = self.builds["new"]
         report = generator.json("bench", "send", "--size", 256, "--repeats", 1, *options)
         run: Object = report["phases"][0]["runs"][0]
-        if run["errors"] or not run["count"]:
-            raise Failure(f"{run['errors']} sends failed and {run['count']} succeeded: {run.get('first_error')}")
+        failed = run["errors"] + run.get("unanswered", 0)
+        if failed or not run["count"]:
+            raise Failure(f"{failed} sends failed and {run['count']} succeeded: {run.get('first_error')}")
         return run
 
     def spread(self, cluster: MeasuredCluster, rate: int | None) -> Object:
@@ -149,7 +150,6 @@ class Trickle:
                 run = sending.result(timeout=60)
             except TimeoutError:
                 raise Failure("sends had no answer 60 s after the fault") from None
-        # A send that is answered after the run has no latency in the report.
         if run["rate_per_s"] < 0.95 * FAILOVER_RATE:
             raise Failure("the failover had not ended when the run did")
         return float(run["latency"]["max_ms"])

@@ -7,12 +7,13 @@ use rand::{Rng, SeedableRng, rngs::StdRng};
 use serde::Serialize;
 use stentor_proto::{method::users, v1};
 
-use super::{
-    Measured,
-    api::{self, Caller},
-    check, measure_call, median_cpu_ms, restart, settle, usages,
+use super::{Measured, check, measure_call, median_cpu_ms, restart, settle, usages};
+use crate::{
+    BenchError, Local, Outcome, Target,
+    caller::{self, Caller},
+    parse,
+    report::Phase,
 };
-use crate::{BenchError, Local, Outcome, Target, parse, report::Phase};
 
 const GIVEN: [&str; 11] =
     ["Anna", "Björn", "Céline", "Dmitri", "Emma", "Farid", "Grace", "Hiro", "Inès", "João", "小明"];
@@ -72,7 +73,7 @@ fn resident_mib(target: &Target) -> Result<f64, BenchError> {
 }
 
 async fn fill(admin: &Caller, numbers: Range<usize>) -> Result<(), BenchError> {
-    api::for_each(numbers, 32, async |n| {
+    caller::for_each(numbers, 32, async |n| {
         let name = match n {
             0 => "Nora Needle".into(),
             _ => format!("{} {}{n}", GIVEN[n % GIVEN.len()], FAMILY[n % FAMILY.len()]),

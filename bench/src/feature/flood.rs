@@ -23,17 +23,13 @@ use stentor_proto::{
     v1::{self, messages_client::MessagesClient},
 };
 use stentor_transport::{unary, websocket};
-use tonic::{Code, body::Body};
-use tower::ServiceExt;
+use tonic::Code;
 
-use super::{
-    Measured,
-    api::{self, Caller},
-    check,
-};
+use super::{Measured, check};
 use crate::{
     BenchError, Local, Observer, Pace, Target, Timing,
     body::{Bodies, BodySize},
+    caller::{self, Caller},
     parse,
     report::Phase,
     scenario::{
@@ -93,7 +89,7 @@ pub(super) async fn run(
     let admin = Caller::admin(&target)?;
     let safeguards = v1::SetSafeguardsRequest { people_rates: Some(!settings.no_preset), isolate_apps: None };
     admin.call::<admin::SetSafeguards>(&safeguards).await?;
-    admin.call::<conversations::Create>(&api::group(CONVERSATION.into(), vec![FLOODER.into()])).await?;
+    admin.call::<conversations::Create>(&caller::group(CONVERSATION.into(), vec![FLOODER.into()])).await?;
     tokio::time::sleep(SETTING_DELAY).await;
 
     let sends =
@@ -183,7 +179,7 @@ async fn flood(target: &Target, calls: usize, counts: &Counts) -> Result<(), Ben
     let token = target.token(&user, "api")?;
     let mut parts: Vec<Flooding<'_>> =
         vec![by_websocket(target, &user).boxed_local(), by_quic(target, &user).boxed_local()];
-    for address in [api::gateway(target)?].into_iter().chain(target.apis().into_iter().take(1)) {
+    for address in [caller::gateway(target)?].into_iter().chain(target.apis().into_iter().take(1)) {
         let caller = Caller::new(target, address, &token)?;
         for _ in 0..calls {
             parts.push(by_grpc(caller.clone(), counts).boxed_local());
@@ -214,12 +210,7 @@ async fn by_json(caller: Caller, counts: &Counts) -> Result<Infallible, BenchErr
     ];
     loop {
         for (path, body) in &calls {
-            let mut request = http::Request::post(*path).body(Body::new(body.to_string())).map_err(failed("JSON"))?;
-            *request.headers_mut() = caller.metadata.clone().into_headers();
-            request
-                .headers_mut()
-                .insert(http::header::CONTENT_TYPE, http::HeaderValue::from_static("application/json"));
-            let response = caller.channel.clone().oneshot(request).await.map_err(failed("JSON"))?;
+            let response = caller.post(path, body).await.map_err(failed("JSON"))?;
             let count = match response.status() {
                 http::StatusCode::OK => &counts.accepted,
                 http::StatusCode::TOO_MANY_REQUESTS => &counts.limited,
@@ -242,7 +233,7 @@ async fn by_stream(caller: Caller) -> Result<Infallible, BenchError> {
 /// Writes `Send` and `Create` frames, whatever the responses are.
 async fn by_websocket(target: &Target, user: &UserId) -> Result<Infallible, BenchError> {
     let (mut writer, mut reader) =
-        websocket::connect(&api::gateway(target)?, &target.tls).await.map_err(failed("WebSocket"))?;
+        websocket::connect(&caller::gateway(target)?, &target.tls).await.map_err(failed("WebSocket"))?;
     let hello = v1::Hello {
         min_version: 1,
         max_version: 1,

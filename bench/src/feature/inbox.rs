@@ -6,12 +6,13 @@ use clap::Args;
 use serde::Serialize;
 use stentor_proto::{method::conversations, v1};
 
-use super::{
-    Measured,
-    api::{self, BATCH, Caller},
-    check, measure_call, median_cpu_ms, restart, settle,
+use super::{Measured, check, measure_call, median_cpu_ms, restart, settle};
+use crate::{
+    BenchError, Local,
+    caller::{self, BATCH, Caller},
+    parse,
+    report::Phase,
 };
-use crate::{BenchError, Local, parse, report::Phase};
 
 const READER: &str = "reader";
 const WRITER: &str = "writer";
@@ -56,9 +57,9 @@ pub(super) async fn run(cluster: &mut Local, settings: &InboxSettings) -> Result
 }
 
 async fn fill(admin: &Caller, settings: &InboxSettings) -> Result<(), BenchError> {
-    api::for_each(0..settings.conversations, 16, async |number| {
+    caller::for_each(0..settings.conversations, 16, async |number| {
         let id = format!("inbox-{number}");
-        admin.call::<conversations::Create>(&api::group(id.clone(), vec![WRITER.into(), READER.into()])).await?;
+        admin.call::<conversations::Create>(&caller::group(id.clone(), vec![WRITER.into(), READER.into()])).await?;
         for first in (0..settings.unread).step_by(BATCH) {
             let message = |n| (WRITER.into(), id.clone(), format!("{:.<100}", format!("message {n} ")));
             admin.send_all(first.to_string(), (first..settings.unread).take(BATCH).map(message)).await?;

@@ -1,7 +1,6 @@
 //! Scenarios that fill a local cluster with one feature's data, measure single calls, and check every response. They
 //! restart nodes and change settings, so they never run on a cluster that existed before.
 
-mod api;
 mod directory;
 mod flood;
 mod inbox;

@@ -24,12 +24,13 @@ use tokio::{
     time::{Instant, sleep, sleep_until, timeout},
 };
 
-use super::{
-    Measured,
-    api::{self, Caller},
-    check, outcome_of, usages,
+use super::{Measured, check, outcome_of, usages};
+use crate::{
+    BenchError, Histogram, Local, Outcome, Target, Usage,
+    caller::{self, Caller},
+    parse,
+    report::Phase,
 };
-use crate::{BenchError, Histogram, Local, Outcome, Target, Usage, parse, report::Phase};
 
 const CONNECTIONS: usize = 16;
 const CONVERSATIONS: usize = 500;
@@ -152,10 +153,10 @@ fn message(conversation: String) -> v1::Send {
 impl Load {
     async fn prepare(target: Target, settings: &OverloadSettings) -> Result<Self, BenchError> {
         let backends = (0..CONNECTIONS).map(|_| Caller::admin(&target)).collect::<Result<Vec<_>, _>>()?;
-        backends[0].call::<conversations::Create>(&api::group(BYSTANDER.into(), vec![BYSTANDER.into()])).await?;
+        backends[0].call::<conversations::Create>(&caller::group(BYSTANDER.into(), vec![BYSTANDER.into()])).await?;
         let sender = |number: usize| format!("sender-{}", number % CONVERSATIONS);
-        api::for_each(0..CONVERSATIONS, CONNECTIONS, async |number| {
-            let group = api::group(conversation(number), vec![sender(number), "admin".into()]);
+        caller::for_each(0..CONVERSATIONS, CONNECTIONS, async |number| {
+            let group = caller::group(conversation(number), vec![sender(number), "admin".into()]);
             backends[number % CONNECTIONS].call::<conversations::Create>(&group).await.map(drop)
         })
         .await?;
@@ -277,7 +278,7 @@ impl Load {
     /// The sum of the conversations' heads.
     async fn heads(&self) -> Result<u64, BenchError> {
         let sum = AtomicU64::new(0);
-        api::for_each(0..CONVERSATIONS, CONNECTIONS, async |number| {
+        caller::for_each(0..CONVERSATIONS, CONNECTIONS, async |number| {
             let show = v1::ShowRequest { conversation: conversation(number), linearizable: true };
             sum.fetch_add(self.backends[0].call::<conversations::Show>(&show).await?.head, Relaxed);
             Ok(())

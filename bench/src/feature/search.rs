@@ -20,12 +20,13 @@ use stentor_proto::{
     v1,
 };
 
-use super::{
-    Measured,
-    api::{self, BATCH, Caller},
-    check, outcome_of, wait_for,
+use super::{Measured, check, outcome_of, wait_for};
+use crate::{
+    BenchError, Local, Outcome, Target,
+    caller::{self, BATCH, Caller},
+    parse,
+    report::Phase,
 };
-use crate::{BenchError, Local, Outcome, Target, parse, report::Phase};
 
 const WORKER: &str = "worker-1";
 const READER: &str = "reader";
@@ -169,12 +170,12 @@ fn draw_messages<'a>(texts: &[&'a str], count: usize, conversations: usize) -> V
 }
 
 async fn fill(admin: &Caller, conversations: usize, messages: &[(usize, &str)]) -> Result<(), BenchError> {
-    api::for_each(0..conversations, 32, async |n| {
+    caller::for_each(0..conversations, 32, async |n| {
         let users = [writer(n)].into_iter().chain((n < OWN_CONVERSATIONS).then(|| READER.into())).collect();
-        admin.call::<conversations::Create>(&api::group(conversation(n), users)).await.map(drop)
+        admin.call::<conversations::Create>(&caller::group(conversation(n), users)).await.map(drop)
     })
     .await?;
-    api::for_each((0..messages.len()).step_by(BATCH), 4, async |first| {
+    caller::for_each((0..messages.len()).step_by(BATCH), 4, async |first| {
         let batch = messages[first..].iter().take(BATCH).map(|&(n, text)| (writer(n), conversation(n), text.into()));
         admin.send_all(format!("batch-{first}"), batch).await
     })

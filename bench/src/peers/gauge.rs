@@ -97,7 +97,7 @@ impl Gauge {
             let spent = now.since(before);
             servers.entry(name.clone()).and_modify(|sum| *sum = sum.plus(&spent)).or_insert(spent);
         }
-        Cost { elapsed: now.at - before.at, threads: BTreeMap::new(), servers, fsyncs: None }
+        Cost { elapsed: now.at - before.at, servers, ..Cost::default() }
     }
 }
 

@@ -121,7 +121,7 @@ fn filled(empty: Row, metric: Metric, pairs: &[(Outcome, Outcome)]) -> Row {
 fn note(pairs: &[(Outcome, Outcome)], ours: bool, theirs: bool) -> Option<String> {
     let errors = |of: fn(&(Outcome, Outcome)) -> &Outcome| -> (u64, Option<String>) {
         let first = pairs.iter().find_map(|pair| of(pair).first_error.clone());
-        (pairs.iter().map(|pair| of(pair).errors).sum(), first)
+        (pairs.iter().map(|pair| of(pair).errors + of(pair).unanswered).sum(), first)
     };
     let mut notes = Vec::new();
     for (whose, (count, first)) in [("ours", errors(|pair| &pair.0)), ("theirs", errors(|pair| &pair.1))] {

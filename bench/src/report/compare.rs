@@ -7,8 +7,11 @@
 
 use serde::Serialize;
 
-use super::{Report, median};
-use crate::{BenchError, Outcome, measure::THREAD_FIGURE};
+use super::{Phase, Report, median};
+use crate::{
+    BenchError, Outcome,
+    measure::{MAX_FIGURE, THREAD_FIGURE},
+};
 
 /// The phase of a search's result. Its rate is the one that was asked for in all repeats, and as rough as the search's steps.
 pub const SEARCHED: &str = "highest";
@@ -16,6 +19,9 @@ const SEARCHED_FLOOR: f64 = 0.15;
 
 /// Fewer repeats say nothing about noise.
 const MIN_REPEATS: usize = 3;
+
+/// The ratio of an interval's ends up to which a figure can be called the same.
+const WIDEST_SAME: f64 = 4.0;
 
 /// Which way is better.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,6 +46,7 @@ const FIGURES: &[Figure] = &[
     Figure { name: "server_cpu_us", better: Better::Lower, floor: 0.03, of: |o| o.server_cpu_us },
     Figure { name: "client_cpu_us", better: Better::Lower, floor: 0.05, of: |o| o.client_cpu_us },
     Figure { name: "flushes_per_message", better: Better::Lower, floor: 0.10, of: |o| o.flushes_per_message },
+    Figure { name: "entries_per_message", better: Better::Lower, floor: 0.10, of: |o| o.entries_per_message },
     Figure {
         name: "bytes_written_per_message",
         better: Better::Lower,
@@ -70,7 +77,7 @@ pub enum Verdict {
     Better,
     /// It changed for the worse.
     Worse,
-    /// Too few repeats, or nothing was measured.
+    /// Too few repeats, too much scatter, or an outage that hides a change.
     Unknown,
 }
 
@@ -110,6 +117,7 @@ pub fn compare(before: &Report, after: &Report) -> Result<Vec<Change>, BenchErro
     let mut changes = Vec::new();
     for phase in &before.phases {
         let Some(other) = after.phases.iter().find(|other| other.name == phase.name) else { continue };
+        let first = changes.len();
         for figure in FIGURES {
             let searched = phase.name == SEARCHED && figure.name == "rate_per_s";
             let floor = if searched { SEARCHED_FLOOR } else { figure.floor };
@@ -131,7 +139,18 @@ pub fn compare(before: &Report, after: &Report) -> Result<Vec<Change>, BenchErro
             let (old, new) = (of(&phase.runs), of(&other.runs));
             changes.extend(change(&phase.name, name, Better::Lower, floor, &old, &new));
         }
-        changes.push(errors(&phase.name, phase.median.errors, other.median.errors));
+        let failures = [
+            exact(&phase.name, "errors", [phase, other].map(|it| it.median.errors as f64), 1.0),
+            exact(&phase.name, "unanswered", [phase, other].map(|it| it.median.unanswered as f64), 1.0),
+            exact(&phase.name, "stall_ms", stalls_ms([phase, other]), 2.0),
+            exact(&phase.name, "incomplete", [before, after].map(|it| f64::from(it.incomplete.is_some())), 1.0),
+        ];
+        // An outage widens every interval, so that nothing would differ beyond noise.
+        if failures.iter().any(|change| change.verdict != Verdict::Same) {
+            let same = changes[first..].iter_mut().filter(|change| change.verdict == Verdict::Same);
+            same.for_each(|change| change.verdict = Verdict::Unknown);
+        }
+        changes.extend(failures);
     }
     if changes.is_empty() {
         return Err(BenchError::Settings("the reports have no phase in common".into()));
@@ -143,16 +162,34 @@ fn all(runs: &[Outcome], of: fn(&Outcome) -> Option<f64>) -> Vec<f64> {
     runs.iter().filter_map(of).collect()
 }
 
-/// Errors need no statistics.
-fn errors(phase: &str, before: u64, after: u64) -> Change {
-    let verdict = match after.cmp(&before) {
-        std::cmp::Ordering::Less => Verdict::Better,
-        std::cmp::Ordering::Equal => Verdict::Same,
-        std::cmp::Ordering::Greater => Verdict::Worse,
+/// The longest latency of each phase, among the meters in which either has a stall: at least 1 s, and ten times the lowest median.
+fn stalls_ms(phases: [&Phase; 2]) -> [f64; 2] {
+    let units = phases.map(|phase| {
+        let runs = || phase.runs.iter();
+        let medians = runs().flat_map(|run| run.series.iter().filter_map(|it| it.p50_ms).chain([run.latency.p50_ms]));
+        (runs().map(|run| run.latency.max_ms).fold(0.0, f64::max), medians.fold(f64::INFINITY, f64::min))
+    });
+    let meters = phases[1].median.figures.keys().filter_map(|name| name.strip_suffix(MAX_FIGURE));
+    let others = meters.filter(|meter| *meter != "late").filter_map(|meter| {
+        let figure = |n: usize, end| phases[n].median.figures.get(&format!("{meter}{end}")).copied();
+        let of = |n| figure(n, MAX_FIGURE).zip(figure(n, "_p50_ms"));
+        Some([of(0)?, of(1)?])
+    });
+    let is_stall = |(max_ms, p50_ms): &(f64, f64)| *max_ms >= (10.0 * p50_ms).max(1_000.0);
+    let stalled = others.chain([units]).filter(|both| both.iter().any(is_stall));
+    stalled.fold([0.0; 2], |longest, both| [0, 1].map(|n| both[n].0.max(longest[n])))
+}
+
+/// Failures need no statistics: they have changed if they differ by more than `factor`. Only none is the same as none.
+fn exact(phase: &str, figure: &str, [before, after]: [f64; 2], factor: f64) -> Change {
+    let verdict = match (before, after) {
+        (0.0, 0.0) => Verdict::Same,
+        _ if after > before * factor => Verdict::Worse,
+        _ if before > after * factor => Verdict::Better,
+        _ => Verdict::Unknown,
     };
-    let (before, after) = (before as f64, after as f64);
     let ratio = if before == after { 1.0 } else { after / before.max(1.0) };
-    Change { phase: phase.into(), figure: "errors".into(), before, after, ratio, interval: None, verdict }
+    Change { phase: phase.into(), figure: figure.into(), before, after, ratio, interval: None, verdict }
 }
 
 /// `None` where one side lacks the figure, or it is zero on both.
@@ -167,6 +204,8 @@ fn change(phase: &str, figure: &str, better: Better, floor: f64, old: &[f64], ne
         // Nothing at all any more needs no statistics.
         None if after <= 0.0 && better == Better::Higher => Verdict::Worse,
         None => Verdict::Unknown,
+        // So much scatter could hide a collapse.
+        Some((low, high)) if (low..=high).contains(&1.0) && high / low > WIDEST_SAME => Verdict::Unknown,
         Some((low, high)) if (low..=high).contains(&1.0) || (ratio - 1.0).abs() <= floor => Verdict::Same,
         Some(_) if (ratio > 1.0) == (better == Better::Higher) => Verdict::Better,
         Some(_) => Verdict::Worse,
@@ -299,6 +338,27 @@ mod tests {
             before.phases[0].name = SEARCHED.into();
             after.phases[0].name = SEARCHED.into();
             assert_eq!(verdict(&compare(&before, &after).unwrap(), "rate_per_s"), expected);
+        }
+    }
+
+    #[test]
+    fn an_outage_in_one_repeat_is_never_the_same() {
+        let good = report(&mut StdRng::seed_from_u64(6), 0.01, 1.0);
+        let mut collapsed = good.clone();
+        collapsed.phases[0].runs[2].rate_per_s /= 10.0;
+        assert_eq!(verdict(&compare(&good, &collapsed).unwrap(), "rate_per_s"), Verdict::Unknown);
+        let [mut stalled, mut unanswered, mut stopped] = [(); 3].map(|()| good.clone());
+        stalled.phases[0].runs[2].latency.max_ms = 4_000.0;
+        unanswered.phases[0].median.unanswered = 1;
+        stopped.incomplete = Some("stopped".into());
+        for (bad, figure) in [(stalled, "stall_ms"), (unanswered, "unanswered"), (stopped, "incomplete")] {
+            let changes = compare(&good, &bad).unwrap();
+            assert_eq!(
+                (verdict(&changes, figure), verdict(&changes, "rate_per_s")),
+                (Verdict::Worse, Verdict::Unknown)
+            );
+            assert_eq!(verdict(&compare(&bad, &good).unwrap(), figure), Verdict::Better);
+            assert_eq!(verdict(&compare(&bad, &bad).unwrap(), figure), Verdict::Unknown);
         }
     }
 

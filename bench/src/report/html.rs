@@ -6,12 +6,14 @@ use std::fmt::Write;
 use stentor_proto::text::push_harmless;
 
 use super::{Phase, Report};
-use crate::Outcome;
+use crate::{Interval, Outcome};
 
 const STYLE: &str = "body{font:15px/1.45 system-ui,sans-serif;max-width:60rem;margin:2rem auto;padding:0 1rem;\
 color:#1d1d1f;background:#fff}h1{font-size:1.5rem}h2{font-size:1.15rem;margin-top:2.2rem}\
-table{border-collapse:collapse;font-variant-numeric:tabular-nums}td,th{padding:.2rem .7rem;text-align:right;\
+table{display:block;overflow-x:auto;margin:1rem 0;\
+border-collapse:collapse;font-variant-numeric:tabular-nums}td,th{padding:.2rem .45rem;text-align:right;\
 border-bottom:1px solid #ddd}td:first-child,th:first-child{text-align:left}.note{color:#666}\
+.warning{border-left:4px solid #d55e00;padding-left:.7rem}code{overflow-wrap:anywhere}\
 svg{display:block;margin:1rem 0;max-width:100%;height:auto}svg text{font:12px system-ui,sans-serif;fill:#444}\
 @media(prefers-color-scheme:dark){body{color:#eee;background:#1b1b1d}td,th{border-color:#444}.note{color:#aaa}\
 svg text{fill:#bbb}}";
@@ -36,10 +38,13 @@ pub fn page(report: &Report) -> String {
         escape(&about(report))
     );
     let _ = write!(page, "<p class=note>Settings: <code>{}</code></p>", escape(&report.settings.to_string()));
+    for warning in report.warnings() {
+        let _ = write!(page, "<p class=warning>{}</p>", escape(&warning));
+    }
     workers(&mut page, report);
     table(&mut page, report);
     if report.phases.iter().any(|phase| !phase.median.curve.is_empty()) {
-        page.push_str("<h2>Latency</h2><p class=note>At most so many ms for this share of all units.</p>");
+        page.push_str("<h2>Latency</h2><p class=note>At most so many ms for this share of the median repeat.</p>");
         curves(&mut page, &report.phases);
     }
     for phase in &report.phases {
@@ -73,20 +78,21 @@ fn about(report: &Report) -> String {
 
 fn table(page: &mut String, report: &Report) {
     page.push_str(
-        "<table><tr><th>medians<th>per s<th>p50 ms<th>p99 ms<th>p99.9 ms<th>server CPU µs<th>bench CPU µs\
-         <th>flushes<th>bytes written<th>errors",
+        "<table><tr><th><th>per s<th>p50 ms<th>p99 ms<th>p99.9 ms<th>p99.99 ms<th>max ms<th>server CPU µs\
+         <th>bench CPU µs<th>flushes<th>bytes written<th>entries<th>errors<th>unanswered",
     );
     for phase in &report.phases {
         let o = &phase.median;
         let _ = write!(page, "<tr><td>{}", escape(&phase.name));
         let l = &o.latency;
-        for value in [Some(o.rate_per_s), Some(l.p50_ms), Some(l.p99_ms), Some(l.p999_ms)] {
+        for value in [o.rate_per_s, l.p50_ms, l.p99_ms, l.p999_ms, l.p9999_ms, l.max_ms].map(Some) {
             cell(page, value);
         }
         for value in [o.server_cpu_us, o.client_cpu_us, o.flushes_per_message, o.bytes_written_per_message] {
             cell(page, value);
         }
-        let _ = write!(page, "<td>{}", o.errors);
+        cell(page, o.entries_per_message);
+        let _ = write!(page, "<td>{}<td>{}", o.errors, o.unanswered);
     }
     page.push_str("</table>");
 }
@@ -118,13 +124,22 @@ fn cell(page: &mut String, value: Option<f64>) {
 
 fn section(page: &mut String, phase: &Phase) {
     let _ = write!(page, "<h2>{}</h2>", escape(&phase.name));
-    if phase.runs.len() > 1 {
+    let series: Vec<_> = phase.runs.iter().flat_map(|run| &run.series).collect();
+    if series.len() > 1 {
+        timeline(
+            page,
+            &series,
+            "",
+            &[("units per second", |it| Some(it.rate_per_s)), ("errors", |it| Some(it.errors as f64))],
+        );
+        timeline(page, &series, " ms", &[("p50", |it| it.p50_ms), ("p99", |it| it.p99_ms), ("max", |it| it.max_ms)]);
+    } else if phase.runs.len() > 1 {
         page.push_str("<p class=note>Units per second, repeat by repeat; the line is the median.</p>");
         repeats(page, &phase.runs, phase.median.rate_per_s);
     }
     processes(page, &phase.median);
     if !phase.median.figures.is_empty() {
-        page.push_str("<table><tr><th>figure<th>median");
+        page.push_str("<table><tr><th>figure<th>value");
         for (name, value) in &phase.median.figures {
             let _ = write!(page, "<tr><td>{}<td>{}", escape(name), number(*value));
         }
@@ -158,6 +173,39 @@ fn processes(page: &mut String, outcome: &Outcome) {
         );
     }
     page.push_str("</table>");
+}
+
+/// A line's name and values.
+type Line = (&'static str, fn(&Interval) -> Option<f64>);
+
+/// Figures over time. An interval without a value is a gap.
+fn timeline(page: &mut String, series: &[&Interval], unit: &str, lines: &[Line]) {
+    const BASE: f64 = 150.0;
+    let values = lines.iter().flat_map(|(_, value)| series.iter().filter_map(|it| value(it)));
+    let (highest, end_s) = (values.fold(1e-3, f64::max), series.iter().map(|it| it.at_s).fold(1e-3, f64::max));
+    let (x, y) = (|share: f64| LEFT + share * (WIDTH - LEFT - RIGHT), |share: f64| BASE - share * (BASE - TOP));
+    open(page, BASE + 50.0);
+    for share in [0.0, 0.25, 0.5, 0.75, 1.0] {
+        let (x, y, value, seconds) = (x(share), y(share), number(highest * share), number(end_s * share));
+        let _ = write!(
+            page,
+            "<path d='M{LEFT} {y}H{}' stroke='#8884'/><text x='{LEFT}' y='{y}' dx=-6 dy=4 text-anchor=end>{value}{unit}</text>\
+             <text x='{x}' y='{BASE}' dy=18 text-anchor=middle>{seconds} s</text>",
+            WIDTH - RIGHT
+        );
+    }
+    for (n, ((name, value), colour)) in lines.iter().zip(COLOURS).enumerate() {
+        let (left, legend, mut pen) = (LEFT + 150.0 * n as f64, BASE + 38.0, 'M');
+        let _ = write!(page, "<text x='{left}' y='{legend}' dx=32 dy=4>{name}</text><path d='M{left} {legend}h24");
+        for interval in series {
+            if let Some(value) = value(interval) {
+                let _ = write!(page, "{pen}{:.1} {:.1}h0", x(interval.at_s / end_s), y(value / highest));
+            }
+            pen = if value(interval).is_some() { 'L' } else { 'M' };
+        }
+        let _ = write!(page, "' fill=none stroke-width=2 stroke-linecap=round stroke='{colour}'/>");
+    }
+    page.push_str("</svg>");
 }
 
 /// Bars of the repeats' rates.
@@ -231,7 +279,7 @@ fn curves(page: &mut String, phases: &[Phase]) {
         let _ = write!(
             page,
             "<polyline fill=none stroke='{colour}' stroke-width=2 points='{}'/>\
-             <path d='M{LEFT} {legend:.1}h24' stroke='{colour}' stroke-width=3/><text x='{:.1}' y='{:.1}'>{}</text>",
+             <path d='M{LEFT} {legend:.1}h24' stroke='{colour}' stroke-width='3'/><text x='{:.1}' y='{:.1}'>{}</text>",
             line.join(" "),
             LEFT + 32.0,
             legend + 4.0,
@@ -292,6 +340,8 @@ mod tests {
         let mut histogram = Histogram::default();
         (1..2_000).for_each(|n| histogram.record(Duration::from_micros(n)));
         let mut outcome = Outcome::counted(1.0, 2_000, 1, &histogram);
+        outcome.series = vec![Interval::default(), Interval { at_s: 1.0, p50_ms: Some(2.0), ..Interval::default() }];
+        outcome.warnings = vec!["<b>".into()];
         outcome.first_error = Some("<script>alert(1)</script>\u{202e}".into());
         outcome = outcome.with_processes(Spent { user_us: 7, ..Spent::default() }, BTreeMap::new());
         let timing = Timing { warm_up_s: 1.0, seconds: 1.0, repeats: 2 };
@@ -301,6 +351,7 @@ mod tests {
         report.workers = vec![Worker { process, address, machine: report.machine.clone() }];
         report.phases = vec![Phase::new("a & b", vec![outcome.clone(), outcome]), Phase::new("empty", vec![])];
         let page = page(&report);
+        assert_eq!(page.matches("/>").count(), page.matches("'/>").count(), "an unquoted value takes the slash");
         assert!(!page.contains('\u{202e}'), "it would turn the rest around");
         assert!(!page.contains("<script") && !page.contains("<b>") && page.contains("a &amp; b"));
         for from_elsewhere in ["http:", "https:", "src=", "url(", "@import", "href="] {

@@ -1,8 +1,8 @@
-//! Medians over repeats, per figure. A figure missing from any repeat is missing from the median.
+//! Medians over repeats, per figure. Failures are summed, and the rarest latencies are those of the worst repeat.
 
 use std::collections::BTreeMap;
 
-use crate::{Latency, Outcome, Spent};
+use crate::{Latency, Outcome, Spent, measure::MAX_FIGURE};
 
 /// The middle one; between two, their mean. `None` of nothing.
 pub fn median(values: &[f64]) -> Option<f64> {
@@ -16,13 +16,17 @@ pub fn median(values: &[f64]) -> Option<f64> {
     }
 }
 
-/// Of outcomes; errors are summed, so that none of them disappears.
+/// Each figure is from the repeats that have it.
 pub fn median_of(runs: &[Outcome]) -> Outcome {
     let of = |field: &dyn Fn(&Outcome) -> f64| median(&runs.iter().map(field).collect::<Vec<_>>()).unwrap_or(0.0);
-    let optional = |field: &dyn Fn(&Outcome) -> Option<f64>| {
-        let known: Vec<f64> = runs.iter().filter_map(field).collect();
-        median(&known).filter(|_| known.len() == runs.len())
+    let optional = |field: &dyn Fn(&Outcome) -> Option<f64>| median(&runs.iter().filter_map(field).collect::<Vec<_>>());
+    let worst = |field: fn(&Outcome) -> f64| runs.iter().map(field).fold(0.0, f64::max);
+    let figure = |name: &str, values: Vec<f64>| match name.ends_with(MAX_FIGURE) {
+        true => values.into_iter().fold(0.0, f64::max),
+        false => median(&values).unwrap_or(0.0),
     };
+    let warnings =
+        runs.iter().zip(1..).flat_map(|(run, n)| run.warnings.iter().map(move |it| format!("repeat {n}: {it}")));
     Outcome {
         seconds: of(&|run| run.seconds),
         count: of(&|run| run.count as f64) as u64,
@@ -34,16 +38,22 @@ pub fn median_of(runs: &[Outcome]) -> Outcome {
             p90_ms: of(&|run| run.latency.p90_ms),
             p99_ms: of(&|run| run.latency.p99_ms),
             p999_ms: of(&|run| run.latency.p999_ms),
-            max_ms: of(&|run| run.latency.max_ms),
+            p9999_ms: worst(|run| run.latency.p9999_ms),
+            max_ms: worst(|run| run.latency.max_ms),
         },
         server_cpu_us: optional(&|run| run.server_cpu_us),
         client_cpu_us: optional(&|run| run.client_cpu_us),
         flushes_per_message: optional(&|run| run.flushes_per_message),
         bytes_written_per_message: optional(&|run| run.bytes_written_per_message),
+        entries_per_message: optional(&|run| run.entries_per_message),
+        drained: runs.iter().map(|run| run.drained).sum(),
+        unanswered: runs.iter().map(|run| run.unanswered).sum(),
+        warnings: warnings.collect(),
+        series: Vec::new(),
         errors: runs.iter().map(|run| run.errors).sum(),
         first_error: runs.iter().find_map(|run| run.first_error.clone()),
-        processes: by_name(runs, |run| &run.processes, |spent| median_spent(&spent)),
-        figures: by_name(runs, |run| &run.figures, |values| median(&values).unwrap_or(0.0)),
+        processes: by_name(runs, |run| &run.processes, |_, spent| median_spent(&spent)),
+        figures: by_name(runs, |run| &run.figures, figure),
         // Of a single repeat, the one in the middle by rate: points of different runs make no curve.
         curve: middle(runs).map(|run| run.curve.clone()).unwrap_or_default(),
     }
@@ -58,12 +68,11 @@ fn middle(runs: &[Outcome]) -> Option<&Outcome> {
 fn by_name<T: Clone, U>(
     runs: &[Outcome],
     map: impl Fn(&Outcome) -> &BTreeMap<String, T>,
-    join: impl Fn(Vec<T>) -> U,
+    join: impl Fn(&str, Vec<T>) -> U,
 ) -> BTreeMap<String, U> {
-    let names = runs.first().map(|run| map(run).keys().cloned().collect::<Vec<_>>()).unwrap_or_default();
-    let all = |name: &String| -> Vec<T> { runs.iter().filter_map(|run| map(run).get(name).cloned()).collect() };
-    let everywhere = names.into_iter().map(|name| (all(&name), name)).filter(|(values, _)| values.len() == runs.len());
-    everywhere.map(|(values, name)| (name, join(values))).collect()
+    let mut all = BTreeMap::<_, Vec<T>>::new();
+    runs.iter().flat_map(map).for_each(|(name, value)| all.entry(name).or_default().push(value.clone()));
+    all.into_iter().map(|(name, values)| (name.clone(), join(name, values))).collect()
 }
 
 fn median_spent(all: &[Spent]) -> Spent {
@@ -110,9 +119,12 @@ mod tests {
     }
 
     #[test]
-    fn what_one_repeat_lacks_the_median_lacks() {
+    fn a_repeat_with_a_restart_keeps_its_maximum_and_costs_the_others_no_figure() {
         let known = Outcome { flushes_per_message: Some(1.0), ..Outcome::default() };
-        assert_eq!(median_of(&[known.clone(), Outcome::default()]).flushes_per_message, None);
-        assert_eq!(median_of(&[known.clone(), known]).flushes_per_message, Some(1.0));
+        let latency = Latency { max_ms: 4_000.0, ..Latency::default() };
+        let restarted = Outcome { latency, warnings: vec!["missing".into()], ..Outcome::default() };
+        let all = median_of(&[known.clone(), restarted, known]);
+        assert_eq!((all.flushes_per_message, all.server_cpu_us, all.latency.max_ms), (Some(1.0), None, 4_000.0));
+        assert_eq!(all.warnings, ["repeat 2: missing"]);
     }
 }

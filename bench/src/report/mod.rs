@@ -51,12 +51,15 @@ pub struct Cluster {
     pub gateways: u32,
     /// Data shards; `None` when the cluster was there before.
     pub shards: Option<u32>,
+    /// It was started for this run with message search.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub search: bool,
 }
 
 impl Cluster {
     /// One that was started for this run.
     pub fn local(size: Size) -> Self {
-        Self { local: true, brokers: size.brokers, gateways: size.gateways, shards: Some(size.shards) }
+        Self { local: true, brokers: size.brokers, gateways: size.gateways, shards: Some(size.shards), search: false }
     }
 }
 
@@ -95,6 +98,9 @@ pub struct Report {
     pub timing: Timing,
     /// What came out.
     pub phases: Vec<Phase>,
+    /// Why the run ended early or failed. Its messages were then not verified.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub incomplete: Option<String>,
 }
 
 impl Report {
@@ -111,7 +117,15 @@ impl Report {
             settings: serde_json::to_value(settings).unwrap_or_default(),
             timing,
             phases: Vec::new(),
+            incomplete: None,
         }
+    }
+
+    /// What a reader must know before using the figures.
+    pub fn warnings(&self) -> impl Iterator<Item = String> {
+        let phases = self.phases.iter();
+        let repeats = phases.flat_map(|phase| phase.median.warnings.iter().map(|it| format!("{}, {it}", phase.name)));
+        self.incomplete.iter().map(|why| format!("the report is incomplete and unverified: {why}")).chain(repeats)
     }
 
     /// Reads one that was written before.

@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::{FutureExt, StreamExt, TryStreamExt, future::OptionFuture, stream};
 use stentor_client::ConversationKind;
 use stentor_proto::v1::{
     CreateRequest, Send, SendAnswer, ShowRequest, conversations_client::ConversationsClient,
@@ -17,7 +17,7 @@ use stentor_proto::v1::{
 use stentor_transport::grpc::{self, Channel};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Request, Status, Streaming, metadata::AsciiMetadataValue};
+use tonic::{Request, Status, metadata::AsciiMetadataValue};
 
 use super::{
     Stop, Tasks,
@@ -39,6 +39,7 @@ const STREAMS_PER_CHANNEL: usize = 64;
 const DEVICES_PER_USER: usize = 200;
 /// Calls at the same time while conversations are made and looked at.
 const CALLS: usize = 64;
+const RECONNECT_PAUSE: Duration = Duration::from_millis(100);
 
 /// A caller of the API: one device.
 #[derive(Debug, Clone)]
@@ -54,6 +55,8 @@ pub struct ApiLoad {
     plan: Plan,
     /// By lane.
     callers: Vec<Caller>,
+    /// To the brokers in turn.
+    channels: Arc<[Channel]>,
     talks: Vec<Arc<Talk>>,
     /// The lane that made it.
     owners: Vec<usize>,
@@ -69,7 +72,7 @@ impl ApiLoad {
         if plan.lanes.iter().any(|lane| lane.conversations.len() > 1) {
             return Err(BenchError::Settings("through the API the window must be at least the conversations".into()));
         }
-        let callers = callers(target, plan.lanes.len())?;
+        let (callers, channels) = callers(target, plan.lanes.len())?;
         let mut lanes_of = vec![Vec::new(); settings.conversations];
         plan.lanes.iter().enumerate().for_each(|(n, lane)| lanes_of[lane.conversations[0]].push(n));
         let created = stream::iter(lanes_of.iter().enumerate()).map(|(n, lanes)| {
@@ -79,7 +82,7 @@ impl ApiLoad {
         let talks: Vec<Arc<Talk>> = created.buffered(CALLS).try_collect().await?;
         let owners = lanes_of.iter().map(|lanes| lanes[0]).collect();
         let numbers = vec![0; plan.lanes.len()];
-        Ok(Self { plan, callers, talks, owners, bodies: Arc::new(bodies), numbers })
+        Ok(Self { plan, callers, channels, talks, owners, bodies: Arc::new(bodies), numbers })
     }
 
     async fn count(&self) -> Result<(), BenchError> {
@@ -98,27 +101,25 @@ impl Load for ApiLoad {
             number,
             window: lane.window,
             caller: self.callers[number].clone(),
+            channels: Arc::clone(&self.channels),
             talk: Arc::clone(&self.talks[lane.conversations[0]]),
             bodies: Arc::clone(&self.bodies),
             meters: Arc::clone(&meters),
             stop: stop.clone(),
             last_no: self.numbers[number],
             waiting: VecDeque::new(),
-            schedule: match pace {
-                Pace::Closed => None,
-                Pace::Open { rate_per_s } => Some(Schedule::new(began, rate_per_s, turns.number(number), turns.of())),
-            },
+            schedule: pace.schedule(began, turns.number(number), turns.of()),
         });
         let tasks = Tasks::start(lanes.map(Lane::run));
-        for (number, last_no) in tasks.measure(stage, &meters, &stop).await? {
-            self.numbers[number] = last_no;
+        for (number, last_no, caller) in tasks.measure(stage, &meters, &stop).await? {
+            (self.numbers[number], self.callers[number]) = (last_no, caller);
         }
         self.count().await
     }
 }
 
 /// A device for each lane, at the brokers in turn.
-fn callers(target: &Target, lanes: usize) -> Result<Vec<Caller>, BenchError> {
+fn callers(target: &Target, lanes: usize) -> Result<(Vec<Caller>, Arc<[Channel]>), BenchError> {
     let apis = target.apis();
     if apis.is_empty() {
         return Err(BenchError::Cluster("no broker has an API address".into()));
@@ -132,7 +133,7 @@ fn callers(target: &Target, lanes: usize) -> Result<Vec<Caller>, BenchError> {
         let bearer = AsciiMetadataValue::try_from(format!("Bearer {token}")).map_err(BenchError::cluster)?;
         Ok(Caller { channel: channels[lane % channels.len()].clone(), bearer, user: user.to_string() })
     };
-    (0..lanes).map(caller).collect()
+    Ok(((0..lanes).map(caller).collect::<Result<_, BenchError>>()?, channels.into()))
 }
 
 impl Caller {
@@ -171,6 +172,7 @@ struct Lane {
     number: usize,
     window: usize,
     caller: Caller,
+    channels: Arc<[Channel]>,
     talk: Arc<Talk>,
     bodies: Arc<Bodies>,
     meters: Arc<Meters>,
@@ -181,92 +183,92 @@ struct Lane {
     schedule: Option<Schedule>,
 }
 
+impl Drop for Lane {
+    fn drop(&mut self) {
+        self.talk.unknown.fetch_add(self.waiting.len() as u64, Ordering::Relaxed);
+        self.stop.abandon(self.waiting.drain(..), self.schedule);
+    }
+}
+
 impl Lane {
-    /// Sends until it is told to stop; returns its own number and that of its last send.
-    async fn run(mut self) -> (usize, u64) {
+    /// Sends until it is told to stop; returns its own number, that of its last send, and its caller. A stream that breaks
+    /// or is refused counts as an error, and continues at the next broker.
+    async fn run(mut self) -> (usize, u64, Caller) {
+        let mut channel = self.number;
+        while let Err(status) = self.converse().await {
+            self.meters.units.fail(self.number, &status.message());
+            channel += 1;
+            self.caller.channel = self.channels[channel % self.channels.len()].clone();
+            if self.waiting.front().is_none_or(|due| self.stop.cancels(*due)) && self.stop.is_set() {
+                break;
+            }
+            tokio::time::sleep(RECONNECT_PAUSE).await;
+        }
+        (self.number, self.last_no, self.caller.clone())
+    }
+
+    /// Opens a stream, which first repeats the unanswered sends.
+    async fn converse(&mut self) -> Result<(), Status> {
         let (sends, queue) = mpsc::channel(self.window);
         let request = self.caller.request(ReceiverStream::new(queue));
-        let mut client = MessagesClient::new(self.caller.channel.clone());
-        let answers = match client.send_stream(request).await {
-            Ok(answers) => answers.into_inner(),
-            Err(status) => {
-                self.meters.units.fail(self.number, &status.message());
-                return (self.number, self.last_no);
+        let mut answers = MessagesClient::new(self.caller.channel.clone()).send_stream(request).await?.into_inner();
+        let (mut written_no, stop) = (self.done_no(), self.stop.clone());
+        let mut stopped = pin!(stop.wait().fuse());
+        loop {
+            while let Some(due) = self.next_due().filter(|due| *due <= Instant::now()) {
+                self.schedule.as_mut().and_then(|schedule| schedule.take(due));
+                self.waiting.push_back(due);
+                self.last_no += 1;
             }
-        };
-        if let Err(status) = self.converse(sends, answers).await {
-            self.meters.units.fail(self.number, &status.message());
-            // What was sent and not answered may be there.
-            self.talk.unknown.fetch_add(self.waiting.len() as u64, Ordering::Relaxed);
-        }
-        (self.number, self.last_no)
-    }
-
-    async fn converse(&mut self, sends: mpsc::Sender<Send>, mut answers: Streaming<SendAnswer>) -> Result<(), Status> {
-        let (mut noted, stop) = (Vec::new(), self.stop.clone());
-        let mut stopped = pin!(stop.wait());
-        while !stop.is_set() {
-            while self.waiting.len() < self.window {
-                let due = match &mut self.schedule {
-                    None => Instant::now(),
-                    Some(schedule) => match schedule.take(Instant::now()) {
-                        Some(due) => due,
-                        None => break,
-                    },
-                };
-                let send = self.next(due);
-                sends.try_send(send).map_err(|_| Status::internal("the stream takes no more"))?;
+            for send_no in std::mem::replace(&mut written_no, self.last_no) + 1..=self.last_no {
+                sends.try_send(self.send(send_no)).map_err(|_| Status::internal("the stream takes no more"))?;
             }
-            let due = self.schedule.as_ref().filter(|_| self.waiting.len() < self.window).map(Schedule::due);
-            let pause = async {
-                match due {
-                    Some(due) => tokio::time::sleep_until(due.into()).await,
-                    None => std::future::pending().await,
-                }
-            };
+            let due = self.next_due();
+            if due.is_none() && self.waiting.is_empty() {
+                return Ok(());
+            }
             tokio::select! {
                 biased;
-                answer = answers.message(), if !self.waiting.is_empty() => self.answered(answer?, &mut noted)?,
-                () = pause => {}
+                answer = answers.message(), if !self.waiting.is_empty() => self.answered(answer?)?,
+                Some(()) = OptionFuture::from(due.map(|due| tokio::time::sleep_until(due.into()))) => {}
                 () = &mut stopped => {}
             }
-            self.meters.units.note(self.number, &mut noted);
         }
-        while !self.waiting.is_empty() {
-            self.answered(answers.message().await?, &mut noted)?;
-            self.meters.units.note(self.number, &mut noted);
-        }
-        Ok(())
     }
 
-    fn next(&mut self, due: Instant) -> Send {
-        self.waiting.push_back(due);
-        let done_no = self.last_no + 1 - self.waiting.len() as u64;
-        self.last_no += 1;
+    /// `None` while the window is full, and after the stop.
+    fn next_due(&self) -> Option<Instant> {
+        let due = self.schedule.as_ref().map_or_else(Instant::now, Schedule::due);
+        (self.waiting.len() < self.window && !self.stop.cancels(due)).then_some(due)
+    }
+
+    fn done_no(&self) -> u64 {
+        self.last_no - self.waiting.len() as u64
+    }
+
+    fn send(&self, send_no: u64) -> Send {
         Send {
             conversation: self.talk.id.as_str().to_owned(),
-            send_no: self.last_no,
-            done_no,
-            body: self.bodies.get(self.last_no as usize + self.number * 31),
+            send_no,
+            done_no: self.done_no(),
+            body: self.bodies.get(send_no as usize + self.number * 31),
             ..Send::default()
         }
     }
 
-    fn answered(&mut self, answer: Option<SendAnswer>, noted: &mut Vec<Duration>) -> Result<(), Status> {
-        let answer = answer.and_then(|answer| answer.answer);
-        let due = self.waiting.pop_front();
-        match (answer, due) {
-            (Some(Answer::Sent(_)), Some(due)) => {
-                noted.push(due.elapsed());
+    fn answered(&mut self, answer: Option<SendAnswer>) -> Result<(), Status> {
+        match answer.and_then(|answer| answer.answer) {
+            Some(Answer::Sent(_)) => {
+                self.waiting.pop_front().inspect(|due| self.meters.units.note_one(self.number, due.elapsed()));
                 self.talk.acknowledged.fetch_add(1, Ordering::Relaxed);
                 Ok(())
             }
             // The numbers behind it cannot be taken any more.
-            (Some(Answer::Refused(refused)), _) => {
+            Some(Answer::Refused(refused)) => {
                 let refusal = refused.refusal.unwrap_or_default();
                 Err(Status::aborted(format!("{} ({})", refusal.message, refusal.reason)))
             }
-            _ => Err(Status::aborted("the stream ended")),
+            None => Err(Status::aborted("the stream ended")),
         }
     }
 }

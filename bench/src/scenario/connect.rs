@@ -98,8 +98,7 @@ impl Load for ConnectLoad {
                 tokens: Arc::clone(tokens),
                 clients: self.clients.get(task).cloned().unwrap_or_default(),
                 meters: Arc::clone(&meters),
-                stop: stop.clone(),
-                turns: Turns::new(pace, began, turns.number(task), turns.of()),
+                turns: Turns::new(pace, began, turns.number(task), turns.of(), &stop),
             };
             caller.run()
         };
@@ -114,14 +113,13 @@ struct Caller {
     tokens: Arc<Vec<String>>,
     clients: Arc<Vec<Client>>,
     meters: Arc<Meters>,
-    stop: Stop,
     turns: Turns,
 }
 
 impl Caller {
     async fn run(mut self) {
         for (n, token) in self.tokens.iter().enumerate().cycle() {
-            let Some(began) = self.turns.next(&self.stop).await else { return };
+            let Some(began) = self.turns.next().await else { return };
             let connected = match self.clients.get(n) {
                 Some(client) => come_back(client).await.map(|()| None),
                 None => connect(&self.target, &self.settings, self.task, token.clone()).await.map(Some),

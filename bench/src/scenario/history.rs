@@ -102,9 +102,8 @@ impl Load for HistoryLoad {
                 client: client.clone(),
                 talks: talks.clone(),
                 page: self.settings.page,
-                turns: Turns::new(pace, began, turns.number(task), turns.of()),
+                turns: Turns::new(pace, began, turns.number(task), turns.of(), &stop),
                 meters: Arc::clone(&meters),
-                stop: stop.clone(),
             };
             reader.run()
         });
@@ -139,13 +138,12 @@ struct Reader {
     page: u32,
     turns: Turns,
     meters: Arc<Meters>,
-    stop: Stop,
 }
 
 impl Reader {
     async fn run(mut self) {
         let mut random = StdRng::seed_from_u64(self.task as u64);
-        while let Some(due) = self.turns.next(&self.stop).await {
+        while let Some(due) = self.turns.next().await {
             let talk = &self.talks[random.random_range(0..self.talks.len())];
             match self.read(talk).await {
                 Ok(()) => self.meters.units.note_one(self.task, due.elapsed()),

@@ -129,8 +129,8 @@ impl Load for IdleLoad {
 }
 
 /// Leads a run: waits before and after each repeat's devices until memory has settled, and then looks at what rests.
-pub(crate) async fn lead(crew: &mut Crew<'_>, timing: Timing) -> Result<Vec<Outcome>, BenchError> {
-    let (mut outcomes, mut connections) = (Vec::new(), 0);
+pub(crate) async fn lead(crew: &mut Crew<'_>, timing: Timing) -> Result<(), BenchError> {
+    let mut connections = 0;
     for repeat in 1..=timing.repeats {
         let ready = crew.ready(Pace::Closed).await?;
         let before = settled(crew.target).await;
@@ -147,20 +147,20 @@ pub(crate) async fn lead(crew: &mut Crew<'_>, timing: Timing) -> Result<Vec<Outc
                 outcome.figures.insert(format!("gateway_{name}_bytes_per_connection"), bytes);
             }
         }
-        hold(crew, repeat, timing, &mut outcome).await?;
+        hold(crew, timing, &mut outcome).await?;
         connections += outcome.count;
         outcome.figures.insert("connections".into(), connections as f64);
-        outcomes.push(outcome);
+        crew.observer.keep(repeat, outcome);
     }
-    Ok(outcomes)
+    Ok(())
 }
 
 /// What everybody uses while nobody says anything.
-async fn hold(crew: &mut Crew<'_>, repeat: u32, timing: Timing, outcome: &mut Outcome) -> Result<(), BenchError> {
-    crew.wait(timing.warm_up_s, 0).await?;
+async fn hold(crew: &mut Crew<'_>, timing: Timing, outcome: &mut Outcome) -> Result<(), BenchError> {
+    crew.wait(timing.warm_up_s).await?;
     let before = Snapshot::take(crew.target).await;
     crew.cut().await?;
-    let (quiet, _) = crew.repeat(repeat, timing.seconds, &before).await?;
+    let quiet = crew.repeat(timing.seconds, &before).await?;
     let share = |us: u64| us as f64 / 1e4 / quiet.seconds.max(1e-9);
     for (name, spent) in &quiet.processes {
         outcome.figures.insert(format!("{name}_idle_cpu_percent"), share(spent.cpu_us()));

@@ -101,6 +101,14 @@ struct Running<'a> {
     late: Vec<Duration>,
     sent: usize,
     failed: bool,
+    schedule: Option<Schedule>,
+    stop: &'a Stop,
+}
+
+impl Drop for Running<'_> {
+    fn drop(&mut self) {
+        self.stop.abandon(self.waiting.iter().map(|waiting| waiting.due), self.schedule);
+    }
 }
 
 impl Lane {
@@ -136,15 +144,15 @@ impl Lane {
             // Lanes begin at different bodies.
             sent: self.number * 31,
             failed: false,
+            schedule: pace.schedule(began, self.number, self.lanes),
+            stop: &stop,
         };
         match pace {
             Pace::Closed => running.closed(&stop).await,
-            Pace::Open { rate_per_s } => {
-                running.open(Schedule::new(began, rate_per_s, self.number, self.lanes), &stop).await;
-            }
+            Pace::Open { .. } => running.open(began, &stop).await,
         }
-        while let Some(waiting) = running.waiting.pop_front() {
-            running.answered(waiting.due, waiting.talk, waiting.handle.await);
+        while !running.waiting.is_empty() {
+            running.oldest().await;
             running.hand_on();
         }
     }
@@ -171,17 +179,19 @@ impl Running<'_> {
         }
     }
 
-    async fn open(&mut self, mut schedule: Schedule, stop: &Stop) {
-        let (mut timer, mut stopped) = (pin!(sleep_until(schedule.due().into())), pin!(stop.wait()));
-        while !stop.is_set() {
+    async fn open(&mut self, began: Instant, stop: &Stop) {
+        let (mut timer, mut stopped) = (pin!(sleep_until(began.into())), pin!(stop.wait().fuse()));
+        let is_running = |schedule: &&mut Schedule| !stop.cancels(schedule.due());
+        loop {
             for _ in 0..BURST.min(self.lane.window - self.waiting.len()) {
                 let now = Instant::now();
-                let Some(due) = schedule.take(now) else { break };
+                let Some(due) = self.schedule.as_mut().filter(is_running).and_then(|it| it.take(now)) else { break };
                 self.late.push(now - due);
                 self.send(due).await;
             }
-            let full = self.waiting.len() >= self.lane.window;
+            let Some(schedule) = self.schedule.as_mut().filter(is_running) else { return };
             timer.as_mut().reset(schedule.due().into());
+            let full = self.waiting.len() >= self.lane.window;
             tokio::select! {
                 biased;
                 () = self.oldest(), if !self.waiting.is_empty() => {}

@@ -203,13 +203,11 @@ impl Load for MixedLoad {
         let began = Instant::now();
         let lane = |n| load.lane(n, &turns).run(pace, began, Arc::clone(&meters), writing.clone());
         let lanes = Tasks::start((0..load.writers.len()).map(lane));
-        let measured = stage.measure(&meters).await;
-        writing.now();
-        lanes.ended().await?;
+        lanes.measure(stage, &meters, &writing).await?;
         let counted = load.count(&positions).await;
         reading.now();
         people.ended().await?.into_iter().collect::<Result<(), BenchError>>()?;
-        counted.and(measured)
+        counted
     }
 }
 

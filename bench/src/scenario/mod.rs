@@ -1,9 +1,10 @@
 //! The load scenarios. Each prepares its users and conversations, runs while it is measured, and then verifies its
-//! message counts. A run with wrong counts yields no figures.
+//! message counts. A run with wrong counts fails.
 
 pub mod api;
 pub mod connect;
 mod crowd;
+pub mod day;
 pub mod fanout;
 pub mod history;
 pub mod idle;
@@ -14,51 +15,24 @@ pub mod resume;
 pub mod send;
 mod spread;
 pub mod steady;
+mod stop;
 pub(crate) mod talk;
+pub mod unary;
 mod work;
 
-use std::{
-    pin::pin,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use stentor_client::{Client, Incoming};
-use tokio::{sync::Notify, task::JoinSet, time::timeout};
+use tokio::{task::JoinSet, time::timeout};
 
+pub(crate) use lane::SENT;
+pub(crate) use stop::Stop;
 pub use work::{Prepared, Work};
 
 use crate::{BenchError, meter::Meters, workers::Stage};
 
 /// What is under way must end so long after a load was told to stop: the SDK itself waits for a cluster for ever.
 const ENDED_WITHIN: Duration = Duration::from_secs(120);
-
-/// Tells the tasks of a load to end.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Stop(Arc<(AtomicBool, Notify)>);
-
-impl Stop {
-    pub(crate) fn now(&self) {
-        self.0.0.store(true, Ordering::Relaxed);
-        self.0.1.notify_waiters();
-    }
-
-    pub(crate) fn is_set(&self) -> bool {
-        self.0.0.load(Ordering::Relaxed)
-    }
-
-    /// Ends when it is set: for tasks whose next turn may be minutes away.
-    pub(crate) async fn wait(&self) {
-        let mut told = pin!(self.0.1.notified());
-        told.as_mut().enable();
-        if !self.is_set() {
-            told.await;
-        }
-    }
-}
 
 /// The tasks of a load; cut off when dropped.
 pub(crate) struct Tasks<T>(JoinSet<T>);
@@ -70,9 +44,15 @@ impl<T: Send + 'static> Tasks<T> {
     }
 
     /// Lets the stage measure them, then stops them and waits for their results.
-    pub(crate) async fn measure(self, stage: &mut Stage, meters: &Meters, stop: &Stop) -> Result<Vec<T>, BenchError> {
+    pub(crate) async fn measure(
+        self,
+        stage: &mut Stage,
+        meters: &Arc<Meters>,
+        stop: &Stop,
+    ) -> Result<Vec<T>, BenchError> {
         let measured = stage.measure(meters).await;
         stop.now();
+        stage.expect_tail(meters, stop);
         let results = self.ended().await?;
         measured.map(|()| results)
     }
@@ -88,7 +68,11 @@ impl<T: Send + 'static> Tasks<T> {
         };
         match timeout(ENDED_WITHIN, ending).await {
             Ok(ended) => ended.map(|()| all),
-            Err(_) => Err(BenchError::Late("the answer to the last message".into())),
+            Err(_) => {
+                // The aborted tasks record what they leave unanswered.
+                self.0.shutdown().await;
+                Err(BenchError::Late("the answer to the last message".into()))
+            }
         }
     }
 }

@@ -86,16 +86,16 @@ impl Load for PresenceLoad {
         let turns = stage.gather(self.pairs.len()).await?;
         let began = Instant::now();
         let task = |(task, pair): (usize, &Arc<Pair>)| {
-            let turns = Turns::new(pace, began, turns.number(task), turns.of());
-            change(task, Arc::clone(pair), Arc::clone(&meters), stop.clone(), turns)
+            let turns = Turns::new(pace, began, turns.number(task), turns.of(), &stop);
+            change(task, Arc::clone(pair), Arc::clone(&meters), turns)
         };
         Tasks::start(self.pairs.iter().enumerate().map(task)).measure(stage, &meters, &stop).await.map(drop)
     }
 }
 
-async fn change(task: usize, pair: Arc<Pair>, meters: Arc<Meters>, stop: Stop, mut turns: Turns) {
+async fn change(task: usize, pair: Arc<Pair>, meters: Arc<Meters>, mut turns: Turns) {
     for is_foreground in [false, true].into_iter().cycle() {
-        let Some(began) = turns.next(&stop).await else { break };
+        let Some(began) = turns.next().await else { break };
         pair.changes.set_foreground(is_foreground);
         let state = if is_foreground { PresenceState::Online } else { PresenceState::Away };
         match told(&pair.watches, state).await {

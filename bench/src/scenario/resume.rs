@@ -21,7 +21,7 @@ use super::{
     talk::{self, Talk},
 };
 use crate::{
-    BenchError, Outcome, Pace, Target, Timing,
+    BenchError, Pace, Target, Timing,
     body::{Bodies, BodySize},
     measure::{self, Snapshot},
     meter::Meters,
@@ -165,11 +165,10 @@ async fn leave(clients: Vec<Client>) {
 }
 
 /// Leads a run: in each repeat all come back from what they missed, when that is at rest.
-pub(crate) async fn lead(crew: &mut Crew<'_>, missed: usize, timing: Timing) -> Result<Vec<Outcome>, BenchError> {
-    let mut outcomes = Vec::new();
+pub(crate) async fn lead(crew: &mut Crew<'_>, missed: usize, timing: Timing) -> Result<(), BenchError> {
     for repeat in 1..=timing.repeats {
         let ready = crew.ready(Pace::Closed).await?;
-        crew.wait(timing.warm_up_s, 0).await?;
+        crew.wait(timing.warm_up_s).await?;
         let (peak, mut watching) = (Arc::new(AtomicU64::new(0)), JoinSet::new());
         watching.spawn(watch(crew.target.clone(), Arc::clone(&peak)));
         let before = Snapshot::take(crew.target).await;
@@ -181,9 +180,9 @@ pub(crate) async fn lead(crew: &mut Crew<'_>, missed: usize, timing: Timing) -> 
             outcome.figures.insert("gateway_peak_resident_mib".into(), peak_kib as f64 / 1024.0);
         }
         crew.stop().await?;
-        outcomes.push(outcome);
+        crew.observer.keep(repeat, outcome);
     }
-    Ok(outcomes)
+    Ok(())
 }
 
 /// Keeps the highest memory of all gateways together, until it is cut off.

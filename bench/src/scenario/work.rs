@@ -6,6 +6,7 @@ use serde_json::Value;
 use super::{
     api::ApiLoad,
     connect::{ConnectLoad, ConnectSettings},
+    day::{DayLoad, DaySettings},
     fanout::{FanoutLoad, FanoutSettings},
     history::{HistoryLoad, HistorySettings},
     idle::{IdleLoad, IdleSettings},
@@ -14,6 +15,7 @@ use super::{
     resume::{ResumeLoad, ResumeSettings},
     send::{SendLoad, SendSettings},
     steady::{SteadyLoad, SteadySettings},
+    unary::{Encoding, UnaryLoad},
 };
 use crate::{
     BenchError, Pace, Target,
@@ -35,6 +37,9 @@ pub enum Work {
         find_p99_ms: Option<f64>,
         /// Through the brokers' API.
         via_api: bool,
+        /// By a backend's unary calls.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        unary: Option<Encoding>,
     },
     /// With or without cursors.
     Fanout {
@@ -63,7 +68,9 @@ pub enum Work {
         /// Open or closed.
         pace: Pace,
     },
-    /// A day in small.
+    /// A messenger's ordinary traffic.
+    Day(DaySettings),
+    /// Conversations of very different sizes.
     Mixed(MixedSettings),
     /// Who is here.
     Presence {
@@ -88,6 +95,10 @@ pub enum Prepared {
     Send(SendLoad),
     /// Streams of the API.
     Api(ApiLoad),
+    /// A backend's connections.
+    Unary(UnaryLoad),
+    /// Users with two devices each.
+    Day(Box<DayLoad>),
     /// Readers and senders.
     Fanout(Box<FanoutLoad>),
     /// Tokens.
@@ -117,6 +128,7 @@ impl Work {
             Self::Idle(_) => "idle",
             Self::Resume(_) => "resume",
             Self::History { .. } => "history",
+            Self::Day(_) => "day",
             Self::Mixed(_) => "mixed",
             Self::Presence { .. } => "presence",
             Self::Steady { .. } => "steady",
@@ -134,6 +146,7 @@ impl Work {
     /// How its repeats are made.
     pub fn rhythm(&self) -> Rhythm {
         match self {
+            Self::Day(_) => Rhythm::Random,
             Self::Idle(_) => Rhythm::Adding,
             Self::Resume(load) => Rhythm::Returning { missed: load.missed.saturating_mul(load.conversations) },
             _ => Rhythm::Steady,
@@ -149,6 +162,7 @@ impl Work {
             | Self::History { pace, .. }
             | Self::Presence { pace, .. }
             | Self::Steady { pace, .. } => *pace,
+            Self::Day(load) => Pace::Open { rate_per_s: load.rate_per_s },
             Self::Mixed(load) => Pace::Open { rate_per_s: load.rate_per_s },
             Self::Idle(_) | Self::Resume(_) => Pace::Closed,
         }
@@ -168,6 +182,12 @@ impl Work {
         Ok(match self {
             Self::Send { load, via_api: true, .. } => {
                 Prepared::Api(ApiLoad::prepare(target, load, bodies(load.body)).await?)
+            }
+            Self::Send { load, unary: Some(encoding), .. } => {
+                Prepared::Unary(Box::pin(UnaryLoad::prepare(target, load, *encoding, bodies(load.body))).await?)
+            }
+            Self::Day(load) => {
+                Prepared::Day(Box::new(Box::pin(DayLoad::prepare(target, load, bodies(BodySize::Real))).await?))
             }
             Self::Send { load, .. } => Prepared::Send(SendLoad::prepare(target, load, bodies(load.body)).await?),
             Self::Fanout { load, .. } => {
@@ -190,6 +210,8 @@ impl Load for Prepared {
     async fn run(&mut self, pace: Pace, stage: &mut Stage) -> Result<(), BenchError> {
         match self {
             Self::Send(load) => Box::pin(load.run(pace, stage)).await,
+            Self::Unary(load) => Box::pin(load.run(pace, stage)).await,
+            Self::Day(load) => Box::pin(load.run(pace, stage)).await,
             Self::Api(load) => Box::pin(load.run(pace, stage)).await,
             Self::Fanout(load) => Box::pin(load.run(pace, stage)).await,
             Self::Connect(load) => Box::pin(load.run(pace, stage)).await,
@@ -215,8 +237,9 @@ impl Prepared {
             Self::Mixed(load) => load.close().await,
             Self::Presence(load) => load.close().await,
             Self::Steady(load) => load.close().await,
+            Self::Day(load) => load.close().await,
             // Streams end with their run, and nobody stays connected.
-            Self::Api(_) | Self::Connect(_) => {}
+            Self::Api(_) | Self::Unary(_) | Self::Connect(_) => {}
         }
     }
 }
@@ -228,7 +251,13 @@ mod tests {
     #[test]
     fn works_travel_and_reports_have_their_settings_alone() {
         let load = SendSettings { conversations: 64, window: 1_024, sessions: 1, body: BodySize::Bytes(256) };
-        let send = Work::Send { load, pace: Pace::Open { rate_per_s: 0.1 }, find_p99_ms: Some(1.5), via_api: false };
+        let send = Work::Send {
+            load,
+            pace: Pace::Open { rate_per_s: 0.1 },
+            find_p99_ms: Some(1.5),
+            via_api: false,
+            unary: None,
+        };
         let mixed = MixedSettings {
             users: 1_000,
             conversations: 2_000,

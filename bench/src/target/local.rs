@@ -40,13 +40,13 @@ pub struct Local {
 }
 
 impl Local {
-    /// Starts one with the binary `stentor`; returns when all nodes are ready.
-    pub async fn start(binary: &Path, size: Size) -> Result<Self, BenchError> {
-        Self::start_with(binary, size, &[]).await
+    /// Starts one without search, with more flags of `cluster up`.
+    pub async fn start_with(binary: &Path, size: Size, flags: &[&str]) -> Result<Self, BenchError> {
+        Self::start(binary, size, &[&["--no-search"], flags].concat()).await
     }
 
-    /// The same with more flags of `cluster up`.
-    pub async fn start_with(binary: &Path, size: Size, flags: &[&str]) -> Result<Self, BenchError> {
+    /// Starts one with the binary `stentor`; returns when all nodes are ready.
+    pub async fn start(binary: &Path, size: Size, flags: &[&str]) -> Result<Self, BenchError> {
         // Whose it is can be seen from outside.
         let prefix = format!("stentor-bench-{}-", std::process::id());
         let folder = tempfile::Builder::new().prefix(&prefix).tempdir();
@@ -55,7 +55,7 @@ impl Local {
         let mut local = Self { binary: binary.to_owned(), starting: None, folder };
         let numbers = [size.brokers, size.gateways, size.shards].map(|number| number.to_string());
         let [brokers, gateways, shards] = &numbers;
-        let up = ["cluster", "up", "--no-search", "--brokers", brokers, "--gateways", gateways, "--shards", shards];
+        let up = ["cluster", "up", "--brokers", brokers, "--gateways", gateways, "--shards", shards];
         local.run(&[&up[..], flags].concat()).await?;
         Ok(local)
     }

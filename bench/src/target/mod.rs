@@ -81,11 +81,19 @@ impl Node {
     }
 }
 
+/// Where a node is found again after a restart.
+#[derive(Debug, Clone)]
+enum Source {
+    File(PathBuf),
+    Metrics(Vec<Address>),
+}
+
 /// A cluster that runs, with the key that makes users.
 #[derive(Debug, Clone)]
 pub struct Target {
     pub(crate) cluster_id: String,
     nodes: Vec<Node>,
+    source: Source,
     gateways: Vec<Address>,
     apis: Vec<Address>,
     pub(crate) app: AppId,
@@ -118,6 +126,7 @@ impl Target {
         let (gateways, apis) = (addresses(|node| node.quic), addresses(|node| node.api));
         Ok(Self {
             cluster_id: file.cluster_id,
+            source: Source::File(path),
             gateways,
             apis,
             nodes: file.nodes.into_iter().map(Node::on_this_machine).collect(),
@@ -146,6 +155,18 @@ impl Target {
     /// All processes; of a remote cluster, those whose metrics are read.
     pub fn nodes(&self) -> &[Node] {
         &self.nodes
+    }
+
+    /// The nodes as they are now. A restart changes a node's process, and in Kubernetes its address.
+    pub(crate) async fn current_nodes(&self) -> Vec<Node> {
+        let found = match &self.source {
+            Source::File(path) => {
+                let file = fs::read(path).ok().and_then(|text| serde_json::from_slice::<ClusterFile>(&text).ok());
+                file.into_iter().flat_map(|file| file.nodes).map(Node::on_this_machine).collect()
+            }
+            Source::Metrics(addresses) => crate::scrape::discover(addresses, &self.nodes).await.unwrap_or_default(),
+        };
+        if found.is_empty() { self.nodes.clone() } else { found }
     }
 
     /// How many brokers and gateways.

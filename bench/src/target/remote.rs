@@ -3,7 +3,7 @@
 use stentor_client::{AppId, ClientTls};
 use stentor_transport::{Address, token::Envelope};
 
-use super::{Node, Target};
+use super::{Node, Source, Target};
 use crate::BenchError;
 
 /// The key id under which a temporary app accepts the tokens of the load.
@@ -22,6 +22,8 @@ pub struct Remote {
     pub tls: ClientTls,
     /// The nodes whose metrics are read.
     pub nodes: Vec<Node>,
+    /// The names under which they were found.
+    pub metrics: Vec<Address>,
 }
 
 impl Remote {
@@ -30,6 +32,7 @@ impl Remote {
         Ok(Target {
             cluster_id: self.cluster_id,
             nodes: self.nodes,
+            source: Source::Metrics(self.metrics),
             gateways: self.gateways,
             apis: self.apis,
             app: AppId::new(app).map_err(BenchError::cluster)?,

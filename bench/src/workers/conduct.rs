@@ -6,26 +6,23 @@ use std::{
     time::{Duration, Instant},
 };
 
-use tokio::{
-    sync::mpsc,
-    task::JoinSet,
-    time::{sleep_until, timeout_at},
-};
+use tokio::{sync::mpsc, task::JoinSet, time::timeout_at};
 
 use super::{
     link::{AHEAD, Ear, Order, Said, Turns, Word},
     merge::{self, Part},
+    repeat::Repeat,
     stage::{Load, Stage},
 };
 use crate::{
-    BenchError, Histogram, Live, Observer, Outcome, Pace, Target, Timing,
+    BenchError, Interval, Observer, Outcome, Pace, Target, Timing,
     measure::{Cost, Snapshot},
     meter::Tally,
     scenario::{idle, resume},
 };
 
-/// Between two looks for somebody who watches.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// Intervals last about 1 s, or longer if a repeat would have more than these.
+const MAX_INTERVALS: f64 = 600.0;
 /// A worker that does not hand over what it noted by then does not work any more.
 const CUT_WITHIN: Duration = Duration::from_secs(30);
 /// What the process of a single generator is called.
@@ -36,6 +33,8 @@ const ALONE: &str = "bench";
 pub enum Rhythm {
     /// A load that runs through warm-up and all repeats, and is cut.
     Steady,
+    /// The same with random arrivals.
+    Random,
     /// Each repeat adds devices, which then rest.
     Adding,
     /// In each repeat all go away, miss so many messages each, and come back.
@@ -62,11 +61,13 @@ pub struct Crew<'a> {
     members: Vec<Member>,
     words: mpsc::Receiver<Said>,
     rhythm: Rhythm,
-    observer: Observer,
-    /// The repeat that runs, and since when.
+    pub(crate) observer: Observer,
+    /// The repeat that runs, and when the load began.
     now: (u32, Instant),
     /// What each said last of the part that runs.
     live: Vec<Tally>,
+    /// By worker, what came after the order to stop.
+    tails: Option<BTreeMap<usize, Part>>,
     /// What each told of its machine, until they are taken.
     machines: Vec<Vec<u8>>,
     /// What carries words from elsewhere; ended with the crew.
@@ -93,26 +94,18 @@ pub async fn with<T>(
 ) -> Result<T, BenchError> {
     let (orders, heard) = mpsc::channel(AHEAD);
     let (words, said) = mpsc::channel(AHEAD);
-    let mut stage = Stage::new(Ear { orders: heard, words, place: 0 }, observer.is_there());
+    let mut stage = Stage::new(Ear { orders: heard, words: words.clone(), place: 0 }, observer.is_watching());
     let member = Member { process: ALONE.into(), address: None, orders };
     let mut crew = Crew::new(target, vec![member], said, JoinSet::new(), (rhythm, observer.clone()));
-    let lead = async {
-        let led = lead(&mut crew).await?;
-        crew.order(0, Order::End).await?;
-        Ok(led)
+    let attend = async {
+        if let Err(error) = stage.attend(load).await {
+            let _ = words.send((0, Err(error))).await;
+        }
+        std::future::pending().await
     };
-    let (mut lead, mut attend) = (Box::pin(lead), Box::pin(stage.attend(load)));
     tokio::select! {
-        biased;
-        // Its own error says more than that it is gone.
-        ended = &mut attend => match ended {
-            Ok(()) => lead.await,
-            Err(error) => Err(error),
-        },
-        led = &mut lead => match led {
-            Ok(led) => attend.await.map(|()| led),
-            Err(error) => Err(error),
-        },
+        led = Box::pin(lead(&mut crew)) => led,
+        never = Box::pin(attend) => never,
     }
 }
 
@@ -125,44 +118,77 @@ impl<'a> Crew<'a> {
         (rhythm, observer): (Rhythm, Observer),
     ) -> Self {
         let (live, machines) = (vec![Tally::default(); members.len()], vec![Vec::new(); members.len()]);
-        Self { target, members, words, rhythm, observer, now: (0, Instant::now()), live, machines, _carriers: carriers }
+        Self {
+            target,
+            members,
+            words,
+            rhythm,
+            observer,
+            now: (0, Instant::now()),
+            live,
+            tails: None,
+            machines,
+            _carriers: carriers,
+        }
     }
 
     /// One run: the outcome of each repeat. What was counted afterwards was right.
     pub async fn run(&mut self, pace: Pace, timing: Timing) -> Result<Vec<Outcome>, BenchError> {
+        self.observer.begin(pace);
         match self.rhythm {
-            Rhythm::Steady => Box::pin(self.steady(pace, timing)).await,
-            Rhythm::Adding => Box::pin(idle::lead(self, timing)).await,
-            Rhythm::Returning { missed } => Box::pin(resume::lead(self, missed, timing)).await,
+            Rhythm::Steady | Rhythm::Random => Box::pin(self.steady(pace, timing)).await?,
+            Rhythm::Adding => Box::pin(idle::lead(self, timing)).await?,
+            Rhythm::Returning { missed } => Box::pin(resume::lead(self, missed, timing)).await?,
         }
+        Ok(self.observer.repeats())
     }
 
-    async fn steady(&mut self, pace: Pace, timing: Timing) -> Result<Vec<Outcome>, BenchError> {
+    async fn steady(&mut self, pace: Pace, timing: Timing) -> Result<(), BenchError> {
+        let target = self.target;
         self.ready(pace).await?.go(self).await?;
-        self.wait(timing.warm_up_s, 0).await?;
-        let mut before = Snapshot::take(self.target).await;
-        self.cut().await?;
-        let mut outcomes = Vec::new();
-        for repeat in 1..=timing.repeats {
-            let (outcome, now) = self.repeat(repeat, timing.seconds, &before).await?;
-            outcomes.push(outcome);
-            before = now;
+        let mut repeat = self.intervals(0, timing.warm_up_s, pace).await?;
+        let mut before = None::<Snapshot>;
+        for number in 0..=timing.repeats {
+            // A node that hangs delays the snapshot, so the next repeat or the stop runs beside it.
+            let observer = self.observer.clone();
+            let snapshot = async {
+                let now = Snapshot::take(target).await;
+                let cost = before.replace(now.clone()).map(|before| now.since(&before)).unwrap_or_default();
+                observer.keep(number, repeat.outcome(pace, cost.clone()));
+                cost
+            };
+            if number < timing.repeats {
+                let (_, next) = tokio::join!(snapshot, self.intervals(number + 1, timing.seconds, pace));
+                repeat = next?;
+            } else {
+                self.tails = Some(BTreeMap::new());
+                let (cost, stopped) = tokio::join!(snapshot, self.stop());
+                self.tails.take().into_iter().flatten().for_each(|(_, tail)| repeat.add_tail(tail));
+                self.observer.keep(number, repeat.outcome(pace, cost));
+                stopped?;
+            }
         }
-        self.stop().await?;
-        Ok(outcomes)
+        Ok(())
+    }
+
+    /// Lets the load run, and cuts after each interval.
+    async fn intervals(&mut self, number: u32, seconds: f64, pace: Pace) -> Result<Repeat, BenchError> {
+        let mut repeat = Repeat::new(self.rhythm == Rhythm::Random);
+        let (began, count) = (Instant::now(), seconds.round().clamp(1.0, MAX_INTERVALS));
+        for n in 1..=count as u32 {
+            self.wait(seconds * f64::from(n) / count - began.elapsed().as_secs_f64()).await?;
+            let interval = repeat.add(self.now.1.elapsed().as_secs_f64(), self.cut().await?);
+            self.observer.show(number, &interval);
+            self.observer.keep(number, repeat.unfinished(pace));
+        }
+        Ok(repeat)
     }
 
     /// Lets the load run for a while after `before`, and cuts.
-    pub(crate) async fn repeat(
-        &mut self,
-        repeat: u32,
-        seconds: f64,
-        before: &Snapshot,
-    ) -> Result<(Outcome, Snapshot), BenchError> {
-        self.wait(seconds, repeat).await?;
+    pub(crate) async fn repeat(&mut self, seconds: f64, before: &Snapshot) -> Result<Outcome, BenchError> {
+        self.wait(seconds).await?;
         let now = Snapshot::take(self.target).await;
-        let parts = self.cut().await?;
-        Ok((merge::joined(parts, now.since(before)), now))
+        Ok(merge::joined(self.cut().await?, now.since(before)))
     }
 
     /// Everybody gets ready; nobody has begun.
@@ -226,40 +252,19 @@ impl<'a> Crew<'a> {
     }
 
     /// Waits while the load runs.
-    pub(crate) async fn wait(&mut self, seconds: f64, repeat: u32) -> Result<(), BenchError> {
-        let began = Instant::now();
-        let end = began + Duration::from_secs_f64(seconds);
-        self.now = (repeat, began);
-        let mut look = began + LOOK_EVERY;
-        while Instant::now() < end {
-            tokio::select! {
-                biased;
-                () = sleep_until(look.min(end).into()) => {
-                    look += LOOK_EVERY;
-                    self.look();
-                }
-                said = self.words.recv() => self.aside(said)?,
-            }
+    pub(crate) async fn wait(&mut self, seconds: f64) -> Result<(), BenchError> {
+        let end = Instant::now() + Duration::from_secs_f64(seconds.max(0.0));
+        while let Ok(said) = timeout_at(end.into(), self.words.recv()).await {
+            self.aside(said)?;
         }
         Ok(())
     }
 
+    /// Shows the progress of a step.
     fn look(&self) {
-        if !self.observer.is_there() {
-            return;
-        }
-        let ((repeat, began), mut latencies) = (self.now, Histogram::default());
-        self.live.iter().for_each(|live| latencies.add(&live.latencies));
-        let (count, errors) = self.live.iter().fold((0, 0), |(c, e), live| (c + live.count, e + live.errors));
-        let elapsed = began.elapsed();
-        self.observer.look(&Live {
-            repeat,
-            elapsed,
-            rate_per_s: count as f64 / elapsed.as_secs_f64().max(1e-3),
-            p50_ms: latencies.percentile_ms(50.0),
-            p99_ms: latencies.percentile_ms(99.0),
-            errors,
-        });
+        let (mut units, at_s) = (Tally::default(), self.now.1.elapsed().as_secs_f64());
+        self.live.iter().for_each(|live| units.add(live));
+        self.observer.show(self.now.0, &Interval::new(at_s, units.count as f64 / at_s.max(1e-3), &units));
     }
 
     async fn order(&mut self, place: usize, order: Order) -> Result<(), BenchError> {
@@ -312,7 +317,6 @@ impl<'a> Crew<'a> {
                 Ok(_) => return Err(self.failed(place, BenchError::Protocol("it answered twice".into()))),
                 Err(other) => self.aside(Some((place, Ok(other))))?,
             }
-            self.look();
         }
         Ok(all.into_values().collect())
     }
@@ -324,6 +328,11 @@ impl<'a> Crew<'a> {
                 if let Some(live) = self.live.get_mut(place) {
                     *live = *tally;
                 }
+                self.look();
+                Ok(())
+            }
+            Some((place, Ok(Word::Part(tail)))) if self.tails.as_ref().is_some_and(|it| !it.contains_key(&place)) => {
+                self.tails.get_or_insert_default().insert(place, *tail);
                 Ok(())
             }
             // One that has little to prepare has done so before another one was dialled.

@@ -53,7 +53,7 @@ pub async fn gather<'a>(target: &'a Target, run: Run<'_>) -> Result<(Crew<'a>, V
         return Err(BenchError::Settings(format!("1 to {MAX_WORKERS} workers are needed, each named once")));
     }
     let shares = Share::all(run.work, count)?;
-    let (watched, deadline) = (run.observer.is_there(), Instant::now() + run.wait);
+    let (watched, deadline) = (run.observer.is_watching(), Instant::now() + run.wait);
     let opened = run.workers.iter().zip(shares).enumerate().map(|(place, (address, share))| async move {
         let hello = BenchHello {
             format: wire::FORMAT,

@@ -19,7 +19,7 @@ pub(super) enum Order {
     Go(Turns),
     /// Hand over what was noted since the last one; answered by [`Word::Part`].
     Cut,
-    /// End the load and count; answered by [`Word::Counted`].
+    /// End the load and count; answered by [`Word::Counted`]. A [`Word::Part`] before that has the units that were waiting.
     Stop,
     /// Close all sessions.
     End,

@@ -5,9 +5,14 @@ use std::{collections::BTreeMap, time::Duration};
 
 use crate::{
     Outcome, Spent,
-    measure::Cost,
+    measure::{Cost, MAX_FIGURE},
     meter::{Meters, Tally},
 };
+
+/// The meter of how long a generator's threads were busy per second, with one value per interval.
+pub(super) const BUSY: &str = "busy";
+/// The meter of the units that a stopped load has left.
+pub(super) const UNANSWERED: &str = "unanswered";
 
 /// What one worker noted between two cuts.
 #[derive(Debug, Clone, Default)]
@@ -29,13 +34,33 @@ impl Part {
         let others = others.into_iter().map(|(name, tally)| (name.to_owned(), tally)).collect();
         Self { elapsed, units, others, own }
     }
+
+    /// Appends the same worker's next part.
+    pub(super) fn add(&mut self, next: Self) {
+        self.elapsed += next.elapsed;
+        self.units.add(&next.units);
+        self.own = Spent { rss_kib: 0, anonymous_kib: 0, ..self.own }.plus(&next.own);
+        next.others.into_iter().for_each(|(name, tally)| self.add_other(&name, &tally));
+    }
+
+    /// The meters of a load are fixed, so an unknown name is ignored.
+    pub(super) fn add_other(&mut self, name: &str, tally: &Tally) {
+        self.others.iter_mut().filter(|(own, _)| own == name).for_each(|(_, sum)| sum.add(tally));
+    }
+
+    pub(super) fn other(&self, name: &str) -> Option<&Tally> {
+        self.others.iter().find(|(own, _)| own == name).map(|(_, tally)| tally)
+    }
+
+    pub(super) fn rate_per_s(&self) -> f64 {
+        self.units.count as f64 / self.elapsed.as_secs_f64().max(1e-9)
+    }
 }
 
 /// The outcome of a part that all workers ended at the same cut: rates are summed. Parts come with the names of the
 /// workers' processes.
 pub(crate) fn joined(parts: Vec<(String, Part)>, cost: Cost) -> Outcome {
-    let rate = |part: &Part| part.units.count as f64 / part.elapsed.as_secs_f64().max(1e-9);
-    let rate_per_s = parts.iter().map(|(_, part)| rate(part)).sum();
+    let rate_per_s = parts.iter().map(|(_, part)| part.rate_per_s()).sum();
     let seconds: f64 = parts.iter().map(|(_, part)| part.elapsed.as_secs_f64()).sum();
     let seconds = seconds / parts.len().max(1) as f64;
     Outcome { rate_per_s, ..outcome(parts, cost, seconds) }
@@ -57,10 +82,11 @@ fn outcome(parts: Vec<(String, Part)>, cost: Cost, seconds: f64) -> Outcome {
     let mut outcome = Outcome::counted(seconds, units.count, units.errors, &units.latencies);
     outcome.first_error = units.first_error;
     for (name, tally) in others {
-        if tally.count > 0 {
+        if tally.latencies.count() > 0 && name != BUSY {
             outcome.figures.insert(format!("{name}_count"), tally.count as f64);
             outcome.figures.insert(format!("{name}_p50_ms"), tally.latencies.percentile_ms(50.0));
             outcome.figures.insert(format!("{name}_p99_ms"), tally.latencies.percentile_ms(99.0));
+            outcome.figures.insert(format!("{name}{MAX_FIGURE}"), tally.latencies.percentile_ms(100.0));
         }
         outcome.errors += tally.errors;
         outcome.first_error = outcome.first_error.or(tally.first_error);

@@ -1,12 +1,13 @@
 //! Distributed load generation. Workers generate the load; one coordinator starts and ends the phases and merges their
 //! measurements. A single worker runs in the coordinator's process, while several are separate processes on any
-//! machine. A run with a missing or failed worker yields no figures.
+//! machine. A run with a missing or failed worker fails.
 
 mod conduct;
 mod dial;
 mod keys;
 mod link;
 mod merge;
+mod repeat;
 mod serve;
 mod share;
 mod stage;

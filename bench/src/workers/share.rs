@@ -1,7 +1,10 @@
 //! Splits a scenario among workers, so that the shares add up exactly to the whole. A conversation and all its
 //! participants belong to one worker, which counts its messages and times them on one clock.
 
-use crate::{BenchError, scenario::Work};
+use crate::{
+    BenchError,
+    scenario::{Work, day::MIN_USERS},
+};
 
 /// Which part of how many.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,6 +91,15 @@ impl Share {
                 load.conversations = self.conversations(load.conversations)?;
                 load.readers = self.at_least_one(load.readers, "readers")?;
             }
+            // Each worker has a day of its own.
+            Work::Day(load) => {
+                let users = self.part(load.users);
+                if users < MIN_USERS {
+                    return Err(BenchError::Settings(format!("each worker needs at least {MIN_USERS} --users")));
+                }
+                load.rate_per_s *= users as f64 / load.users as f64;
+                (load.users, load.seed) = (users, load.seed.wrapping_add(self.index as u64));
+            }
             Work::Mixed(_) => {
                 return Err(BenchError::Settings(
                     "`mixed` cannot be split among workers: one day is drawn over all users, readers of a conversation \
@@ -119,7 +131,7 @@ mod tests {
 
     fn send(conversations: usize, window: usize, sessions: usize) -> Work {
         let load = SendSettings { conversations, window, sessions, body: BodySize::Bytes(256) };
-        Work::Send { load, pace: Pace::Closed, find_p99_ms: None, via_api: false }
+        Work::Send { load, pace: Pace::Closed, find_p99_ms: None, via_api: false, unary: None }
     }
 
     fn resume(devices: usize) -> Work {
@@ -149,6 +161,7 @@ mod tests {
                 Work::Resume(load) => (load.devices, 0),
                 Work::History { load, .. } => (load.conversations, load.sessions),
                 Work::Mixed(load) => (load.conversations, load.users),
+                Work::Day(load) => (load.users, 0),
                 Work::Presence { load, .. } => (load.pairs, 0),
                 Work::Steady { load, .. } => (load.conversations, load.readers),
             };

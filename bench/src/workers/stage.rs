@@ -2,19 +2,19 @@
 
 use std::{
     future::Future,
+    sync::Arc,
     time::{Duration, Instant},
 };
 
-use tokio::time::{MissedTickBehavior, interval};
-
 use super::{
     link::{Ear, Order, Turns, Word},
-    merge::Part,
+    merge::{BUSY, Part, UNANSWERED},
 };
-use crate::{BenchError, Pace, Usage, meter::Meters};
-
-/// How often somebody who watches is told.
-const TELL_EVERY: Duration = Duration::from_millis(250);
+use crate::{
+    BenchError, Pace, Usage,
+    meter::{Meters, Tally},
+    scenario::Stop,
+};
 
 /// Users and conversations that are ready, and what they do.
 pub trait Load {
@@ -29,11 +29,15 @@ pub struct Stage {
     watched: bool,
     /// What this process had used at the last cut, and when that was.
     cut: Option<(Instant, Usage)>,
+    /// The result of [`busy`] at the last cut.
+    busy: Duration,
+    /// A stopped load whose last units are still to be handed over.
+    tail: Option<(Arc<Meters>, Stop)>,
 }
 
 impl Stage {
     pub(super) fn new(ear: Ear, watched: bool) -> Self {
-        Self { ear, watched, cut: None }
+        Self { ear, watched, cut: None, busy: busy(), tail: None }
     }
 
     pub(super) async fn say(&self, word: Word) -> Result<(), BenchError> {
@@ -44,7 +48,10 @@ impl Stage {
     pub(super) async fn attend(&mut self, load: &mut impl Load) -> Result<(), BenchError> {
         loop {
             match self.ear.hear().await? {
-                Order::Begin(pace) => Box::pin(load.run(pace, self)).await?,
+                Order::Begin(pace) => {
+                    let result = Box::pin(load.run(pace, self)).await;
+                    result.and(self.hand_over_tail().await)?;
+                }
                 Order::End => return Ok(()),
                 order => return Err(unexpected(&order)),
             }
@@ -66,27 +73,39 @@ impl Stage {
 
     /// Hands over what was noted since the last cut.
     pub(crate) async fn hand_over(&mut self, meters: &Meters) -> Result<(), BenchError> {
+        let mut part = self.part(meters)?;
+        let before = std::mem::replace(&mut self.busy, busy());
+        let mut share = Tally { count: 1, ..Tally::default() };
+        share.latencies.record(self.busy.saturating_sub(before).div_f64(part.elapsed.as_secs_f64().max(1e-3)));
+        part.others.push((BUSY.into(), share));
+        self.ear.say(Word::Part(Box::new(part))).await
+    }
+
+    pub(crate) fn expect_tail(&mut self, meters: &Arc<Meters>, stop: &Stop) {
+        self.tail = Some((Arc::clone(meters), stop.clone()));
+    }
+
+    /// Hands over what became of the units that were waiting at the stop. This happens at the latest when the load returns.
+    pub(crate) async fn hand_over_tail(&mut self) -> Result<(), BenchError> {
+        let Some((meters, stop)) = self.tail.take() else { return Ok(()) };
+        let mut part = self.part(&meters)?;
+        part.others.push((UNANSWERED.into(), stop.unanswered()));
+        self.ear.say(Word::Part(Box::new(part))).await
+    }
+
+    fn part(&mut self, meters: &Meters) -> Result<Part, BenchError> {
         let (now, used) = (Instant::now(), own()?);
         let (then, before) = self.cut.replace((now, used)).unwrap_or((now, used));
-        let part = Part::taken(meters, now - then, used.since(&before));
-        self.ear.say(Word::Part(Box::new(part))).await
+        Ok(Part::taken(meters, now - then, used.since(&before)))
     }
 
     /// Lets a load run, and hands over at each cut, until it must stop.
     pub(crate) async fn measure(&mut self, meters: &Meters) -> Result<(), BenchError> {
-        let mut tell = interval(TELL_EVERY);
-        tell.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            tokio::select! {
-                biased;
-                order = self.ear.hear() => match order? {
-                    Order::Cut => self.hand_over(meters).await?,
-                    Order::Stop => return Ok(()),
-                    order => return Err(unexpected(&order)),
-                },
-                _ = tell.tick(), if self.watched => {
-                    self.ear.say(Word::Live(Box::new(meters.units.peek()))).await?;
-                }
+            match self.ear.hear().await? {
+                Order::Cut => self.hand_over(meters).await?,
+                Order::Stop => return Ok(()),
+                order => return Err(unexpected(&order)),
             }
         }
     }
@@ -98,6 +117,13 @@ impl Stage {
             let _ = self.ear.words.try_send((self.ear.place, Ok(word)));
         }
     }
+}
+
+/// The mean time that the runtime's threads have been busy. Unlike CPU time, it includes waiting for a core.
+fn busy() -> Duration {
+    let metrics = tokio::runtime::Handle::current().metrics();
+    let threads = metrics.num_workers();
+    (0..threads).map(|thread| metrics.worker_total_busy_duration(thread)).sum::<Duration>() / threads as u32
 }
 
 fn own() -> Result<Usage, BenchError> {

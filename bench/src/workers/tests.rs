@@ -144,14 +144,14 @@ impl BenchWorker for Fake {
 
 fn work() -> Work {
     let load = SendSettings { conversations: 64, window: 1_024, sessions: 1, body: BodySize::Bytes(256) };
-    Work::Send { load, pace: Pace::Closed, find_p99_ms: None, via_api: false }
+    Work::Send { load, pace: Pace::Closed, find_p99_ms: None, via_api: false, unary: None }
 }
 
 /// A whole run with these workers.
 async fn lead(dir: &Path, workers: &[String], work: &Work) -> Result<Vec<Outcome>, BenchError> {
     let target = Target::read(dir).unwrap();
     let keys = Keys::issued(&target, "bench-coordinator").unwrap();
-    let (tls, observer) = (keys.client().unwrap(), Observer::new(|_| {}));
+    let (tls, observer) = (keys.client().unwrap(), Observer::new(|_, _| {}));
     let (mut crew, found) =
         soon(gather(&target, Run { workers, tls: &tls, work, observer: &observer, wait: Duration::ZERO })).await?;
     assert_eq!(found.iter().map(|worker| &worker.address).collect::<Vec<_>>(), workers.iter().collect::<Vec<_>>());

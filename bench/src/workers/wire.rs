@@ -16,15 +16,15 @@ use super::{
 use crate::{BenchError, Histogram, Pace, Spent, histogram::MOST_VALUES, meter::Tally};
 
 /// Of the messages and of the works in them; both sides must have the same.
-pub(super) const FORMAT: u32 = 1;
+pub(super) const FORMAT: u32 = 2;
 /// A worker takes no longer order.
 pub(super) const MAX_ORDER_BYTES: usize = 64 * 1024;
-/// A coordinator takes no longer word: four histograms in which every bucket is full, and room.
+/// A coordinator takes no longer word: all histograms in which every bucket is full, and room.
 pub(super) const MAX_WORD_BYTES: usize = 2 * 1024 * 1024;
 /// More buckets than a histogram has.
 const MAX_BUCKETS: usize = 32_768;
 /// Meters besides the units.
-const MAX_METERS: usize = 4;
+const MAX_METERS: usize = 8;
 const MAX_NAME_BYTES: usize = 32;
 /// Of an error's text; the rest is cut off.
 const MAX_ERROR_CHARS: usize = 500;

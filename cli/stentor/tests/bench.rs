@@ -46,12 +46,19 @@ fn is_whole(scenario: &str, run: &Value) {
     let number = |key: &str| run[key].as_f64().unwrap_or(-1.0);
     assert_eq!(run["errors"], 0, "{scenario}: {run}");
     assert!(number("count") > 0.0 && number("rate_per_s") > 0.0, "{scenario}: {run}");
-    assert_eq!(run["latency"]["count"], run["count"], "{scenario}: {run}");
+    let timed = number("count") + number("drained") + number("unanswered");
+    assert_eq!(run["latency"]["count"].as_f64(), Some(timed), "{scenario}: {run}");
     assert!(number("server_cpu_us") >= 0.0 && number("flushes_per_message") >= 0.0, "{scenario}: {run}");
     let processes: Vec<&str> = run["processes"].as_object().unwrap().keys().map(String::as_str).collect();
     let mut expected = if scenario.contains("--workers") { vec!["bench-1", "bench-2"] } else { vec!["bench"] };
     expected.extend(["broker-1", "broker-2", "broker-3", "gateway-1"]);
     assert_eq!(processes, expected, "{scenario}");
+}
+
+/// A failed run has a report only if it has measured something, and marks it.
+pub(crate) fn assert_incomplete(ended: &Ended) {
+    assert_eq!(ended.code, 1, "{}", ended.stderr);
+    assert!(ended.stdout.is_empty() || ended.stdout.contains("incomplete"), "{}", ended.stdout);
 }
 
 fn figure(phase: &Value, name: &str) -> f64 {
@@ -77,6 +84,8 @@ fn every_scenario_runs_and_its_counts_are_right() {
     bench(&cluster, "send --conversations 40 --window 8");
     bench(&cluster, "send --conversations 1 --window 300 --size 1");
     bench(&cluster, "send --conversations 4 --window 16 --sessions 16 --via api");
+    bench(&cluster, "send --conversations 5 --window 3 --via grpc");
+    bench(&cluster, "send --conversations 2 --window 4 --via json --rate 100");
     let open = bench(&cluster, "send --conversations 4 --window 64 --rate 200");
     assert!(figure(&open, "late_count") > 0.0);
     let fanout = bench(&cluster, "fanout --conversations 2 --devices 6 --devices-per-user 2 --stuck 1 --window 4");
@@ -130,6 +139,30 @@ fn a_flood_reaches_every_transport_and_is_limited() {
     assert_eq!(phases["beside the flood"]["median"]["errors"], 0);
 }
 
+#[test]
+fn a_stopped_run_reports_its_outage_and_continues_after_a_restart() {
+    let cluster = Processes::with(&["--brokers", "1", "--shards", "1"]);
+    let args = "bench send --via api --conversations 2 --rate 50 --warm-up 0 --seconds 3 --repeats 100 --json --dir";
+    let mut command = support::stentor(&args.split(' ').collect::<Vec<_>>());
+    let mut child = command.arg(cluster.dir()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let lines = BufReader::new(child.stderr.take().unwrap()).lines();
+    let mut lines = lines.map(|line| serde_json::from_str::<Value>(&line.unwrap()).unwrap());
+    let is_served = |line: &Value| line["interval"]["rate_per_s"].as_f64() > Some(0.0);
+    assert!(lines.any(|line| line["repeat"] != 0 && is_served(&line)));
+    cluster.node("kill", "broker-1");
+    assert!(lines.any(|line| !is_served(&line) && line["interval"]["errors"] != 0));
+    cluster.node("start", "broker-1");
+    let back = lines.find(is_served).unwrap()["repeat"].as_u64().unwrap();
+    assert!(lines.any(|line| line["repeat"].as_u64() > Some(back + 2)));
+    kill("-TERM", child.id());
+    let ended = Ended::new(child.wait_with_output().unwrap());
+    assert_incomplete(&ended);
+    let phase = ended.rows().remove(0)["phases"][0].take();
+    assert!(phase["median"]["warnings"].to_string().contains("server figures are missing: broker-1"), "{phase}");
+    assert!(phase["median"]["latency"]["max_ms"].as_f64() > Some(500.0), "{phase}");
+    assert!(phase["runs"][back as usize]["processes"]["broker-1"].is_object(), "{phase}");
+}
+
 /// A load generator that waits for coordinators; killed when dropped.
 struct Worker {
     child: Child,
@@ -168,6 +201,9 @@ fn several_workers_make_one_load() {
     let together = |scenario: &str| bench(&cluster, &format!("{scenario} --workers {addresses}"));
     together("send --conversations 9 --window 32 --size 100");
     together("send --conversations 4 --window 16 --sessions 4 --via api");
+    together("send --conversations 4 --window 4 --via json");
+    let day = together("day --users 41 --rate 40 --no-search");
+    assert!(figure(&day, "delivery_p99_ms") > 0.0 && day["median"]["entries_per_message"].as_f64() > Some(0.0));
     let open = together("send --conversations 4 --window 64 --rate 200");
     assert!(figure(&open, "late_count") > 0.0);
     together("fanout --conversations 3 --devices 4 --devices-per-user 2 --stuck 1 --window 4");
@@ -178,7 +214,7 @@ fn several_workers_make_one_load() {
     let resume = together("resume --devices 25 --conversations 3 --missed 4 --within 0.2");
     assert_eq!((figure(&resume, "missed_messages"), resume["median"]["count"].as_u64()), (12.0, Some(25)));
     together("history --conversations 12 --messages 30 --page 10 --sessions 2");
-    for refused in ["send --conversations 1", "mixed", "fanout --local"] {
+    for refused in ["send --conversations 1", "mixed", "day --users 30", "fanout --local"] {
         let mut args: Vec<_> = ["bench"].into_iter().chain(refused.split(' ')).collect();
         args.extend(["--json", "--workers", &addresses]);
         let ended = cluster.run(&args, b"");
@@ -213,7 +249,7 @@ fn a_worker_that_dies_fails_the_run_and_one_that_is_left_alone_is_free_again() {
     assert_eq!((busy.code, busy.error()["reason"].as_str()), (3, Some("WORKER_BUSY")), "{}", busy.stderr);
     workers[1].kill();
     let ended = Ended::new(led.wait_with_output().unwrap());
-    assert_eq!((ended.code, ended.stdout.as_str()), (1, ""), "{}", ended.stderr);
+    assert_incomplete(&ended);
     assert!(ended.stderr.contains(&workers[1].address), "{}", ended.stderr);
     let free = |what| {
         eventually(what, || {
@@ -278,7 +314,7 @@ fn a_run_that_is_stopped_takes_its_cluster_down() {
         eventually("all nodes have a process", || pids(&folder.join("cluster.json")).filter(|all| all.len() == 4));
     kill("-INT", child.id());
     let ended = Ended::new(child.wait_with_output().unwrap());
-    assert_eq!((ended.code, ended.stdout.as_str()), (1, ""), "{}", ended.stderr);
+    assert_incomplete(&ended);
     assert!(folders(&prefix).is_empty());
     let alive = pids.iter().filter(|pid| {
         let line = std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();

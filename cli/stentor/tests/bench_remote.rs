@@ -203,7 +203,7 @@ fn a_run_that_is_stopped_fails_or_is_killed_is_cleaned_up() {
     let run = remote.endless("");
     run.signal("-TERM");
     let ended = run.end();
-    assert_eq!((ended.code, ended.stdout.as_str()), (1, ""), "{}", ended.stderr);
+    crate::bench::assert_incomplete(&ended);
     is_clean();
 
     let (worker, address) = remote.worker("127.0.0.1:0");

@@ -2,15 +2,15 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use clap::{Args, Subcommand, ValueEnum};
+use clap::{Arg, Args, Subcommand, ValueEnum};
 use stentor_bench::{
     feature::{DirectorySettings, FloodSettings, InboxSettings, OverloadSettings, SearchSettings},
     hold::HoldSettings,
     parse::{rate, seconds},
     scenario::{
-        connect::ConnectSettings, fanout::FanoutSettings, history::HistorySettings, idle::IdleSettings,
-        mixed::MixedSettings, presence::PresenceSettings, resume::ResumeSettings, send::SendSettings,
-        steady::SteadySettings,
+        connect::ConnectSettings, day::DaySettings, fanout::FanoutSettings, history::HistorySettings,
+        idle::IdleSettings, mixed::MixedSettings, presence::PresenceSettings, resume::ResumeSettings,
+        send::SendSettings, steady::SteadySettings,
     },
 };
 use stentor_cli_core::args::duration;
@@ -20,6 +20,14 @@ use stentor_transport::Address;
 /// What to measure.
 #[derive(Debug, Subcommand)]
 pub(crate) enum BenchVerb {
+    /// A messenger's ordinary traffic, with cursors, receipts, typing, presence and search: the cost of one message
+    #[command(mut_args = day_defaults)]
+    Day {
+        #[command(flatten)]
+        run: RunArgs,
+        #[command(flatten)]
+        load: DaySettings,
+    },
     /// Messages until they are acknowledged
     Send(SendBenchArgs),
     /// Messages until every device has them
@@ -74,7 +82,7 @@ pub(crate) enum BenchVerb {
         #[arg(long, value_name = "N", value_parser = rate)]
         rate: Option<f64>,
     },
-    /// A model of daily traffic: large and small conversations, reconnecting devices, receipts
+    /// Few writers in conversations of very different sizes, with reconnecting devices and receipts
     Mixed {
         #[command(flatten)]
         run: RunArgs,
@@ -134,6 +142,18 @@ pub(crate) enum BenchVerb {
     Compare(CompareArgs),
 }
 
+/// With 48 shards, each has as many messages as in a cluster of a million devices.
+fn day_defaults(arg: Arg) -> Arg {
+    match arg.get_id().as_str() {
+        "shards" => arg.default_value("48"),
+        "gateways" => arg.default_value("3"),
+        "seconds" => arg.default_value("30"),
+        "warm_up" => arg.default_value("10"),
+        "search" => arg.hide(true),
+        _ => arg,
+    }
+}
+
 /// Where and how long.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct RunArgs {
@@ -165,6 +185,9 @@ pub(crate) struct RunArgs {
     /// Data shards of a local cluster
     #[arg(long, value_name = "N", default_value_t = limits::SHARDS, value_parser = clap::value_parser!(u32).range(1..=4096))]
     pub(crate) shards: u32,
+    /// Index the messages of a local cluster for search, as `cluster up` does
+    #[arg(long, requires = "local")]
+    pub(crate) search: bool,
     /// How long one repeat is measured
     #[arg(long, value_name = "S", default_value_t = 10.0, value_parser = seconds)]
     pub(crate) seconds: f64,
@@ -330,7 +353,7 @@ pub(crate) struct SendBenchArgs {
     /// Find the highest rate at which 99 of 100 messages take at most this many ms
     #[arg(long, value_name = "MS", conflicts_with = "rate", value_parser = seconds)]
     pub(crate) find_p99: Option<f64>,
-    /// Devices at gateways, or the brokers' gRPC API
+    /// Who sends, and how
     #[arg(long, value_enum, default_value_t = Via::Gateway)]
     pub(crate) via: Via,
 }
@@ -369,6 +392,10 @@ pub(crate) struct CompareArgs {
 pub(crate) enum Via {
     /// Devices at gateways
     Gateway,
-    /// The brokers' gRPC API
+    /// gRPC streams at the brokers
     Api,
+    /// A backend's unary gRPC calls at gateways, from --window callers
+    Grpc,
+    /// The same calls with JSON
+    Json,
 }

@@ -1,5 +1,5 @@
 //! `stentor bench`: loads a cluster through its public interfaces and prints the cost. It stops any cluster that it
-//! started, removes any app that it created, and prints no figures for a run with wrong counts.
+//! started, removes any app that it created, and marks the report of a run that failed.
 
 pub(crate) mod args;
 mod feature;
@@ -7,6 +7,7 @@ mod hold;
 #[cfg(feature = "peers")]
 mod peers;
 mod print;
+mod progress;
 mod remote;
 mod temporary;
 mod work;
@@ -14,12 +15,11 @@ mod worker;
 
 use std::path::Path;
 
-use indicatif::ProgressBar;
 use stentor_bench::{
-    BenchError, Live, Local, Observer, Report, Size, Target, Timing,
+    BenchError, Local, Observer, Report, Size, Target, Timing,
     feature::Feature,
     report::{self, Cluster},
-    scenario::Work,
+    scenario::{Work, unary::Encoding},
     workers::{self, Keys, Run},
 };
 use stentor_cli_core::{failure::Failure, output::Output, session, shutdown::stop_signal};
@@ -27,6 +27,7 @@ use stentor_proto::v1::Refusal;
 
 use self::{
     args::{BenchVerb, CompareArgs, FanoutBenchArgs, RunArgs, SendBenchArgs, Via},
+    progress::Progress,
     work::pace,
 };
 
@@ -44,9 +45,11 @@ pub(crate) async fn run(verb: BenchVerb, output: Output) -> Result<(), Failure> 
                 "this binary lacks the other servers' clients; `make peers` builds one with them",
             ));
         }
-        BenchVerb::Send(SendBenchArgs { run, load, rate, find_p99, via }) => {
-            (run, Work::Send { load, pace: pace(rate), find_p99_ms: find_p99, via_api: via == Via::Api })
+        BenchVerb::Day { mut run, load } => {
+            run.search = !load.no_search;
+            (run, Work::Day(load))
         }
+        BenchVerb::Send(args) => send(args),
         BenchVerb::Fanout(args) => fanout(args, false),
         BenchVerb::Cursors(args) => fanout(args, true),
         BenchVerb::Connect { run, load, rate } => (run, Work::Connect { load, pace: pace(rate) }),
@@ -83,17 +86,17 @@ pub(crate) async fn run(verb: BenchVerb, output: Output) -> Result<(), Failure> 
     if run.remote.server.is_some() {
         return Box::pin(temporary::run(&run, &work, output)).await;
     }
-    let stop = stop_signal()?;
-    let report = tokio::select! {
-        report = Box::pin(measure(&run, &work, output)) => report?,
+    let (stop, mut progress) = (stop_signal()?, Progress::default());
+    let result = tokio::select! {
+        result = Box::pin(measure(&run, &work, &mut progress, output)) => result,
         // Dropping the run takes its cluster down.
-        () = stop => return Err(stopped()),
+        () = stop => Err(stopped()),
     };
-    publish(&report, &run, output)
+    progress.finish(result, (&run, &work), output)
 }
 
 fn stopped() -> Failure {
-    Failure::failed("stopped before it was measured")
+    Failure::failed("the run was stopped")
 }
 
 /// Prints the report, and writes its page.
@@ -106,6 +109,15 @@ fn publish(report: &Report, run: &RunArgs, output: Output) -> Result<(), Failure
             .map_err(|error| Failure::failed(format_args!("cannot write {}: {error}", path.display())))?;
     }
     Ok(())
+}
+
+fn send(SendBenchArgs { run, load, rate, find_p99, via }: SendBenchArgs) -> (RunArgs, Work) {
+    let unary = match via {
+        Via::Gateway | Via::Api => None,
+        Via::Grpc => Some(Encoding::Grpc),
+        Via::Json => Some(Encoding::Json),
+    };
+    (run, Work::Send { load, pace: pace(rate), find_p99_ms: find_p99, via_api: via == Via::Api, unary })
 }
 
 fn fanout(FanoutBenchArgs { run, mut load, rate, find_p99 }: FanoutBenchArgs, cursors: bool) -> (RunArgs, Work) {
@@ -130,23 +142,25 @@ fn warn(report: &Report, output: Output) {
 }
 
 /// Finds or starts the cluster of a folder, and puts it under load.
-async fn measure(run: &RunArgs, work: &Work, output: Output) -> Result<Report, Failure> {
+async fn measure(run: &RunArgs, work: &Work, progress: &mut Progress, output: Output) -> Result<(), Failure> {
     let size = Size { brokers: run.brokers, gateways: run.gateways, shards: run.shards };
     let mut local = None;
     let (target, cluster) = match (&run.dir, run.local) {
         (_, true) => {
             let bar = output.spinner(&format!("starting {} brokers and {} gateways", size.brokers, size.gateways));
             let binary = std::env::current_exe().map_err(Failure::failed)?;
-            let started = local.insert(Local::start(&binary, size).await.map_err(failure)?);
+            let flags = (!run.search).then_some("--no-search");
+            let started = local.insert(Local::start(&binary, size, flags.as_slice()).await.map_err(failure)?);
             bar.finish_and_clear();
-            (started.target().map_err(failure)?, Cluster::local(size))
+            (started.target().map_err(failure)?, Cluster { search: run.search, ..Cluster::local(size) })
         }
         (Some(dir), false) => there_already(dir)?,
         (None, false) => {
             return Err(Failure::misuse("say which cluster: --local, --dir D (or STENTOR_DIR), or --server HOST:PORT"));
         }
     };
-    Box::pin(load(&target, cluster, (run, work), || worker::keys(&target, &run.keys, COORDINATOR), output)).await
+    let keys = || worker::keys(&target, &run.keys, COORDINATOR);
+    Box::pin(load(&target, cluster, (run, work), keys, progress, output)).await
 }
 
 /// Puts a cluster under load, from this process or from workers. `keys` makes the certificate for these.
@@ -155,21 +169,18 @@ async fn load(
     cluster: Cluster,
     (run, work): (&RunArgs, &Work),
     keys: impl FnOnce() -> Result<Keys, Failure>,
+    progress: &mut Progress,
     output: Output,
-) -> Result<Report, Failure> {
+) -> Result<(), Failure> {
     if run.workers.is_empty() {
         session::somebody_listens(&target.gateways()).await?;
     }
     let timing = Timing { warm_up_s: run.warm_up, seconds: run.seconds, repeats: run.repeats };
-    let bar = output.spinner("preparing");
-    let observer = observer(&bar, run.repeats);
-    let mut report = Report::begin(work.name(), cluster, &work.settings(), timing);
-    let led = match run.workers.is_empty() {
-        true => Box::pin(make(&mut report, target, work, &observer)).await.map_err(failure),
-        false => Box::pin(lead(&mut report, target, (run, work), &keys()?, &observer)).await,
-    };
-    bar.finish_and_clear();
-    led.map(|()| report)
+    let (report, observer) = progress.begin(Report::begin(work.name(), cluster, &work.settings(), timing), output);
+    match run.workers.is_empty() {
+        true => Box::pin(make(report, target, work, observer)).await.map_err(failure),
+        false => Box::pin(lead(report, target, (run, work), &keys()?, observer)).await,
+    }
 }
 
 /// Makes the load in this process.
@@ -201,7 +212,8 @@ async fn lead(
 fn there_already(dir: &Path) -> Result<(Target, Cluster), Failure> {
     let target = Target::read(dir).map_err(|error| Failure::misuse(error.to_string()))?;
     let (brokers, gateways) = target.size();
-    let cluster = Cluster { local: false, brokers: brokers as u32, gateways: gateways as u32, shards: None };
+    let cluster =
+        Cluster { local: false, brokers: brokers as u32, gateways: gateways as u32, shards: None, search: false };
     Ok((target, cluster))
 }
 
@@ -210,27 +222,6 @@ fn compare(args: &CompareArgs, output: Output) -> Result<(), Failure> {
     let (before, after) = (read(&args.before)?, read(&args.after)?);
     let changes = report::compare(&before, &after).map_err(failure)?;
     print::changes(&before, &after, &changes, output)
-}
-
-fn observer(bar: &ProgressBar, repeats: u32) -> Observer {
-    if bar.is_hidden() {
-        return Observer::default();
-    }
-    let bar = bar.clone();
-    Observer::new(move |live: &Live| {
-        let part = match live.repeat {
-            0 => "warm-up".to_owned(),
-            n => format!("{n} of {repeats}"),
-        };
-        bar.set_message(format!(
-            "{part}  {:.0} s  {:.0}/s  p50 {:.2} ms  p99 {:.2} ms  {} errors",
-            live.elapsed.as_secs_f64(),
-            live.rate_per_s,
-            live.p50_ms,
-            live.p99_ms,
-            live.errors
-        ));
-    })
 }
 
 fn failure(error: BenchError) -> Failure {

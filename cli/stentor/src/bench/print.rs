@@ -9,8 +9,22 @@ use stentor_cli_core::{
     output::{Cell, Output},
 };
 
-const COLUMNS: [&str; 11] =
-    ["", "rate/s", "p50 ms", "p99 ms", "p99.9 ms", "max ms", "server µs", "bench µs", "flushes", "bytes", "errors"];
+const COLUMNS: [&str; 14] = [
+    "",
+    "rate/s",
+    "p50 ms",
+    "p99 ms",
+    "p99.9 ms",
+    "p99.99 ms",
+    "max ms",
+    "server µs",
+    "bench µs",
+    "flushes",
+    "bytes",
+    "entries",
+    "errors",
+    "unanswered",
+];
 
 /// Prints a report of many short repeats. Only its JSON form has each of them.
 pub(super) fn medians(report: &Report, output: Output) -> Result<(), Failure> {
@@ -53,7 +67,7 @@ pub(super) fn report(report: &Report, output: Output) -> Result<(), Failure> {
             details(phase, output)?;
         }
     }
-    Ok(())
+    report.warnings().try_for_each(|warning| output.text(&format!("warning: {warning}")))
 }
 
 /// Prints a comparison; a failure when something got worse.
@@ -81,7 +95,7 @@ fn changed(change: &Change) -> Vec<Cell> {
         Verdict::Same => "same".into(),
         Verdict::Better => Cell::verdict(true, "better"),
         Verdict::Worse => Cell::verdict(false, "worse"),
-        Verdict::Unknown => "unknown: fewer than 3 repeats".into(),
+        Verdict::Unknown => "unknown: an outage, much scatter, or fewer than 3 repeats".into(),
     };
     vec![
         change.phase.as_str().into(),
@@ -103,12 +117,15 @@ fn row(name: &str, outcome: &Outcome) -> Vec<String> {
         number(latency.p50_ms),
         number(latency.p99_ms),
         number(latency.p999_ms),
+        number(latency.p9999_ms),
         number(latency.max_ms),
         cell(outcome.server_cpu_us),
         cell(outcome.client_cpu_us),
         cell(outcome.flushes_per_message),
         cell(outcome.bytes_written_per_message),
+        cell(outcome.entries_per_message),
         outcome.errors.to_string(),
+        outcome.unanswered.to_string(),
     ]
 }
 

@@ -115,7 +115,7 @@ impl Operator {
             None => vec![self.server.clone()],
         };
         self.gateways.get_or_init(|| gateways.clone());
-        let nodes = scrape::discover(metrics).await.map_err(failure)?;
+        let nodes = scrape::discover(metrics, &[]).await.map_err(failure)?;
         let up = |role: &'static str| status.nodes.iter().filter(move |node| node.role == role && node.state == "up");
         let missing = up("broker").chain(up("gateway")).filter(|up| nodes.iter().all(|node| node.name != up.name));
         let missing: Vec<&str> = missing.map(|node| node.name.as_str()).collect();
@@ -127,8 +127,11 @@ impl Operator {
             self.context.ca.as_deref().map_or_else(ClientTls::system, ClientTls::public).map_err(Failure::failed)?;
         let apis = up("broker").filter_map(|node| node.api.parse().ok()).collect();
         let [brokers, gateways_up] = ["broker", "gateway"].map(|role| up(role).count() as u32);
-        let cluster = Cluster { local: false, brokers, gateways: gateways_up, shards: None };
-        Ok((Remote { cluster_id: status.cluster_id.clone(), gateways, apis, tls, nodes }, cluster))
+        let cluster = Cluster { local: false, brokers, gateways: gateways_up, shards: None, search: false };
+        Ok((
+            Remote { cluster_id: status.cluster_id.clone(), gateways, apis, tls, nodes, metrics: metrics.into() },
+            cluster,
+        ))
     }
 
     /// The target of a run in this temporary app.

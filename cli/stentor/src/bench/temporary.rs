@@ -7,7 +7,8 @@ use stentor_cli_core::{failure::Failure, output::Output, shutdown::stop_signal};
 use super::{
     COORDINATOR,
     args::{CleanArgs, RunArgs},
-    load, publish,
+    load,
+    progress::Progress,
     remote::{self, Operator},
     stopped,
 };
@@ -26,18 +27,19 @@ pub(super) async fn run(run: &RunArgs, work: &Work, output: Output) -> Result<()
         output.news("the servers are not measured without --metrics");
     }
     output.news(&format!("running in the temporary app {app}"));
-    let stop = stop_signal()?;
+    let (stop, mut progress) = (stop_signal()?, Progress::default());
     let measure = async {
         // A signal does not cancel this: the app could otherwise appear after the cleanup.
         operator.create(&app, target.gateways()).await?;
         let keys = || operator.worker_keys(COORDINATOR);
         tokio::select! {
-            report = Box::pin(load(&target, cluster, (run, work), keys, output)) => report,
+            result = Box::pin(load(&target, cluster, (run, work), keys, &mut progress, output)) => result,
             () = stop => Err(stopped()),
         }
     };
     // The report comes first, so that a failed cleanup does not cost the run.
-    let measured = Box::pin(measure).await.and_then(|report| publish(&report, run, output));
+    let result = Box::pin(measure).await;
+    let measured = progress.finish(result, (run, work), output);
     let abort = stop_signal()?;
     output.news(&format!("removing the app {app}"));
     let removed = tokio::select! {

@@ -1,4 +1,4 @@
-//! Unary calls of the public API through the first gateway, as a user or as the app's backend.
+//! Unary calls of the public API, as a user or as the app's backend.
 
 use std::time::Duration;
 
@@ -13,39 +13,40 @@ use stentor_transport::{
     grpc::{self, Channel},
     unary,
 };
-use tonic::{Code, metadata::MetadataMap};
+use tonic::{Code, body::Body, metadata::MetadataMap};
+use tower::ServiceExt;
 
 use crate::{BenchError, Target};
 
 /// The most items of one `SendBatch`.
-pub(super) const BATCH: usize = 500;
+pub(crate) const BATCH: usize = 500;
 const ATTEMPTS: usize = 40;
 const RETRY_DELAY: Duration = Duration::from_millis(250);
 
 /// One connection with one token.
 #[derive(Debug, Clone)]
-pub(super) struct Caller {
-    pub(super) channel: Channel,
-    pub(super) metadata: MetadataMap,
+pub(crate) struct Caller {
+    pub(crate) channel: Channel,
+    pub(crate) metadata: MetadataMap,
 }
 
-pub(super) fn gateway(target: &Target) -> Result<Address, BenchError> {
+pub(crate) fn gateway(target: &Target) -> Result<Address, BenchError> {
     target.gateways().into_iter().next().ok_or_else(|| BenchError::cluster("the cluster has no gateway"))
 }
 
 impl Caller {
-    pub(super) fn new(target: &Target, address: Address, token: &str) -> Result<Self, BenchError> {
+    pub(crate) fn new(target: &Target, address: Address, token: &str) -> Result<Self, BenchError> {
         let mut metadata = MetadataMap::new();
         metadata.insert("authorization", format!("Bearer {token}").parse().map_err(BenchError::cluster)?);
         Ok(Self { channel: grpc::slow_channel(address, &target.tls).map_err(BenchError::cluster)?, metadata })
     }
 
-    pub(super) fn admin(target: &Target) -> Result<Self, BenchError> {
+    pub(crate) fn admin(target: &Target) -> Result<Self, BenchError> {
         Self::new(target, gateway(target)?, &target.admin_token()?)
     }
 
     /// A user whose connection is open, so that no measured call pays for the handshake.
-    pub(super) async fn user(target: &Target, user: &str) -> Result<Self, BenchError> {
+    pub(crate) async fn user(target: &Target, user: &str) -> Result<Self, BenchError> {
         let token = |user| target.token(&UserId::new(user).map_err(BenchError::cluster)?, "bench");
         // Another user's call reads none of the measured rows.
         let other = Self::new(target, gateway(target)?, &token("nobody")?)?;
@@ -54,7 +55,7 @@ impl Caller {
     }
 
     /// Calls a method, with retries while the cluster is busy.
-    pub(super) async fn call<M: Method>(&self, request: &M::Request) -> Result<M::Response, BenchError> {
+    pub(crate) async fn call<M: Method>(&self, request: &M::Request) -> Result<M::Response, BenchError> {
         let mut attempt = 1;
         loop {
             let status = match unary::call::<M>(self.channel.clone(), self.metadata.clone(), request).await {
@@ -70,8 +71,16 @@ impl Caller {
         }
     }
 
+    /// Makes one call with JSON.
+    pub(crate) async fn post(&self, path: &str, body: &serde_json::Value) -> Result<http::Response<Body>, BenchError> {
+        let mut request = http::Request::post(path).body(Body::new(body.to_string())).map_err(BenchError::cluster)?;
+        *request.headers_mut() = self.metadata.clone().into_headers();
+        request.headers_mut().insert(http::header::CONTENT_TYPE, http::HeaderValue::from_static("application/json"));
+        self.channel.clone().oneshot(request).await.map_err(BenchError::cluster)
+    }
+
     /// Sends a batch of `(sender, conversation, text)`, and repeats it until no item is refused.
-    pub(super) async fn send_all(
+    pub(crate) async fn send_all(
         &self,
         client_id: String,
         messages: impl Iterator<Item = (String, String, String)>,
@@ -92,7 +101,7 @@ impl Caller {
 }
 
 /// The request with which a backend creates a group. Its first participant owns it.
-pub(super) fn group(conversation: String, participants: Vec<String>) -> v1::CreateRequest {
+pub(crate) fn group(conversation: String, participants: Vec<String>) -> v1::CreateRequest {
     v1::CreateRequest {
         client_id: conversation.clone(),
         conversation,
@@ -105,7 +114,7 @@ pub(super) fn group(conversation: String, participants: Vec<String>) -> v1::Crea
 }
 
 /// Runs `task` for each number, `at_once` at a time.
-pub(super) async fn for_each(
+pub(crate) async fn for_each(
     numbers: impl Iterator<Item = usize>,
     at_once: usize,
     task: impl AsyncFn(usize) -> Result<(), BenchError>,
