@@ -11,6 +11,7 @@ pub(crate) mod metrics;
 pub(crate) mod queue;
 pub(crate) mod raft;
 pub(crate) mod read_slots;
+pub(crate) mod reports;
 
 /// Stored bytes as text, with replacement characters for what is not UTF-8.
 pub(crate) fn text(bytes: &[u8]) -> String {

@@ -30,8 +30,10 @@ use stentor_transport::{Host, line::LineError};
 use tokio::{sync::oneshot, time::Instant};
 
 use super::link::wait_to_reconnect;
-use crate::base::queue::{Batches, FrameQueue};
-use crate::node::reports::Reports;
+use crate::base::{
+    queue::{Batches, FrameQueue},
+    reports::Reports,
+};
 
 /// Why a call has no answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -20,9 +20,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{
-    meta_view::Meta, move_state::Moves, quota::AppBytes, reports::Reports, slot_writes::SlotWrites, space::LowBrokers,
-};
+use super::{meta_view::Meta, move_state::Moves, quota::AppBytes, slot_writes::SlotWrites, space::LowBrokers};
 use crate::{
     base::{
         clocks::Clocks,
@@ -32,6 +30,7 @@ use crate::{
         metrics::Metrics,
         raft::LEASE,
         read_slots::ReadSlots,
+        reports::Reports,
     },
     network::Links,
     replica::{effects::Hook, interest::Watched, replicas::Replicas},

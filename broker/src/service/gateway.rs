@@ -43,8 +43,8 @@ use crate::{
         Node,
         local::{Fit, Unfit, call, checked},
         meta_view::{self, Meta},
+        ping,
         reads::{self, Arrival, QueuedRead},
-        reports,
     },
     query::{
         dispatch, feed,
@@ -273,7 +273,7 @@ impl GatewayStream {
             In::Hello(hello) => return self.hello(&hello),
             _ if !self.greeted => return false,
             In::Propose(propose) => self.propose(propose, work),
-            In::Ping(ping) => answer(&self.stream, Out::Pong(reports::receive(&self.node, ping))),
+            In::Ping(ping) => answer(&self.stream, Out::Pong(ping::receive(&self.node, ping))),
             In::Interest(interest) => self.register(interest, work),
             In::DropInterest(interest) => self.drop_interest(&interest),
             In::FeedWait(wait) => self.wait_for_feed(&wait, work),

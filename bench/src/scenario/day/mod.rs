@@ -6,7 +6,6 @@ mod model;
 mod plan;
 
 use std::{
-    collections::BTreeSet,
     sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
@@ -248,17 +247,22 @@ async fn create(owner: &Client, members: &[usize], users: &[UserId]) -> Result<C
     Ok(Conversation { talk: Talk::new(id.as_str(), head)?, members })
 }
 
-/// Every tenth user watches others, its contacts first.
+/// Every tenth user watches the participants of its conversations, until they are enough.
 async fn watch_presence(model: &Model, plan: &Plan) -> Result<(), BenchError> {
-    let mut contacts = vec![BTreeSet::<usize>::new(); model.users.len()];
-    for members in &plan.members {
-        members.iter().for_each(|user| contacts[*user].extend(members));
+    let mut watches = vec![(Vec::new(), 0); model.users.len()];
+    for (conversation, members) in model.conversations.iter().zip(&plan.members) {
+        for user in members {
+            let (conversations, others) = &mut watches[*user];
+            if *others < WATCHED_USERS {
+                conversations.push(conversation.talk.id.clone());
+                *others += members.len() - 1;
+            }
+        }
     }
-    for (user, contacts) in contacts.iter().enumerate().step_by(10) {
-        let strangers = (user..model.users.len()).chain(0..user).filter(|other| !contacts.contains(other));
-        let watched = contacts.iter().copied().chain(strangers).filter(|other| *other != user).take(WATCHED_USERS);
-        let watched: Vec<_> = watched.map(|other| model.users[other].clone()).collect();
-        model.phones[user].watch_presence(&[], &watched).await.map_err(BenchError::client("watch presence"))?;
+    for (phone, (conversations, _)) in model.phones.iter().zip(&watches).step_by(10) {
+        // A refused watch would end in the warm-up, where nothing counts.
+        phone.presence(conversations, &[]).await.map_err(BenchError::client("read presence"))?;
+        phone.watch_presence(conversations, &[]).await.map_err(BenchError::client("watch presence"))?;
     }
     Ok(())
 }

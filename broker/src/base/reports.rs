@@ -1,15 +1,10 @@
-//! What the other nodes of all roles have reported in their pings.
+//! What the other nodes of all roles have reported in their pings and pongs.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use parking_lot::Mutex;
-use stentor_proto::{
-    ids::BrokerId,
-    internal::{NodeReport, Ping, Pong},
-};
+use stentor_proto::{ids::BrokerId, internal::NodeReport};
 use tokio::time::Instant;
-
-use super::Node;
 
 /// A broker whose report is older takes over no shard.
 const FRESH_AGE: Duration = Duration::from_secs(2);
@@ -50,12 +45,4 @@ impl Reports {
     pub(crate) fn prune(&self, is_known: impl Fn(&str) -> bool) {
         self.0.lock().retain(|name, (_, at)| at.elapsed() < SILENT_AGE || is_known(name));
     }
-}
-
-/// Keeps a ping's report, and returns the response.
-pub(crate) fn receive(node: &Node, ping: Ping) -> Pong {
-    let report = ping.report.as_ref().filter(|sender| sender.unreachable).map(|_| node.uplinks.report());
-    node.reports.keep(ping.report);
-    let time = node.time();
-    Pong { sent_ms: ping.sent_ms, agreed_time_ms: if time.is_agreed { time.now_ms } else { 0 }, report }
 }
