@@ -16,6 +16,7 @@ use crate::{
 
 /// A broker's count of fsynced log batches.
 const FSYNCS: &str = "stentor_store_wal_syncs";
+const ALLOCATIONS: &str = "process_allocations_total";
 const ENTRIES: &str = "stentor_broker_bundles_total";
 
 /// How the figures of kinds of threads end: CPU of all servers, µs per unit.
@@ -46,6 +47,7 @@ pub struct Snapshot {
     threads: BTreeMap<String, u64>,
     /// The brokers' fsyncs and entries.
     counters: Option<[u64; 2]>,
+    allocations: Option<u64>,
     /// The nodes whose metrics could not be read.
     silent: Vec<String>,
 }
@@ -63,6 +65,8 @@ pub struct Cost {
     pub fsyncs: Option<u64>,
     /// Raft entries that were proposed.
     pub entries: Option<u64>,
+    /// Heap allocations of all servers.
+    pub allocations: Option<u64>,
     /// Why figures are missing.
     pub missing: Option<String>,
 }
@@ -76,17 +80,20 @@ impl Snapshot {
         for (kind, us) in pids.keys().copied().flat_map(processes::threads) {
             *threads.entry(kind).or_default() += us;
         }
-        let scraped: Vec<_> = nodes.iter().filter(|node| node.role == "broker" || target.is_remote()).collect();
-        let scrapes = join_all(scraped.iter().map(|node| async { Some(Scrape::of(node.http?).await.ok()) }));
-        let (servers, scrapes) = tokio::join!(usages(target, None), scrapes);
-        let scrapes = || scraped.iter().zip(&scrapes).filter_map(|(node, scrape)| Some((node, scrape.as_ref()?)));
+        let local = || pids.iter().filter_map(|(pid, name)| Some((name.clone(), Usage::of(*pid).ok()?))).collect();
+        let local: Option<BTreeMap<_, _>> = (!target.is_remote()).then(local);
+        let scrapes = join_all(nodes.iter().map(|node| async { Some(Scrape::of(node.http?).await.ok()) })).await;
+        let scrapes = || nodes.iter().zip(&scrapes).filter_map(|(node, scrape)| Some((node, scrape.as_ref()?)));
+        let processes = scrape::by_process(scrapes().map(|(node, scrape)| (node, scrape.as_ref()))).unwrap_or_default();
+        let allocations = processes.iter().map(|(.., it)| it.value(ALLOCATIONS)).reduce(|a, b| Some(a? + b?)).flatten();
+        let servers = local.unwrap_or_else(|| processes.into_iter().map(|(name, usage, _)| (name, usage)).collect());
         let silent = scrapes().filter(|(_, scrape)| scrape.is_none()).map(|(node, _)| node.name.clone()).collect();
         let sum = |name| {
             let brokers = scrapes().filter(|(node, _)| node.role == "broker");
             brokers.map(|(_, scrape)| scrape.as_ref()?.value(name)).reduce(|a, b| Some(a? + b?)).flatten()
         };
         let counters = sum(FSYNCS).zip(sum(ENTRIES)).map(|(fsyncs, entries)| [fsyncs as u64, entries as u64]);
-        Self { at, servers, pids, threads, counters, silent }
+        Self { at, servers, pids, threads, counters, allocations: allocations.map(|count| count as u64), silent }
     }
 
     /// What was used since an earlier moment.
@@ -101,7 +108,9 @@ impl Snapshot {
         let cause = causes.into_iter().find(|(nodes, _)| !nodes.is_empty());
         let counters = self.counters.zip(earlier.counters).filter(|_| !restarted);
         let [fsyncs, entries] = [0, 1].map(|n| counters.and_then(|(now, then)| now[n].checked_sub(then[n])));
+        let allocations = self.allocations.zip(earlier.allocations).filter(|_| !restarted);
         Cost {
+            allocations: allocations.and_then(|(now, then)| now.checked_sub(then)),
             elapsed: self.at - earlier.at,
             servers: self.servers.iter().filter(|_| !restarted).filter_map(spent).collect(),
             threads: self
@@ -127,6 +136,7 @@ impl Cost {
     pub fn of(self, mut outcome: Outcome, benches: BTreeMap<String, Spent>) -> Outcome {
         outcome.flushes_per_message = self.fsyncs.and_then(|fsyncs| outcome.per_unit(fsyncs as f64));
         outcome.entries_per_message = self.entries.and_then(|entries| outcome.per_unit(entries as f64));
+        outcome.allocations_per_message = self.allocations.and_then(|count| outcome.per_unit(count as f64));
         outcome.warnings.extend(self.missing);
         if self.servers.is_empty() {
             return outcome.with_benches(benches);
@@ -180,7 +190,15 @@ mod tests {
             let usage = |start_us| Usage { cpu_us, scraped_start_us: Some(start_us), ..Usage::default() };
             let servers = BTreeMap::from([("a".into(), usage(1)), ("b".into(), usage(start_us))]);
             let (pids, threads, silent) = Default::default();
-            Snapshot { at: Instant::now(), servers, pids, threads, counters: Some([cpu_us; 2]), silent }
+            Snapshot {
+                at: Instant::now(),
+                servers,
+                pids,
+                threads,
+                counters: Some([cpu_us; 2]),
+                allocations: Some(cpu_us),
+                silent,
+            }
         };
         let before = snapshot(10, 2);
         let (steady, restarted) = (snapshot(30, 2).since(&before), snapshot(30, 3).since(&before));

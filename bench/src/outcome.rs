@@ -57,6 +57,8 @@ pub struct Outcome {
     pub flushes_per_message: Option<f64>,
     /// Raft entries that were proposed, per unit.
     pub entries_per_message: Option<f64>,
+    /// Heap allocations of the servers, per unit.
+    pub allocations_per_message: Option<f64>,
     /// What the servers sent to the disk, bytes per unit.
     pub bytes_written_per_message: Option<f64>,
     /// Units that failed; they are not in `count`.

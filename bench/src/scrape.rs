@@ -64,14 +64,22 @@ async fn node_at(http: SocketAddr, known: &[Node]) -> Result<Node, BenchError> {
 
 /// The processes of these nodes, named by their nodes; `None` if one does not respond.
 pub(crate) async fn processes(nodes: &[&Node]) -> Option<Vec<(String, Usage)>> {
-    let usages = join_all(nodes.iter().map(|node| async { Scrape::of(node.http?).await.ok()?.usage() })).await;
-    let mut found: Vec<(String, Usage)> = Vec::new();
-    for (node, usage) in nodes.iter().zip(usages) {
-        let usage = usage?;
+    let scrapes = join_all(nodes.iter().map(|node| async { Scrape::of(node.http?).await.ok() })).await;
+    let found = by_process(nodes.iter().copied().zip(scrapes.iter().map(Option::as_ref)))?;
+    Some(found.into_iter().map(|(names, usage, _)| (names, usage)).collect())
+}
+
+/// As [`processes`], from metrics that were read already.
+pub(crate) fn by_process<'a>(
+    scrapes: impl Iterator<Item = (&'a Node, Option<&'a Scrape>)>,
+) -> Option<Vec<(String, Usage, &'a Scrape)>> {
+    let mut found: Vec<(String, Usage, &Scrape)> = Vec::new();
+    for (node, scrape) in scrapes {
+        let usage = scrape?.usage()?;
         // `stentor dev` runs all nodes in one process.
-        match found.iter_mut().find(|(_, known)| known.scraped_start_us == usage.scraped_start_us) {
-            Some((names, _)) => *names = format!("{names}+{}", node.name),
-            None => found.push((node.name.clone(), usage)),
+        match found.iter_mut().find(|(_, known, _)| known.scraped_start_us == usage.scraped_start_us) {
+            Some((names, ..)) => *names = format!("{names}+{}", node.name),
+            None => found.push((node.name.clone(), usage, scrape?)),
         }
     }
     Some(found)

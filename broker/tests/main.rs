@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 mod cluster;
+mod deferred;
 mod directories;
 mod feed;
 mod gateway;

@@ -306,6 +306,10 @@ impl Driver {
             }
             Some(Command::Unsubscribe { conversation }) => self.session.unsubscribe(&conversation),
             Some(Command::Request { call, reply }) => {
+                if matches!(&*call, v1::request::Call::SetView(view) if view.unread()) {
+                    // An earlier read must not clear the mark.
+                    self.gather();
+                }
                 if let Err((_, reply)) = self.session.request((*call).clone(), reply) {
                     // Those whose callers gave up hold places too.
                     self.session.forget_requests(|ticket| !ticket.is_closed());

@@ -33,6 +33,16 @@ async fn ask(core: &Core, shard: u32, frame: Frame) -> Result<Reply, Refusal> {
     answer_to(|ticket| core.ask(ShardId(shard), frame, ticket)).await
 }
 
+async fn propose(core: &Core, shard: ShardId, command: Bytes, purpose: Purpose) -> Result<Vec<Outcome>, Refusal> {
+    match answer_to(|ticket| core.propose(&mut vec![(shard, command, Ticket { purpose, ..ticket })])).await? {
+        Reply::Outcome(outcome) => Ok(vec![outcome]),
+        Reply::Outcomes(spans) => {
+            Outcome::from_spans(&Outcomes { spans }).ok_or_else(|| Reason::OutcomeUnknown.refusal())
+        }
+        _ => unexpected(),
+    }
+}
+
 fn unexpected<T>() -> Result<T, Refusal> {
     Err(Reason::Internal.refusal())
 }
@@ -107,16 +117,11 @@ impl Cluster for Core {
     }
 
     async fn propose(&self, shard: ShardId, command: Bytes) -> Result<Vec<Outcome>, Refusal> {
-        let purpose = child_trace().map_or(Purpose::Alone, Purpose::Traced);
-        let propose =
-            move |ticket: Ticket| Core::propose(self, &mut vec![(shard, command, Ticket { purpose, ..ticket })]);
-        match answer_to(propose).await? {
-            Reply::Outcome(outcome) => Ok(vec![outcome]),
-            Reply::Outcomes(spans) => {
-                Outcome::from_spans(&Outcomes { spans }).ok_or_else(|| Reason::OutcomeUnknown.refusal())
-            }
-            _ => unexpected(),
-        }
+        propose(self, shard, command, child_trace().map_or(Purpose::Alone, Purpose::Traced)).await
+    }
+
+    async fn propose_deferred(&self, shard: ShardId, command: Bytes, defer_ms: u64) -> Result<Vec<Outcome>, Refusal> {
+        propose(self, shard, command, Purpose::Deferred { until_ms: self.now_ms() + defer_ms }).await
     }
 
     fn traces(&self) -> Option<&Traces> {

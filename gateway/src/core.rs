@@ -342,6 +342,7 @@ impl Core {
             F::Pong(_) => None,
             F::Beat(beat) => Some(ShardId(beat.shard)),
             F::Proposed(done) => Some(shard_of(done.id)),
+            F::Validated(id) => Some(shard_of(*id)),
             F::Interest(state) => Some(shard_of(state.id)),
             F::Read(done) => Some(shard_of(done.id)),
             F::Heads(done) => Some(shard_of(done.id)),
@@ -375,6 +376,11 @@ impl Core {
             self.each(|shard, around| shard.tick(around));
             self.note_last_seen();
         }
+    }
+
+    /// Delivers the news that can wait, until the task is dropped.
+    pub(crate) async fn wake_sessions(self: Arc<Self>) {
+        self.places.wakeups.run().await;
     }
 
     /// A device's connection has ended.

@@ -25,6 +25,7 @@ use crate::{
     inbox::{Inbox, Push},
     sessions::{Places, SessionPlace},
     shard::Around,
+    wakeups::Urgency,
 };
 
 /// A topic's place in the index of its shard.
@@ -369,10 +370,11 @@ impl Fanout {
     pub(crate) fn hint(&self, slot: Slot, from: Option<SessionPlace>, hint: &ServerFrame, around: &Around<'_>) {
         let Some(watched) = self.get(slot) else { return };
         let (place, frame) = (self.place(slot), hint.to_bytes());
+        let urgency = Urgency::of(hint);
         let others = watched.watchers.places().iter().filter(|&&session| Some(session) != from);
         let sessions = around.sessions.read();
         for inbox in others.filter_map(|&session| sessions.get(session)) {
-            if !inbox.hint(place, &frame) {
+            if !inbox.hint(place, &frame, urgency, &around.sessions.wakeups) {
                 around.metrics.dropped_signals.inc();
             }
         }

@@ -19,7 +19,14 @@ use stentor_telemetry::Delivery;
 use stentor_transport::token::{BadToken, Caller};
 use tokio::{sync::Notify, time::Instant};
 
-use crate::{fanout::Place, shard::Ticket};
+use crate::{
+    fanout::Place,
+    shard::Ticket,
+    wakeups::{Urgency, Wakeups},
+};
+
+/// So many hints and answers wake a session at once, which leaves room for further hints.
+const MAX_DELAYED: usize = limits::SIGNALS_WAITING / 8;
 
 /// A live push of one conversation, encoded once for all sessions.
 #[derive(Debug)]
@@ -57,6 +64,8 @@ pub(crate) enum Purpose {
     Alone,
     /// The same for a command of a traced call.
     Traced(internal::TraceContext),
+    /// The same for a command that may wait at the leader until this time.
+    Deferred { until_ms: u64 },
     /// So many sends in a row, the first with this number. `invalid` has the refusals of invalid ones, by place.
     Sends {
         shard: ShardId,
@@ -66,8 +75,8 @@ pub(crate) enum Purpose {
         invalid: Vec<(usize, v1::Refusal)>,
         since: Instant,
     },
-    /// Cursor moves, to be confirmed to the device.
-    Cursors { moves: Moves },
+    /// Cursor moves, to be confirmed to the device. They may wait at the leader until `until_ms`.
+    Cursors { moves: Moves, until_ms: u64, has_receipts: bool },
     /// Heads for cursor moves in conversations that have no stream here.
     CursorHeads { moves: Vec<(CursorKind, ConversationId, Seq)> },
     /// A page for a stream.
@@ -86,6 +95,14 @@ impl Purpose {
     /// The trace context that goes with each attempt of the command.
     pub(crate) fn trace(&self) -> Option<Box<internal::TraceContext>> {
         if let Self::Traced(trace) = self { Some(Box::new(*trace)) } else { None }
+    }
+
+    /// How long the command may still wait at the leader.
+    pub(crate) fn defer_ms(&self, now_ms: u64) -> u32 {
+        match self {
+            Self::Deferred { until_ms } | Self::Cursors { until_ms, .. } => until_ms.saturating_sub(now_ms) as u32,
+            _ => 0,
+        }
     }
 
     /// Whether its answer makes the session follow conversations.
@@ -113,6 +130,15 @@ pub(crate) struct Answer {
     pub(crate) result: Result<Reply, v1::Refusal>,
 }
 
+/// A frame that may be lost.
+#[derive(Debug)]
+pub(crate) struct Hint {
+    pub(crate) place: Place,
+    pub(crate) frame: Bytes,
+    /// It came before the other news of conversations, as a typing indicator precedes its message.
+    pub(crate) is_early: bool,
+}
+
 /// All that came since the session's task looked last.
 #[derive(Debug, Default)]
 pub(crate) struct News {
@@ -123,7 +149,7 @@ pub(crate) struct News {
     /// Conversations whose interest was refused for good.
     pub(crate) refused: Vec<(Place, v1::Refusal)>,
     /// Signals of other devices and how far participants have come, as whole frames.
-    pub(crate) hints: Vec<(Place, Bytes)>,
+    pub(crate) hints: Vec<Hint>,
     /// Signals that are addressed to the session, as whole frames. They have their own room.
     pub(crate) addressed: Vec<(Place, Bytes)>,
     /// A newer session of the same device took over on this gateway.
@@ -131,6 +157,10 @@ pub(crate) struct News {
     /// The session's token is good no longer.
     pub(crate) disowned: Option<BadToken>,
     push_bytes: usize,
+    /// Ticks until the session is woken for news that can wait.
+    ticks_left: Option<u8>,
+    /// [`Wakeups`] has this inbox.
+    is_scheduled: bool,
     closed: bool,
 }
 
@@ -205,15 +235,42 @@ impl Inbox {
     }
 
     /// A frame that may be lost. False: there is no room.
-    pub(crate) fn hint(&self, place: Place, frame: &Bytes) -> bool {
+    pub(crate) fn hint(self: &Arc<Self>, place: Place, frame: &Bytes, urgency: Urgency, wakeups: &Wakeups) -> bool {
         let mut kept = false;
-        self.tell(|news| {
+        self.tell_by(urgency, wakeups, |news| {
             kept = news.hints.len() < limits::SIGNALS_WAITING;
             if kept {
-                news.hints.push((place, frame.clone()));
+                let is_early = news.pushes.is_empty() && news.heads.is_empty() && news.refused.is_empty();
+                news.hints.push(Hint { place, frame: frame.clone(), is_early });
             }
         });
         kept
+    }
+
+    /// Adds news that may wait for the session's next wake-up.
+    pub(crate) fn tell_by(self: &Arc<Self>, urgency: Urgency, wakeups: &Wakeups, what: impl FnOnce(&mut News)) {
+        let mut news = self.news.lock();
+        if news.closed {
+            return;
+        }
+        what(&mut news);
+        let Some(ticks) = urgency.ticks().filter(|_| news.hints.len() + news.answers.len() < MAX_DELAYED) else {
+            drop(news);
+            return self.wake();
+        };
+        news.ticks_left = Some(news.ticks_left.map_or(ticks, |left| left.min(ticks)));
+        if !std::mem::replace(&mut news.is_scheduled, true) {
+            drop(news);
+            wakeups.schedule(self.clone());
+        }
+    }
+
+    /// Counts a tick, and returns those that are left: at 0 the session is due. `None`: it has taken its news.
+    pub(crate) fn count_tick(&self) -> Option<u8> {
+        let mut news = self.news.lock();
+        let left = news.ticks_left.map(|left| left.saturating_sub(1));
+        (news.ticks_left, news.is_scheduled) = (left, left.is_some_and(|left| left > 0));
+        left
     }
 
     /// A signal that is addressed to the session. False: there is no room.
@@ -252,7 +309,7 @@ impl Inbox {
         news.push_bytes = news.pushes.iter().map(|(_, push)| push.frame.len()).sum();
         news.heads.remove(&place);
         news.refused.retain(|(of, _)| *of != place);
-        news.hints.retain(|(of, _)| *of != place);
+        news.hints.retain(|hint| hint.place != place);
         news.addressed.retain(|(of, _)| *of != place);
     }
 
@@ -284,7 +341,8 @@ impl Inbox {
 
     /// Takes everything that came.
     pub(crate) fn take(&self) -> News {
-        std::mem::take(&mut *self.news.lock())
+        let news = &mut *self.news.lock();
+        std::mem::replace(news, News { is_scheduled: news.is_scheduled, ..News::default() })
     }
 
     /// Ready when something came since the last [`Self::take`] (or a little earlier).

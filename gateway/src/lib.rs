@@ -34,6 +34,7 @@ mod scrape;
 mod session;
 mod sessions;
 mod shard;
+mod wakeups;
 mod worker_node;
 
 use std::{future::pending, net::SocketAddr, sync::Arc, time::Duration};
@@ -217,6 +218,7 @@ pub async fn start_on(
     tasks.spawn(keys.follow(host));
     tasks.spawn(placement::watch(core.clone(), peer_tls));
     tasks.spawn(core.clone().tick());
+    tasks.spawn(core.clone().wake_sessions());
     tasks.spawn(stentor_api::tell_receipts(core.clone()));
     tasks.spawn(stentor_api::store_audit_records(core.clone()));
     tasks.spawn(health::run(core.clone()));

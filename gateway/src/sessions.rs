@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::{RwLock, RwLockReadGuard};
 
-use crate::{fanout::grow, inbox::Inbox};
+use crate::{fanout::grow, inbox::Inbox, wakeups::Wakeups};
 
 /// A session's place at this gateway, its own until it has left.
 pub(crate) type SessionPlace = u32;
@@ -35,12 +35,15 @@ impl Places {
 }
 
 #[derive(Default)]
-pub(crate) struct Sessions(RwLock<Places>);
+pub(crate) struct Sessions {
+    places: RwLock<Places>,
+    pub(crate) wakeups: Wakeups,
+}
 
 impl Sessions {
     /// A session comes. It must leave, and watch nothing any more when it does.
     pub(crate) fn enter(&self, inbox: &Arc<Inbox>) -> SessionPlace {
-        let mut places = self.0.write();
+        let mut places = self.places.write();
         let place = places.free.pop().unwrap_or_else(|| {
             grow(&mut places.inboxes);
             places.inboxes.push(None);
@@ -54,7 +57,7 @@ impl Sessions {
 
     /// A session has left.
     pub(crate) fn leave(&self, place: SessionPlace) {
-        let mut places = self.0.write();
+        let mut places = self.places.write();
         if places.inboxes.get_mut(place as usize).and_then(Option::take).is_some() {
             places.free.push(place);
         }
@@ -62,7 +65,7 @@ impl Sessions {
 
     /// For telling several at once.
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, Places> {
-        self.0.read()
+        self.places.read()
     }
 }
 

@@ -4,6 +4,7 @@
 mod admission;
 mod signals;
 mod split;
+mod ticket;
 mod watch;
 
 use std::{
@@ -34,9 +35,10 @@ use stentor_proto::{
 };
 use stentor_telemetry::Traces;
 
+pub(crate) use self::ticket::Ticket;
 use crate::{
     fanout::{Fanout, Slot},
-    inbox::{Answer, Inbox, Purpose, Reply},
+    inbox::Reply,
     link::Links,
     metrics::Metrics,
     sessions::Sessions,
@@ -48,28 +50,6 @@ const SHARD_SHIFT: u32 = 44;
 /// The shard that an answer's id names.
 pub(crate) fn shard_of(id: u64) -> ShardId {
     ShardId((id >> SHARD_SHIFT) as u32)
-}
-
-/// Whom an answer is for, and for what.
-#[derive(Debug)]
-pub(crate) struct Ticket {
-    pub(crate) inbox: Arc<Inbox>,
-    pub(crate) purpose: Purpose,
-}
-
-impl Ticket {
-    pub(crate) fn answer(self, result: Result<Reply, Refusal>) {
-        self.inbox.answer(Answer { purpose: self.purpose, result });
-    }
-
-    /// Hands on what it has moved. Here, since the session may be gone: many read a message last and leave.
-    fn note_moves(&self, result: &Result<Reply, Refusal>, receipts: &Receipts) {
-        if let (Purpose::Cursors { moves }, Ok(Reply::Outcome(Outcome::Done))) = (&self.purpose, result)
-            && let Some(caller) = self.inbox.caller()
-        {
-            receipts.moved(&caller.app, &caller.user, &moves.delivered, &moves.read);
-        }
-    }
 }
 
 /// A question that changes nothing and may be asked anywhere, any number of times.
@@ -193,6 +173,9 @@ impl Shard {
         match frame.frame {
             Some(F::Live(live)) => self.live(live, around),
             Some(F::Proposed(done)) => self.proposed(from, done, around),
+            Some(F::Validated(id)) => {
+                self.pipe.tag_mut(id).into_iter().for_each(|it| it.0.send_receipts(around.receipts))
+            }
             Some(F::Signal(signal) | F::AddressedSignal(signal)) => self.signaled(signal, around),
             Some(F::Received(received)) => self.received(received, around),
             Some(F::Expired(expired)) => self.expired(expired, around),
@@ -323,9 +306,12 @@ impl Shard {
             self.asked.insert(id, query);
         }
         let (shard, placement_version) = (self.id.0, around.placement.0);
+        // On a new route, sends wait behind the first proposals until one of those is answered.
+        let may_defer = !self.pipe.is_limited();
         self.pipe.send(|id, command, tag| {
             let trace = tag.and_then(|(ticket, _)| ticket.purpose.trace());
-            let propose = internal::Propose { id, shard, placement_version, command: command.clone(), trace };
+            let defer_ms = tag.filter(|_| may_defer).map_or(0, |(ticket, _)| ticket.purpose.defer_ms(around.now_ms));
+            let propose = internal::Propose { id, shard, placement_version, command: command.clone(), defer_ms, trace };
             frames.push(frame(Frame::Propose(propose)));
         });
         self.out(&mut frames, around);
@@ -420,8 +406,8 @@ impl Shard {
                 permit.mark_served();
                 self.proposed_ms = around.now_ms;
             }
-            ticket.note_moves(&result, around.receipts);
-            ticket.answer(result.map_err(|refusal| if doubt { Reason::OutcomeUnknown.refusal() } else { refusal }));
+            let result = result.map_err(|refusal| if doubt { Reason::OutcomeUnknown.refusal() } else { refusal });
+            ticket.answer_proposal(result, around);
         }
         self.open_proposal_window(around);
     }

@@ -39,6 +39,10 @@ fn check<'a>(what: &'static str, id: &'a [u8], max: usize, slash: bool) -> Resul
         return bad("is too long");
     }
     let Ok(text) = std::str::from_utf8(id) else { return bad("is not UTF-8") };
+    // Most ids are printable ASCII. Without a short circuit, the compiler vectorizes the loop.
+    if id.iter().fold(true, |is_plain, byte| is_plain & (b' '..=b'~').contains(byte) & (*byte != b'/')) {
+        return Ok(text);
+    }
     if text.chars().any(char::is_control) {
         return bad("has a control character");
     }

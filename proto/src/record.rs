@@ -54,7 +54,7 @@ pub fn encode(header: &EventHeader, body: &[u8], key_crc: u32, body_crc: u32, ou
     let spill;
     let head: &[u8] = if len <= head.len() {
         let mut cursor = &mut head[..];
-        let _ = header.encode(&mut cursor);
+        header.encode_raw(&mut cursor);
         &head[..len]
     } else {
         spill = header.encode_to_vec();

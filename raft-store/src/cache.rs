@@ -72,7 +72,7 @@ impl Layer {
     fn insert(&mut self, key: RowKey, row: Option<Row>) {
         let key_bytes = key.as_bytes().len() + ROW_OVERHEAD_BYTES;
         self.bytes += key_bytes + row.as_ref().map_or(0, Row::memory_bytes);
-        if scanned(&key) && !self.order.contains(&key) {
+        if scanned(&key) && !self.rows.contains_key(&key) {
             self.order.insert(key.clone());
         }
         if let Some((kind, task)) = Task::of(key.as_bytes()) {

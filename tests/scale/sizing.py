@@ -65,12 +65,14 @@ def measure(binary: Path, folder: Path) -> Figures:
         return float(sum(each["user_us"] + each["system_us"] for each in spent) / run["count"])
 
     costs = {}
-    with running(binary, folder, "--shards", 256) as cluster:
-        options = ("--conversations", 2000, "--size", 256, "--rate", 100, "--repeats", 1, "--seconds", 15)
-        (send,), (steady,) = bench(cluster, "send", *options), bench(cluster, "steady", *options)
+    with MeasuredCluster(binary, folder) as cluster:
+        cluster.up("--brokers", 3, "--shards", 48, "--gateways", 3)
+        (send,) = bench(cluster, "send", "--conversations", 2000, "--rate", 100, "--repeats", 1, "--seconds", 15)
+        (day,) = bench(cluster, "day", "--repeats", 1)
+    deliveries = day["figures"]["delivery_count"] / day["count"]
     for role in ("broker", "gateway"):
         costs[f"{role} CPU per message, µs"] = cpu_us(send, role)
-        costs[f"{role} CPU per delivery, µs"] = max(cpu_us(steady, role) - cpu_us(send, role), 0)
+        costs[f"{role} CPU per delivery, µs"] = max(cpu_us(day, role) - cpu_us(send, role), 0) / deliveries
     with running(binary, folder) as cluster:
         timing = ("--warm-up", 0, "--seconds", 0.1, "--repeats", FOLLOW_REPEATS)
         first, *_, last = bench(cluster, "idle", "--devices", 1, "--conversations", FOLLOWED, *timing)

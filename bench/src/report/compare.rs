@@ -46,6 +46,7 @@ const FIGURES: &[Figure] = &[
     Figure { name: "server_cpu_us", better: Better::Lower, floor: 0.03, of: |o| o.server_cpu_us },
     Figure { name: "client_cpu_us", better: Better::Lower, floor: 0.05, of: |o| o.client_cpu_us },
     Figure { name: "flushes_per_message", better: Better::Lower, floor: 0.10, of: |o| o.flushes_per_message },
+    Figure { name: "allocations_per_message", better: Better::Lower, floor: 0.10, of: |o| o.allocations_per_message },
     Figure { name: "entries_per_message", better: Better::Lower, floor: 0.10, of: |o| o.entries_per_message },
     Figure {
         name: "bytes_written_per_message",

@@ -45,6 +45,7 @@ pub fn median_of(runs: &[Outcome]) -> Outcome {
         client_cpu_us: optional(&|run| run.client_cpu_us),
         flushes_per_message: optional(&|run| run.flushes_per_message),
         bytes_written_per_message: optional(&|run| run.bytes_written_per_message),
+        allocations_per_message: optional(&|run| run.allocations_per_message),
         entries_per_message: optional(&|run| run.entries_per_message),
         drained: runs.iter().map(|run| run.drained).sum(),
         unanswered: runs.iter().map(|run| run.unanswered).sum(),

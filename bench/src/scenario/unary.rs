@@ -30,6 +30,8 @@ use crate::{
 const MAX_CONNECTIONS: usize = 256;
 /// Concurrent calls while preparing and counting.
 const CALLS: usize = 32;
+/// Longer than a gateway takes to refuse a call, so that only a hung gateway meets it.
+const CALL_TIMEOUT: Duration = Duration::from_secs(20);
 const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(20);
 
 /// The encoding of a call. Both use HTTP/2.
@@ -85,7 +87,8 @@ impl UnaryLoad {
         let (mut connection, mut worked, mut n) = (task, task, task);
         while let Some(due) = turns.next().await {
             let talk = &self.talks[n % self.talks.len()];
-            match self.send(&self.connections[connection % self.connections.len()], talk, n).await {
+            let call = self.send(&self.connections[connection % self.connections.len()], talk, n);
+            match tokio::time::timeout(CALL_TIMEOUT, call).await.map_err(BenchError::cluster).flatten() {
                 Ok(()) => {
                     worked = connection;
                     talk.acknowledged.fetch_add(1, Ordering::Relaxed);

@@ -121,6 +121,7 @@ impl Forwarder {
             | In::AddressedSignal(_)
             | In::Received(_)
             | In::ReadMoved(_)
+            | In::Validated(_)
             | In::Expired(_) => return,
         };
         let waiting = self.state.lock().pending.remove(&id);

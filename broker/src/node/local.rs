@@ -43,8 +43,7 @@ pub(crate) struct Fit {
     /// So many it will have.
     pub(crate) outcomes: usize,
     pub(crate) owner: Owner,
-    /// The command, if it opens a session: that may need no entry.
-    pub(crate) open: Option<Command>,
+    pub(crate) decoded: Command,
 }
 
 /// Checks a command that came from another process, and that it belongs to this shard.
@@ -78,8 +77,7 @@ pub(crate) fn checked(node: &Node, shard: ShardId, command: &Bytes) -> Result<Fi
     let outcomes = command::outcomes(&decoded);
     node.slot_writes.add(slot, outcomes);
     let owner = Owner::of_command(&decoded);
-    let open = matches!(decoded.op, Some(Op::OpenSession(_))).then_some(decoded);
-    Ok(Fit { hosted, outcomes, owner, open })
+    Ok(Fit { hosted, outcomes, owner, decoded })
 }
 
 /// Refuses the progress of a feed's consumer from a holder that has lost its lease. A follower redirects instead.

@@ -206,7 +206,9 @@ async fn attempt(
     let Some(forwarder) = node.links.forwarder(target) else { return Ok(Err(nobody)) };
     let placement_version = node.meta.view().map_or(0, |view| view.version());
     let trace = child_trace().map(Box::new);
-    let make = |id| Out::Propose(Propose { id, shard: shard.0, placement_version, command: command.clone(), trace });
+    let make = |id| {
+        Out::Propose(Propose { id, shard: shard.0, placement_version, command: command.clone(), trace, defer_ms: 0 })
+    };
     match forwarder.call(make).await {
         Ok(In::Proposed(done)) => match done.result {
             Some(proposed::Result::Outcome(outcome)) => Ok(Ok(vec![Outcome::from_proto(&outcome)])),

@@ -134,6 +134,7 @@ fn head_state(
         return Ok(refused_state(conversation, Reason::UnknownConversation));
     };
     let participant = participant_of(participant)?;
+    // No stream waits for deferred receipts: a device that is ahead of `told` only repeats its move.
     let told = participant.as_ref().map(receive::position);
     let told = told.map(|(delivered, read)| ReceivedPosition { user: String::new(), delivered, read });
     let view = View::new(row, participant);

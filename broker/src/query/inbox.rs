@@ -43,6 +43,7 @@ impl Query for InboxListRequest {
     type Access = Caller;
 
     async fn run(&self, cx: Context<'_>, Caller(user): Caller) -> Result<Self::Response, NotRead> {
+        cx.flush_deferred(&user).await;
         if !self.only.is_empty() {
             return views(cx, &user, &self.only).await;
         }

@@ -38,6 +38,10 @@ impl Query for ListRequest {
     type Access = Caller;
 
     async fn run(&self, cx: Context<'_>, Caller(user): Caller) -> Result<Self::Response, NotRead> {
+        // A session that follows the list's changes waits for new conversations, which have no cursors yet.
+        if cx.lookup.changed_after == 0 {
+            cx.flush_deferred(&user).await;
+        }
         // Before the list: whatever changes while that is read has a higher seq.
         let (row, seq_floor) = (user_row(cx.hosted, &user).await?, cx.hosted.reader.seq_floor());
         let (head, lost_sessions) = (floor::user_head(&row, seq_floor).0, floor::lost_sessions(&row, seq_floor));

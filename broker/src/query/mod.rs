@@ -52,6 +52,7 @@ mod user_directory;
 mod visible;
 
 use futures_util::future::BoxFuture;
+use stentor_engine::key::Entity;
 use stentor_proto::{
     Bytes, Message, directory_queries, file_queries,
     ids::{ShardId, StampMs},
@@ -162,6 +163,13 @@ struct Context<'a> {
     now: StampMs,
     /// The policy of the caller's app.
     list_subscribers: stentor_proto::v1::Role,
+}
+
+impl Context<'_> {
+    /// Applies the deferred commands of a user or a conversation. Call it before reading cursors or receipts.
+    async fn flush_deferred(self, target: &Entity) {
+        self.hosted.proposer.deferred.flush(std::slice::from_ref(target)).await;
+    }
 }
 
 /// A read of one shard, implemented on its request message.

@@ -24,6 +24,7 @@ impl Query for ListParticipantsRequest {
 
     async fn run(&self, cx: Context<'_>, caller: Member) -> Result<Self::Response, NotRead> {
         super::screen::check_listing(caller.view.conceals(cx.list_subscribers))?;
+        cx.flush_deferred(&caller.entity).await;
         let limit = limit(self.limit);
         let of = caller.entity.key(Kind::Participant, &[]);
         let mut after = (!self.after.is_empty()).then(|| caller.entity.participant(&self.after));

@@ -47,6 +47,7 @@ impl Query for PushAudienceRequest {
     async fn run(&self, cx: Context<'_>, _: Admin) -> Result<PushAudience, NotRead> {
         check_users("only", &self.only, USERS)?;
         let Member { entity, view } = Member::check(cx, &self.conversation).await?;
+        cx.flush_deferred(&entity).await;
         let shown = view.show(&self.conversation)?;
         let mut page =
             PushAudience { kind: shown.kind, participants: shown.participants, head: shown.head, ..Default::default() };
@@ -127,7 +128,9 @@ impl Query for PushUsersRequest {
         if !self.conversation_id.is_empty() {
             ConversationId::check(self.conversation_id.as_bytes()).map_err(bad_id)?;
         }
-        let keys = self.users.iter().map(|user| push::tokens_key(&Entity::user(&cx.lookup.app, user))).collect();
+        let users: Vec<_> = self.users.iter().map(|user| Entity::user(&cx.lookup.app, user)).collect();
+        cx.hosted.proposer.deferred.flush(&users).await;
+        let keys = users.iter().map(push::tokens_key).collect();
         let (mut page, mut bytes) = (PushUsers::default(), 0);
         for (user, row) in self.users.iter().zip(cx.hosted.reader.rows(keys).await?) {
             page.handled += 1;

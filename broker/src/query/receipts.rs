@@ -21,6 +21,7 @@ impl Query for CountReceiptsRequest {
         if !self.seqs.iter().all(|&seq| caller.view.sees(Seq(seq))) {
             return Err(Reason::UnknownEvent.into());
         }
+        cx.flush_deferred(&caller.entity).await;
         let mut counts: Vec<_> = self.seqs.iter().map(|&seq| ReceiptCount { seq, delivered: 0, read: 0 }).collect();
         if caller.view.is_channel() {
             if let Some(Row::Tally(row)) = cx.hosted.reader.row(&caller.entity.tally()).await? {

@@ -1,11 +1,16 @@
 //! Batches a shard's commands into Raft entries and returns the outcomes in order. Its queue is bounded, and it
 //! proposes only with this leader's term and stamps.
 
+mod deferred;
 mod reply;
+mod replying;
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicUsize, Ordering},
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
 };
 
 use futures_util::{StreamExt, stream::FuturesOrdered};
@@ -23,17 +28,16 @@ use stentor_engine::{
     stamp::{StampClock, shown_ms},
 };
 use stentor_proto::{
-    Bytes, Message,
+    Bytes,
     bundle::Builder,
     ids::{ApplyLevel, META_SHARD, ShardId, StampMs},
-    internal::Command,
     reason::Reason,
 };
 use stentor_raft_store::{
     ShardReader, Store,
     types::{BundleBytes, TypeConfig},
 };
-use stentor_telemetry::{Conversation, Hop, Trace, Traces};
+use stentor_telemetry::{Hop, Traces};
 use stentor_transport::{Host, request_context::child_trace};
 use tokio::{
     sync::{mpsc, oneshot, watch},
@@ -42,11 +46,19 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::reply::{NotProposed, ProposalAnswer, Reply, not_leader};
+use self::{
+    deferred::{Deferral, DeferredCommands},
+    replying::{Replying, conversation, record_stages, traced},
+};
 use super::{
     idle::{Idle, STALLED},
     leadership::Leadership,
 };
 use crate::base::{clocks::Clocks, levels::Levels, metrics::Metrics, raft::Raft};
+
+/// How often the validation looks for rows that are being prefetched, and for how long.
+const ROWS_POLL_INTERVAL: Duration = Duration::from_millis(5);
+const ROWS_TIMEOUT: Duration = Duration::from_millis(50);
 
 struct Waiting {
     /// The rules that its entry must have, if newer ones than the cluster's.
@@ -57,11 +69,13 @@ struct Waiting {
     reply: Reply,
     permit: Permit,
     since: Instant,
+    deferral: Option<Box<Deferral>>,
 }
 
 /// The end of a shard's batcher where commands are put in; cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Proposer {
+    pub(crate) deferred: Arc<DeferredCommands>,
     shard: ShardId,
     gate: Gate,
     sender: mpsc::Sender<Waiting>,
@@ -76,10 +90,22 @@ impl Proposer {
     /// Queues a command that was checked before and will have so many outcomes. Commands of one caller are proposed in
     /// the order of the calls. The reply is answered in any case.
     pub(crate) fn propose(&self, owner: Owner, command: Bytes, outcomes: usize, reply: Reply) {
-        self.propose_at(ApplyLevel(0), owner, command, outcomes, reply);
+        self.queue((ApplyLevel(0), None), owner, command, outcomes, reply);
     }
 
-    fn propose_at(&self, level: ApplyLevel, owner: Owner, command: Bytes, outcomes: usize, reply: Reply) {
+    /// The same for a command with one outcome that waits for another command's entry.
+    pub(crate) fn defer(&self, deferral: Box<Deferral>, owner: Owner, command: Bytes, reply: Reply) {
+        self.queue((ApplyLevel(0), Some(deferral)), owner, command, 1, reply);
+    }
+
+    fn queue(
+        &self,
+        (level, deferral): (ApplyLevel, Option<Box<Deferral>>),
+        owner: Owner,
+        command: Bytes,
+        outcomes: usize,
+        reply: Reply,
+    ) {
         let leadership = *self.leadership.borrow();
         if !leadership.ready {
             let leader = leadership.elsewhere();
@@ -94,7 +120,7 @@ impl Proposer {
                 Some(reply)
             }
             Ok(permit) => {
-                let waiting = Waiting { level, command, outcomes, reply, permit, since: Instant::now() };
+                let waiting = Waiting { level, command, outcomes, reply, permit, since: Instant::now(), deferral };
                 self.sender.try_send(waiting).err().map(|error| error.into_inner().reply)
             }
             Err(_) => Some(reply),
@@ -127,7 +153,7 @@ impl Proposer {
     /// Proposes a command in an entry of at least this level, whichever level the cluster follows.
     pub(crate) async fn call_at(&self, level: ApplyLevel, command: Bytes) -> ProposalAnswer {
         let (sender, receiver) = oneshot::channel();
-        self.propose_at(level, Owner::System, command, 1, Reply::Once(sender));
+        self.queue((level, None), Owner::System, command, 1, Reply::Once(sender));
         receiver.await.unwrap_or(Err(NotProposed::Unknown { leader: None }))
     }
 }
@@ -152,6 +178,7 @@ pub(crate) fn start(parts: Parts, stop: CancellationToken) -> (Proposer, impl Fu
     let (sender, receiver) = mpsc::channel(Policy::BATCHER.capacity() / MIN_COST);
     let waiting_bytes = Arc::new(AtomicUsize::new(0));
     let proposer = Proposer {
+        deferred: Arc::default(),
         shard: parts.shard,
         gate: Gate::new(Policy::BATCHER, "commands", &parts.metrics.shed),
         sender,
@@ -162,31 +189,23 @@ pub(crate) fn start(parts: Parts, stop: CancellationToken) -> (Proposer, impl Fu
         traces: parts.traces.clone(),
     };
     let batcher = Batcher {
+        origin: parts.idle.broker_origin(),
+        deferred: proposer.deferred.clone(),
         parts,
         receiver,
         waiting_bytes,
         batch: Batch::default(),
         builder: Builder::new(),
         replies: Vec::new(),
+        validated: 0,
         joined: Vec::new(),
         level: ApplyLevel(0),
         held: None,
         in_flight: FuturesOrdered::new(),
         progressed: Instant::now(),
         stamps: None,
-        origin: Instant::now(),
     };
     (proposer, batcher.run(stop))
-}
-
-/// Who waits, and for how many outcomes.
-struct Replying {
-    permit: Permit,
-    reply: Reply,
-    outcomes: usize,
-    since: Instant,
-    /// Where its events are, if messages are traced.
-    traced: Option<Conversation>,
 }
 
 /// A bundle that was proposed, and when.
@@ -205,6 +224,8 @@ struct Batcher {
     batch: Batch,
     builder: Builder,
     replies: Vec<Replying>,
+    /// So many of them are known to be allowed to wait.
+    validated: usize,
     /// What has joined since rows were last asked for: once for all, since `apply` holds their lock for a whole entry.
     joined: Vec<Bytes>,
     /// The open bundle needs these rules at least.
@@ -216,7 +237,9 @@ struct Batcher {
     progressed: Instant,
     /// The stamps of the term in which they began.
     stamps: Option<(u64, StampClock)>,
+    /// Shared by all shards of the broker, so that the deadlines of their deferred commands coincide.
     origin: Instant,
+    deferred: Arc<DeferredCommands>,
 }
 
 impl Drop for Batcher {
@@ -230,19 +253,16 @@ impl Batcher {
         let mut stopped = std::pin::pin!(stop.cancelled());
         loop {
             self.fill();
-            if !self.joined.is_empty() {
-                self.parts.reader.prefetch(&self.joined);
-                self.joined.clear();
-            }
+            self.prefetch();
             let room = self.in_flight.len() < limits::BUNDLES_IN_FLIGHT;
-            let mut deadline = None;
+            let mut deadline = self.validate_deferred();
             if room {
                 match self.decide() {
                     Close::Now => {
                         self.propose().await;
                         continue;
                     }
-                    Close::At(at) => deadline = Some(self.origin + at),
+                    Close::At(at) => deadline = deadline.into_iter().chain([self.origin + at]).min(),
                     Close::Empty => {}
                 }
             }
@@ -257,6 +277,12 @@ impl Batcher {
                     Some(waiting) => self.admit(waiting),
                     None => return,
                 },
+                () = self.deferred.flush_requested.notified(), if self.held.is_none() => self.flush_deferred(),
+                Ok(()) = self.parts.leadership.changed(), if self.batch.is_deferred() => {
+                    if !self.parts.leadership.borrow().ready {
+                        self.flush_deferred();
+                    }
+                }
                 () = tokio::time::sleep_until(deadline.unwrap_or(self.origin)), if deadline.is_some() => {}
                 () = tokio::time::sleep_until(self.progressed + STALLED), if !self.in_flight.is_empty() => {
                     self.progressed = Instant::now();
@@ -264,6 +290,41 @@ impl Batcher {
                 }
                 () = &mut stopped => return,
             }
+        }
+    }
+
+    fn prefetch(&mut self) {
+        match self.replies.last().filter(|_| !self.joined.is_empty()) {
+            // The message that takes deferred commands with it must not wait for their rows.
+            Some(last) if last.deferral.is_some() => self.parts.reader.prefetch_always(&self.joined),
+            Some(_) => self.parts.reader.prefetch(&self.joined),
+            None => {}
+        }
+        self.joined.clear();
+    }
+
+    /// Ends the open bundle's wait unless all its commands may wait. Returns when to look again for their rows.
+    fn validate_deferred(&mut self) -> Option<Instant> {
+        // An entry in flight may still change the rows, and so may another leader once the lease has ended.
+        while self.batch.is_deferred() && self.in_flight.is_empty() {
+            let Replying { reply, deferral, since, .. } = self.replies.get(self.validated)?;
+            let leads = self.parts.leadership.borrow().ready && self.parts.idle.has_lease();
+            match deferral.as_ref().filter(|_| leads).map_or(Some(false), |it| it.validate(&self.parts.reader, reply)) {
+                Some(true) => self.validated += 1,
+                None if since.elapsed() < ROWS_TIMEOUT => return Some(Instant::now() + ROWS_POLL_INTERVAL),
+                _ => self.batch.flush(self.origin.elapsed()),
+            }
+        }
+        None
+    }
+
+    /// Ends the wait of all commands that have arrived.
+    fn flush_deferred(&mut self) {
+        self.fill();
+        self.batch.flush(self.origin.elapsed());
+        if self.held.is_some() {
+            // Further commands are still in the queue.
+            self.deferred.flush_requested.notify_one();
         }
     }
 
@@ -298,15 +359,18 @@ impl Batcher {
         }
         match self.batch.admit(limits::BUNDLE_CLOSE_BYTES, bytes) {
             Admit::Join => {
-                let Waiting { level, command, outcomes, reply, permit, since } = waiting;
+                let Waiting { level, command, outcomes, reply, permit, since, deferral } = waiting;
                 self.waiting_bytes.fetch_sub(bytes, Ordering::Relaxed);
                 let now = self.origin.elapsed();
-                self.batch.joined(now, bytes);
+                match &deferral {
+                    Some(deferral) => self.batch.joined_deferred(now, bytes, deferral.wait_ms),
+                    None => self.batch.joined(now, bytes),
+                }
                 self.level = self.level.max(level);
                 self.builder.push(&command);
                 let traced = self.parts.traces.as_ref().and_then(|_| conversation(&command));
                 self.joined.push(command);
-                self.replies.push(Replying { permit, reply, outcomes, since, traced });
+                self.replies.push(Replying { permit, reply, outcomes, since, traced, deferral });
             }
             Admit::CloseFirst => self.held = Some(waiting),
             Admit::TooLarge => {
@@ -323,6 +387,7 @@ impl Batcher {
         let level = std::mem::take(&mut self.level).max(self.parts.levels.active());
         // Nothing is in it; what it grew to in one bundle is not kept by every shard for ever.
         self.joined = Vec::new();
+        self.validated = 0;
         self.batch.closed();
         let leadership = *self.parts.leadership.borrow();
         let not_leader = NotProposed::NotLeader { leader: leadership.elsewhere(), retry_here: leadership.leads };
@@ -337,7 +402,8 @@ impl Batcher {
         metrics.bundles.inc();
         let sends: usize = replies.iter().map(|waiting| waiting.outcomes).sum();
         metrics.proposals.inc_by(sends as u64);
-        replies.iter().for_each(|waiting| metrics.ack.bundle.observe_for(at - waiting.since, waiting.outcomes));
+        let urgent = replies.iter().filter(|waiting| waiting.deferral.is_none());
+        urgent.for_each(|waiting| metrics.ack.bundle.observe_for(at - waiting.since, waiting.outcomes));
         metrics.commands_per_bundle.0.observe(sends as f64);
         let (responder, result) = ProgressResponder::complete_only();
         let bundle = BundleBytes::new(builder.finish_at(level, stamp, shown_ms(level, stamp, wall_ms)));
@@ -395,38 +461,6 @@ impl Batcher {
             }
         }
     }
-}
-
-/// Adds a bundle's stages to the spans of its traced calls.
-fn record_stages(replies: &[Replying], proposed: Instant, committed: Instant) {
-    for waiting in replies {
-        if let Reply::Traced(_, span) = &waiting.reply {
-            span.record(Hop::Bundle, waiting.since, proposed);
-            span.record(Hop::Commit, proposed, committed);
-            span.record(Hop::Apply, committed, Instant::now());
-        }
-    }
-}
-
-/// Whose events a command makes.
-fn conversation(command: &Bytes) -> Option<Conversation> {
-    let command = Command::decode(command.clone()).ok()?;
-    Some(Conversation::new(&command.app, &command.target))
-}
-
-/// The traced messages of a bundle, each with the time since which it had waited.
-fn traced(
-    traces: &Traces,
-    replies: &[Replying],
-    result: Option<&ClientWriteResult<TypeConfig>>,
-) -> Vec<(Trace, Instant)> {
-    let Some(Ok(written)) = result else { return Vec::new() };
-    let commands = replies.iter().flat_map(|waiting| std::iter::repeat_n(waiting, waiting.outcomes));
-    let trace = |(waiting, outcome): (&Replying, &Outcome)| match outcome {
-        Outcome::Accepted { seq, repeat: false, .. } => Some((traces.of(waiting.traced?, seq.0)?, waiting.since)),
-        _ => None,
-    };
-    commands.zip(&written.data.outcomes).filter_map(trace).collect()
 }
 
 fn refuse(replies: Vec<Replying>, why: NotProposed) {

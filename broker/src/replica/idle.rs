@@ -49,6 +49,11 @@ impl Idle {
         Self { shard, raft, parking, parked: AtomicBool::new(false), state, used_ms: AtomicU64::new(0) }
     }
 
+    /// The origin of [`Parking::now`].
+    pub(crate) fn broker_origin(&self) -> Instant {
+        self.parking.origin
+    }
+
     pub(crate) fn is_parked(&self) -> bool {
         self.parked.load(Ordering::Acquire)
     }
@@ -141,6 +146,11 @@ impl Idle {
         if !matches!(timeout_at(deadline, renewal).await, Ok(Ok(_))) {
             self.wake();
         }
+    }
+
+    /// Whether a leader has either kind of lease now.
+    pub(crate) fn has_lease(&self) -> bool {
+        self.has_parked_lease() || self.has_raft_lease()
     }
 
     fn has_raft_lease(&self) -> bool {

@@ -44,7 +44,7 @@ struct Key {
 }
 
 /// What interest is in.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Topic<'a> {
     kind: Kind,
     app: &'a [u8],
@@ -305,7 +305,7 @@ impl ShardInterest {
         if state.topics.is_empty() {
             return;
         }
-        let mut run: Option<Run<'_>> = None;
+        let (mut run, mut receipts) = (None::<Run<'_>>, BTreeMap::<_, Vec<&Position>>::new());
         for effect in effects {
             let (app, conversation, seq, record) = match effect {
                 Effect::FanOut { app, conversation, seq, record } => (app, conversation, seq, record),
@@ -329,7 +329,7 @@ impl ShardInterest {
                 }
                 Effect::Received { app, conversation, participants, positions } => {
                     if *participants <= limits::RECEIVED_PARTICIPANTS {
-                        self.received(&state, Topic::conversation(app, conversation), positions);
+                        receipts.entry(Topic::conversation(app, conversation)).or_default().extend(positions);
                     }
                     continue;
                 }
@@ -353,6 +353,7 @@ impl ShardInterest {
             }
         }
         self.carry(&state, run, metrics);
+        receipts.into_iter().for_each(|(topic, positions)| self.received(&state, topic, &positions));
     }
 
     fn carry(&self, state: &InterestState, run: Option<Run<'_>>, metrics: &Metrics) {
@@ -362,14 +363,15 @@ impl ShardInterest {
     }
 
     /// Tells how far participants have come, as far as there is room: it is a hint.
-    fn received(&self, state: &InterestState, topic: Topic<'_>, positions: &[Position]) {
+    fn received(&self, state: &InterestState, topic: Topic<'_>, positions: &[&Position]) {
         let Some(streams) = state.topics.get(&topic) else { return };
         let position = |position: &Position| v1::ReceivedPosition {
             user: text(&position.user),
             delivered: position.delivered,
             read: position.read,
         };
-        let positions = positions.iter().map(position).collect();
+        let latest: BTreeMap<_, _> = positions.iter().map(|it| (&it.user, *it)).collect();
+        let positions = latest.into_values().map(position).collect();
         let received = Some(v1::Received { conversation: text(topic.id), positions });
         let received = Received { shard: self.shard.0, app: text(topic.app), received };
         let bytes = received.encoded_len() + FRAME_BYTES;

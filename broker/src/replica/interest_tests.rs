@@ -113,6 +113,24 @@ fn positions_go_to_who_follows_a_small_conversation() {
 }
 
 #[test]
+fn the_receipts_of_an_entry_follow_its_events_in_one_frame() {
+    let (interest, stream) = (ShardInterest::new(ShardId(3), Watched::default()), Attached::new("one".into()));
+    let mut out = Batches::of(stream.queue.clone());
+    interest.add(&stream, Topic::conversation("app", "a"));
+    let received = |user: &'static str, read| Effect::Received {
+        app: "app".into(),
+        conversation: "a".into(),
+        participants: 2,
+        positions: vec![Position { user: user.into(), delivered: 5, read }],
+    };
+    interest
+        .fan_out(&[received("ann", 3), received("bob", 4), received("ann", 5), event("a", 6, 1)], &Metrics::default());
+    let [Frame::Live(_), Frame::Received(frame)] = &frames(&mut out)[..] else { panic!("other frames") };
+    let positions = frame.received.iter().flat_map(|it| &it.positions);
+    assert!(positions.map(|it| (it.user.as_str(), it.read)).eq([("ann", 5), ("bob", 4)]));
+}
+
+#[test]
 fn a_registration_that_fails_takes_no_newer_one_with_it() {
     let (interest, metrics) = (ShardInterest::new(ShardId(3), Watched::default()), Metrics::default());
     let stream = Attached::new("one".into());

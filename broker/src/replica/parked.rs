@@ -28,7 +28,7 @@ const DRIFT: u32 = 10;
 
 /// What one broker knows of parked shards, of those that it leads and of those that it follows.
 pub(crate) struct Parking {
-    origin: Instant,
+    pub(super) origin: Instant,
     /// `None`: nothing parks.
     pub(crate) after: Option<Duration>,
     pub(crate) tables: Mutex<Tables>,

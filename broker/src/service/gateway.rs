@@ -18,7 +18,8 @@ use stentor_proto::{
         AttachHello, BotWebhookChanged, BrokerBatch, BrokerFrame, ChangeBotWebhook, ChangeGroup, DropInterest,
         EnablePushRequest, FeedWait, FetchKeysRequest, FetchKeysResponse, GatewayBatch, GroupChanged, Interest,
         InterestState, PlacementView, Propose, Proposed, Registered, Revoke, WatchPlacementRequest,
-        broker_frame::Frame as Out, broker_server::Broker, gateway_frame::Frame as In, interest_state, proposed,
+        broker_frame::Frame as Out, broker_server::Broker, command::Op, gateway_frame::Frame as In, interest_state,
+        proposed,
     },
     line,
     reason::Reason,
@@ -328,12 +329,12 @@ impl GatewayStream {
     }
 
     fn propose(&self, propose: Propose, work: &mut FuturesUnordered<Work>) {
-        let Propose { id, shard, command, trace, .. } = propose;
+        let Propose { id, shard, command, trace, defer_ms, .. } = propose;
         let placement_version = self.node.meta.view().map_or(0, |view| view.version());
         let reply = Reply::Stream { stream: self.stream.clone(), id, placement_version };
         let reply = reply.traced(self.node.hook.traces.as_ref(), trace.map(|trace| *trace), shard);
         match checked(&self.node, ShardId(shard), &command) {
-            Ok(Fit { hosted, owner, open: Some(open), .. }) => {
+            Ok(Fit { hosted, owner, decoded: open, .. }) if matches!(open.op, Some(Op::OpenSession(_))) => {
                 work.push(Box::pin(async move {
                     match dispatch::running_session(&hosted, &open).await {
                         Some(running) => reply.answer(Ok(&[running])),
@@ -342,7 +343,12 @@ impl GatewayStream {
                     None
                 }));
             }
-            Ok(Fit { hosted, outcomes, owner, .. }) => hosted.proposer.propose(owner, command, outcomes, reply),
+            Ok(Fit { hosted, outcomes, owner, decoded }) => {
+                match hosted.proposer.deferred.register(decoded, defer_ms) {
+                    Some(deferral) => hosted.proposer.defer(deferral, owner, command, reply),
+                    None => hosted.proposer.propose(owner, command, outcomes, reply),
+                }
+            }
             Err(Unfit::NotHere) => reply.answer(Err(NotProposed::NotLeader { leader: None, retry_here: false })),
             Err(Unfit::Early) => reply.answer(Err(NotProposed::NotLeader { leader: None, retry_here: true })),
             Err(Unfit::Refused(reason)) => {

@@ -1,4 +1,41 @@
-//! Makes the allocator keep freed memory. Only brokers use this: a gateway's memory should shrink with its load.
+//! The system's allocator: counts its allocations, and makes it keep a broker's freed memory. A gateway's memory should shrink
+//! with its load.
+
+use std::alloc::{GlobalAlloc, Layout, System};
+
+use stentor_telemetry::count_allocation;
+
+struct Counting;
+
+#[global_allocator]
+static ALLOCATOR: Counting = Counting;
+
+// SAFETY: every call goes to `System` with the caller's arguments, and counting neither allocates nor unwinds.
+#[expect(unsafe_code, reason = "the trait is unsafe")]
+unsafe impl GlobalAlloc for Counting {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        count_allocation();
+        // SAFETY: see above.
+        unsafe { System.alloc(layout) }
+    }
+
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        count_allocation();
+        // SAFETY: see above.
+        unsafe { System.alloc_zeroed(layout) }
+    }
+
+    unsafe fn realloc(&self, block: *mut u8, layout: Layout, new_size: usize) -> *mut u8 {
+        count_allocation();
+        // SAFETY: see above.
+        unsafe { System.realloc(block, layout, new_size) }
+    }
+
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        // SAFETY: see above.
+        unsafe { System.dealloc(block, layout) }
+    }
+}
 
 /// Memory that was used once stays with the process. A broker under load lets go of a memtable or a checkpoint every second
 /// or so, and would get all of it back page by page, with a fault and 4 KiB of zeroes for each: an eighth of its CPU.

@@ -203,6 +203,7 @@ fn several_workers_make_one_load() {
     together("send --conversations 4 --window 16 --sessions 4 --via api");
     together("send --conversations 4 --window 4 --via json");
     let day = together("day --users 41 --rate 40 --no-search");
+    assert!(day["median"]["allocations_per_message"].as_f64() > Some(10.0));
     assert!(figure(&day, "delivery_p99_ms") > 0.0 && day["median"]["entries_per_message"].as_f64() > Some(0.0));
     let open = together("send --conversations 4 --window 64 --rate 200");
     assert!(figure(&open, "late_count") > 0.0);

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use serde_json::json;
-use stentor_client::{Client, ConversationId, Create, From, Incoming, Message, Seq, UserId};
+use stentor_client::{Client, ConversationId, Create, From, Incoming, Message, Seq, UserId, View};
 
-use crate::support::{processes::Processes, soon};
+use crate::support::{next, processes::Processes, soon, until};
 
 /// Follows a conversation from its beginning until this event has come.
 async fn follow(client: &Client, conversation: &ConversationId, upto: Seq) {
@@ -68,4 +68,104 @@ async fn others_see_what_somebody_has_received_and_read() {
     assert!(show(&[]).stdout.contains("bob (writer), has read up to 3"));
     let bobs = json!({ "user": "bob", "role": "writer", "delivered": 3, "read": 3 });
     assert_eq!(show(&["--json"]).rows()[0]["users"][1], bobs);
+}
+
+/// Ann writes, and Bob reads at another gateway.
+struct Chat {
+    cluster: Processes,
+    ann: Client,
+    tea: ConversationId,
+}
+
+impl Chat {
+    async fn start() -> Self {
+        let cluster = Processes::up(2, 4);
+        let tea = ConversationId::new(cluster.group(&["bob"])).unwrap();
+        let ann = Self::connect(&cluster, "gateway-1", ("ann", "phone")).await;
+        let hello = ann.send(&tea, Message::text("hello")).await.unwrap().seq;
+        until("the newest apply level", async || ann.react(&tea, hello, "👍").await.is_ok()).await;
+        follow(&ann, &tea, hello).await;
+        Self { cluster, ann, tea }
+    }
+
+    async fn connect(cluster: &Processes, gateway: &str, (user, device): (&str, &str)) -> Client {
+        let builder = Client::builder().gateway(cluster.quic(gateway)).tls(cluster.tls.clone());
+        builder.token(cluster.token(user, device)).connect().await.unwrap()
+    }
+
+    /// Sends a message, and returns a device of Bob that has received it.
+    async fn deliver(&self, device: &str) -> (Client, Seq) {
+        let seq = self.ann.send(&self.tea, Message::text("tea?")).await.unwrap().seq;
+        let bob = Self::connect(&self.cluster, "gateway-2", ("bob", device)).await;
+        follow(&bob, &self.tea, seq).await;
+        until("bob's list", async || !bob.list("", 0).await.unwrap().conversations.is_empty()).await;
+        (bob, seq)
+    }
+
+    async fn until_ann_sees(&self, seq: Seq) {
+        while !received(&self.ann).await.contains(&("bob".into(), seq.0, seq.0)) {}
+    }
+
+    async fn stored_receipt(&self) -> Option<Seq> {
+        Some(Seq(self.ann.participants(&self.tea, "", 0).await.ok()?.participants[1].read))
+    }
+}
+
+async fn until_read_is_confirmed(client: &Client) {
+    next(client, |item| matches!(item, Incoming::CursorsMoved { read, .. } if !read.is_empty()).then_some(())).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_waiting_read_survives_what_its_user_does_next() {
+    let chat = Chat::start().await;
+    let tea = &chat.tea;
+
+    let (bob, seq) = chat.deliver("replies").await;
+    bob.read(tea, Seq(seq.0 - 1));
+    bob.read(tea, seq);
+    bob.send(tea, Message::text("yes")).await.unwrap();
+    chat.until_ann_sees(seq).await;
+
+    let (bob, seq) = chat.deliver("quits").await;
+    bob.read(tea, seq);
+    bob.close().await;
+    chat.until_ann_sees(seq).await;
+
+    let (bob, seq) = chat.deliver("unsubscribes").await;
+    bob.unsubscribe(tea).await.unwrap();
+    bob.read(tea, seq);
+    until_read_is_confirmed(&bob).await;
+    assert_eq!(bob.list("", 0).await.unwrap().conversations[0].unread, 0);
+    chat.until_ann_sees(seq).await;
+
+    let (bob, _) = chat.deliver("lags").await;
+    bob.read(tea, Seq(3));
+    until_read_is_confirmed(&bob).await;
+    assert_eq!(chat.stored_receipt().await, Some(seq));
+
+    let (bob, seq) = chat.deliver("marks").await;
+    bob.read(tea, seq);
+    bob.set_view(tea, View { unread: Some(true), ..View::default() }).await.unwrap();
+    until_read_is_confirmed(&bob).await;
+    let listed = bob.list("", 0).await.unwrap().conversations.remove(0);
+    assert_eq!((listed.read, listed.view.is_some_and(|view| view.unread)), (seq.0, true));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_waiting_read_survives_the_loss_of_any_node() {
+    let chat = Chat::start().await;
+    for node in ["broker-1", "broker-2", "broker-3", "gateway-2"] {
+        let (bob, seq) = chat.deliver(node).await;
+        let moves = || chat.cluster.device_frames("gateway-2").get("move_cursors").copied();
+        let before = moves();
+        bob.read(&chat.tea, seq);
+        until("the move reaches the gateway", async || moves() > before).await;
+        // No metric shows the wait at the leader. The outcome must be the same wherever the move is by then.
+        tokio::time::sleep(Duration::from_millis(stentor_engine::limits::CURSOR_COALESCE_MS + 50)).await;
+        chat.cluster.node("kill", node);
+        chat.cluster.node("start", node);
+        bob.set_foreground(true);
+        until("the receipt", async || chat.stored_receipt().await == Some(seq)).await;
+        until("the cursor", async || bob.list("", 0).await.is_ok_and(|it| it.conversations[0].read == seq.0)).await;
+    }
 }

@@ -8,15 +8,16 @@ use std::{
     process::{Command, Stdio},
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     thread::JoinHandle,
 };
 
 use serde_json::Value;
+use stentor_client::{Client, ClientTls, ConversationId, Incoming};
 use stentor_engine::apply::LEVEL;
 
-use crate::support::{Ended, eventually, stentor, wait_until};
+use crate::support::{Ended, cluster_file, eventually, list, stentor, wait_until};
 
 /// A folder whose nodes are of either build.
 struct Mixed {
@@ -121,6 +122,59 @@ impl Traffic {
     fn stop(self) -> usize {
         self.stop.store(true, Ordering::Relaxed);
         self.sender.join().unwrap()
+    }
+}
+
+/// A device of Bob that moves both cursors with every event of a conversation.
+struct Reader {
+    client: Client,
+    conversation: ConversationId,
+    /// The lower of the two cursors, as the server has confirmed them.
+    confirmed: Arc<AtomicU64>,
+    runtime: tokio::runtime::Runtime,
+}
+
+impl Reader {
+    fn start(cluster: &Mixed, conversation: &str) -> Self {
+        let (file, runtime) = (cluster_file(cluster.folder.path()), tokio::runtime::Runtime::new().unwrap());
+        let gateway = list(&file["nodes"]).iter().find(|node| node["name"] == "gateway-1").unwrap();
+        let builder = Client::builder()
+            .gateway(gateway["quic"].as_str().unwrap().parse::<std::net::SocketAddr>().unwrap())
+            .tls(ClientTls::public(&cluster.folder.path().join("ca.pem")).unwrap())
+            .token(cluster.output(Build::Released, "token --user bob --device reader").trim());
+        let (client, conversation) =
+            (runtime.block_on(builder.connect()).unwrap(), ConversationId::new(conversation).unwrap());
+        runtime.block_on(client.subscribe(&conversation, stentor_client::From::Cursor)).unwrap();
+        let confirmed = Arc::default();
+        runtime.spawn(Self::read(client.clone(), Arc::clone(&confirmed)));
+        Self { client, conversation, confirmed, runtime }
+    }
+
+    async fn read(client: Client, confirmed: Arc<AtomicU64>) {
+        let mut cursors = [0; 2];
+        while let Some(incoming) = client.next().await {
+            if let Incoming::Event { conversation, event } = incoming {
+                client.delivered(&conversation, event.seq);
+                client.read(&conversation, event.seq);
+            } else if let Incoming::CursorsMoved { delivered, read, refused, .. } = incoming {
+                assert!(refused.is_empty(), "{refused:?}");
+                for (cursor, moves) in cursors.iter_mut().zip([delivered, read]) {
+                    *cursor = moves.iter().map(|(_, seq)| seq.0).fold(*cursor, u64::max);
+                }
+                confirmed.store(cursors[0].min(cursors[1]), Ordering::Relaxed);
+            }
+        }
+    }
+
+    /// Waits until the cursors have reached the present head, and the receipts too if the cluster has them.
+    fn keeps_up(&self, has_receipts: bool) {
+        let Self { client, conversation, confirmed, runtime } = self;
+        let head = eventually("the head", || runtime.block_on(client.show(conversation)).ok()).head;
+        wait_until("the cursors move", || confirmed.load(Ordering::Relaxed) >= head);
+        let receipts = || runtime.block_on(client.participants(conversation, "", 0));
+        let has_read =
+            || receipts().is_ok_and(|all| all.participants.iter().any(|it| it.user == "bob" && it.read >= head));
+        wait_until("the receipts move", || !has_receipts || has_read());
     }
 }
 
@@ -237,13 +291,14 @@ fn split_once_no_gateway_is_old(cluster: &Mixed) {
 /// Upgrades a cluster from `level`, rolls it back, upgrades it for good and calls `split`. `check` runs after each
 /// replaced node.
 fn upgrade_and_roll_back(cluster: &Mixed, level: u32, check: impl Fn(&Mixed), split: impl FnOnce(&Mixed)) {
+    let create = ["conversation", "create", "--kind", "group", "--participant", "bob"];
+    let group = cluster.run(Build::Released, &create).well().stdout.trim().to_owned();
+    let (traffic, reader) = (Traffic::start(cluster, &group), Reader::start(cluster, &group));
     let replace = |node, build| {
         cluster.replace(node, build);
         check(cluster);
+        reader.keeps_up(level >= 4);
     };
-    let create = ["conversation", "create", "--kind", "group", "--participant", "bob"];
-    let group = cluster.run(Build::Released, &create).well().stdout.trim().to_owned();
-    let traffic = Traffic::start(cluster, &group);
     // Helm begins with the gateways.
     replace("gateway-1", Build::This);
     replace("broker-1", Build::This);
@@ -271,6 +326,7 @@ fn upgrade_and_roll_back(cluster: &Mixed, level: u32, check: impl Fn(&Mixed), sp
     check(cluster);
     let sent = traffic.stop();
     assert!(sent > 100);
+    reader.keeps_up(true);
     cluster.verified();
     let rows =
         cluster.run(Build::This, &["history", &group, "--kind", "message", "--json", "--user", "bob"]).well().rows();

@@ -101,6 +101,11 @@ pub trait Cluster: Send + Sync + 'static {
     /// must change nothing the second time. Refusals of `apply` are outcomes here.
     async fn propose(&self, shard: ShardId, command: Bytes) -> Result<Vec<Outcome>, Refusal>;
 
+    /// As [`Self::propose`], for a command that may wait at the leader for another command's entry.
+    async fn propose_deferred(&self, shard: ShardId, command: Bytes, _defer_ms: u64) -> Result<Vec<Outcome>, Refusal> {
+        self.propose(shard, command).await
+    }
+
     /// The exporter of spans, if the node has one.
     fn traces(&self) -> Option<&Traces>;
 

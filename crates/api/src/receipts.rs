@@ -9,14 +9,12 @@ use stentor_engine::{
     command,
     conversation::receive::receive,
     limits,
-    receipts::{self, Key},
+    receipts::{self, InFlight, Update},
 };
-use stentor_proto::{
-    ids::{AppId, ConversationId, Seq, UserId},
-    internal::Position,
-};
+use stentor_proto::ids::{AppId, ConversationId, Seq, ShardId, UserId};
 use tokio::{
     sync::Notify,
+    task::coop::consume_budget,
     time::{Instant, sleep_until, timeout},
 };
 
@@ -38,7 +36,7 @@ impl Default for Receipts {
 }
 
 impl Receipts {
-    /// These cursors of a user have moved, and his shard has them.
+    /// These cursors of a user have moved.
     pub fn moved(
         &self,
         app: &AppId,
@@ -60,21 +58,15 @@ impl Receipts {
         }
     }
 
-    /// These did not reach their conversation, and go with the next ones.
-    fn again(&self, of: &Key, positions: Vec<Position>) {
-        let (now_ms, mut waiting) = (self.now_ms(), self.waiting.lock());
-        for Position { user, delivered, read } in positions {
-            if let Ok(user) = UserId::new(&user) {
-                waiting.moved(of.clone(), &user, (Seq(delivered), Seq(read)), now_ms);
-            }
-        }
+    fn retry(&self, update: Update) {
+        self.waiting.lock().retry(update, self.now_ms());
     }
 
     fn now_ms(&self) -> u64 {
         self.began.elapsed().as_millis() as u64
     }
 
-    fn next(&self) -> Option<(Key, Vec<Position>)> {
+    fn next(&self) -> Option<Update> {
         self.waiting.lock().next(self.now_ms())
     }
 
@@ -86,35 +78,43 @@ impl Receipts {
 /// Tells what waits at this node, until it is dropped.
 pub async fn tell_receipts(cluster: Arc<dyn Cluster>) {
     let receipts = &cluster.services().receipts;
-    let mut under_way = FuturesUnordered::new();
+    let (cluster, mut running, mut in_flight) = (&*cluster, FuturesUnordered::new(), InFlight::default());
     loop {
-        while under_way.len() < limits::RECEIPTS_IN_FLIGHT
-            && let Some((of, positions)) = receipts.next()
+        while in_flight.has_room()
+            && let Some(mut update) = receipts.next()
         {
-            under_way.push(tell(&*cluster, of, positions));
+            let Ok(shard) = cluster.shard_of(&update.key.0, update.key.1.as_str()) else { continue };
+            if in_flight.begin(shard, &mut update) {
+                running.push(async move { (propose(cluster, shard, &update).await, shard, update) });
+            } else {
+                receipts.retry(update);
+                consume_budget().await;
+            }
         }
-        let due = receipts.due().filter(|_| under_way.len() < limits::RECEIPTS_IN_FLIGHT);
+        let due = receipts.due().filter(|_| in_flight.has_room());
         tokio::select! {
-            Some(()) = under_way.next(), if !under_way.is_empty() => {}
+            Some((is_final, shard, update)) = running.next(), if !running.is_empty() => {
+                in_flight.end(shard, &update, is_final);
+                if !is_final {
+                    // Messages that vanish once they are read wait for it.
+                    receipts.retry(update);
+                }
+            }
             () = receipts.changed.notified() => {}
             () = sleep_until(due.unwrap_or(receipts.began)), if due.is_some() => {}
         }
     }
 }
 
-async fn tell(cluster: &dyn Cluster, of: Key, positions: Vec<Position>) {
-    let (app, conversation) = &of;
-    let command = receive(app, conversation, positions.clone());
+/// False if the update needs a retry.
+async fn propose(cluster: &dyn Cluster, shard: ShardId, update: &Update) -> bool {
+    let command = receive(&update.key.0, &update.key.1, update.positions.clone());
     // Brokers of an earlier release would not know it.
     if command::since(&command) > cluster.level() {
-        return;
+        return true;
     }
-    let Ok(shard) = cluster.shard_of(app, conversation.as_str()) else { return };
-    let patience = Duration::from_millis(limits::RECEIPT_PATIENCE_MS);
-    let told = timeout(patience, cluster.propose(shard, command::encode(&command))).await;
-    let refusal = told.map(|told| told.map_or_else(Some, |outcomes| outcomes.first()?.refusal()));
-    if !refusal.is_ok_and(|refusal| refusal.is_none_or(|refusal| !refusal.retryable)) {
-        // Messages that vanish once they are read wait for it.
-        cluster.services().receipts.again(&of, positions);
-    }
+    let limit = Duration::from_millis(limits::RECEIPT_PATIENCE_MS + update.defer_ms);
+    let result = timeout(limit, cluster.propose_deferred(shard, command::encode(&command), update.defer_ms)).await;
+    let refusal = result.map(|result| result.map_or_else(Some, |outcomes| outcomes.first()?.refusal()));
+    refusal.is_ok_and(|refusal| refusal.is_none_or(|refusal| !refusal.retryable))
 }

@@ -1,4 +1,5 @@
-//! Decides when a shard's open bundle is proposed: by size, by age, or at once if the shard is idle.
+//! Decides when a shard's open bundle is proposed: by size, by age, or at once if the shard is idle. Deferred commands
+//! wait for any other command, until their deadline.
 
 use std::time::Duration;
 
@@ -24,7 +25,7 @@ pub enum Close {
     Empty,
     /// Now.
     Now,
-    /// At this moment, or when the shard becomes idle or another command fills it.
+    /// At this moment, or earlier if the shard becomes idle or another command joins.
     At(Duration),
 }
 
@@ -33,7 +34,10 @@ pub enum Close {
 pub struct Batch {
     count: u32,
     bytes: usize,
-    opened: Duration,
+    /// Since when it is to be proposed; `None` while all its commands are deferred.
+    urgent_since: Option<Duration>,
+    /// The earliest deadline of its deferred commands.
+    deferred_until: Option<Duration>,
 }
 
 impl Batch {
@@ -48,22 +52,47 @@ impl Batch {
 
     /// A command has joined.
     pub fn joined(&mut self, now: Duration, command_bytes: usize) {
-        if self.count == 0 {
-            *self = Self { count: 0, bytes: bundle::PREFIX_BYTES, opened: now };
+        self.add(command_bytes);
+        self.flush(now);
+    }
+
+    /// A command has joined that may wait for `defer_ms`.
+    pub fn joined_deferred(&mut self, now: Duration, command_bytes: usize, defer_ms: u64) {
+        self.add(command_bytes);
+        let latest_ms = now.as_millis() as u64 + defer_ms.min(limits::DEFER_MS);
+        let until = Duration::from_millis(latest_ms - latest_ms % limits::DEFER_TICK_MS);
+        self.deferred_until = Some(self.deferred_until.map_or(until, |earlier| earlier.min(until)));
+        if self.bytes >= limits::DEFERRED_BYTES {
+            self.flush(now);
         }
+    }
+
+    fn add(&mut self, command_bytes: usize) {
         self.count += 1;
-        self.bytes += 4 + command_bytes;
+        self.bytes = self.bytes.max(bundle::PREFIX_BYTES) + 4 + command_bytes;
+    }
+
+    /// Whether it has commands, and all of them wait.
+    pub fn is_deferred(&self) -> bool {
+        self.count > 0 && self.urgent_since.is_none()
+    }
+
+    /// Ends the wait of its deferred commands.
+    pub fn flush(&mut self, now: Duration) {
+        if self.count > 0 {
+            self.urgent_since.get_or_insert(now);
+        }
     }
 
     /// What to do with it now. `idle`: the shard has no proposed bundle that is not yet applied. `in_flight`: the number of
     /// such bundles in all shards of the broker.
     pub fn close(&self, close_bytes: usize, now: Duration, idle: bool, in_flight: u32) -> Close {
         let full = self.bytes >= close_bytes || self.count >= bundle::MAX_COMMANDS;
-        let deadline = self.opened.saturating_add(linger(in_flight));
-        match self.count {
-            0 => Close::Empty,
-            _ if idle || full || now >= deadline => Close::Now,
-            _ => Close::At(deadline),
+        let urgent_at = self.urgent_since.map(|since| if idle { now } else { since.saturating_add(linger(in_flight)) });
+        match urgent_at.or(self.deferred_until) {
+            None => Close::Empty,
+            Some(deadline) if full || now >= deadline => Close::Now,
+            Some(deadline) => Close::At(deadline),
         }
     }
 
@@ -107,6 +136,32 @@ mod tests {
         for (in_flight, ms) in [(4, 2), (20, 10), (100, 50), (u32::MAX, 50)] {
             assert_eq!(batch.close(CLOSE_BYTES, NOW, false, in_flight), Close::At(NOW + Duration::from_millis(ms)));
             assert_eq!(batch.close(CLOSE_BYTES, NOW, true, in_flight), Close::Now);
+        }
+    }
+
+    #[test]
+    fn deferred_commands_wait_for_the_tick_before_their_earliest_deadline() {
+        let (mut batch, ms) = (Batch::default(), Duration::from_millis);
+        batch.flush(ms(1));
+        batch.joined_deferred(ms(73), 10, u64::from(u32::MAX));
+        batch.joined_deferred(ms(200), 10, 500);
+        assert_eq!(batch.close(CLOSE_BYTES, ms(200), true, 0), Close::At(ms(550)));
+        batch.joined_deferred(ms(210), 10, 100);
+        assert_eq!(batch.close(CLOSE_BYTES, ms(210), true, 0), Close::At(ms(300)));
+        assert_eq!(batch.close(CLOSE_BYTES, ms(300), false, 1), Close::Now);
+    }
+
+    #[test]
+    fn a_command_a_read_or_their_size_ends_the_wait_of_deferred_commands() {
+        let causes: [fn(&mut Batch); 3] =
+            [|it| it.joined(NOW, 10), |it| it.flush(NOW), |it| it.joined_deferred(NOW, limits::DEFERRED_BYTES, 500)];
+        for cause in causes {
+            let mut batch = Batch::default();
+            batch.joined_deferred(Duration::ZERO, 10, 500);
+            cause(&mut batch);
+            batch.joined_deferred(NOW, 10, 500);
+            assert_eq!(batch.close(limits::BUNDLE_CLOSE_BYTES, NOW, true, 0), Close::Now);
+            assert_eq!(batch.close(limits::BUNDLE_CLOSE_BYTES, NOW, false, 1), Close::At(NOW + limits::LINGER));
         }
     }
 

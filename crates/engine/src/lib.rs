@@ -26,6 +26,7 @@ cfg_if::cfg_if! {
         pub mod consumer_groups;
         pub mod conversation;
         pub mod dedup;
+        pub mod defer;
         pub mod delivery;
         pub mod effect;
         pub mod fair;

@@ -78,7 +78,7 @@ pub const SESSION_SUBSCRIPTIONS: usize = 10_000;
 /// Further conversations that a device can use while it follows all of its user's.
 pub const DEVICE_SPARE_CONVERSATIONS: usize = 1_000;
 /// How long cursor moves are coalesced, at most.
-pub const CURSOR_COALESCE_MS: u64 = 250;
+pub const CURSOR_COALESCE_MS: u64 = 200;
 /// Sessions of a gateway that propose their cursor moves together. A larger burst would delay messages.
 pub const CURSOR_ROUND_SESSIONS: usize = 512;
 /// How often a connected device is marked as used even if it moves no cursor, so that it is not evicted.
@@ -117,7 +117,7 @@ pub const APPLY_JOB_ENTRIES: usize = 64;
 /// Bytes of entries in one job.
 pub const APPLY_JOB_BYTES: usize = 512 * 1024;
 /// Committed entries of at most this many bytes are applied without the apply thread while it is idle.
-pub const APPLY_INLINE_BYTES: usize = 4 * 1024;
+pub const APPLY_INLINE_BYTES: usize = 2 * DEFERRED_BYTES;
 /// Rows per load for a waiting shard.
 pub const LOAD_KEYS: usize = 4_096;
 /// Prefetch hints queued for the loader; further ones are dropped.
@@ -160,6 +160,12 @@ pub const RUN_LINGER_MS: u64 = 2;
 
 /// A bundle closes at this size; a larger command gets a bundle of its own.
 pub const BUNDLE_CLOSE_BYTES: usize = 32 * 1024;
+/// How long a cursor move or a receipt waits at a shard's leader, at most, to share the entry of another command.
+pub const DEFER_MS: u64 = 500;
+/// Those deadlines are rounded down to this interval, so that a broker's shards share fsyncs.
+pub const DEFER_TICK_MS: u64 = 50;
+/// Deferred commands of this size get an entry of their own, since applying them would delay a message.
+pub const DEFERRED_BYTES: usize = 6 * 1024;
 /// How long a bundle waits for more commands while another bundle of its shard is in flight.
 pub const LINGER: std::time::Duration = std::time::Duration::from_millis(2);
 /// On a busy broker that wait is this long for each bundle that the broker has in flight.
@@ -305,11 +311,15 @@ pub const RETRY_MS: u64 = 500;
 /// have a third more.
 pub const RECEIPTS: usize = 100_000;
 /// How long a conversation's first position waits for others at most, since the receivers of a message report it together.
-pub const RECEIPT_GATHER_MS: u64 = 50;
-/// The minimum interval between a node's receipt updates to one conversation.
-pub const RECEIPT_EVERY_MS: u64 = 1_000;
-/// Receipt updates in flight per node; waiting ones keep being coalesced.
+pub const RECEIPT_GATHER_MS: u64 = 20;
+/// A node pauses its receipt updates to a conversation for this long per position of the last update.
+pub const RECEIPT_PAUSE_PER_POSITION_MS: u64 = 10;
+/// The bounds of that pause.
+pub const RECEIPT_PAUSE_MS: (u64, u64) = (100, 1_000);
+/// Receipt updates in flight per node, beyond the deferred ones; waiting ones keep being coalesced.
 pub const RECEIPTS_IN_FLIGHT: usize = 256;
+/// A node's deferred receipt updates per shard. A further one is urgent, and takes them with it.
+pub const DEFERRED_RECEIPTS_PER_SHARD: usize = 32;
 /// The timeout of a receipt update. Shorter than most elections, since a later update repairs the loss.
 pub const RECEIPT_PATIENCE_MS: u64 = 2_000;
 /// The largest conversation, in participants, whose receipts are pushed live.

@@ -1,6 +1,6 @@
-//! Batches cursor moves into receipt updates, so that a node sends each conversation at most one command a second. The
+//! Batches cursor moves into receipt updates. After each update, a conversation pauses in proportion to the update's size. The
 //! buffer is bounded; a dropped position is repaired by the user's next move. Conversations become due in shared rounds, so that
-//! their commands share log entries.
+//! their commands share the writes to the brokers.
 
 use std::{
     collections::{BTreeMap, BTreeSet, btree_map::Entry},
@@ -8,7 +8,7 @@ use std::{
 };
 
 use stentor_proto::{
-    ids::{AppId, ConversationId, Seq, UserId},
+    ids::{AppId, ConversationId, Seq, ShardId, UserId},
     internal::Position,
 };
 
@@ -21,11 +21,66 @@ use crate::{
 
 /// With its half of the reserve, an app has [`limits::RECEIPTS`] positions.
 const SHARED_POSITIONS: usize = (limits::RECEIPTS * 2).div_ceil(3);
-/// Includes the conversations that were updated within the last second.
+/// Includes the conversations that pause.
 const MAX_CONVERSATIONS: usize = 2 * limits::RECEIPTS;
 
 /// A conversation of an app.
 pub type Key = (AppId, ConversationId);
+
+/// The positions of one `Receive` command.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Update {
+    /// Its conversation.
+    pub key: Key,
+    /// At most [`POSITIONS`].
+    pub positions: Vec<Position>,
+    /// How long it may still wait at the shard's leader.
+    pub defer_ms: u64,
+}
+
+/// Counts a node's updates in flight.
+#[derive(Debug, Default)]
+pub struct InFlight {
+    urgent: usize,
+    deferred: BTreeMap<ShardId, usize>,
+    /// The shards whose latest update has failed.
+    failing: BTreeSet<ShardId>,
+}
+
+impl InFlight {
+    /// Whether another update may begin.
+    pub fn has_room(&self) -> bool {
+        self.urgent < limits::RECEIPTS_IN_FLIGHT
+    }
+
+    /// Counts an update, and makes it urgent if its shard has enough deferred ones. False: it must be retried later, since
+    /// a failing shard gets none of the shared room.
+    pub fn begin(&mut self, shard: ShardId, update: &mut Update) -> bool {
+        if self.deferred.get(&shard) >= Some(&limits::DEFERRED_RECEIPTS_PER_SHARD) {
+            update.defer_ms = 0;
+        } else if self.failing.contains(&shard) {
+            // The shard's own room is always open to it, so that it can recover.
+            update.defer_ms = update.defer_ms.max(1);
+        }
+        let may_begin = update.defer_ms > 0 || !self.failing.contains(&shard);
+        *self.count(shard, update) += usize::from(may_begin);
+        may_begin
+    }
+
+    /// The update has a final result, or has failed.
+    pub fn end(&mut self, shard: ShardId, update: &Update, is_final: bool) {
+        *self.count(shard, update) -= 1;
+        match is_final {
+            true => self.failing.remove(&shard),
+            false => self.failing.insert(shard),
+        };
+    }
+
+    fn count(&mut self, shard: ShardId, update: &Update) -> &mut usize {
+        if update.defer_ms == 0 { &mut self.urgent } else { self.deferred.entry(shard).or_default() }
+    }
+}
 
 /// What one node has to tell. Times are in ms of a clock that only goes forwards.
 #[derive(Debug, Default)]
@@ -48,6 +103,10 @@ struct Waiting {
     positions: BTreeMap<UserId, (Seq, Seq)>,
     /// Who found no room in the last command, and comes first in the next one.
     first: Option<UserId>,
+    /// Since when `positions` has not been empty.
+    since_ms: u64,
+    /// After a failed update, the next one waits until then.
+    retry_ms: u64,
 }
 
 impl Waiting {
@@ -74,7 +133,10 @@ impl Receipts {
         let (app, is_full) = (key.0.clone(), self.conversations.len() >= MAX_CONVERSATIONS);
         match self.conversations.entry(key) {
             Entry::Occupied(known) => {
-                let positions = &mut known.into_mut().positions;
+                let Waiting { positions, since_ms, .. } = known.into_mut();
+                if positions.is_empty() {
+                    *since_ms = now_ms;
+                }
                 // Large conversations leave half of the room to small ones.
                 let is_large = positions.len() >= POSITIONS && self.positions.used() >= limits::RECEIPTS / 2;
                 if let Some(known) = positions.get_mut(user.as_str()) {
@@ -92,28 +154,47 @@ impl Receipts {
                 let due_ms = self.rounds.range(earliest_ms..=latest_ms).next_back().copied().unwrap_or(latest_ms);
                 self.rounds.insert(due_ms);
                 self.due.insert((due_ms, new.key().clone()));
-                new.insert(Waiting::default()).positions.insert(user.clone(), (delivered, read));
+                let waiting = new.insert(Waiting { since_ms: now_ms, ..Waiting::default() });
+                waiting.positions.insert(user.clone(), (delivered, read));
             }
         }
     }
 
+    /// An update has failed. Its positions go with the next ones, after the longest pause.
+    pub fn retry(&mut self, Update { key, positions, .. }: Update, now_ms: u64) {
+        for Position { user, delivered, read } in positions {
+            if let Ok(user) = UserId::new(&user) {
+                self.moved(key.clone(), &user, (Seq(delivered), Seq(read)), now_ms);
+            }
+        }
+        if let Some(waiting) = self.conversations.get_mut(&key) {
+            waiting.retry_ms = now_ms + limits::RECEIPT_PAUSE_MS.1;
+        }
+    }
+
     /// The next conversation that is to hear something now, and what.
-    pub fn next(&mut self, now_ms: u64) -> Option<(Key, Vec<Position>)> {
+    pub fn next(&mut self, now_ms: u64) -> Option<Update> {
         while self.due.first().is_some_and(|(due_ms, _)| *due_ms <= now_ms) {
             let (due_ms, key) = self.due.pop_first()?;
             self.rounds.remove(&due_ms);
-            match self.conversations.get(&key).and_then(|waiting| waiting.positions.keys().next()) {
-                Some(user) => self.ready.push(key.0.clone(), user.clone(), (due_ms, key)),
+            match self.conversations.get(&key).and_then(|it| Some((it.positions.keys().next()?, it.retry_ms))) {
+                Some((_, retry_ms)) if retry_ms > now_ms => _ = self.due.insert((retry_ms, key)),
+                Some((user, _)) => self.ready.push(key.0.clone(), user.clone(), (due_ms, key)),
                 None => drop(self.conversations.remove(&key)),
             }
         }
         let (due_ms, key) = self.ready.pop()?;
-        let positions = self.conversations.get_mut(&key)?.take(&key.0, &mut self.positions);
+        let waiting = self.conversations.get_mut(&key)?;
+        let positions = waiting.take(&key.0, &mut self.positions);
+        let defer_ms = (waiting.since_ms + limits::DEFER_MS).saturating_sub(now_ms);
         // A timer that fires a little late must not scatter the round.
         let sent_ms = if now_ms - due_ms < limits::RECEIPT_GATHER_MS { due_ms } else { now_ms };
-        self.rounds.insert(sent_ms + limits::RECEIPT_EVERY_MS);
-        self.due.insert((sent_ms + limits::RECEIPT_EVERY_MS, key.clone()));
-        Some((key, positions))
+        let (least_ms, most_ms) = limits::RECEIPT_PAUSE_MS;
+        let next_ms =
+            sent_ms + (positions.len() as u64 * limits::RECEIPT_PAUSE_PER_POSITION_MS).clamp(least_ms, most_ms);
+        self.rounds.insert(next_ms);
+        self.due.insert((next_ms, key.clone()));
+        Some(Update { key, positions, defer_ms })
     }
 
     /// When [`Self::next`] has something to do.
@@ -126,7 +207,7 @@ impl Receipts {
 mod tests {
     use super::*;
 
-    const EVERY: u64 = limits::RECEIPT_EVERY_MS;
+    const EVERY: u64 = limits::RECEIPT_PAUSE_MS.0;
     const GATHER: u64 = limits::RECEIPT_GATHER_MS;
 
     fn tea(n: usize) -> Key {
@@ -138,13 +219,13 @@ mod tests {
     }
 
     fn told(receipts: &mut Receipts, now_ms: u64) -> Option<Vec<(String, u64, u64)>> {
-        let (_, positions) = receipts.next(now_ms)?;
+        let positions = receipts.next(now_ms)?.positions;
         let position = |p: Position| (String::from_utf8(p.user.to_vec()).unwrap(), p.delivered, p.read);
         Some(positions.into_iter().map(position).collect())
     }
 
     #[test]
-    fn a_conversation_hears_once_a_second_of_the_newest_positions() {
+    fn a_conversation_gets_the_newest_positions_after_its_pause() {
         let mut receipts = Receipts::default();
         moved(&mut receipts, 1, "bob", 3, 0, 0);
         moved(&mut receipts, 1, "ann", 3, 2, 1);
@@ -160,12 +241,52 @@ mod tests {
     }
 
     #[test]
+    fn the_pause_grows_with_the_update_and_shortens_the_wait_at_the_leader() {
+        for (users, pause_ms, defer_ms) in [(1, 100, 400), (30, 300, 200), (500, 1_000, 0)] {
+            let mut receipts = Receipts::default();
+            (0..users).for_each(|n| moved(&mut receipts, 1, &format!("u{n}"), 1, 0, 7));
+            assert_eq!(receipts.next(7 + GATHER).unwrap().defer_ms, limits::DEFER_MS - GATHER);
+            moved(&mut receipts, 1, "bob", 1, 0, 7 + GATHER);
+            assert_eq!(receipts.due_ms(), Some(7 + GATHER + pause_ms));
+            assert_eq!(receipts.next(7 + GATHER + pause_ms).unwrap().defer_ms, defer_ms);
+        }
+    }
+
+    #[test]
+    fn a_failed_update_is_retried_after_a_second() {
+        let mut receipts = Receipts::default();
+        moved(&mut receipts, 1, "bob", 3, 2, 0);
+        let update = receipts.next(GATHER).unwrap();
+        receipts.retry(update, 30);
+        assert_eq!(told(&mut receipts, 1_029), None);
+        assert_eq!(told(&mut receipts, 1_030), Some(vec![("bob".into(), 3, 2)]));
+    }
+
+    #[test]
+    fn deferred_updates_are_bounded_per_shard_and_leave_room_for_urgent_ones() {
+        let (mut in_flight, update) =
+            (InFlight::default(), |defer_ms| Update { key: tea(1), positions: vec![], defer_ms });
+        (1..1_000).for_each(|shard| assert!(in_flight.begin(ShardId(shard), &mut update(500))));
+        for _ in 0..limits::DEFERRED_RECEIPTS_PER_SHARD + limits::RECEIPTS_IN_FLIGHT {
+            assert!(in_flight.has_room());
+            in_flight.begin(ShardId(0), &mut update(500));
+        }
+        assert!(!in_flight.has_room());
+        in_flight.end(ShardId(0), &update(0), false);
+        assert!(!in_flight.begin(ShardId(0), &mut update(0)), "a failing shard has only its own room");
+        in_flight.end(ShardId(0), &update(500), false);
+        assert!(in_flight.begin(ShardId(0), &mut update(0)) && in_flight.has_room());
+        in_flight.end(ShardId(0), &update(0), true);
+        assert!(in_flight.begin(ShardId(0), &mut update(0)));
+    }
+
+    #[test]
     fn conversations_share_rounds() {
         let mut receipts = Receipts::default();
         let due = |receipts: &mut Receipts, now_ms| std::iter::from_fn(|| receipts.next(now_ms)).count();
-        (0..20).for_each(|n| moved(&mut receipts, n, "bob", 1, 0, n as u64));
+        (0..20).for_each(|n| moved(&mut receipts, n, "bob", 1, 0, n as u64 / 2));
         assert_eq!((due(&mut receipts, GATHER - 1), due(&mut receipts, GATHER + 2)), (0, 20));
-        // One of them has to wait for a second, and a new one joins it.
+        // One of them pauses, and a new one joins it.
         moved(&mut receipts, 0, "bob", 2, 0, EVERY / 2);
         moved(&mut receipts, 99, "bob", 1, 0, EVERY + 9);
         assert_eq!((due(&mut receipts, GATHER + EVERY - 1), due(&mut receipts, GATHER + EVERY)), (0, 2));
@@ -181,7 +302,7 @@ mod tests {
         everybody(&mut receipts, 1);
         let first = told(&mut receipts, GATHER).unwrap();
         everybody(&mut receipts, 2);
-        let second = told(&mut receipts, GATHER + EVERY).unwrap();
+        let second = told(&mut receipts, GATHER + 1_000).unwrap();
         assert_eq!((first.len(), second.len()), (POSITIONS, POSITIONS));
         assert_eq!(second[0], (all[POSITIONS].clone(), 2, 0));
         let heard: BTreeSet<_> = first.into_iter().chain(second).map(|(user, ..)| user).collect();

@@ -120,6 +120,11 @@ impl<T> Pipe<T> {
         self.window = window;
     }
 
+    /// Whether that limit holds.
+    pub fn is_limited(&self) -> bool {
+        self.window != usize::MAX
+    }
+
     /// Lifts that limit. True if there was one.
     pub fn open_window(&mut self) -> bool {
         std::mem::replace(&mut self.window, usize::MAX) != usize::MAX
@@ -145,6 +150,12 @@ impl<T> Pipe<T> {
         self.open -= 1;
         self.drop_answered_front();
         Some(answered)
+    }
+
+    /// The tag of an unanswered attempt on the present route.
+    pub fn tag_mut(&mut self, id: u64) -> Option<&mut T> {
+        let at = self.find(id)?;
+        self.entries.get_mut(at)?.tag.as_mut()
     }
 
     /// Whether this id is an unanswered attempt on the present route.

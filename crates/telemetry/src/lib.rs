@@ -3,6 +3,7 @@
 
 #![forbid(unsafe_code)]
 
+mod allocations;
 mod latency;
 mod node;
 mod process;
@@ -10,6 +11,7 @@ mod resources;
 mod scrape;
 mod traces;
 
+pub use allocations::count_allocation;
 pub use latency::Latency;
 pub use node::describe;
 pub use resources::{file_limit, memory_limit};

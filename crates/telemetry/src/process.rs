@@ -23,6 +23,11 @@ pub(crate) fn write(out: &mut Figures<'_>) -> fmt::Result {
     let used = clock_gettime(ClockId::ProcessCPUTime);
     let used_s = used.tv_sec as f64 + used.tv_nsec as f64 / 1e9;
     out.counter("process_cpu_seconds", "Total user and system CPU time spent in seconds.", used_s)?;
+    out.counter(
+        "process_allocations",
+        "Heap allocations, without those of RocksDB.",
+        crate::allocations::total() as f64,
+    )?;
     out.gauge("process_start_time_seconds", "Start time of the process since unix epoch in seconds.", *STARTED_S)?;
     if let Some((virtual_bytes, resident_bytes)) = memory() {
         out.gauge("process_virtual_memory_bytes", "Virtual memory size in bytes.", virtual_bytes)?;

@@ -2,7 +2,7 @@
 
 mod progress;
 
-use std::{ops::Range, sync::Arc, time::Duration};
+use std::{num::NonZeroU64, ops::Range, sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
 use prometheus_client::metrics::counter::Counter;
@@ -91,6 +91,9 @@ pub struct ShardFeed {
     progress: Progress,
     position: u64,
     with_content: bool,
+    round_ms: Option<NonZeroU64>,
+    /// Whether the last read has moved the position.
+    has_advanced: bool,
     /// When a read last reached the head; `None` if more entries may be waiting.
     caught_up: Option<Instant>,
 }
@@ -100,7 +103,15 @@ impl ShardFeed {
     pub(crate) fn new(lease: Lease, saved: u64) -> Self {
         let lease = Arc::new(lease);
         let progress = Progress::new(lease.clone(), saved);
-        Self { lease, progress, position: saved, with_content: false, caught_up: None }
+        Self {
+            lease,
+            progress,
+            position: saved,
+            with_content: false,
+            round_ms: None,
+            has_advanced: false,
+            caught_up: None,
+        }
     }
 
     /// Moves a consumer that is behind the feed's retention to the oldest entry that is left.
@@ -153,6 +164,12 @@ impl ShardFeed {
         self.with_content = on;
     }
 
+    /// Makes [`Self::next`] read new entries only once per interval, together with the node's other shards. Their requests then
+    /// share wake-ups and writes. A backlog is read without waiting.
+    pub fn read_in_rounds(&mut self, interval: Duration) {
+        self.round_ms = NonZeroU64::new(interval.as_millis() as u64);
+    }
+
     /// Makes [`Self::next`] continue after `position`. It starts at the saved position.
     pub fn seek(&mut self, position: u64) {
         (self.position, self.caught_up) = (position, None);
@@ -173,12 +190,18 @@ impl ShardFeed {
     pub async fn next(&mut self, max_entries: u32) -> Result<Vec<FeedItem>, Refusal> {
         loop {
             if let Some(read_at) = self.caught_up {
-                self.lease.handlers.feed_moved(&self.lease.app, self.lease.shard, self.position).await;
-                sleep_until(read_at + LINGER).await;
+                // While each round has entries, a read costs less than a wait at all replicas.
+                if self.round_ms.is_none() || !self.has_advanced {
+                    self.lease.handlers.feed_moved(&self.lease.app, self.lease.shard, self.position).await;
+                }
+                match self.round_ms {
+                    Some(ms) => sleep(Duration::from_millis(ms.get() - self.lease.cluster.time_ms() % ms)).await,
+                    None => sleep_until(read_at + LINGER).await,
+                }
             }
             let FeedBatch { mut items, next, head, .. } = self.read(Some(self.position), max_entries.max(1)).await?;
             let before = self.position;
-            self.position = next.max(before);
+            (self.position, self.has_advanced) = (next.max(before), next > before);
             self.caught_up = (self.position >= head || self.position == before).then(Instant::now);
             match items.last_mut() {
                 // Entries that the leader has left out are done with the one before them.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use stentor_engine::{
     command,
     effect::Outcome,
+    limits,
     session::server::{CursorKind, Moves},
 };
 use stentor_proto::{
@@ -119,8 +120,9 @@ impl Session {
         let (who, session_no) = (&self.who, self.server.session_no());
         let command =
             command::move_cursors(&who.app, &who.user, &who.device, session_no, &moves.delivered, &moves.read);
+        let until_ms = if self.lifetime.is_ending() { 0 } else { self.core.now_ms() + limits::DEFER_MS };
         let user = who.user.clone();
-        self.propose(user.as_str(), &command, Purpose::Cursors { moves });
+        self.propose(user.as_str(), &command, Purpose::Cursors { moves, until_ms, has_receipts: false });
     }
 
     pub(super) fn cursors_answered(&mut self, moves: Moves, result: Result<Reply, Refusal>) {

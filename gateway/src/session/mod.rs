@@ -352,10 +352,12 @@ impl Session {
         // What begins streams comes last: one that ended before it may have had the place that another begins with.
         let (begins, answers): (Vec<_>, Vec<_>) = news.answers.into_iter().partition(|a| a.purpose.begins_streams());
         answers.into_iter().for_each(|answer| self.answer(answer));
+        let (early, late) = news.hints.split_at(news.hints.iter().take_while(|hint| hint.is_early).count());
+        early.iter().for_each(|hint| self.hint_came(hint.place, &hint.frame));
         news.pushes.iter().for_each(|(place, push)| self.live(*place, push));
         news.heads.iter().for_each(|(&place, &head)| self.head(place, head));
         news.refused.into_iter().for_each(|(place, refusal)| self.place_refused(place, refusal));
-        news.hints.iter().for_each(|(place, frame)| self.hint_came(*place, frame));
+        late.iter().for_each(|hint| self.hint_came(hint.place, &hint.frame));
         news.addressed.into_iter().for_each(|(place, frame)| self.addressed_signal_came(place, frame));
         begins.into_iter().for_each(|answer| self.answer(answer));
         self.begin_again();
@@ -371,13 +373,13 @@ impl Session {
         let Answer { purpose, result } = answer;
         match purpose {
             // Whoever asked has the answer.
-            Purpose::Alone | Purpose::Traced(_) => {}
+            Purpose::Alone | Purpose::Traced(_) | Purpose::Deferred { .. } => {}
             Purpose::Sends { shard, conversation, send_no, count, invalid, since } => {
                 self.core.metrics.send_seconds.observe_for(since.elapsed(), count);
                 self.trace_sends(&conversation, &result, since);
                 self.sends_answered(shard, conversation, send_no, count, &invalid, result);
             }
-            Purpose::Cursors { moves } => self.cursors_answered(moves, result),
+            Purpose::Cursors { moves, .. } => self.cursors_answered(moves, result),
             Purpose::CursorHeads { moves } => self.cursor_heads(moves, result),
             Purpose::Pull { stream } => self.page(stream, result),
             Purpose::Start { shard, streams } => self.heads(shard, streams, result),
@@ -450,6 +452,7 @@ impl Session {
     }
 
     fn leave(&mut self) {
+        self.end();
         self.flush_cursors();
         self.settle();
         self.inbox.close();

@@ -6,7 +6,10 @@ use futures_util::{StreamExt, stream::FuturesUnordered};
 use stentor_api::Handlers;
 use stentor_engine::{limits, session::frames};
 use stentor_proto::{
-    method::{Method, users::WatchProfiles},
+    method::{
+        Method,
+        users::{SetView, WatchProfiles},
+    },
     reason::Reason,
     v1::{self, Refusal, response},
 };
@@ -70,6 +73,12 @@ impl Session {
         }
         if let Some(v1::request::Call::WatchPresence(watched)) = call {
             return self.watch_presence(id, watched);
+        }
+        if matches!(call, Some(v1::request::Call::SetView(_)))
+            || matches!(&call, Some(v1::request::Call::Rpc(rpc)) if rpc.method == SetView::PATH)
+        {
+            // An earlier read must not clear the unread mark that this call may set.
+            self.flush_cursors();
         }
         let mut handlers = Handlers::new(self.core.clone());
         if let (Some(v1::request::Call::Rpc(rpc)), Some(caller)) = (&call, self.inbox.caller()) {

@@ -59,7 +59,9 @@ impl Session {
         match self.core.shard_of(&self.who.app, self.who.user.as_str()) {
             Ok(shard) => {
                 let lookup = self.lookup(shard, lookup::What::Conversations(ListRequest::default()));
-                self.core.ask(shard, Frame::Lookup(Lookup { only: ANY_CONVERSATION.into(), ..lookup }), ticket);
+                // A lookup of changes does not wait for deferred cursor moves.
+                let lookup = Lookup { only: ANY_CONVERSATION.into(), changed_after: u64::MAX, ..lookup };
+                self.core.ask(shard, Frame::Lookup(lookup), ticket);
             }
             Err(reason) => ticket.answer(Err(reason.refusal())),
         }

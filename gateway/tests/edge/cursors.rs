@@ -74,6 +74,7 @@ async fn a_session_that_ends_takes_its_cursors_with_it() {
     ann.send(moved(&[("c", 4)])).await;
     ann.writer.finish().await;
     until("the cursor", async || cluster.world.delivered("ann", "phone", "c") == Some(4)).await;
+    assert!(!cluster.world.deferred().contains(&true));
     until("the session's end", async || cluster.metric("stentor_gateway_sessions").await < 0.5).await;
 }
 
@@ -92,9 +93,15 @@ async fn sessions_propose_their_moves_together() {
         tokio::time::sleep(whole / 2).await;
         let began = Instant::now();
         bob.send(moved(&[("c", seq)])).await;
-        assert_eq!(bob.cursors_moved().await.delivered.len(), 1);
-        assert_eq!(cluster.world.delivered("bob", "phone", "c"), Some(seq), "confirmed only after the commit");
-        if began.elapsed() < whole * 9 / 10 {
+        let committed = async {
+            until("the cursor", async || cluster.world.delivered("bob", "phone", "c") == Some(seq)).await;
+            began.elapsed()
+        };
+        let confirmed = async {
+            assert_eq!(bob.cursors_moved().await.delivered.len(), 1);
+            assert_eq!(cluster.world.delivered("bob", "phone", "c"), Some(seq), "confirmed only after the commit");
+        };
+        if tokio::join!(committed, confirmed).0 < whole * 9 / 10 {
             return;
         }
     }

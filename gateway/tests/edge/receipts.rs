@@ -1,4 +1,4 @@
-//! Tests that receipts are batched per conversation, sent once the cursor move is applied, and delivered to followers.
+//! Tests that receipts are batched per conversation, sent once the cursor move is validated or applied, and delivered to followers.
 
 use std::collections::BTreeMap;
 
@@ -56,9 +56,9 @@ async fn a_conversation_hears_of_everybody_together() {
     }
     let all = names.iter().map(|name| (name.clone(), (30, 15))).collect::<BTreeMap<_, _>>();
     until("everybody's newest positions", async || newest(&cluster.world, "c") == all).await;
-    // At most one a second, however long it took.
-    let (commands, most) = (told(&cluster.world).len() as u64, began.elapsed().as_secs() + 2);
-    assert!(commands <= most, "{commands} commands in less than {most} s");
+    let pauses = began.elapsed().as_millis() as u64 / stentor_engine::limits::RECEIPT_PAUSE_MS.0;
+    let commands = told(&cluster.world).len() as u64;
+    assert!(commands <= pauses + 1, "{commands} commands in the time of {pauses} pauses");
 }
 
 #[tokio::test]
@@ -70,6 +70,34 @@ async fn who_reads_a_message_last_and_leaves_is_heard_of() {
     moves(&mut ann, "c", 5, 4).await;
     ann.writer.finish().await;
     until("ann's position", async || newest(&cluster.world, "c") == [("ann".into(), (5, 4))].into()).await;
+}
+
+#[tokio::test]
+async fn a_receipt_does_not_wait_for_its_cursor_and_both_are_deferred() {
+    let cluster = Cluster::at_level(LEVEL).await;
+    cluster.world.create("c", &["ann"], 9);
+    let mut ann = cluster.device("ann", "phone").await;
+    ann.subscribe("c", 9).await;
+    cluster.world.script(|script| script.only_validates = true);
+    let before = cluster.world.deferred().len();
+    moves(&mut ann, "c", 5, 4).await;
+    until("the receipt", async || cluster.world.deferred().len() >= before + 2).await;
+    assert_eq!(cluster.world.deferred()[before - 1..][..3], [false, true, true], "session, cursor and receipt");
+}
+
+#[tokio::test]
+async fn the_moves_of_a_superseded_session_give_no_receipt() {
+    let cluster = Cluster::at_level(LEVEL).await;
+    cluster.world.create("c", &["ann", "bob"], 5);
+    let (mut ann, mut bob) = (cluster.device_with("ann", "phone", [1; 16]).await, cluster.device("bob", "phone").await);
+    ann.subscribe("c", 0).await;
+    ann.events("c", 0, 5).await;
+    cluster.world.open_elsewhere("ann", "phone", [2; 16]);
+    moves(&mut ann, "c", 5, 5).await;
+    assert_eq!(ann.fatal().await, "SESSION_SUPERSEDED");
+    moves(&mut bob, "c", 1, 1).await;
+    until("bob's position", async || !told(&cluster.world).is_empty()).await;
+    assert_eq!(newest(&cluster.world, "c"), [("bob".into(), (1, 1))].into());
 }
 
 #[tokio::test]

@@ -94,10 +94,15 @@ impl ShardReader {
         self.parts.disk.exec().run(read).await.map_err(|_| ReadError::Stopped)?
     }
 
+    /// As [`Self::row`]; `None` if only the disk can tell.
+    pub fn cached_row(&self, key: &RowKey) -> Option<Option<Row>> {
+        Some(self.core.state.lock().cache.peek(key)?.cloned())
+    }
+
     /// A row as of every applied entry.
     pub async fn row(&self, key: &RowKey) -> Result<Option<Row>, ReadError> {
-        if let Some(row) = self.core.state.lock().cache.peek(key) {
-            return Ok(row.cloned());
+        if let Some(row) = self.cached_row(key) {
+            return Ok(row);
         }
         Ok(self.stored_rows(vec![key.clone()]).await?.pop().flatten())
     }
@@ -243,9 +248,13 @@ impl ShardReader {
     /// Hints that these encoded commands will be applied soon: rows that they need and that are not in memory are
     /// loaded. Never waits; under load the hint is dropped, and where everything is in memory few are looked at.
     pub fn prefetch(&self, commands: &[Bytes]) {
-        if !self.core.prefetch.is_due() {
-            return;
+        if self.core.prefetch.is_due() {
+            self.prefetch_always(commands);
         }
+    }
+
+    /// As [`Self::prefetch`], also if the latest commands have found all their rows in memory.
+    pub fn prefetch_always(&self, commands: &[Bytes]) {
         // All that takes time before the lock, which `apply` wants as well.
         let mut keys = Vec::with_capacity(2 * commands.len());
         commands.iter().for_each(|command| apply::prefetch(command, &mut |key| keys.push(key)));

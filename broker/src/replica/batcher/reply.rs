@@ -69,6 +69,13 @@ impl Reply {
         }
     }
 
+    /// Tells a gateway that `apply` would accept its deferred command now.
+    pub(super) fn note_validated(&self) {
+        if let Self::Stream { stream, id, .. } = self {
+            stream.answer(Frame::Validated(*id), 0);
+        }
+    }
+
     /// Whether the call was cancelled or the line has ended.
     pub(super) fn is_abandoned(&self) -> bool {
         match self {

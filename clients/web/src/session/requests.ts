@@ -34,6 +34,11 @@ export class Requests {
     return this.#waiting.size + this.#transmitted.size > 0;
   }
 
+  /** Whether a call waits that marks a conversation as unread. */
+  get marksUnread(): boolean {
+    return [...this.#waiting.values()].some(({ call }) => call.case === "setView" && call.value.unread === true);
+  }
+
   push(call: Call, ticket: string): void {
     this.#waiting.set(ticket, { id: ++this.#lastId, call });
   }

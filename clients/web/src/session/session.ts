@@ -228,7 +228,8 @@ export class Session {
         out.push(encode("credit", { bytes: BigInt(connection.owed) }));
         connection.owed = 0;
       }
-      if (now >= this.#cursors.dueAt) out.push(...this.#cursors.take());
+      // An earlier read must not clear an unread mark.
+      if (now >= this.#cursors.dueAt || this.requests.marksUnread) out.push(...this.#cursors.take());
       this.requests.write(connection.welcome.maxFrameBytes, out);
       if (!connection.leaving) this.#sends.write(now, out);
     }

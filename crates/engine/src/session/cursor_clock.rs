@@ -1,5 +1,5 @@
-//! The clock by which all sessions of a gateway propose their cursor moves. Moves that are due together share log entries and
-//! fsyncs. No move waits longer than [`limits::CURSOR_COALESCE_MS`].
+//! The clock by which all sessions of a gateway propose their cursor moves. Moves that are due together share the writes to the
+//! brokers. No move waits longer than [`limits::CURSOR_COALESCE_MS`].
 
 use crate::limits::{self, CURSOR_COALESCE_MS};
 
@@ -44,9 +44,9 @@ mod tests {
     }
 
     #[test]
-    fn a_steady_load_has_four_rounds_a_second() {
+    fn a_steady_load_has_five_rounds_a_second() {
         for per_s in [20, 100, 1_000] {
-            assert!(rounds(per_s).into_keys().eq((1..=40).map(|n| 7_003 + n * CURSOR_COALESCE_MS)));
+            assert!(rounds(per_s).into_keys().eq((1..=50).map(|n| 7_003 + n * CURSOR_COALESCE_MS)));
         }
     }
 

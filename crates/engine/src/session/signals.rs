@@ -8,6 +8,9 @@ use stentor_proto::{
 
 use crate::limits;
 
+/// The content type of a typing indicator.
+pub const TYPING: &str = "application/x-typing";
+
 /// The bytes of a signal that count for its limit and for the rates.
 pub fn size(signal: &Signal) -> usize {
     signal.content_type.len() + signal.body.len()

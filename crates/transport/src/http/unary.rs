@@ -6,13 +6,17 @@ use stentor_proto::{Message, method::Method};
 use tonic::{
     Request, Response, Status,
     body::Body,
-    codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder},
+    codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder},
     metadata::MetadataMap,
     transport::Channel,
 };
 
 /// The response of `GetBackupState` has the revocations of all apps.
 const MAX_RESPONSE_BYTES: usize = 256 * 1024 * 1024;
+/// The first size of a call's buffers. tonic's 8 KiB miss the allocator's fast path, and most messages are far shorter.
+const BUFFER_BYTES: usize = 512;
+/// As tonic's default.
+const YIELD_BYTES: usize = 32 * 1024;
 
 /// An encoded response.
 pub type Reply<'a> = BoxFuture<'a, Result<Bytes, Status>>;
@@ -72,6 +76,10 @@ impl Encoder for Raw {
         buffer.put_slice(&message);
         Ok(())
     }
+
+    fn buffer_settings(&self) -> BufferSettings {
+        BufferSettings::new(BUFFER_BYTES, YIELD_BYTES)
+    }
 }
 
 impl Decoder for Raw {
@@ -81,5 +89,9 @@ impl Decoder for Raw {
     fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
         // This splits the receive buffer and copies nothing.
         Ok(Some(buffer.copy_to_bytes(buffer.remaining())))
+    }
+
+    fn buffer_settings(&self) -> BufferSettings {
+        BufferSettings::new(BUFFER_BYTES, YIELD_BYTES)
     }
 }

@@ -79,6 +79,16 @@ enum Job {
     Stop,
 }
 
+/// Makes indexing yield the CPU to sends. On Linux, a priority belongs to one thread, and tantivy's threads inherit it.
+fn lower_priority() {
+    const NICE_INCREMENT: i32 = 10;
+    if cfg!(target_os = "linux")
+        && let Err(error) = rustix::process::nice(NICE_INCREMENT)
+    {
+        tracing::debug!(%error, "indexing keeps its priority");
+    }
+}
+
 /// Runs tantivy, which can panic on damaged files.
 pub(super) fn guarded<T>(work: impl FnOnce() -> Result<T, IndexError>) -> Result<T, IndexError> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|_| Err(IndexError::Damaged("reading it has panicked".into())))
@@ -130,6 +140,7 @@ impl Writer {
     }
 
     pub(super) fn run(mut self) {
+        lower_priority();
         let mut has_work = true;
         loop {
             match self.next_job(has_work) {

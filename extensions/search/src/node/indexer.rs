@@ -31,6 +31,8 @@ use stentor_worker::{Progress, ShardFeed};
 
 /// Entries of the feed, and events of a changed range, that are written together.
 const BATCH: u32 = 1_000;
+/// How often new entries are read. The index commits less often.
+const READ_INTERVAL: Duration = Duration::from_millis(250);
 /// Conversations that are read at the same time for one batch.
 const READS_AT_ONCE: usize = 16;
 /// Long imports that wait for the pace of a scan. Further ones are read at once, and new messages wait for them.
@@ -52,6 +54,7 @@ type Batch = (Vec<FeedItem>, u64);
 /// Runs until the future is dropped, or until a failure needs the runtime's back-off or a new lease.
 pub(super) async fn run(node: Arc<SearchNode>, mut feed: ShardFeed) -> Result<(), Refusal> {
     feed.with_content(true);
+    feed.read_in_rounds(READ_INTERVAL);
     let mut opening = node.index.subscribe();
     let index =
         opening.wait_for(Option::is_some).await.ok().and_then(|index| (*index).clone()).ok_or(Reason::Internal)?;

@@ -36,6 +36,8 @@ pub(crate) struct Script {
     pub(crate) hold_reads: bool,
     /// Questions for heads have no answer while this is set.
     pub(crate) hold_heads: bool,
+    /// Deferred proposals are validated, and never applied.
+    pub(crate) only_validates: bool,
     /// Proposals are left lying.
     pub(crate) stuck: bool,
     /// The same, only for this conversation.
@@ -103,6 +105,8 @@ pub(super) struct State {
     brokers: u32,
     level: ApplyLevel,
     commands: Vec<internal::Command>,
+    /// The `defer_ms` of all proposals.
+    deferrals: Vec<u32>,
     signals: Vec<internal::Signal>,
     /// Their topics.
     registrations: Vec<String>,
@@ -320,6 +324,11 @@ impl World {
         state.commands.iter().filter(|command| command.op.as_ref().is_some_and(&of_interest)).cloned().collect()
     }
 
+    /// For each proposal that has arrived, whether it was allowed to wait.
+    pub(crate) fn deferred(&self) -> Vec<bool> {
+        self.0.lock().unwrap().deferrals.iter().map(|ms| *ms > 0).collect()
+    }
+
     pub(crate) fn has_interest(&self, conversation: &str) -> bool {
         let state = self.0.lock().unwrap();
         state.streams.iter().any(|s| s.broker == state.leader && s.interest.contains(conversation))
@@ -485,7 +494,12 @@ impl State {
                 stream.interest.remove(&topic(&drop.conversation, &drop.user));
                 return;
             }
+            In::Propose(propose) if self.script.only_validates && propose.defer_ms > 0 => {
+                self.deferrals.push(propose.defer_ms);
+                Out::Validated(propose.id)
+            }
             In::Propose(propose) => {
+                self.deferrals.push(propose.defer_ms);
                 let of_stuck = |name: &String| {
                     let command = internal::Command::decode(propose.command.clone()).unwrap();
                     command.target == name.as_bytes()
