@@ -140,7 +140,7 @@ impl Reader {
         let gateway = list(&file["nodes"]).iter().find(|node| node["name"] == "gateway-1").unwrap();
         let builder = Client::builder()
             .gateway(gateway["quic"].as_str().unwrap().parse::<std::net::SocketAddr>().unwrap())
-            .tls(ClientTls::public(&cluster.folder.path().join("ca.pem")).unwrap())
+            .tls(ClientTls::public(file["ca"].as_str().unwrap().as_ref()).unwrap())
             .token(cluster.output(Build::Released, "token --user bob --device reader").trim());
         let (client, conversation) =
             (runtime.block_on(builder.connect()).unwrap(), ConversationId::new(conversation).unwrap());
