@@ -3,7 +3,7 @@
 //! thread instead.
 
 use std::{
-    collections::VecDeque,
+    collections::{BTreeMap, VecDeque},
     io,
     panic::{AssertUnwindSafe, catch_unwind},
     sync::{
@@ -20,9 +20,11 @@ use openraft::{EntryPayload, storage::ApplyResponder};
 use parking_lot::Mutex;
 use stentor_engine::{
     apply::{self, ApplyError, Context},
+    dedup::client_id,
     effect::Applied,
     key::RowKey,
     limits,
+    rows::Row,
 };
 use stentor_proto::{bundle::Bundle, ids::ShardId};
 use tokio::{
@@ -330,10 +332,11 @@ fn wanted(core: &ShardCore, first: RowKey, run: &EntryRun, job: &ApplyJob) -> Ve
     let mut state = core.state.lock();
     let mut keys = state.cache.take_expected();
     keys.push(first);
-    let mut visit = |key: RowKey| {
-        if keys.len() < limits::LOAD_KEYS && state.cache.peek(&key).is_none() {
-            keys.push(key);
-        }
+    let (cache, mut scopes) = (&state.cache, BTreeMap::new());
+    let mut visit = |key: RowKey| match cache.peek(&key) {
+        None if keys.len() < limits::LOAD_KEYS => keys.push(key),
+        Some(Some(Row::ClientScope(scope))) => scopes.entry(key).or_insert((scope, 0)).1 += 1,
+        _ => {}
     };
     run.commands[run.next..].iter().for_each(|command| apply::prefetch(command, &mut visit));
     for (entry, _) in &job.entries {
@@ -342,6 +345,13 @@ fn wanted(core: &ShardCore, first: RowKey, run: &EntryRun, job: &ApplyJob) -> Ve
         {
             bundle.commands().for_each(|command| apply::prefetch(&command, &mut visit));
         }
+    }
+    for (key, (scope, inserts)) in scopes {
+        client_id::prefetch_evictions((&key, scope), inserts, &run.context, &mut |key| {
+            if keys.len() < limits::LOAD_KEYS && cache.peek(&key).is_none() {
+                keys.push(key);
+            }
+        });
     }
     drop(state);
     keys.sort_unstable();

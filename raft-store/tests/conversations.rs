@@ -6,6 +6,7 @@ use openraft::{EntryPayload, RaftSnapshotBuilder, storage::RaftStateMachine};
 use stentor_engine::{
     apply, command,
     conversation::relate::relate,
+    dedup::client_id::key_of,
     key::{Entity, Kind, Parts, RowKey},
     rows::Row,
 };
@@ -388,4 +389,32 @@ fn verify_does_not_see_half_of_an_entry_that_waits_for_a_head() {
         assert_eq!(store.stats().loads - loads, 20);
         verifier.await.unwrap();
     });
+}
+
+#[test]
+fn the_sends_of_an_entry_load_their_expired_client_ids_together() {
+    const SENDS: usize = 40;
+    const TWO_DAYS_MS: u64 = 48 * 3_600_000;
+    for conversations in [1, SENDS] {
+        simulate(1, async move {
+            let store = open_twin(&MemoryDisk::new(1)).unwrap();
+            let mut replica = started(&store).await;
+            let keyed = |n: usize| {
+                let client_key = Some(command::client_key(&ClientId::new(format!("k{n}")).unwrap(), 0));
+                send(
+                    &format!("c{}", n % conversations),
+                    Send { actor: actor("ann", false), client_key, ..Send::default() },
+                )
+            };
+            propose(&mut replica, 1_000, (0..conversations).map(|n| create(&format!("c{n}"), "ann"))).await;
+            propose(&mut replica, 1_000, (0..SENDS).map(keyed)).await;
+            checkpoint(&mut replica).await;
+            let loads = store.stats().loads;
+            propose(&mut replica, TWO_DAYS_MS, (SENDS..2 * SENDS).map(keyed)).await;
+            let loads = store.stats().loads - loads;
+            assert!((1..=2).contains(&loads), "{loads} loads in {conversations} conversations");
+            let expired = key_of(&Entity::conversation("app", "c0"), "ann", b"k0");
+            assert!(replica.shard.reader.row(&expired).await.unwrap().is_none());
+        });
+    }
 }

@@ -12,14 +12,12 @@ use openraft::Instant as _;
 use stentor_api::{Cluster, MetaChange, MetaChanged};
 use stentor_engine::{access, key::Entity, limits, rows::Row};
 use stentor_proto::{
-    Message,
     ids::{AppId, ConversationId, ShardId, UserId},
     internal::{
-        AttachHello, BotWebhookChanged, BrokerBatch, BrokerFrame, ChangeBotWebhook, ChangeGroup, DropInterest,
-        EnablePushRequest, FeedWait, FetchKeysRequest, FetchKeysResponse, GatewayBatch, GroupChanged, Interest,
-        InterestState, PlacementView, Propose, Proposed, Registered, Revoke, WatchPlacementRequest,
-        broker_frame::Frame as Out, broker_server::Broker, command::Op, gateway_frame::Frame as In, interest_state,
-        proposed,
+        AttachHello, BotWebhookChanged, BrokerBatch, ChangeBotWebhook, ChangeGroup, DropInterest, EnablePushRequest,
+        FeedWait, FetchKeysRequest, FetchKeysResponse, GatewayBatch, GroupChanged, Interest, InterestState,
+        PlacementView, Propose, Proposed, Registered, Revoke, WatchPlacementRequest, broker_frame::Frame as Out,
+        broker_server::Broker, command::Op, gateway_frame::Frame as In, interest_state, proposed,
     },
     line,
     reason::Reason,
@@ -254,7 +252,7 @@ async fn serve_reads(node: Arc<Node>, stream: Arc<Attached>, mut queued: mpsc::U
 }
 
 fn answer(stream: &Attached, out: Out) {
-    let bytes = BrokerFrame { frame: Some(out.clone()) }.encoded_len();
+    let bytes = out.encoded_len();
     stream.answer(out, bytes);
 }
 

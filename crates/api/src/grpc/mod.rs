@@ -120,9 +120,8 @@ fn route(
         }
         path => match table::handler(path) {
             Ok(handler) => {
-                let for_guests = table::guest_handler(path).ok();
-                let path = path.to_owned();
-                serve!(unary, stentor_transport::unary::Raw, |it| unary(&handlers, &path, (handler, for_guests), it))
+                let uri = request.uri().clone();
+                serve!(unary, stentor_transport::unary::Raw, |it| unary(&handlers, uri.path(), handler, it))
             }
             Err(refusal) => Box::pin(ready(Ok(from_refusal(&refusal).into_http()))),
         },
@@ -132,11 +131,11 @@ fn route(
 async fn unary(
     handlers: &Handlers,
     path: &str,
-    (handler, for_guests): (Handler, Option<Handler>),
+    handler: Handler,
     mut request: Request<Bytes>,
 ) -> Result<Response<Bytes>, Status> {
     let caller = gate::caller_of(handlers, &mut request)?;
-    let handler = if caller.guest { for_guests.ok_or_else(read_only)? } else { handler };
+    let handler = if caller.guest { table::guest_handler(path).map_err(|_| read_only())? } else { handler };
     let via = if request.extensions().get::<ReadsJson>().is_some() { Via::Json } else { Via::Grpc };
     let call = v1::request::Call::Rpc(v1::Rpc { method: String::new(), request: request.into_inner() });
     rates::admit(handlers, &caller, cost::of(path, &call))?;

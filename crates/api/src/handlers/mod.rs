@@ -135,12 +135,12 @@ impl Handlers {
     async fn propose(&self, app: &AppId, conversation: &ConversationId, made: &Command) -> Result<Outcome, Refusal> {
         let has_policy = self.list_subscribers(app) > stentor_proto::v1::Role::Reader;
         if has_policy {
-            self.check_subscribers(app, conversation, made).await?;
+            Box::pin(self.check_subscribers(app, conversation, made)).await?;
         }
         let outcome = self.submit(app, conversation.as_str(), made).await?.into_result();
         // A channel's own `conceal_subscribers` takes a read to find, which accepted commands are spared.
         if outcome.is_err() && !has_policy {
-            self.check_subscribers(app, conversation, made).await?;
+            Box::pin(self.check_subscribers(app, conversation, made)).await?;
         }
         outcome
     }

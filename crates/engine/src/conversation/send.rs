@@ -325,7 +325,8 @@ pub(super) fn check_content(
 /// Sends in a row: each is judged and decided as if it had come alone, in order. An outcome for each.
 pub(super) fn apply<R: Rows>(txn: &mut Txn<'_, R>, run: &SendRun) -> Result<Vec<Outcome>, ApplyError> {
     // `check` has seen the actor.
-    let actor = &run.actor.clone().unwrap_or_default();
+    let nobody = Actor::default();
+    let actor = run.actor.as_ref().unwrap_or(&nobody);
     let user = command::text(&actor.user);
     let entity = Entity::conversation(txn.app(), txn.target());
     let head_key = entity.head();
@@ -334,9 +335,9 @@ pub(super) fn apply<R: Rows>(txn: &mut Txn<'_, R>, run: &SendRun) -> Result<Vec<
     let mut key = key_of(txn, &entity, actor, run, head.is_some())?;
     let mut beside = Beside::read(txn, &entity, (actor, head.as_ref()), &run.items)?;
     let numbered = run.send_no > 0;
-    let state_key = entity.send_state(user, command::text(&actor.device));
-    let row = if numbered { state::read::<SendStateRow>(txn.rows, &state_key)? } else { None };
-    let state = SendCount { exists: row.is_some(), key: state_key };
+    let state_key = numbered.then(|| entity.send_state(user, command::text(&actor.device)));
+    let row = if let Some(key) = &state_key { state::read::<SendStateRow>(txn.rows, key)? } else { None };
+    let state = state_key.map(|key| SendCount { exists: row.is_some(), key });
     // From here on nothing is read, so that what is written stays.
     let mut outcomes = Vec::with_capacity(run.items.len());
     let mut fresh = Vec::with_capacity(run.items.len());
@@ -381,7 +382,7 @@ pub(super) fn apply<R: Rows>(txn: &mut Txn<'_, R>, run: &SendRun) -> Result<Vec<
         *state::change::<ConversationRow>(txn.rows, &head_key)? = head;
         voice.write(txn, &entity, user)?;
     }
-    if let Some((_, last)) = fresh.last().filter(|_| numbered) {
+    if let Some(((_, last), state)) = fresh.last().zip(state) {
         state.consume(txn.rows, txn.ctx, last, results)?;
     }
     Ok(outcomes)

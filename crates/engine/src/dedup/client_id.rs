@@ -15,10 +15,10 @@ use twox_hash::XxHash3_64;
 
 use super::{request::RequestHash, send_no::hash_words};
 use crate::{
-    apply::{ApplyError, FIRST_RESULTS, Txn},
+    apply::{ApplyError, Context, FIRST_RESULTS, Txn},
     conversation::extras,
     effect::Outcome,
-    key::{Entity, Kind, RowKey},
+    key::{Entity, Kind, Parts, RowKey},
     rows::Rows,
     rules::Rules,
     state,
@@ -76,6 +76,28 @@ fn order_key(entity: &Entity, user: &str, order: u64) -> RowKey {
 pub(crate) fn prefetch(entity: &Entity, user: &str, client_id: &[u8], visit: &mut dyn FnMut(RowKey)) {
     visit(key_of(entity, user, client_id));
     visit(scope_key(entity, user));
+}
+
+/// The rows that so many inserts into a scope may read to evict old keys. No command names them, and they are rarely cached.
+pub fn prefetch_evictions(
+    (key, scope): (&RowKey, &ClientScopeRow),
+    inserts: usize,
+    ctx: &Context,
+    visit: &mut dyn FnMut(RowKey),
+) {
+    let rules = ctx.rules();
+    // A full scope stays just below its limits.
+    let is_full = scope.next_order.saturating_sub(scope.first_order) >= rules.client_keys / 100 * 99
+        || scope.bytes >= rules.client_key_bytes / 100 * 99;
+    let Some(parts) = Parts::of(key.as_bytes()).filter(|_| is_full || has_expired_key(scope, ctx)) else { return };
+    let [app, conversation, user] = [parts.app, parts.id, parts.sub].map(|id| str::from_utf8(id).unwrap_or_default());
+    let entity = Entity::conversation(app, conversation);
+    let orders = (scope.first_order..=scope.next_order).take(inserts * rules.evictions_per_insert + 1);
+    orders.for_each(|order| visit(order_key(&entity, user, order)));
+}
+
+fn has_expired_key(scope: &ClientScopeRow, ctx: &Context) -> bool {
+    scope.oldest_ms.saturating_add(ctx.rules().client_key_kept_ms) < ctx.stamp.0
 }
 
 /// Looks a command's key up in its caller's scope.
@@ -174,7 +196,7 @@ impl Insert {
         for _ in 0..rules.evictions_per_insert {
             // The key that is being inserted is never pushed out by its own insert.
             let older = scope.next_order - 1 - scope.first_order;
-            let expired = scope.oldest_ms.saturating_add(rules.client_key_kept_ms) < stamp_ms;
+            let expired = has_expired_key(scope, txn.ctx);
             let over = older >= rules.client_keys || scope.bytes > rules.client_key_bytes;
             if older == 0 || !(expired || over) {
                 break;

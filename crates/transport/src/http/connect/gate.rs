@@ -144,7 +144,7 @@ impl Decoder {
             let plain = if is_gzip { gunzip(&message, decoder.max_bytes())? } else { message };
             decoder.translate(plain, is_gzip)
         };
-        offload(&*self.gate, call, decode).await
+        Box::pin(offload(&*self.gate, call, decode)).await
     }
 
     fn translate(&self, plain: Bytes, was_inflated: bool) -> Result<(Bytes, usize), Status> {
