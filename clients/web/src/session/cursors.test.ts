@@ -1,7 +1,8 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import { SetViewRequestSchema, WelcomeSchema } from "../gen/stentor/v1/client_pb.js";
+import { ConversationStateSchema, SetViewRequestSchema, WelcomeSchema } from "../gen/stentor/v1/client_pb.js";
 import { concat, encode } from "../wire/frames.js";
+import { Cursors } from "./cursors.js";
 import { Session } from "./session.js";
 
 test.each([true, false])("a waiting read precedes a change of the view only if that marks unread: %s", (unread) => {
@@ -15,4 +16,13 @@ test.each([true, false])("a waiting read precedes a change of the view only if t
   session.requests.push(call, "ticket");
   const moves = unread ? [encode("moveCursors", { read: [{ conversation: "tea", seq: 5n }] })] : [];
   expect(session.write(1)).toEqual(concat([...moves, encode("request", { id: 1n, call })]));
+});
+
+test.each([true, false])("a late receipt repeats the read unless that would clear an unread mark: %s", (isMarked) => {
+  const cursors = new Cursors();
+  cursors.move(0, "tea", { delivered: 0n, read: 5n });
+  const read = cursors.take();
+  if (isMarked) cursors.markedUnread("tea");
+  cursors.state(1, create(ConversationStateSchema, { conversation: "tea", read: 5n, told: { read: 4n } }));
+  expect(cursors.take()).toEqual(isMarked ? [] : read);
 });

@@ -55,7 +55,9 @@ impl Cursors {
 
     /// Others are told only so much: what they lack goes again. True when there is such.
     pub(super) fn told(&mut self, delivered: Seq, read: Seq) -> bool {
-        for (mark, told) in [(&mut self.delivered, delivered.0), (&mut self.read, read.0)] {
+        // A repeated read would clear the unread mark.
+        let read = if self.is_marked { self.read.at } else { read.0 };
+        for (mark, told) in [(&mut self.delivered, delivered.0), (&mut self.read, read)] {
             if mark.at > told {
                 (mark.sent, mark.confirmed) = (mark.sent.min(told), mark.confirmed.min(told));
             }
@@ -103,6 +105,16 @@ mod tests {
         cursors.confirmed(Seq(9), Seq(0));
         assert!(cursors.disconnected());
         assert_eq!(cursors.take_due(), (None, Some(Seq(3))), "what the server has does not go again");
+    }
+
+    #[test]
+    fn a_late_receipt_does_not_clear_an_unread_mark() {
+        let mut cursors = Cursors::default();
+        cursors.raise(Seq(9), Seq(9), None);
+        cursors.confirmed(Seq(9), Seq(9));
+        cursors.read_again();
+        cursors.told(Seq(8), Seq(8));
+        assert_eq!(cursors.take_due(), (Some(Seq(9)), None));
     }
 
     #[test]
