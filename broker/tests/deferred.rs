@@ -4,8 +4,14 @@ use std::time::{Duration, Instant};
 
 use stentor_engine::{command, conversation::receive::receive, effect::Outcome, limits};
 use stentor_proto::{
+    Message,
     ids::{AppId, ConversationId, DeviceId, Seq, SessionNo, UserId},
-    internal::{Command, Ping, Position, Propose, broker_frame::Frame as In, gateway_frame::Frame as Out, proposed},
+    internal::{
+        Command, Lookup, Ping, Position, Propose, PushAudience, PushAudienceRequest, broker_frame::Frame as In,
+        gateway_frame::Frame as Out, lookup, lookup_done, proposed,
+    },
+    method::Method,
+    push_queries,
     v1::{
         self, admin_client::AdminClient, conversations_client::ConversationsClient, messages_client::MessagesClient,
         users_client::UsersClient,
@@ -114,6 +120,21 @@ impl Chat {
         MessagesClient::new(self.cluster.api(0)).count_receipts(request).await.unwrap().into_inner().counts[0].read
     }
 
+    /// Bob's read position, as a push decision sees it.
+    async fn read_for_push(&self) -> u64 {
+        let request =
+            PushAudienceRequest { conversation: "tea".into(), only: vec!["bob".into()], ..Default::default() };
+        let rpc = v1::Rpc { method: push_queries::Audience::PATH.into(), request: request.encode_to_vec().into() };
+        let (app, user, what) = (APP.into(), "ann".into(), Some(lookup::What::Query(rpc)));
+        let mut worker = Gateway::attach(self.cluster.dialler(self.leader)).await.unwrap();
+        worker
+            .send(vec![Out::Lookup(Lookup { shard: SHARD, app, user, what, admin: true, ..Default::default() })])
+            .await;
+        let Some(In::Lookup(done)) = worker.next().await else { panic!("no response") };
+        let Some(lookup_done::Result::Query(audience)) = done.result else { panic!("{done:?}") };
+        PushAudience::decode(audience).unwrap().readers[0].read
+    }
+
     async fn attempt(&mut self, what: &str, succeeds: impl AsyncFn(&mut Self) -> bool) {
         for _ in 0..ATTEMPTS {
             if succeeds(self).await {
@@ -166,7 +187,7 @@ async fn the_moves_of_a_superseded_session_are_not_validated() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_read_sees_the_commands_that_were_waiting() {
     let mut chat = Chat::start(1).await;
-    for read in ["list", "inbox", "participants", "counts"] {
+    for read in ["list", "inbox", "participants", "push", "counts"] {
         let sees = async |chat: &mut Chat| {
             let (seq, began) = (chat.send().await, Instant::now());
             chat.defer(&if ["list", "inbox"].contains(&read) { chat.cursor_move(seq) } else { receipt(seq) }).await;
@@ -174,6 +195,7 @@ async fn a_read_sees_the_commands_that_were_waiting() {
                 "list" => chat.read_cursor().await == Some(seq),
                 "inbox" => chat.unread().await == 0,
                 "participants" => chat.read_receipt().await == Some(seq),
+                "push" => chat.read_for_push().await == seq,
                 _ => chat.readers(seq).await == 1,
             };
             let is_prompt = began.elapsed() < LEAST_WAIT;

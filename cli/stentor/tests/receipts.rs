@@ -1,7 +1,8 @@
 //! End-to-end tests of receipts, both live and in the participant list.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
+use futures_util::{StreamExt, stream};
 use serde_json::json;
 use stentor_client::{Client, ConversationId, Create, From, Incoming, Message, Seq, UserId, View};
 
@@ -106,6 +107,16 @@ impl Chat {
         while !received(&self.ann).await.contains(&("bob".into(), seq.0, seq.0)) {}
     }
 
+    /// Returns when the move is likely to wait at its leader.
+    async fn begin_read(&self, bob: &Client, seq: Seq) {
+        let moves = || self.cluster.device_frames("gateway-2").get("move_cursors").copied();
+        let before = moves();
+        bob.read(&self.tea, seq);
+        until("the move reaches the gateway", async || moves() > before).await;
+        // No metric shows the wait at the leader. The outcome must be the same wherever the move is by then.
+        tokio::time::sleep(Duration::from_millis(stentor_engine::limits::CURSOR_COALESCE_MS + 50)).await;
+    }
+
     async fn stored_receipt(&self) -> Option<Seq> {
         Some(Seq(self.ann.participants(&self.tea, "", 0).await.ok()?.participants[1].read))
     }
@@ -156,16 +167,62 @@ async fn a_waiting_read_survives_the_loss_of_any_node() {
     let chat = Chat::start().await;
     for node in ["broker-1", "broker-2", "broker-3", "gateway-2"] {
         let (bob, seq) = chat.deliver(node).await;
-        let moves = || chat.cluster.device_frames("gateway-2").get("move_cursors").copied();
-        let before = moves();
-        bob.read(&chat.tea, seq);
-        until("the move reaches the gateway", async || moves() > before).await;
-        // No metric shows the wait at the leader. The outcome must be the same wherever the move is by then.
-        tokio::time::sleep(Duration::from_millis(stentor_engine::limits::CURSOR_COALESCE_MS + 50)).await;
+        chat.begin_read(&bob, seq).await;
         chat.cluster.node("kill", node);
         chat.cluster.node("start", node);
         bob.set_foreground(true);
         until("the receipt", async || chat.stored_receipt().await == Some(seq)).await;
         until("the cursor", async || bob.list("", 0).await.is_ok_and(|it| it.conversations[0].read == seq.0)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_waiting_read_survives_a_split() {
+    let chat = Chat::start().await;
+    for shard in ["1", "2", "3", "4"] {
+        let (bob, seq) = chat.deliver(&format!("phone-{shard}")).await;
+        chat.begin_read(&bob, seq).await;
+        until("the split", async || chat.cluster.run(&["admin", "split", shard], b"").code == 0).await;
+        until_read_is_confirmed(&bob).await;
+        until("the receipt", async || chat.stored_receipt().await == Some(seq)).await;
+        until("the cursor", async || bob.list("", 0).await.is_ok_and(|it| it.conversations[0].read == seq.0)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn reading_many_conversations_at_once_loses_no_receipt() {
+    // More than may wait and be in flight together.
+    const CONVERSATIONS: usize = 400;
+    let chat = Chat::start().await;
+    let (ann, (bob, _)) = (&chat.ann, chat.deliver("phone").await);
+    let written = stream::iter(0..CONVERSATIONS).map(|_| async {
+        let id = ann.create_conversation(Create::group([UserId::new("bob").unwrap()])).await.unwrap().conversation;
+        let seq = ann.send(&id, Message::text("tea?")).await.unwrap().seq;
+        (id, seq)
+    });
+    let unread: BTreeMap<_, _> = written.buffer_unordered(16).collect().await;
+    unread.iter().for_each(|(id, seq)| bob.read(id, *seq));
+    for (id, seq) in &unread {
+        until("the receipt", async || ann.participants(id, "", 0).await.unwrap().participants[1].read == seq.0).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_typing_signal_does_not_arrive_after_its_message() {
+    let chat = Chat::start().await;
+    let (bob, _) = chat.deliver("phone").await;
+    let types = async || chat.ann.signal(&chat.tea, stentor_engine::session::signals::TYPING, "").await.unwrap();
+    let is_signal = |item| match item {
+        Incoming::Signal { .. } => Some(true),
+        Incoming::Event { .. } => Some(false),
+        _ => None,
+    };
+    // The first signal waits for a check of its sender's rights.
+    types().await;
+    assert!(next(&bob, is_signal).await);
+    for _ in 0..3 {
+        types().await;
+        chat.ann.send(&chat.tea, Message::text("now")).await.unwrap();
+        assert_eq!([next(&bob, is_signal).await, next(&bob, is_signal).await], [true, false]);
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use futures_util::future::join;
 use serde_json::{Value, json};
-use stentor_engine::{bot::scope, fields::PUSH_SILENT, text::Text};
+use stentor_engine::{bot::scope, fields::PUSH_SILENT, session::signals::TYPING, text::Text};
 use stentor_proto::{
     method::{bots, messages},
     reason::Reason,
@@ -18,7 +18,6 @@ use crate::{
     objects::{ANONYMOUS, CONTACT, INVOICE, LOCATION, POLL, string},
 };
 
-const TYPING: &str = "application/x-typing";
 const MAX_OPTIONS: usize = stentor_engine::conversation::relate::poll::OPTIONS as usize;
 
 pub(super) fn of_text(text: Text) -> Send {

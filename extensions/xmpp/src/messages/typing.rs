@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use stentor_engine::session::signals::TYPING;
 use stentor_proto::{
     ids::ConversationId,
     v1::{Signal, Signaled},
@@ -11,8 +12,7 @@ use stentor_proto::{
 use super::{chat::Chat, ns};
 use crate::{session::Session, xml::Element};
 
-/// The content type and the times of the SDKs.
-const TYPING: &str = "application/x-typing";
+/// The times of the SDKs.
 const REPEAT_MS: u64 = 3_000;
 const TIMEOUT_MS: u64 = 5_000;
 /// A client that never leaves `composing` stops typing after this time.
