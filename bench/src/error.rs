@@ -50,6 +50,9 @@ pub enum BenchError {
     /// Somebody said what cannot be said at this point of a run.
     #[error("{0}")]
     Protocol(String),
+    /// See [`Observer::interrupt`](crate::Observer::interrupt).
+    #[error("the run was stopped")]
+    Interrupted,
     /// Something that must come did not.
     #[error("{0} did not come in time")]
     Late(String),

@@ -23,6 +23,8 @@ const ENTRIES: &str = "stentor_broker_bundles_total";
 pub(crate) const THREAD_FIGURE: &str = "_threads_cpu_us";
 /// How the longest latency of a meter ends.
 pub(crate) const MAX_FIGURE: &str = "_max_ms";
+/// How the warning about a silent or restarted node begins.
+pub(crate) const MISSING: &str = "server figures are missing";
 /// Kinds that need less for a unit are not told.
 const LEAST_THREAD_US: f64 = 0.05;
 
@@ -112,7 +114,7 @@ impl Snapshot {
         Cost {
             allocations: allocations.and_then(|(now, then)| now.checked_sub(then)),
             elapsed: self.at - earlier.at,
-            servers: self.servers.iter().filter(|_| !restarted).filter_map(spent).collect(),
+            servers: self.servers.iter().filter(|_| cause.is_none()).filter_map(spent).collect(),
             threads: self
                 .threads
                 .iter()
@@ -120,7 +122,7 @@ impl Snapshot {
                 .collect(),
             fsyncs,
             entries,
-            missing: cause.map(|(nodes, what)| format!("server figures are missing: {} {what}", nodes.join(", "))),
+            missing: cause.map(|(nodes, what)| format!("{MISSING}: {} {what}", nodes.join(", "))),
         }
     }
 

@@ -11,6 +11,8 @@ use crate::Histogram;
 
 /// Tasks note in one of these, by their numbers: more than there are threads on the machines that make load.
 const PARTS: usize = 8;
+/// The meter of units that were given up after a timeout. They count as unanswered.
+pub(crate) const TIMED_OUT: &str = "timed_out";
 
 /// What was noted since the last [`Meter::take`].
 #[derive(Debug, Clone, Default)]

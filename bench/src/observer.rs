@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tokio::sync::watch;
 
 use crate::{Interval, Outcome, Pace};
 
@@ -15,6 +16,7 @@ type Run = (Pace, Vec<Outcome>);
 pub struct Observer {
     watch: Option<Arc<Watch>>,
     runs: Arc<Mutex<Vec<Run>>>,
+    interrupted: watch::Sender<bool>,
 }
 
 impl std::fmt::Debug for Observer {
@@ -25,8 +27,18 @@ impl std::fmt::Debug for Observer {
 
 impl Observer {
     /// `watch` gets each interval with the number of its repeat. The warm-up is 0.
-    pub fn new(watch: impl Fn(u32, &Interval) + Send + Sync + 'static) -> Self {
-        Self { watch: Some(Arc::new(watch)), ..Self::default() }
+    #[must_use]
+    pub fn with_watch(self, watch: impl Fn(u32, &Interval) + Send + Sync + 'static) -> Self {
+        Self { watch: Some(Arc::new(watch)), ..self }
+    }
+
+    /// Makes the load end its repeat, count the waiting units and fail. False if no load is being measured.
+    pub fn interrupt(&self) -> bool {
+        self.interrupted.send(true).is_ok()
+    }
+
+    pub(crate) fn interruption(&self) -> watch::Receiver<bool> {
+        self.interrupted.subscribe()
     }
 
     /// What was measured so far. The last repeat may be unfinished.

@@ -220,9 +220,9 @@ def finish(release: Release, job: str) -> None:
         raise Failed(release.kubectl("logs", f"job/{job}"))
 
 
-def bench(release: Release) -> str:
+def bench(release: Release, scenario: str) -> str:
     """Runs a benchmark as the manual says, and checks its report."""
-    args = ["send", "--conversations", 8, "--rate", 40, "--seconds", 5, "--warm-up", 1, "--repeats", 1]
+    args = [*scenario.split(), "--rate", 40, "--seconds", 5, "--warm-up", 1, "--repeats", 1]
     job = json.dumps({"enabled": True, "workers": 2, "json": True, "args": args})
     place = ("--namespace", release.space)
     values = run("helm", "get", "values", RELEASE, *place, "--output", "yaml")
@@ -238,6 +238,8 @@ def bench(release: Release) -> str:
     expect("workers and errors", (len(report["workers"]), outcome["errors"] + outcome["unanswered"]), (2, 0))
     if not (outcome["count"] and outcome["server_cpu_us"]):
         raise Failed(f"the report has no messages, or no CPU time of the servers: {outcome}")
+    has_search = any("search" in process for process in outcome["processes"])
+    expect("the search pod is measured", has_search, scenario.startswith("day"))
     selector = f"--selector=app.kubernetes.io/instance={RELEASE},app.kubernetes.io/component=bench"
     release.kubectl("delete", "job,service,networkpolicy", "--cascade=foreground", selector)
     return f"2 workers, {outcome['count']} messages, processes {', '.join(outcome['processes'])}"
@@ -255,7 +257,10 @@ def operate(release: Release) -> Iterator[Step]:
     yield "erase a user with --for-app", partial(erase, release, app, "cat", "--for-app", "my-app")
     yield "set canary.adminApp", lambda: release.upgrade({"canary.adminApp": "my-app"})
     yield "erase a user without --for-app", partial(erase, release, app, "dan")
-    yield "a bench Job", partial(bench, release)
+    for via in ("gateway", "grpc", "json"):
+        yield f"a bench Job via {via}", partial(bench, release, f"send --conversations 8 --window 32 --via {via}")
+    yield "enable search", lambda: release.upgrade({"search.enabled": True})
+    yield "a day as a bench Job", partial(bench, release, "day --users 100")
 
 
 def restore(release: Release) -> Iterator[Step]:

@@ -22,7 +22,8 @@ from trickle import Figures, alternate
 
 PAGE = ROOT / "docs/performance.md"
 LARGE, SMALL = "--shards 48 --gateways 3", "--shards 6 --gateways 1"
-CALLS = "send --size 256 --conversations 1000 --seconds 10 --warm-up 3"
+# Long enough to include a checkpoint.
+CALLS = "send --size 256 --conversations 1000 --seconds 30 --warm-up 6"
 LOADS = {
     "day-large": (LARGE, "day"),
     "day-small": (SMALL, "day"),
@@ -48,6 +49,9 @@ def measure(load: str, generator: Path, folder: Path, binary: Path) -> Figures:
         raise Failure(f"{load}: {run['errors']} errors, {run['unanswered']} unanswered: {run.get('first_error')}")
     for warning in run.get("warnings", ()):
         log(warning)
+        # An overloaded cluster batches more, and would pass the budget.
+        if binary == generator and "rate was missed" in warning:
+            raise Failure(f"{load}: {warning}")
     found = run | run["latency"] | run.get("figures", {})
     times = [f"{meter}{percentile}_ms" for meter in ("", "delivery_", "receipt_") for percentile in ("p50", "p99")]
     return {name: found[name] for name in ("rate_per_s", "server_cpu_us", *COUNTS, *times) if found.get(name)}

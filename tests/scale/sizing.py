@@ -8,6 +8,7 @@ measured first, which takes about 3 minutes.
 import argparse
 import math
 import re
+import statistics
 import sys
 import tempfile
 from pathlib import Path
@@ -18,11 +19,13 @@ from support.cluster import Failure, Object
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/operations/sizing.md"
+PERFORMANCE = ROOT / "docs/performance.md"
 SIZES = {"1 million": 1e6, "10 million": 1e7, "100 million": 1e8}
 REPLICAS = 3
 # Shards hold between half of the split size and all of it.
 SHARD_FILL = 0.75
-FOLLOWED, FOLLOW_REPEATS = 1000, 12
+# The first repeats fit into memory that the gateway has freed.
+FOLLOWED, FOLLOW_REPEATS, SKIPPED_REPEATS = 1000, 60, 20
 
 Figures = dict[str, float]
 
@@ -58,6 +61,8 @@ def measure(binary: Path, folder: Path) -> Figures:
         runs: list[Object] = cluster.json("bench", scenario, *options)["phases"][0]["runs"]
         if any(run["errors"] or run.get("unanswered") or not run["count"] for run in runs):
             raise Failure(f"`bench {scenario}` had errors")
+        if any("rate was missed" in warning for run in runs for warning in run.get("warnings", ())):
+            raise Failure(f"`bench {scenario}` missed its rate")
         return runs
 
     def cpu_us(run: Object, role: str) -> float:
@@ -75,9 +80,11 @@ def measure(binary: Path, folder: Path) -> Figures:
         costs[f"{role} CPU per delivery, µs"] = max(cpu_us(day, role) - cpu_us(send, role), 0) / deliveries
     with running(binary, folder) as cluster:
         timing = ("--warm-up", 0, "--seconds", 0.1, "--repeats", FOLLOW_REPEATS)
-        first, *_, last = bench(cluster, "idle", "--devices", 1, "--conversations", FOLLOWED, *timing)
-        growth_kib = last["processes"]["gateway-1"]["anonymous_kib"] - first["processes"]["gateway-1"]["anonymous_kib"]
-        costs["gateway memory per followed conversation, bytes"] = growth_kib * 1024 / FOLLOWED / (FOLLOW_REPEATS - 1)
+        runs = bench(cluster, "idle", "--devices", 1, "--conversations", FOLLOWED, *timing)[SKIPPED_REPEATS:]
+        used = [run["processes"]["gateway-1"]["anonymous_kib"] * 1024 for run in runs]
+        per_device = statistics.linear_regression(range(len(used)), used).slope
+        connection = cell("memory per device at the gateways, kB", PERFORMANCE) * 1e3
+        costs["gateway memory per followed conversation, bytes"] = (per_device - connection) / FOLLOWED
         (back,) = bench(cluster, "connect", "--back", "--repeats", 1, "--warm-up", 1, "--seconds", 4)
         costs["gateway CPU per reconnect, µs"] = cpu_us(back, "gateway")
     with running(binary, folder) as cluster:
@@ -89,7 +96,6 @@ def measure(binary: Path, folder: Path) -> Figures:
 
 def size(devices: float) -> tuple[Figures, Figures]:
     """The resources for so many devices, and the share of each limit that they use."""
-    performance = ROOT / "docs/performance.md"
     per_day = devices * cell("messages per device and day")
     messages = per_day / 86_400 * cell("peak rate by mean rate")
     deliveries = messages * cell("deliveries per message")
@@ -101,8 +107,8 @@ def size(devices: float) -> tuple[Figures, Figures]:
             messages * cell(f"{role} CPU per message, µs") + deliveries * cell(f"{role} CPU per delivery, µs")
         ) / 1e6
 
-    gateway_cores = cores("gateway") + devices * cell("idle CPU of the gateways per device, µs/s", performance) / 1e6
-    device_bytes = cell("memory per device at the gateways, kB", performance) * 1e3
+    gateway_cores = cores("gateway") + devices * cell("idle CPU of the gateways per device, µs/s", PERFORMANCE) / 1e6
+    device_bytes = cell("memory per device at the gateways, kB", PERFORMANCE) * 1e3
     device_bytes += followed * cell("gateway memory per followed conversation, bytes")
     memory, disk = cell("memory of a gateway, GB") * 1e9, cell("disk of a broker or search node, TB") * 1e12
     connections = memory / limit("MEMORY_PER_CONNECTION_BYTES")
@@ -114,7 +120,8 @@ def size(devices: float) -> tuple[Figures, Figures]:
     wanted = max(math.ceil(data / limit("SPLIT_BYTES") / SHARD_FILL), brokers * limit("SHARDS_PER_BROKER"))
     shards, each = min(wanted, limit("MAX_SHARDS")), devices / gateways
     reconnect_cpu_s = each * cell("gateway CPU per reconnect, µs") / 1e6
-    index = kept * float(find(performance, r"size of the index \| \d+ s; (\d+) MB"))
+    index = kept * float(find(PERFORMANCE, r"size of the index \| \d+ s; (\d+) MB"))
+    broker_bytes = devices * cell("memory per device at the brokers, kB", PERFORMANCE) * 1e3
     resources = {
         "messages per second at the peak": messages,
         "deliveries per second at the peak": deliveries,
@@ -124,6 +131,7 @@ def size(devices: float) -> tuple[Figures, Figures]:
         "devices per gateway": each,
         "CPU time for the devices of a lost gateway to reconnect, s": reconnect_cpu_s,
         "busy cores of all brokers": cores("broker"),
+        "memory of a broker for the devices, GB": broker_bytes / brokers / 1e9,
         "data of all replicas, TB": REPLICAS * data / 1e12,
         "**brokers**": brokers,
         "**shards**": shards,

@@ -279,7 +279,7 @@ mod tests {
     fn targets_and_nats_select_works_and_peers() {
         let works = chosen(&Settings { targets: true, shards: 4, ..settings(&[], false) }).unwrap();
         let names: Vec<_> = works.iter().map(|work| work.name).collect();
-        let beside_nats = ["one-1", "many-1000", "steady-100", "steady-1000", "fanout-100", "fanout-1000"];
+        let beside_nats = ["one-64", "one-1", "many-1000", "steady-100", "steady-1000", "fanout-100", "fanout-1000"];
         assert_eq!(names, [&beside_nats[..], &["xmpp-chat", "xmpp-idle"]].concat());
         assert!(works.iter().all(|work| work.shards == 4 && work.sides.len() == 1));
         let nats = |only| chosen(&Settings { nats: true, ..settings(only, false) });

@@ -208,6 +208,7 @@ fn one_conversation() -> Vec<Work> {
             .beside(Rabbit, &[Rate, Cpu, P99]),
         work("one-64", "one conversation, window 64", append(1, 64))
             .beside(NatsAlways, &[Rate, P99, Cpu])
+            .within(&[(Rate, Limit::AtLeast(2.0))])
             .beside(NatsDefault, &[Rate])
             .beside(Redis, &[Rate, Cpu, P99]),
         work("one-1", "one conversation, window 1", append(1, 1))
@@ -236,14 +237,14 @@ fn many_conversations() -> Vec<Work> {
 
 fn steady() -> Vec<Work> {
     use Metric::{Cpu, P50, P99, Rate, ServerCpu};
-    let at = |rate_per_s: f64, name, what| {
+    let at = |rate_per_s: f64, limit, name, what| {
         work(name, what, Load::Steady { conversations: 10_000, readers: 100, rate_per_s })
             .beside(Against::NatsAlways, &[ServerCpu, Cpu, P50, P99, Rate])
-            .within(&[(ServerCpu, Limit::AtMost(0.7))])
+            .within(&[(ServerCpu, Limit::AtMost(limit))])
     };
     vec![
-        at(100.0, "steady-100", "10,000 conversations, 100 readers with durable cursors, 100 messages/s"),
-        at(1_000.0, "steady-1000", "10,000 conversations, 100 readers with durable cursors, 1,000 messages/s"),
+        at(100.0, 0.333, "steady-100", "10,000 conversations, 100 readers with durable cursors, 100 messages/s"),
+        at(1_000.0, 0.7, "steady-1000", "10,000 conversations, 100 readers with durable cursors, 1,000 messages/s"),
     ]
 }
 

@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::{Phase, Report, median};
 use crate::{
     BenchError, Outcome,
-    measure::{MAX_FIGURE, THREAD_FIGURE},
+    measure::{MAX_FIGURE, MISSING, THREAD_FIGURE},
 };
 
 /// The phase of a search's result. Its rate is the one that was asked for in all repeats, and as rough as the search's steps.
@@ -144,6 +144,7 @@ pub fn compare(before: &Report, after: &Report) -> Result<Vec<Change>, BenchErro
             exact(&phase.name, "errors", [phase, other].map(|it| it.median.errors as f64), 1.0),
             exact(&phase.name, "unanswered", [phase, other].map(|it| it.median.unanswered as f64), 1.0),
             exact(&phase.name, "stall_ms", stalls_ms([phase, other]), 2.0),
+            exact(&phase.name, "node_outages", [phase, other].map(node_outages), 1.0),
             exact(&phase.name, "incomplete", [before, after].map(|it| f64::from(it.incomplete.is_some())), 1.0),
         ];
         // An outage widens every interval, so that nothing would differ beyond noise.
@@ -161,6 +162,11 @@ pub fn compare(before: &Report, after: &Report) -> Result<Vec<Change>, BenchErro
 
 fn all(runs: &[Outcome], of: fn(&Outcome) -> Option<f64>) -> Vec<f64> {
     runs.iter().filter_map(of).collect()
+}
+
+/// The repeats in which a node was down or restarted.
+fn node_outages(phase: &Phase) -> f64 {
+    phase.runs.iter().flat_map(|run| &run.warnings).filter(|warning| warning.starts_with(MISSING)).count() as f64
 }
 
 /// The longest latency of each phase, among the meters in which either has a stall: at least 1 s, and ten times the lowest median.
@@ -348,11 +354,14 @@ mod tests {
         let mut collapsed = good.clone();
         collapsed.phases[0].runs[2].rate_per_s /= 10.0;
         assert_eq!(verdict(&compare(&good, &collapsed).unwrap(), "rate_per_s"), Verdict::Unknown);
-        let [mut stalled, mut unanswered, mut stopped] = [(); 3].map(|()| good.clone());
+        let [mut stalled, mut unanswered, mut stopped, mut down] = [(); 4].map(|()| good.clone());
+        down.phases[0].runs[1].warnings.push(format!("{MISSING}: broker-1 served no metrics"));
         stalled.phases[0].runs[2].latency.max_ms = 4_000.0;
         unanswered.phases[0].median.unanswered = 1;
         stopped.incomplete = Some("stopped".into());
-        for (bad, figure) in [(stalled, "stall_ms"), (unanswered, "unanswered"), (stopped, "incomplete")] {
+        for (bad, figure) in
+            [(stalled, "stall_ms"), (unanswered, "unanswered"), (stopped, "incomplete"), (down, "node_outages")]
+        {
             let changes = compare(&good, &bad).unwrap();
             assert_eq!(
                 (verdict(&changes, figure), verdict(&changes, "rate_per_s")),

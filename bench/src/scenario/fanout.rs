@@ -267,7 +267,11 @@ impl Load for FanoutLoad {
         let began = Instant::now();
         let lane = |n| self.lane(n, &turns, pace).run(pace, began, Arc::clone(&self.meters), stop.clone());
         Tasks::start((0..lanes).map(lane)).measure(stage, &self.meters, &stop).await?;
-        self.count().await
+        let counted = self.count().await;
+        for (talk, devices) in self.talks.iter().zip(&self.seen) {
+            devices.iter().for_each(|seen| stop.note_undelivered(talk.missing(seen.received.load(Ordering::Relaxed))));
+        }
+        counted
     }
 }
 

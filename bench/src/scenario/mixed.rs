@@ -205,6 +205,12 @@ impl Load for MixedLoad {
         let lanes = Tasks::start((0..load.writers.len()).map(lane));
         lanes.measure(stage, &meters, &writing).await?;
         let counted = load.count(&positions).await;
+        let positions: HashMap<_, _> = positions.into_iter().collect();
+        for (talk, readers) in load.talks.iter().zip(&load.day.readers) {
+            let last = readers.iter().filter_map(|n| positions.get(n)).map(|it| it.lock().get(&talk.id).copied());
+            let behind = last.map(|last| talk.least_head().saturating_sub(last.unwrap_or(0)));
+            writing.note_undelivered(behind.map(|events| events.min(talk.missing(0))).sum());
+        }
         reading.now();
         people.ended().await?.into_iter().collect::<Result<(), BenchError>>()?;
         counted

@@ -33,6 +33,8 @@ use crate::{BenchError, meter::Meters, workers::Stage};
 
 /// What is under way must end so long after a load was told to stop: the SDK itself waits for a cluster for ever.
 const ENDED_WITHIN: Duration = Duration::from_secs(120);
+/// The same for a run that is interrupted.
+const ABORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The tasks of a load; cut off when dropped.
 pub(crate) struct Tasks<T>(JoinSet<T>);
@@ -45,7 +47,7 @@ impl<T: Send + 'static> Tasks<T> {
 
     /// Lets the stage measure them, then stops them and waits for their results.
     pub(crate) async fn measure(
-        self,
+        mut self,
         stage: &mut Stage,
         meters: &Arc<Meters>,
         stop: &Stop,
@@ -53,12 +55,21 @@ impl<T: Send + 'static> Tasks<T> {
         let measured = stage.measure(meters).await;
         stop.now();
         stage.expect_tail(meters, stop);
-        let results = self.ended().await?;
-        measured.map(|()| results)
+        let error = tokio::select! {
+            biased;
+            error = stage.interrupted() => error,
+            results = self.ended_within(ENDED_WITHIN) => return measured.and(results),
+        };
+        let _ = self.ended_within(ABORT_TIMEOUT).await;
+        Err(error)
     }
 
     /// Waits for the end of all; what they gave, in no order. A cluster that has died answers nothing any more.
     pub(crate) async fn ended(mut self) -> Result<Vec<T>, BenchError> {
+        self.ended_within(ENDED_WITHIN).await
+    }
+
+    async fn ended_within(&mut self, limit: Duration) -> Result<Vec<T>, BenchError> {
         let mut all = Vec::with_capacity(self.0.len());
         let ending = async {
             while let Some(ended) = self.0.join_next().await {
@@ -66,7 +77,7 @@ impl<T: Send + 'static> Tasks<T> {
             }
             Ok(())
         };
-        match timeout(ENDED_WITHIN, ending).await {
+        match timeout(limit, ending).await {
             Ok(ended) => ended.map(|()| all),
             Err(_) => {
                 // The aborted tasks record what they leave unanswered.

@@ -138,7 +138,11 @@ impl Load for SteadyLoad {
         let began = Instant::now();
         let lane = |n| self.lane(n, &turns).run(pace, began, Arc::clone(&self.meters), stop.clone());
         Tasks::start((0..lanes).map(lane)).measure(stage, &self.meters, &stop).await?;
-        self.count().await
+        let counted = self.count().await;
+        for (talk, seen) in self.talks.iter().zip(&self.seen) {
+            stop.note_undelivered(talk.missing(seen.received.load(Ordering::Relaxed)));
+        }
+        counted
     }
 }
 

@@ -59,6 +59,15 @@ impl Stop {
         }
     }
 
+    /// Records deliveries that never came. Each has waited at least since the stop.
+    pub(crate) fn note_undelivered(&self, count: u64) {
+        if let Some(at) = self.0.at.get().filter(|_| count > 0) {
+            let mut unanswered = self.0.unanswered.lock();
+            unanswered.latencies.record_many(at.elapsed(), count);
+            unanswered.count += count;
+        }
+    }
+
     /// The abandoned units, with the time that each had waited.
     pub(crate) fn unanswered(&self) -> Tally {
         self.0.unanswered.lock().clone()

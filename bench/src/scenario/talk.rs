@@ -95,6 +95,11 @@ pub(crate) async fn count(talks: Vec<(Client, Arc<Talk>)>) -> Result<(), BenchEr
 }
 
 impl Talk {
+    /// The acknowledged messages that a device with so many lacks.
+    pub(crate) fn missing(&self, received: u64) -> u64 {
+        self.acknowledged.load(Ordering::Relaxed).saturating_sub(received)
+    }
+
     /// One with so many events in it.
     pub(crate) fn new(id: &str, base: u64) -> Result<Self, BenchError> {
         let id = ConversationId::new(id).map_err(BenchError::cluster)?;

@@ -21,7 +21,7 @@ use crate::{
     BenchError, Pace, Target,
     body::Bodies,
     caller::{self, Caller},
-    meter::Meters,
+    meter::{Meters, TIMED_OUT},
     pace::Turns,
     workers::{Load, Stage},
 };
@@ -88,18 +88,22 @@ impl UnaryLoad {
         while let Some(due) = turns.next().await {
             let talk = &self.talks[n % self.talks.len()];
             let call = self.send(&self.connections[connection % self.connections.len()], talk, n);
-            match tokio::time::timeout(CALL_TIMEOUT, call).await.map_err(BenchError::cluster).flatten() {
-                Ok(()) => {
+            match tokio::time::timeout(CALL_TIMEOUT, call).await {
+                Ok(Ok(())) => {
                     worked = connection;
                     talk.acknowledged.fetch_add(1, Ordering::Relaxed);
                     meters.units.note_one(task, due.elapsed());
                 }
-                Err(error) => {
+                failed => {
                     talk.unknown.fetch_add(1, Ordering::Relaxed);
-                    meters.units.fail(task, &error);
                     // The next connection has another gateway.
                     connection += 1;
-                    tokio::time::sleep(PAUSE_AFTER_ERROR).await;
+                    if let Ok(Err(error)) = failed {
+                        meters.units.fail(task, &error);
+                        tokio::time::sleep(PAUSE_AFTER_ERROR).await;
+                    } else {
+                        meters.other(TIMED_OUT).note_one(task, due.elapsed());
+                    }
                 }
             }
             n += self.callers;
@@ -125,7 +129,7 @@ impl UnaryLoad {
 
 impl Load for UnaryLoad {
     async fn run(&mut self, pace: Pace, stage: &mut Stage) -> Result<(), BenchError> {
-        let (meters, stop) = (Arc::new(Meters::default()), Stop::default());
+        let (meters, stop) = (Arc::new(Meters::default().with(TIMED_OUT)), Stop::default());
         let turns = stage.gather(self.callers).await?;
         let began = Instant::now();
         let task = |task| {

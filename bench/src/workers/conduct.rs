@@ -2,11 +2,15 @@
 //! results. The run fails if any worker fails, exits or times out.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     time::{Duration, Instant},
 };
 
-use tokio::{sync::mpsc, task::JoinSet, time::timeout_at};
+use tokio::{
+    sync::mpsc,
+    task::JoinSet,
+    time::{sleep, timeout, timeout_at},
+};
 
 use super::{
     link::{AHEAD, Ear, Order, Said, Turns, Word},
@@ -25,6 +29,8 @@ use crate::{
 const MAX_INTERVALS: f64 = 600.0;
 /// A worker that does not hand over what it noted by then does not work any more.
 const CUT_WITHIN: Duration = Duration::from_secs(30);
+/// How long an interrupted run waits for the counts of unanswered units.
+const TAIL_TIMEOUT: Duration = Duration::from_secs(8);
 /// What the process of a single generator is called.
 const ALONE: &str = "bench";
 
@@ -146,6 +152,7 @@ impl<'a> Crew<'a> {
     async fn steady(&mut self, pace: Pace, timing: Timing) -> Result<(), BenchError> {
         let target = self.target;
         self.ready(pace).await?.go(self).await?;
+        let interruption = self.observer.interruption();
         let mut repeat = self.intervals(0, timing.warm_up_s, pace).await?;
         let mut before = None::<Snapshot>;
         for number in 0..=timing.repeats {
@@ -157,15 +164,16 @@ impl<'a> Crew<'a> {
                 observer.keep(number, repeat.outcome(pace, cost.clone()));
                 cost
             };
-            if number < timing.repeats {
+            let is_interrupted = *interruption.borrow();
+            if number < timing.repeats && !is_interrupted {
                 let (_, next) = tokio::join!(snapshot, self.intervals(number + 1, timing.seconds, pace));
-                repeat = next?;
+                repeat = if number == 0 { next?.after_warm_up(&repeat) } else { next? };
             } else {
                 self.tails = Some(BTreeMap::new());
                 let (cost, stopped) = tokio::join!(snapshot, self.stop());
                 self.tails.take().into_iter().flatten().for_each(|(_, tail)| repeat.add_tail(tail));
                 self.observer.keep(number, repeat.outcome(pace, cost));
-                stopped?;
+                return stopped;
             }
         }
         Ok(())
@@ -176,10 +184,22 @@ impl<'a> Crew<'a> {
         let mut repeat = Repeat::new(self.rhythm == Rhythm::Random);
         let (began, count) = (Instant::now(), seconds.round().clamp(1.0, MAX_INTERVALS));
         for n in 1..=count as u32 {
-            self.wait(seconds * f64::from(n) / count - began.elapsed().as_secs_f64()).await?;
+            let mut interruption = self.observer.interruption();
+            let interrupted = async {
+                // A shorter interval would have no meaningful rate.
+                sleep(Duration::from_secs(1)).await;
+                drop(interruption.wait_for(|is_set| *is_set).await);
+            };
+            tokio::select! {
+                waited = self.wait(seconds * f64::from(n) / count - began.elapsed().as_secs_f64()) => waited?,
+                () = interrupted => {}
+            }
             let interval = repeat.add(self.now.1.elapsed().as_secs_f64(), self.cut().await?);
             self.observer.show(number, &interval);
             self.observer.keep(number, repeat.unfinished(pace));
+            if *interruption.borrow() {
+                break;
+            }
         }
         Ok(repeat)
     }
@@ -236,7 +256,36 @@ impl<'a> Crew<'a> {
     /// Ends the load; everybody counts.
     pub(crate) async fn stop(&mut self) -> Result<(), BenchError> {
         self.order_all(&Order::Stop).await?;
-        self.confirmed("count", |word| matches!(word, Word::Counted)).await
+        let (mut running, mut interruption) = ((0..self.members.len()).collect(), self.observer.interruption());
+        tokio::select! {
+            biased;
+            () = async { drop(interruption.wait_for(|is_set| *is_set).await) } => {}
+            counted = self.until_counted(&mut running) => return counted,
+        }
+        for member in &self.members {
+            let _ = member.orders.send(Order::End).await;
+        }
+        let _ = timeout(TAIL_TIMEOUT, self.until_counted(&mut running)).await;
+        Err(BenchError::Interrupted)
+    }
+
+    /// Returns the first failure. The other workers can still report their unanswered units.
+    async fn until_counted(&mut self, running: &mut BTreeSet<usize>) -> Result<(), BenchError> {
+        let mut result = Ok(());
+        while !running.is_empty() {
+            let said = match result {
+                Ok(()) => self.words.recv().await,
+                Err(_) => timeout(CUT_WITHIN, self.words.recv()).await.unwrap_or_default(),
+            };
+            let Some((place, word)) = said else { return result.and(Err(lost())) };
+            if matches!(word, Ok(Word::Counted)) {
+                running.remove(&place);
+            } else if let Err(error) = self.aside(Some((place, word))) {
+                running.remove(&place);
+                result = result.and(Err(error));
+            }
+        }
+        result
     }
 
     /// Everybody closes his sessions. Afterwards there is nobody any more.

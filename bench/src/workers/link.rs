@@ -21,7 +21,7 @@ pub(super) enum Order {
     Cut,
     /// End the load and count; answered by [`Word::Counted`]. A [`Word::Part`] before that has the units that were waiting.
     Stop,
-    /// Close all sessions.
+    /// Close all sessions. A stopped load that still waits for responses hands over its tail, and fails.
     End,
 }
 

@@ -1,7 +1,13 @@
 //! Adds up the intervals of one repeat, and names what makes its figures doubtful.
 
 use super::merge::{self, BUSY, Part, UNANSWERED};
-use crate::{Interval, Outcome, Pace, measure::Cost, meter::Tally, report::number, scenario::SENT};
+use crate::{
+    Interval, Outcome, Pace,
+    measure::Cost,
+    meter::{TIMED_OUT, Tally},
+    report::number,
+    scenario::SENT,
+};
 
 /// A generator is saturated if its threads are busy for so many ms per second.
 const SATURATED_MS: f64 = 900.0;
@@ -17,6 +23,7 @@ pub(super) struct Repeat {
     drained: u64,
     unanswered: u64,
     has_random_arrivals: bool,
+    warm_up_warning: Option<String>,
 }
 
 impl Repeat {
@@ -24,10 +31,18 @@ impl Repeat {
         Self { has_random_arrivals, ..Self::default() }
     }
 
+    /// An error in the warm-up may have ended a part of the load for good.
+    pub(super) fn after_warm_up(self, warm_up: &Self) -> Self {
+        let Outcome { errors, first_error, .. } = warm_up.outcome(Pace::Closed, Cost::default());
+        let warm_up_warning = first_error.map(|first| format!("the warm-up had {errors} errors, first: {first}"));
+        Self { warm_up_warning, ..self }
+    }
+
     /// Adds the interval that ends `at_s` after the start of the load.
-    pub(super) fn add(&mut self, at_s: f64, parts: Vec<(String, Part)>) -> Interval {
+    pub(super) fn add(&mut self, at_s: f64, mut parts: Vec<(String, Part)>) -> Interval {
         let mut units = Tally::default();
-        for (_, part) in &parts {
+        for (_, part) in &mut parts {
+            self.count_unanswered(part);
             units.add(&part.units);
             units.errors += part.others.iter().map(|(_, other)| other.errors).sum::<u64>();
         }
@@ -42,17 +57,21 @@ impl Repeat {
     }
 
     /// Adds what became of the units that were waiting at the end. They count in latencies and errors, but not in rates.
-    pub(super) fn add_tail(&mut self, tail: Part) {
+    pub(super) fn add_tail(&mut self, mut tail: Part) {
+        self.count_unanswered(&mut tail);
         let Some((_, sum)) = self.parts.first_mut() else { return };
         self.drained += tail.units.count;
         sum.units.add(&Tally { count: 0, ..tail.units });
         for (name, tally) in tail.others {
-            if name == UNANSWERED {
-                self.unanswered += tally.count;
-                sum.units.latencies.add(&tally.latencies);
-            } else {
-                sum.add_other(&name, &Tally { count: 0, ..tally });
-            }
+            sum.add_other(&name, &Tally { count: 0, ..tally });
+        }
+    }
+
+    /// Their waits become latencies of the units.
+    fn count_unanswered(&mut self, part: &mut Part) {
+        for (_, tally) in part.others.extract_if(.., |(name, _)| name == UNANSWERED || name == TIMED_OUT) {
+            self.unanswered += tally.count;
+            part.units.latencies.add(&tally.latencies);
         }
     }
 
@@ -68,6 +87,7 @@ impl Repeat {
     pub(super) fn outcome(&self, pace: Pace, cost: Cost) -> Outcome {
         let (drained, unanswered, series) = (self.drained, self.unanswered, self.series.clone());
         let mut outcome = Outcome { drained, unanswered, series, ..merge::joined(self.parts.clone(), cost) };
+        outcome.warnings.extend(self.warm_up_warning.clone());
         if let Pace::Open { rate_per_s } = pace {
             let done: u64 = self.parts.iter().map(|(_, part)| part.other(SENT).unwrap_or(&part.units).count).sum();
             let due = rate_per_s * outcome.seconds;
@@ -121,6 +141,26 @@ mod tests {
         assert!(outcome.latency.p90_ms >= 5_000.0 && outcome.figures.is_empty());
         assert_eq!(outcome.series.iter().map(|it| it.rate_per_s).collect::<Vec<_>>(), [100.0, 100.0, 0.0, 0.0]);
         assert_eq!(outcome.warnings, ["the rate was missed: 50.0 of 100 per second"]);
+    }
+
+    #[test]
+    fn a_timeout_counts_in_its_own_repeat() {
+        let (mut repeat, others) = (seconds(&[100], 0), vec![(TIMED_OUT.into(), tally(3, 20_000))]);
+        repeat.add(2.0, vec![("bench".into(), Part { elapsed: Duration::from_secs(1), others, ..Part::default() })]);
+        let outcome = repeat.outcome(Pace::Closed, Cost::default());
+        assert_eq!((outcome.count, outcome.unanswered), (100, 3));
+        assert!(outcome.latency.max_ms >= 20_000.0);
+    }
+
+    #[test]
+    fn errors_of_the_warm_up_are_named() {
+        let mut warm_up = seconds(&[100], 0);
+        let warnings =
+            |warm_up: &Repeat| seconds(&[100], 0).after_warm_up(warm_up).outcome(PACE, Cost::default()).warnings;
+        assert!(warnings(&warm_up).is_empty());
+        let units = Tally { errors: 2, first_error: Some("refused".into()), ..Tally::default() };
+        warm_up.add_tail(Part { units, ..Part::default() });
+        assert_eq!(warnings(&warm_up), ["the warm-up had 2 errors, first: refused"]);
     }
 
     #[test]

@@ -110,6 +110,15 @@ impl Stage {
         }
     }
 
+    /// Ends when the coordinator no longer waits for a stopped load.
+    pub(crate) async fn interrupted(&mut self) -> BenchError {
+        match self.ear.hear().await {
+            Ok(Order::End) => BenchError::Interrupted,
+            Ok(order) => unexpected(&order),
+            Err(error) => error,
+        }
+    }
+
     /// Tells somebody who watches what was noted so far, if the line is free.
     pub(crate) fn tell(&self, meters: &Meters) {
         if self.watched {

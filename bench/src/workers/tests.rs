@@ -151,7 +151,7 @@ fn work() -> Work {
 async fn lead(dir: &Path, workers: &[String], work: &Work) -> Result<Vec<Outcome>, BenchError> {
     let target = Target::read(dir).unwrap();
     let keys = Keys::issued(&target, "bench-coordinator").unwrap();
-    let (tls, observer) = (keys.client().unwrap(), Observer::new(|_, _| {}));
+    let (tls, observer) = (keys.client().unwrap(), Observer::default().with_watch(|_, _| {}));
     let (mut crew, found) =
         soon(gather(&target, Run { workers, tls: &tls, work, observer: &observer, wait: Duration::ZERO })).await?;
     assert_eq!(found.iter().map(|worker| &worker.address).collect::<Vec<_>>(), workers.iter().collect::<Vec<_>>());

@@ -45,6 +45,8 @@ fn bench_for(cluster: &Processes, scenario: &str, seconds: &str) -> Value {
 fn is_whole(scenario: &str, run: &Value) {
     let number = |key: &str| run[key].as_f64().unwrap_or(-1.0);
     assert_eq!(run["errors"], 0, "{scenario}: {run}");
+    // On a busy machine, an open loop can end with a backlog.
+    assert!(run["unanswered"] == 0 || scenario.contains("--rate"), "{scenario}: {run}");
     assert!(number("count") > 0.0 && number("rate_per_s") > 0.0, "{scenario}: {run}");
     let timed = number("count") + number("drained") + number("unanswered");
     assert_eq!(run["latency"]["count"].as_f64(), Some(timed), "{scenario}: {run}");
@@ -161,6 +163,27 @@ fn a_stopped_run_reports_its_outage_and_continues_after_a_restart() {
     assert!(phase["median"]["warnings"].to_string().contains("server figures are missing: broker-1"), "{phase}");
     assert!(phase["median"]["latency"]["max_ms"].as_f64() > Some(500.0), "{phase}");
     assert!(phase["runs"][back as usize]["processes"]["broker-1"].is_object(), "{phase}");
+}
+
+#[test]
+fn a_run_that_is_stopped_in_an_outage_counts_the_waiting_units_of_all_workers() {
+    let cluster = Processes::with(&["--brokers", "1", "--shards", "1"]);
+    let workers = [(); 2].map(|()| Worker::start(&cluster));
+    let addresses = format!("{},{}", workers[0].address, workers[1].address);
+    let args = "bench send --conversations 2 --window 8 --warm-up 0 --seconds 600 --repeats 1 --json --workers";
+    let mut command = support::stentor(&args.split(' ').chain([&addresses, "--dir"]).collect::<Vec<_>>());
+    let mut child = command.arg(cluster.dir()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let lines = BufReader::new(child.stderr.take().unwrap()).lines();
+    let mut lines = lines.map(|line| serde_json::from_str::<Value>(&line.unwrap()).unwrap());
+    assert!(lines.any(|line| line["repeat"] == 1 && line["interval"]["rate_per_s"] != 0.0));
+    cluster.node("kill", "broker-1");
+    assert!(lines.any(|line| line["interval"]["rate_per_s"] == 0.0));
+    kill("-TERM", child.id());
+    let ended = Ended::new(child.wait_with_output().unwrap());
+    assert_incomplete(&ended);
+    let run = ended.rows().remove(0)["phases"][0]["runs"][0].take();
+    assert_eq!(run["unanswered"], 8, "{run}");
+    assert!(run["latency"]["max_ms"].as_f64() > Some(2_000.0), "{run}");
 }
 
 /// A load generator that waits for coordinators; killed when dropped.

@@ -41,6 +41,7 @@ const AT_ONCE: usize = 32;
 /// Further actions start late. This bounds the memory of a generator whose cluster does not respond.
 const MAX_RUNNING: usize = 100_000;
 const TYPING_LEAD: Duration = Duration::from_secs(2);
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(20);
 const WATCHED_USERS: usize = 20;
 const PAGE: u32 = 50;
 
@@ -95,6 +96,9 @@ impl DayLoad {
         let (plan, users) = (Plan::new(settings), target.users("person", 0..settings.users)?);
         let phones = stream::iter(users.iter().enumerate()).map(|(n, user)| device::connect(target, user, PHONE, n));
         let phones: Vec<_> = phones.buffered(AT_ONCE).try_collect().await?;
+        if !settings.no_search {
+            check_search(&phones[0]).await?;
+        }
         let conversations = stream::iter(&plan.members).map(|members| create(&phones[members[0]], members, &users));
         let conversations: Vec<_> = conversations.buffered(AT_ONCE).try_collect().await?;
         let by_id = conversations.iter().enumerate().map(|(n, it)| (it.talk.id.clone(), n)).collect();
@@ -133,6 +137,9 @@ impl Load for DayLoad {
         Tasks::start([task]).measure(stage, &self.day.model.meters, &stop).await?;
         // The verification connects many devices at once, which must not count as the day's latency.
         let delivered = self.day.model.until_phones_have_all().await;
+        for Conversation { talk, members } in &self.day.model.conversations {
+            members.iter().for_each(|(_, it)| stop.note_undelivered(talk.missing(it.lock().devices[PHONE].messages)));
+        }
         self.day.model.drain_receipts().await;
         stage.hand_over_tail().await?;
         delivered?;
@@ -233,6 +240,17 @@ impl Day {
     fn participant(&self, conversation: usize, member: usize) -> (&Client, &Conversation) {
         let conversation = &self.model.conversations[conversation];
         (&self.model.phones[conversation.members[member].0], conversation)
+    }
+}
+
+/// A day without indexing would seem cheaper than it is. A new cluster needs a moment to announce its index.
+async fn check_search(client: &Client) -> Result<(), BenchError> {
+    let deadline = Instant::now() + SEARCH_TIMEOUT;
+    loop {
+        match client.search("hello", "").await {
+            Err(_) if Instant::now() < deadline => tokio::time::sleep(SEARCH_TIMEOUT / 40).await,
+            result => return result.map(drop).map_err(BenchError::client("search (--no-search runs without it)")),
+        }
     }
 }
 

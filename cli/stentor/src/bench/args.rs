@@ -149,7 +149,7 @@ fn day_defaults(arg: Arg) -> Arg {
         "gateways" => arg.default_value("3"),
         "seconds" => arg.default_value("30"),
         "warm_up" => arg.default_value("10"),
-        "search" => arg.hide(true),
+        "search" => arg.hide(true).conflicts_with("no_search"),
         _ => arg,
     }
 }

@@ -87,11 +87,8 @@ pub(crate) async fn run(verb: BenchVerb, output: Output) -> Result<(), Failure> 
         return Box::pin(temporary::run(&run, &work, output)).await;
     }
     let (stop, mut progress) = (stop_signal()?, Progress::default());
-    let result = tokio::select! {
-        result = Box::pin(measure(&run, &work, &mut progress, output)) => result,
-        // Dropping the run takes its cluster down.
-        () = stop => Err(stopped()),
-    };
+    let result =
+        progress.run_until(stop, async |progress| Box::pin(measure(&run, &work, progress, output)).await).await;
     progress.finish(result, (&run, &work), output)
 }
 

@@ -2,7 +2,7 @@
 
 use std::{
     sync::atomic::{AtomicU64, Ordering},
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use indicatif::ProgressBar;
@@ -20,17 +20,37 @@ use super::{args::RunArgs, publish};
 const LONG_RUN_S: f64 = 60.0;
 /// `idle` and `resume` report their progress more often than a log needs it.
 const LINE_INTERVAL_MS: u64 = 500;
+/// How long a stopped run may take to count its waiting units and to read the nodes' metrics.
+const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// What outlives a run that is dropped.
 #[derive(Default)]
-pub(super) struct Progress(Option<(Report, Observer, ProgressBar)>);
+pub(super) struct Progress {
+    observer: Observer,
+    begun: Option<(Report, ProgressBar)>,
+}
 
 impl Progress {
     pub(super) fn begin(&mut self, report: Report, output: Output) -> (&mut Report, &Observer) {
         let bar = output.spinner("preparing");
-        let observer = observer(bar.clone(), report.timing, output);
-        let (report, observer, _) = self.0.insert((report, observer, bar));
-        (report, observer)
+        self.observer = with_display(self.observer.clone(), bar.clone(), report.timing, output);
+        (&mut self.begun.insert((report, bar)).0, &self.observer)
+    }
+
+    /// Runs a load until it ends or `stop` comes. Dropping the run takes its cluster down.
+    pub(super) async fn run_until(
+        &mut self,
+        stop: impl Future<Output = ()>,
+        run: impl AsyncFnOnce(&mut Self) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        let observer = self.observer.clone();
+        let mut run = Box::pin(run(self));
+        tokio::select! {
+            result = &mut run => return result,
+            () = stop => {}
+        }
+        let has_finished = observer.interrupt() && matches!(tokio::time::timeout(STOP_TIMEOUT, run).await, Ok(Ok(())));
+        if has_finished { Ok(()) } else { Err(super::stopped()) }
     }
 
     /// Publishes what was measured, and returns the run's result.
@@ -40,7 +60,7 @@ impl Progress {
         (run, work): (&RunArgs, &Work),
         output: Output,
     ) -> Result<(), Failure> {
-        let Some((mut report, observer, bar)) = self.0 else { return result };
+        let Self { observer, begun: Some((mut report, bar)) } = self else { return result };
         bar.finish_and_clear();
         if let Some(failure) = result.as_ref().err().filter(|_| report.phases.is_empty()) {
             let name = |pace| match pace {
@@ -54,13 +74,13 @@ impl Progress {
     }
 }
 
-fn observer(bar: ProgressBar, timing: Timing, output: Output) -> Observer {
+fn with_display(observer: Observer, bar: ProgressBar, timing: Timing, output: Output) -> Observer {
     let is_long = timing.seconds * f64::from(timing.repeats) >= LONG_RUN_S;
     if bar.is_hidden() && !is_long {
-        return Observer::default();
+        return observer;
     }
     let (began, next_line_ms) = (Instant::now(), AtomicU64::new(0));
-    Observer::new(move |repeat, interval| {
+    observer.with_watch(move |repeat, interval| {
         let (text, now_ms) = (line(repeat, timing.repeats, interval), began.elapsed().as_millis() as u64);
         if is_long && now_ms >= next_line_ms.load(Ordering::Relaxed) {
             next_line_ms.store(now_ms + LINE_INTERVAL_MS, Ordering::Relaxed);

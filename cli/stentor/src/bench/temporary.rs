@@ -10,7 +10,6 @@ use super::{
     load,
     progress::Progress,
     remote::{self, Operator},
-    stopped,
 };
 
 /// Measures, prints the report, and cleans up.
@@ -32,10 +31,11 @@ pub(super) async fn run(run: &RunArgs, work: &Work, output: Output) -> Result<()
         // A signal does not cancel this: the app could otherwise appear after the cleanup.
         operator.create(&app, target.gateways()).await?;
         let keys = || operator.worker_keys(COORDINATOR);
-        tokio::select! {
-            result = Box::pin(load(&target, cluster, (run, work), keys, &mut progress, output)) => result,
-            () = stop => Err(stopped()),
-        }
+        progress
+            .run_until(stop, async |progress| {
+                Box::pin(load(&target, cluster, (run, work), keys, progress, output)).await
+            })
+            .await
     };
     // The report comes first, so that a failed cleanup does not cost the run.
     let result = Box::pin(measure).await;

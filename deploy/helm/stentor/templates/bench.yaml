@@ -5,13 +5,17 @@
 {{- $suffix := printf "%s.svc.%s" .Release.Namespace .Values.clusterDomain }}
 {{- $selector := include "stentor.selector" . | fromYaml }}
 {{- $of := dict }}
-{{- range list "bench" "bench-worker" "broker" "gateway" }}
+{{- range list "bench" "bench-worker" "broker" "gateway" "search" "worker" }}
 {{- $_ := set $of . (merge (dict "app.kubernetes.io/component" .) $selector) }}
 {{- end }}
 {{- $workers := dig "workers" 2 $bench | int }}
 {{- $wait := printf "%ds" (dig "waitSeconds" 300 $bench | int) }}
 {{- $server := list "--server" (printf "%s-gateways.%s:7443" $name $suffix) }}
 {{- $metrics := printf "%s:7490,%s-gateways.%s:7490" (include "stentor.brokerDomain" .) $name $suffix }}
+{{- $extensions := list }}
+{{- if include "stentor.search" . | fromJson }}{{ $extensions = append $extensions "search" }}{{ end }}
+{{- if (include "stentor.worker" . | fromJson).replicas }}{{ $extensions = append $extensions "worker" }}{{ end }}
+{{- range $extensions }}{{ $metrics = printf "%s,%s-of-%s.%s:7490" $metrics $name . $suffix }}{{ end }}
 {{- $args := list "bench" }}
 {{- /* toString would write a million as 1e+06. */}}
 {{- range $bench.args | default (list "send") }}{{ $args = append $args (ternary . (toJson .) (kindIs "string" .)) }}{{ end }}
@@ -37,6 +41,18 @@ spec:
   selector: {{ toJson $of.gateway }}
   ports:
     - { name: https, port: 7443, targetPort: https }
+{{- range $extensions }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "stentor.metadata" (dict "root" $ "component" "bench" "name" (printf "%s-of-%s" $name .)) | nindent 2 }}
+spec:
+  clusterIP: None
+  selector: {{ get $of . | toJson }}
+  ports:
+    - { name: http, port: 7490, targetPort: http }
+{{- end }}
 {{- if $workers }}
 ---
 apiVersion: v1
@@ -104,12 +120,13 @@ spec:
 {{- if $workers }}
 {{- $_ := set $rules "bench-worker" (list (dict "from" $coordinator "ports" (list (dict "port" "worker")))) }}
 {{- end }}
+{{- range $extensions }}{{ $_ := set $rules . (list $scrapes) }}{{ end }}
 {{- range $component, $ingress := $rules }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  {{- $policy := printf "%s-%s" $name (trimPrefix "bench-" $component) }}
+  {{- $policy := printf "%s-%s" $name (ternary (printf "of-%s" $component) (trimPrefix "bench-" $component) (has $component $extensions)) }}
   {{- include "stentor.metadata" (dict "root" $ "component" "bench" "name" $policy) | nindent 2 }}
 spec:
   podSelector:
