@@ -2,7 +2,7 @@
 """Recomputes the tables of docs/operations/sizing.md from its assumptions and the measured unit costs.
 
 The inputs are table rows of that page and of docs/performance.md. With --measure, the page's own unit costs are
-measured first, which takes about 3 minutes.
+measured first, which takes about 5 minutes.
 """
 
 import argparse
