@@ -62,8 +62,8 @@ export class Cursors {
       const mark = marks[kind];
       mark.confirmed = max(mark.confirmed, state[kind]);
       // A repeated read would clear the unread mark.
-      if (kind === "read" && marks.isMarked) continue;
-      if (state.told && mark.at > state.told[kind]) mark.rewind(state.told[kind]);
+      const mayRepeat = kind !== "read" || !marks.isMarked;
+      if (mayRepeat && state.told && mark.at > state.told[kind]) mark.rewind(state.told[kind]);
       if (state.told && mark.isDue) this.#queue(state.conversation, now + INTERVAL_MS);
     }
   }
