@@ -69,12 +69,6 @@ fn asked_for_again(key: &RowKey) -> bool {
 }
 
 impl Layer {
-    /// All rows, most of them in the order of their keys. A memtable takes them faster in that order.
-    pub(crate) fn rows_to_write(&self) -> impl Iterator<Item = (&RowKey, &Option<Row>)> {
-        let ordered = self.order.iter().filter_map(|key| self.rows.get_key_value(key));
-        ordered.chain(self.rows.iter().filter(|(key, _)| !scanned(key)))
-    }
-
     fn insert(&mut self, key: RowKey, row: Option<Row>) {
         let key_bytes = key.as_bytes().len() + ROW_OVERHEAD_BYTES;
         self.bytes += key_bytes + row.as_ref().map_or(0, Row::memory_bytes);

@@ -187,7 +187,7 @@ impl Writer {
 
     fn rows(&self, job: &WriteJob) -> Result<Counts, DbError> {
         let mut batch = self.db.batch_of(job.layer.bytes);
-        for (key, row) in job.layer.rows_to_write() {
+        for (key, row) in &job.layer.rows {
             match row {
                 Some(row) => batch.put(key.as_bytes(), row.encode(key)),
                 None => batch.delete(key.as_bytes()),

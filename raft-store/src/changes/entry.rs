@@ -92,7 +92,7 @@ fn newly_erased(db: &Db, key: &[u8], row: &ErasedRow) -> Result<Vec<Stay>, DbErr
 /// Appends the entries for what a checkpoint writes. Expired events need none: the head says where they end.
 pub(super) fn encode(db: &Db, layer: &Layer, out: &mut Vec<u8>) -> Result<(), DbError> {
     let mut entries = Vec::with_capacity(layer.rows.len() + layer.events.len());
-    for (key, row) in layer.rows_to_write() {
+    for (key, row) in &layer.rows {
         let Some((scope, item)) = of_row(key.as_bytes()) else { continue };
         match row {
             Some(Row::Erased(row)) => {
@@ -108,8 +108,7 @@ pub(super) fn encode(db: &Db, layer: &Layer, out: &mut Vec<u8>) -> Result<(), Db
     for (entity, run) in layer.events.iter().filter(|(_, run)| run.next() > run.first()) {
         entries.push((entity.as_bytes(), events(run.first(), run.next() - 1)));
     }
-    // This sort uses the runs that are in order already.
-    entries.sort();
+    entries.sort_unstable();
     entries.dedup();
     let mut previous = &[][..];
     for (scope, item) in entries {

@@ -24,7 +24,6 @@ fn checkpoint(db: &Db, applied: &AppliedRow, rows: &[(RowKey, Option<Row>)], jou
     let (mut layer, mut batch) = (Layer::default(), db.batch());
     for (key, row) in rows {
         layer.rows.insert(key.clone(), row.clone());
-        layer.order.insert(key.clone());
         match row {
             Some(row) => batch.put(key.as_bytes(), row.encode(key)),
             None => batch.delete(key.as_bytes()),
