@@ -14,7 +14,7 @@ use crate::{
     effect::Outcome,
     key::Entity,
     rows::MemoryRows,
-    rules::LEVEL_4,
+    rules::{LEVEL_4, LEVEL_5},
     samples::{app, tea_id},
 };
 
@@ -67,11 +67,11 @@ fn stored(rows: &MemoryRows, seq: u64) -> &[u8] {
 fn level_4_refuses_extras_and_never_drops_them() {
     for item in with_extras() {
         let mut rows = group();
-        assert_eq!(command::since(&send(0, item.clone(), LEVEL_4)), LEVEL);
+        assert_eq!(command::since(&send(0, item.clone(), LEVEL_4)), LEVEL_5);
         assert_eq!(apply(&mut rows, &send(1, item, LEVEL_4), LEVEL_4), Err(Reason::NotBuilt));
         assert_eq!(apply(&mut rows, &send(2, RunItem::default(), LEVEL_4), LEVEL_4), Ok(2), "the number was consumed");
     }
-    assert_eq!(command::since(&create(Some(CreateSetup::default()))), LEVEL);
+    assert_eq!(command::since(&create(Some(CreateSetup::default()))), LEVEL_5);
 }
 
 #[test]
