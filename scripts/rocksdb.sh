@@ -3,7 +3,7 @@
 # librocksdb.a. Cargo would otherwise compile it once per profile and per RUSTFLAGS.
 # The crate's own build script compiles it, with the flags that it knows for this platform, but 16 files of a folder at a
 # time as one: RocksDB's headers take longer to compile than its code.
-# The cache is keyed by the crate's version, the compiler and the flags. Must never print anything but the folder on stdout.
+# The cache is keyed by the crate's version and features, the compiler and the flags. Must never print anything but the folder on stdout.
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -15,8 +15,9 @@ case "$(uname -m)" in
   *) flags="" ;;
 esac
 level=2 # as RocksDB's own Makefile has it
+features='"bindgen-runtime", "lz4", "zstd"' # as in Cargo.toml
 compiler=$(${CXX:-c++} --version | head -1)
-key=$(printf '%s|%s|%s|%s|%s' "$version" "$flags" "$level" "$compiler" "${CXXFLAGS:-}" | sha256sum | cut -c1-12)
+key=$(printf '%s|%s|%s|%s|%s|%s' "$version" "$features" "$flags" "$level" "$compiler" "${CXXFLAGS:-}" | sha256sum | cut -c1-12)
 cache="${XDG_CACHE_HOME:-$HOME/.cache}/stentor/rocksdb-$version-$key"
 work="$cache.build"
 
@@ -64,11 +65,13 @@ version = "0.0.0"
 edition = "2021"
 [workspace]
 [dependencies]
-librocksdb-sys = { path = "librocksdb-sys", default-features = false, features = ["bindgen-runtime", "lz4"] }
+librocksdb-sys = { path = "librocksdb-sys", default-features = false, features = [$features] }
 [profile.release]
 opt-level = $level
 debug = false
 TOML
+  # The compressors' headers must be those of the libraries that the binary links.
+  cp "$here/Cargo.lock" "$work"
   echo 'fn main() {}' > "$work/src/main.rs"
   show_progress 9>&- &
   local progress=$! status=0
