@@ -263,7 +263,7 @@ impl ApplyThread {
                 Ok(()) => run.next += 1,
                 Err(ApplyError::NotLoaded(missing)) => {
                     // Under a seq floor, a command can move its conversation up before it misses a row.
-                    state.is_mid_entry = run.next > 0 || state.cache.seqs.floor > 0;
+                    state.is_mid_entry = run.next > 0 || state.cache.seqs.has_floor();
                     return Step::Park(Box::new(run), missing.0);
                 }
                 Err(error) => return Step::Stop(format!("entry {}: {error}", run.log_id)),
@@ -274,7 +274,7 @@ impl ApplyThread {
         }
         state.is_mid_entry = false;
         let appended = state.cache.take_appended();
-        state.progress.seqs = state.cache.seqs;
+        state.progress.seqs = state.cache.seqs.clone();
         let split = state.cache.bounds.pending_split();
         let progress = &mut state.progress;
         progress.applied = Some(run.log_id);
@@ -321,7 +321,7 @@ const ENTRY_BYTES: u64 = 64;
 fn begin(state: &mut ShardState, log_id: RaftLogId, bundle: Bytes, asked: Asked) -> Result<EntryRun, String> {
     let parsed = Bundle::parse(bundle.clone()).map_err(|e| format!("entry {log_id}: {e}"))?;
     let context = apply::begin_entry(&mut state.progress.stamp, &parsed).map_err(|e| format!("entry {log_id}: {e}"))?;
-    state.cache.seqs = state.progress.seqs;
+    state.cache.seqs = state.progress.seqs.clone();
     let commands: Vec<Bytes> = parsed.commands().collect();
     let out = Applied { outcomes: Vec::with_capacity(commands.len()), effects: Vec::with_capacity(commands.len()) };
     Ok(EntryRun { log_id, bundle, context, commands, next: 0, out, asked })

@@ -427,7 +427,15 @@ impl Rows for Cache {
     }
 
     fn raise_seq_floor(&mut self, floor: u64) {
-        self.seqs.floor = self.seqs.floor.max(floor);
+        self.seqs.raise(floor);
+    }
+
+    fn app_floor(&self, app: &str) -> u64 {
+        self.seqs.floor_of(app)
+    }
+
+    fn raise_app_floor(&mut self, app: &str, floor: u64) {
+        self.seqs.raise_app(app, floor);
     }
 
     fn first_slot(&self) -> u16 {

@@ -4,7 +4,7 @@ use std::{io, sync::Arc};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use stentor_engine::{
-    key::{Class, Kind, Parts, RowKey, toward},
+    key::{Class, Kind, Parts, RowKey, toward, toward_app},
     limits,
     rows::Row,
 };
@@ -64,15 +64,36 @@ pub struct ResumePoint {
     pub last_key: Vec<u8>,
 }
 
+/// The rows that an export reads.
+#[derive(Debug, Clone)]
+pub struct Selection {
+    /// Conversations or users.
+    pub class: Class,
+    /// Only the rows of this app.
+    pub app: Option<String>,
+    /// Only the rows after this key.
+    pub after: Bytes,
+}
+
+impl Selection {
+    /// The next key that can be selected; `None` if this one is.
+    fn seek_from(&self, key: &[u8]) -> Option<Vec<u8>> {
+        if key <= &self.after[..] {
+            return Some([&self.after[..], &[0]].concat());
+        }
+        self.app.as_deref().and_then(|app| toward_app(app, key)).or_else(|| toward(self.class, key))
+    }
+}
+
 /// The chunks of one pass over a stored snapshot. It ends after the last chunk or an error.
 pub type RowStream = mpsc::Receiver<Result<RowChunk, ReadError>>;
 
 impl SnapshotRows {
-    /// The shard's rows as of its last written checkpoint, or only those of one class; `None` when there is none.
+    /// The shard's rows as of its last written checkpoint, or a selection of them; `None` when there is none.
     pub(crate) async fn open(
         core: &Arc<ShardCore>,
         parts: &StoreParts,
-        only: Option<Class>,
+        only: Option<Selection>,
     ) -> io::Result<Option<Self>> {
         // While another snapshot is installed, the rows on disk are neither the old nor the new ones.
         let _open = core.gate.clone().read_owned().await;
@@ -108,7 +129,9 @@ impl SnapshotRows {
             while let Some((point, chunks)) = next {
                 let next_key = [point.last_key, vec![0]].concat().clamp(from.clone(), end.clone());
                 let pass = async {
-                    if let Err(error) = send_rows(&snapshot, (next_key, &end), only, point.row_count, &chunks).await {
+                    if let Err(error) =
+                        send_rows(&snapshot, (next_key, &end), only.as_ref(), point.row_count, &chunks).await
+                    {
                         log.report(&error);
                         // Whoever received may be gone.
                         let _ = chunks.send(Err(error)).await;
@@ -197,7 +220,7 @@ async fn send_chunk(chunks: &Chunks, rows: &mut BytesMut, row_count: u64, last: 
 async fn send_rows(
     snapshot: &Snapshot<'_>,
     (from, end): (Vec<u8>, &[u8]),
-    only: Option<Class>,
+    only: Option<&Selection>,
     mut row_count: u64,
     chunks: &Chunks,
 ) -> Result<(), ReadError> {
@@ -208,7 +231,7 @@ async fn send_rows(
     };
     let (mut iter, mut rows, mut sent) = (iter_from(from), BytesMut::new(), 0u64);
     while let Some((key, value)) = iter.item() {
-        if let Some(further) = only.and_then(|class| toward(class, key)) {
+        if let Some(further) = only.and_then(|only| only.seek_from(key)) {
             iter.seek(further);
             continue;
         }

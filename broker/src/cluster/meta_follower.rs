@@ -122,6 +122,7 @@ async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<Meta
         backup_ms: cluster.backup_ms,
         lineage: cluster.lineage,
         restoring: cluster.restoring,
+        restoring_apps: cluster.restoring_apps,
         slots: Arc::new(slots),
         placement,
         brokers,

@@ -76,6 +76,8 @@ pub(crate) struct MetaView {
     pub(crate) lineage: Option<Lineage>,
     /// The source of an unfinished restore; 0: none.
     pub(crate) restoring: u64,
+    /// The same for single apps.
+    pub(crate) restoring_apps: BTreeMap<String, u64>,
     /// Of this shard's log, that the picture shows at least.
     pub(crate) position: u64,
     /// The number of completed rescues.
@@ -101,6 +103,11 @@ impl MetaView {
     /// A user's suspension, if one is in force.
     pub(crate) fn suspension(&self, app: &str, user: &str, now_ms: u64) -> Option<&Suspension> {
         find_suspension(self.suspensions.get(app.as_bytes())?, user, now_ms)
+    }
+
+    /// Whether a restore of the cluster or of this app is unfinished.
+    pub(crate) fn is_restoring(&self, app: &[u8]) -> bool {
+        self.restoring != 0 || str::from_utf8(app).is_ok_and(|app| self.restoring_apps.contains_key(app))
     }
 
     /// The placement's version, that fences callers.
@@ -203,6 +210,11 @@ impl Meta {
     /// Whether a restore is unfinished. Background work waits meanwhile, so that the rows can be compared with the backup.
     pub(crate) fn is_restoring(&self) -> bool {
         self.0.borrow().as_ref().is_some_and(|view| view.restoring != 0)
+    }
+
+    /// The same for one app.
+    pub(crate) fn is_restoring_app(&self, app: &[u8]) -> bool {
+        self.0.borrow().as_ref().is_some_and(|view| view.is_restoring(app))
     }
 
     pub(crate) fn watch(&self) -> watch::Receiver<Option<Arc<MetaView>>> {

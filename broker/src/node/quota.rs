@@ -40,7 +40,7 @@ pub(crate) fn quota_bytes(view: &MetaView, app: &AppId) -> u64 {
     view.keys.config(app).limits.as_ref().map_or(0, |limits| limits.storage_bytes)
 }
 
-/// Whether a command is refused with `STORAGE_QUOTA`. The restore of a whole cluster is exempt.
+/// Whether a command is refused with `STORAGE_QUOTA`. The restore of a cluster or an app is exempt.
 pub(crate) fn refuses(node: &Node, command: &Command) -> bool {
     let name = str::from_utf8(&command.app).unwrap_or_default();
     let used = node.app_bytes.reported.read().get(name).map_or(0, |app| app.total);
@@ -53,5 +53,5 @@ pub(crate) fn refuses(node: &Node, command: &Command) -> bool {
     let quota = quota_bytes(&view, &app);
     // An upload must fit as a whole and leave the last tenth free, so that files cannot stop everybody's messages.
     let limit = if upload.is_some() { quota - quota / 10 } else { quota };
-    view.restoring == 0 && (1..=used).contains(&limit)
+    !view.is_restoring(&command.app) && (1..=used).contains(&limit)
 }

@@ -37,7 +37,7 @@ async fn head(hosted: &HostedShard, bot: &Entity) -> Result<BotInboxRow, NotRead
 pub(super) async fn last(hosted: &HostedShard, app: &AppId, bot: &str) -> Option<u64> {
     let entity = Entity::user(app.as_str(), UserId::check(bot.as_bytes()).ok()?);
     let head = head(hosted, &entity).await.ok().filter(|_| hosted.has(app.as_str(), bot))?;
-    Some(head.last + hosted.reader.seq_floor())
+    Some(head.last + hosted.reader.seq_floor(app.as_str()))
 }
 
 impl Query for BotInboxRead {
@@ -45,7 +45,7 @@ impl Query for BotInboxRead {
     type Access = Caller;
 
     async fn run(&self, cx: Context<'_>, Caller(bot): Caller) -> Result<BotInboxPage, NotRead> {
-        let (reader, floor) = (&cx.hosted.reader, cx.hosted.reader.seq_floor());
+        let (reader, floor) = (&cx.hosted.reader, cx.hosted.reader.seq_floor(bot.app()));
         let head = head(cx.hosted, &bot).await?;
         let after = inbox::confirmed_by(&head, floor, self.after);
         let upto = head.last.min(after + BATCH.min(self.limit as usize) as u64);
@@ -75,7 +75,7 @@ impl Query for BotNumberRead {
         match cx.hosted.reader.row(&inbox::number_key(&bot, self.number)).await? {
             Some(Row::BotNumber(mut row)) => {
                 // The caller gets numbers instead of indexes.
-                row.keys.iter_mut().for_each(|key| key.index += cx.hosted.reader.seq_floor());
+                row.keys.iter_mut().for_each(|key| key.index += cx.hosted.reader.seq_floor(bot.app()));
                 Ok(*row)
             }
             _ => Err(Reason::UnknownConversation.invalid("number", self.number, "one that the bot has met").into()),

@@ -47,7 +47,7 @@ pub(crate) async fn page(hosted: &HostedShard, read: &Read, at: Circumstances) -
     may_go_on(&reader.view, read)?;
     if read.upto_removal && request.after_seq.is_some_and(|after| Seq(after) >= reader.view.head()) {
         // The stream may be waiting for events that a rescue has lost.
-        reader.view = reader.view.above_floor(hosted.reader.seq_floor());
+        reader.view = reader.view.above_floor(hosted.reader.seq_floor(&read.app));
     }
     let limit = match request.limit as usize {
         0 => limits::PAGE_ITEMS,

@@ -43,7 +43,7 @@ impl Query for ListRequest {
             cx.flush_deferred(&user).await;
         }
         // Before the list: whatever changes while that is read has a higher seq.
-        let (row, seq_floor) = (user_row(cx.hosted, &user).await?, cx.hosted.reader.seq_floor());
+        let (row, seq_floor) = (user_row(cx.hosted, &user).await?, cx.hosted.reader.seq_floor(user.app()));
         let (head, lost_sessions) = (floor::user_head(&row, seq_floor).0, floor::lost_sessions(&row, seq_floor));
         let (listed, next) = page(cx.hosted, &user, cx.lookup, self).await?;
         let device = DeviceId::check(cx.lookup.device.as_bytes()).ok();

@@ -288,7 +288,7 @@ pub(crate) fn bad_id(_: stentor_proto::ids::BadId) -> NotRead {
 
 /// The head of a user's own stream.
 pub(crate) async fn user_head(hosted: &HostedShard, user: &Entity) -> Result<Seq, NotRead> {
-    Ok(floor::user_head(&user_row(hosted, user).await?, hosted.reader.seq_floor()))
+    Ok(floor::user_head(&user_row(hosted, user).await?, hosted.reader.seq_floor(user.app())))
 }
 
 /// A user's own row; the default for an unknown user.

@@ -14,6 +14,7 @@ use stentor_engine::{
 };
 use stentor_proto::ids::AppId;
 use stentor_raft_store::{ReadError, ShardReader};
+use tokio::time::Instant;
 
 use super::{
     batch::Batch, contacts, files, invitations, key_changes, outbox, purge, reminders, rtc, timers, user_blocks,
@@ -22,6 +23,8 @@ use crate::{node::Node, replica::shard::HostedShard};
 
 /// Timers, and tasks written without `Effect::Tasks`, start up to this much late.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Tasks that one read skips while an app is being restored.
+const PAUSED_PAGE: usize = 4_096;
 
 /// Wakes the runners that have due tasks, so that idle shards need no timer of their own.
 pub(crate) async fn poll(node: Arc<Node>) {
@@ -55,21 +58,28 @@ pub(crate) async fn run(node: Arc<Node>, hosted: Arc<HostedShard>) {
 async fn lead(node: &Node, hosted: &HostedShard) {
     let mut windows = TaskKind::ALL.map(|kind| Window::new(limits::TASK_WINDOW, kind.declaration().backoff));
     let (mut running, mut draws) = (FuturesUnordered::new(), Draws::new(node.host.rng().random()));
+    // By kind: when it last read past a backlog of paused tasks. It does so at most once per poll.
+    let mut scanned = TaskKind::ALL.map(|_| None::<Instant>);
     loop {
         let ClusterTime { now_ms, reached_ms, .. } = node.time();
         for (kind, window) in TaskKind::ALL.into_iter().zip(&mut windows) {
-            // A read fails only if the replica or the broker is stopping.
-            let mut pending = candidates(&hosted.reader, kind, window, reached_ms).await.unwrap_or_default();
-            // Checked after the read: a restore begins before its first row is written. `poll` wakes the runner later.
-            if node.meta.is_restoring() {
-                pending.clear();
+            let scanned = &mut scanned[kind as usize];
+            *scanned = scanned.filter(|at| at.elapsed() < POLL_INTERVAL);
+            if scanned.is_some() {
+                continue;
             }
+            // A read fails only if the replica or the broker is stopping.
+            let mut pending =
+                candidates((node, &hosted.reader), (kind, reached_ms), window, scanned).await.unwrap_or_default();
+            // Checked after the read: a restore begins before its first row is written. `poll` wakes the runner later.
+            pending.retain(|task| !is_paused(node, task));
             let started = window.start(&pending, now_ms);
             hosted.effects.oldest_task_ms.lock()[kind as usize] = window.oldest_ms();
             let batches = started.chunk_by(|a, b| owner(a) == owner(b)).map(<[Task]>::to_vec);
             running.extend(batches.map(|tasks| attempt(node, hosted, kind, tasks)));
         }
-        let retry_ms = windows.iter().filter_map(Window::next_retry_ms).min();
+        let active = windows.iter().zip(&scanned).filter(|(_, scanned)| scanned.is_none());
+        let retry_ms = active.filter_map(|(window, _)| window.next_retry_ms()).min();
         let delay = Duration::from_millis(retry_ms.unwrap_or_default().saturating_sub(now_ms));
         let mut ended = tokio::select! {
             ended = running.next(), if !running.is_empty() => ended,
@@ -84,18 +94,47 @@ async fn lead(node: &Node, hosted: &HostedShard) {
     }
 }
 
+/// Whether a task waits for the end of a restore.
+fn is_paused(node: &Node, task: &Task) -> bool {
+    owner(task).is_some_and(|(app, _)| node.meta.is_restoring_app(app))
+}
+
+/// The first `limit` due tasks that are not paused. It sets `scanned` if it skips a long backlog.
+async fn runnable(
+    (node, reader): (&Node, &ShardReader),
+    (kind, reached_ms): (TaskKind, u64),
+    (mut after, limit): (Option<Task>, usize),
+    scanned: &mut Option<Instant>,
+) -> Result<BTreeSet<Task>, ReadError> {
+    let (mut tasks, mut page_size) = (BTreeSet::new(), limit);
+    loop {
+        let page = reader.due_tasks(kind, after.as_ref(), reached_ms, page_size).await?;
+        let (is_last, room) = (page.len() < page_size, limit - tasks.len());
+        after = page.last().cloned();
+        tasks.extend(page.into_iter().filter(|task| !is_paused(node, task)).take(room));
+        if is_last || tasks.len() == limit || node.meta.is_restoring() {
+            return Ok(tasks);
+        }
+        if page_size == PAUSED_PAGE {
+            *scanned = Some(Instant::now());
+        }
+        page_size = PAUSED_PAGE;
+    }
+}
+
 /// The pending tasks that the window must see to decide.
 async fn candidates(
-    reader: &ShardReader,
-    kind: TaskKind,
+    (node, reader): (&Node, &ShardReader),
+    (kind, reached_ms): (TaskKind, u64),
     window: &Window,
-    reached_ms: u64,
+    scanned: &mut Option<Instant>,
 ) -> Result<BTreeSet<Task>, ReadError> {
     let (limit, cursor) = window.page();
-    let mut pending = reader.due_tasks(kind, cursor, reached_ms, limit).await?;
+    let mut pending = runnable((node, reader), (kind, reached_ms), (cursor.cloned(), limit), scanned).await?;
     if cursor.is_some() {
         // At least one, which keeps the age of the oldest task current.
-        pending.extend(reader.due_tasks(kind, None, reached_ms, (limit - pending.len()).max(1)).await?);
+        let rest = (limit - pending.len()).max(1);
+        pending.extend(runnable((node, reader), (kind, reached_ms), (None, rest), scanned).await?);
     }
     let rows = reader.rows(window.waiting().map(|task| task.key.clone()).collect()).await?;
     let retried =

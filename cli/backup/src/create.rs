@@ -268,7 +268,8 @@ impl<S: Leaders> Reading<'_, S> {
     ) -> Result<(Vec<Piece>, Option<Cursor>), BackupError> {
         let since = cursor.map(|cursor| cursor.position.0.clone().into()).unwrap_or_default();
         let whole = cursor.iter().flat_map(|cursor| &cursor.unfinished).map(|prefix| prefix.0.clone().into()).collect();
-        let request = ReadShardRequest { shard, users, since, whole, with_ledgers: true, end_slot };
+        let request =
+            ReadShardRequest { shard, users, since, whole, with_ledgers: true, end_slot, ..Default::default() };
         let mut pages = self.source.read(request).await?;
         let first = pages.try_next().await?.ok_or_else(|| bad_rows("the stream is empty".into()))?;
         let (position, is_incremental) = (Hex(first.position.to_vec()), first.incremental);

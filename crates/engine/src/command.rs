@@ -69,7 +69,7 @@ pub use crate::{
         raise_level::raise_level,
         remove_app::remove_app,
         revoke::revoke,
-        set_restore_state::{LINEAGES, set_restore_state},
+        set_restore_state::{APP_RESTORES, LINEAGES, set_app_restore_state, set_restore_state},
         suspend::{lift_suspension, restore_suspension, suspend},
     },
     rescue::floor::raise_seq_floor,

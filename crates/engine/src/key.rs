@@ -102,6 +102,11 @@ impl Entity {
         &self.0
     }
 
+    /// Its app.
+    pub fn app(&self) -> &str {
+        app_of(&self.0).and_then(|app| str::from_utf8(app).ok()).unwrap_or_default()
+    }
+
     /// A row's key.
     pub fn key(&self, kind: Kind, sub: &[&[u8]]) -> RowKey {
         let mut key = Vec::with_capacity(self.0.len() + 1 + sub.iter().map(|s| s.len()).sum::<usize>());
@@ -381,6 +386,21 @@ pub fn toward(class: Class, key: &[u8]) -> Option<Vec<u8>> {
         Ordering::Less => Some([of_app, &[class as u8]].concat()),
         _ => Some(prefix_end(of_app)),
     }
+}
+
+/// The app in a key of an entity, or in a prefix of one.
+pub fn app_of(key: &[u8]) -> Option<&[u8]> {
+    key.get(3..3 + usize::from(*key.get(2)?))
+}
+
+/// The smallest key after this one that the app can have; `None` if it is the app's.
+pub fn toward_app(app: &str, key: &[u8]) -> Option<Vec<u8>> {
+    if app_of(key) == Some(app.as_bytes()) {
+        return None;
+    }
+    let slot = key.first_chunk().map_or(0, |slot| u16::from_be_bytes(*slot));
+    let in_slot = |slot: u16| [&slot.to_be_bytes()[..], &[app.len() as u8], app.as_bytes()].concat();
+    Some(Some(in_slot(slot)).filter(|first| first.as_slice() > key).unwrap_or_else(|| in_slot(slot.saturating_add(1))))
 }
 
 /// The smallest key that is greater than every key with this prefix: the end of a range scan.

@@ -214,6 +214,12 @@ pub trait Rows {
     }
     /// Raises [`Self::seq_floor`].
     fn raise_seq_floor(&mut self, _: u64) {}
+    /// The floor from the restore of one app. It applies where it is above [`Self::seq_floor`].
+    fn app_floor(&self, _app: &str) -> u64 {
+        0
+    }
+    /// Raises [`Self::app_floor`].
+    fn raise_app_floor(&mut self, _app: &str, _: u64) {}
     /// The shard's first slot, under which its feeds are stored.
     fn first_slot(&self) -> u16 {
         0
@@ -235,6 +241,8 @@ pub struct MemoryRows {
     pub events: BTreeMap<(Entity, Seq), Vec<u8>>,
     /// See [`Rows::seq_floor`].
     pub seq_floor: u64,
+    /// See [`Rows::app_floor`].
+    pub app_floors: BTreeMap<String, u64>,
 }
 
 impl Rows for MemoryRows {
@@ -272,6 +280,14 @@ impl Rows for MemoryRows {
 
     fn raise_seq_floor(&mut self, floor: u64) {
         self.seq_floor = self.seq_floor.max(floor);
+    }
+
+    fn app_floor(&self, app: &str) -> u64 {
+        self.app_floors.get(app).copied().unwrap_or_default()
+    }
+
+    fn raise_app_floor(&mut self, app: &str, floor: u64) {
+        self.app_floors.insert(app.to_owned(), floor.max(self.app_floor(app)));
     }
 }
 

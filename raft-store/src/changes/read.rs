@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use stentor_engine::{
-    key::{Class, RowKey},
+    key::{Class, RowKey, app_of},
     limits,
 };
 use stentor_proto::ids::ShardId;
@@ -55,10 +55,11 @@ impl Changes {
 
 impl ShardReader {
     /// The rows of a class that checkpoints have written since a position, and all rows under the prefixes `whole`.
+    /// With an app, only its rows.
     /// `None` if the journal does not lead from that position to the last checkpoint.
     pub async fn changes(
         &self,
-        class: Class,
+        (class, app): (Class, Option<String>),
         since: Position,
         whole: Vec<Bytes>,
     ) -> Result<Option<Changes>, ReadError> {
@@ -84,7 +85,10 @@ impl ShardReader {
             let is_inside = |prefix: &&Bytes| prefix.len() > from.len() && **prefix >= from && **prefix < end;
             whole.iter().filter(is_inside).for_each(|prefix| entries.add_prefix(prefix.to_vec()));
             let sent = match entries.resolve(&snapshot) {
-                Ok(ranges) => send(&snapshot, ranges, &pages).await,
+                Ok(mut ranges) => {
+                    ranges.retain(|(from, _)| app.as_ref().is_none_or(|app| app_of(from) == Some(app.as_bytes())));
+                    send(&snapshot, ranges, &pages).await
+                }
                 Err(error) => Err(io_error(error)),
             };
             if let Err(error) = sent {

@@ -19,7 +19,7 @@ use std::{
 
 use stentor_engine::{
     apply,
-    key::{Class, Entity, Kind, Parts as KeyParts, RowKey, prefix_end},
+    key::{Entity, Kind, Parts as KeyParts, RowKey, prefix_end},
     limits,
     rows::Row,
 };
@@ -37,7 +37,7 @@ use crate::{
     db::{Db, DbError, KeyRange},
     loader::LoadRequest,
     shard::ShardCore,
-    snapshot::SnapshotRows,
+    snapshot::{Selection, SnapshotRows},
     store::Parts,
     types::RaftLogId,
     verify::{self, ReplicaReport},
@@ -221,8 +221,8 @@ impl ShardReader {
 
     /// All rows of conversations, or of users, as of the last written checkpoint, blocks of events included; `None` before
     /// the first.
-    pub async fn export(&self, class: Class) -> std::io::Result<Option<SnapshotRows>> {
-        SnapshotRows::open(&self.core, &self.parts, Some(class)).await
+    pub async fn export(&self, only: Selection) -> std::io::Result<Option<SnapshotRows>> {
+        SnapshotRows::open(&self.core, &self.parts, Some(only)).await
     }
 
     /// The shard's slots. Their end moves down when a split is applied.

@@ -51,7 +51,7 @@ impl<'a> Feed<'a> {
         let (app, slots) = (AppId::new(app).map_err(bad_id)?, hosted.slots());
         let keys = Keys::new(slots.start, app.as_str());
         // A floor that is newer than the rows would skip the entries between the two.
-        let floor = hosted.reader.seq_floor();
+        let floor = hosted.reader.seq_floor(app.as_str());
         let mut rows = hosted.reader.rows(vec![keys.head(), keys.consumers()]).await?.into_iter();
         let row = if let Some(Some(Row::Feed(row))) = rows.next() { *row } else { FeedRow::default() };
         let consumers = if let Some(Some(Row::FeedConsumers(row))) = rows.next() { row } else { Default::default() };

@@ -25,7 +25,7 @@ use stentor_proto::{
 use stentor_raft_store::{
     ReadError, SnapshotRows,
     changes::{Changes, Position},
-    snapshot::{put_row, rows_of},
+    snapshot::{Selection, put_row, rows_of},
 };
 use tokio::time::Instant;
 
@@ -48,6 +48,11 @@ const MAX_PREFIXES: usize = 1_024;
 /// Rows on their way to a caller.
 pub(super) type Rows = Answers<ReadShardResponse>;
 
+/// The app that a request is limited to, if any.
+fn app_filter(app: &str) -> Result<Option<AppId>, Refusal> {
+    if app.is_empty() { Ok(None) } else { Ok(Some(AppId::from_field("app", app)?)) }
+}
+
 /// Rows of a shard that this broker leads.
 pub(super) async fn read(node: &Node, asked: &ReadShardRequest) -> Result<Rows, Refusal> {
     let shard = ShardId(asked.shard);
@@ -64,11 +69,12 @@ pub(super) async fn read(node: &Node, asked: &ReadShardRequest) -> Result<Rows, 
     })?;
     check_end(node, &hosted, asked)?;
     let class = if asked.users { Class::User } else { Class::Conversation };
-    let rows = as_of_now(&hosted, class).await?;
+    let app = app_filter(&asked.app)?.map(|app| app.as_str().to_owned());
+    let rows = as_of_now(&hosted, &Selection { class, app: app.clone(), after: asked.after.clone() }).await?;
     check_end(node, &hosted, asked)?;
     // A position that cannot be used is no error: the caller gets all rows.
     if let Some(since) = Position::decode(&asked.since).filter(|_| asked.with_ledgers) {
-        let changes = hosted.reader.changes(class, since, asked.whole.clone()).await;
+        let changes = hosted.reader.changes((class, app), since, asked.whole.clone()).await;
         check_end(node, &hosted, asked)?;
         if let Some(changes) = changes.map_err(|error| Reason::Unavailable.with(error.to_string()))? {
             return Ok(incremental(changes));
@@ -150,12 +156,12 @@ fn incremental(changes: Changes) -> Rows {
 }
 
 /// A checkpoint that has everything that is applied by now.
-async fn as_of_now(hosted: &HostedShard, class: Class) -> Result<SnapshotRows, Refusal> {
+async fn as_of_now(hosted: &HostedShard, only: &Selection) -> Result<SnapshotRows, Refusal> {
     let applied = hosted.raft.metrics().borrow_watched().last_applied.map_or(0, |id| id.index);
     let deadline = Instant::now() + REQUEST_TIMEOUT;
     let unavailable = |why: &dyn std::fmt::Display| Reason::Unavailable.with(format!("no checkpoint: {why}"));
     loop {
-        let rows = hosted.reader.export(class).await.map_err(|error| unavailable(&error))?;
+        let rows = hosted.reader.export(only.clone()).await.map_err(|error| unavailable(&error))?;
         if let Some(rows) = rows.filter(|rows| rows.applied().index >= applied) {
             return Ok(rows);
         }

@@ -45,7 +45,7 @@ pub(super) async fn enable(api: &Api, request: EnablePushRequest) -> Result<Stri
             return Ok(new.vapid.as_ref().map(vapid_public_key).unwrap_or_default());
         }
         // A restore adds the backup's integrations only to an app that has none.
-        if view.restoring != 0 && old.version == 0 {
+        if view.is_restoring(app.as_str().as_bytes()) && old.version == 0 {
             return Err(Reason::Unavailable.with("push is unavailable until the restore has ended"));
         }
         new.version = old.version.saturating_add(1);

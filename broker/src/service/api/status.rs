@@ -266,6 +266,7 @@ fn merged(view: &MetaView, told: &[Told]) -> StatusResponse {
     StatusResponse {
         backup_ms: view.backup_ms,
         restoring: view.restoring != 0,
+        restoring_apps: view.restoring_apps.keys().cloned().collect(),
         cluster_id: view.cluster_id.clone(),
         placement_version: view.version(),
         nodes: nodes.collect(),

@@ -187,7 +187,7 @@ impl Cluster {
     async fn state_of(&self, broker: &str) -> Result<Option<GetBackupStateResponse>, Failure> {
         let silent = || Failure::failed(format_args!("{broker} does not answer"));
         let channel = self.brokers.get(broker).ok_or_else(silent)?.clone();
-        let call = self.api().attempt::<admin::GetBackupState>(channel, GetBackupStateRequest {});
+        let call = self.api().attempt::<admin::GetBackupState>(channel, GetBackupStateRequest::default());
         match timeout(REQUEST_TIMEOUT, call).await.map_err(|_| silent())? {
             Ok(response) => Ok(Some(response.into_inner())),
             Err(status) if status.code() == tonic::Code::Unimplemented => Ok(None),
@@ -203,7 +203,7 @@ impl Cluster {
         let (mut failure, now_ms) = (None, super::clock::check(unix_time().as_millis() as u64, status).now_ms);
         for replica in replicas {
             match self.state_of(&replica.broker).await {
-                Ok(Some(GetBackupStateResponse { apps, lineage, restoring, safeguards })) => {
+                Ok(Some(GetBackupStateResponse { apps, lineage, restoring, safeguards, .. })) => {
                     let safeguards = crate::safeguards::names(safeguards.unwrap_or_default(), true);
                     let lineage =
                         lineage.map(|BackupLineage { id, series, inherited_ms }| Lineage { id, series, inherited_ms });
@@ -264,9 +264,9 @@ impl Cluster {
     /// Makes all shards skip the seqs that devices may have seen. Unless `source` is 0, it also pauses background work and
     /// waits until all brokers know. False if the cluster is below apply level 5 and can do neither.
     pub(super) async fn begin_restore(&self, source: u64) -> Result<bool, Failure> {
-        let request = SetRestoreStateRequest { source, lineage: None, skip_seqs: true };
+        let request = SetRestoreStateRequest { source, lineage: None, skip_seqs: true, ..Default::default() };
         let deadline = Instant::now() + SPREAD_TIMEOUT;
-        while let Err(failure) = self.api().call::<admin::SetRestoreState>(request).await {
+        while let Err(failure) = self.api().call::<admin::SetRestoreState>(request.clone()).await {
             if !has_reason(&failure, Reason::NotBuilt) {
                 return Err(failure);
             }
@@ -309,7 +309,7 @@ impl Cluster {
 
     /// Resumes background work.
     pub(super) async fn end_restore(&self, lineage: Option<Lineage>) -> Result<(), Failure> {
-        let request = SetRestoreStateRequest { source: 0, lineage: lineage.map(sent), skip_seqs: false };
+        let request = SetRestoreStateRequest { source: 0, lineage: lineage.map(sent), ..Default::default() };
         self.api().call::<admin::SetRestoreState>(request).await.map(drop)
     }
 

@@ -44,6 +44,7 @@ pub(super) async fn look(args: &ContextArgs) -> Vec<Finding> {
     findings.push(disks(&cluster));
     findings.extend(super::faults::check(&cluster));
     findings.extend(cluster.restoring.then(unfinished_restore));
+    findings.extend(cluster.restoring_apps.iter().map(|app| unfinished_app_restore(app)));
     // It answered somewhere between the two moments.
     findings.push(clocks(&cluster, began + start.elapsed().as_millis() as i64 / 2, start.elapsed()));
     if cluster.shards.iter().any(|shard| shard.shard == META_SHARD.0 && shard.quorum) {
@@ -88,6 +89,13 @@ fn unfinished_restore() -> Finding {
     Finding::new("restore", State::Problem, "a restore is unfinished").explained(
         "Scheduled and vanishing messages, list updates, blocks and retention wait for its end.",
         "let it finish, or run it again: stentor admin restore URL",
+    )
+}
+
+fn unfinished_app_restore(app: &str) -> Finding {
+    Finding::new("restore", State::Problem, format!("the restore of the app `{app}` is unfinished")).explained(
+        "The app's timers, list updates and retention wait for its end, and no backups are pruned.",
+        format!("let it finish, or run it again: stentor admin restore URL --for-app {app}"),
     )
 }
 

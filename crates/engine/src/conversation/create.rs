@@ -101,7 +101,7 @@ impl Operation for Create {
         let is_encrypted = enable::at_creation(self, &deleted)?;
         let insert = keys::admit(txn, &entity, actor, key, hash)??;
         // A conversation of this id may have been lost in a rescue, and devices remember its seqs.
-        let first = Seq(txn.rows.seq_floor().max(deleted.next_seq).max(1));
+        let first = Seq(txn.seq_floor().max(deleted.next_seq).max(1));
         let mut conversation = ConversationRow {
             kind: self.kind,
             history_full: self.history_full,

@@ -59,7 +59,7 @@ impl Operation for Restore {
         let mut rows = self.rows.iter().map(decoded).collect::<Option<Vec<_>>>().ok_or(Reason::Malformed)?;
         rows.iter_mut().for_each(|(_, row)| row.drop_inbox_fields(txn.ctx.level));
         let end = rows.iter().find_map(|(_, row)| if let Row::Conversation(end) = row { Some(&**end) } else { None });
-        let floor = txn.rows.seq_floor();
+        let floor = txn.seq_floor();
         let follows = if txn.ctx.level >= rescue::SINCE { Seq::follows } else { Seq::follows_by_era };
         if let Some(head) = known.as_ref().filter(|head| !is_under_way(head)) {
             // The last part may come twice, as each of the others.
@@ -163,7 +163,7 @@ fn write<R: Rows>(
         txn.record(FeedEntryKind::Restored, head.first_seq.max(1), head.next_seq.saturating_sub(1));
     }
     if leap && !is_under_way(&head) {
-        let next = next_seq(&head, leap, txn.rows.seq_floor());
+        let next = next_seq(&head, leap, txn.seq_floor());
         gaps.gaps.push(Stay { from: head.next_seq, to: next - 1 });
         head.next_seq = next;
         skip_lost_epochs(&mut head);

@@ -69,7 +69,7 @@ impl Operation for ChangeFeed {
         txn.rows.expect(&keys.consumers());
         let mut feed = state::read::<FeedRow>(txn.rows, &keys.head())?.cloned().unwrap_or_default();
         let before = state::read::<FeedConsumersRow>(txn.rows, &keys.consumers())?.cloned().unwrap_or_default();
-        let (head, mut row) = (super::head(&feed, txn.rows.seq_floor()), before.clone());
+        let (head, mut row) = (super::head(&feed, txn.seq_floor()), before.clone());
         let is_closed = close(&mut row, &self.close);
         open(&mut row, &self.open, head)?;
         let is_switched = feed.on == row.consumers.is_empty();

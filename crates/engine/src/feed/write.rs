@@ -66,7 +66,7 @@ impl<R: Rows> Txn<'_, R> {
         let Some(Pending { head, changes }) = self.feed.take().filter(|it| !it.changes.is_empty()) else {
             return Ok(());
         };
-        let (floor, first_slot, now_ms) = (self.rows.seq_floor(), self.rows.first_slot(), self.ctx.shown().0);
+        let (floor, first_slot, now_ms) = (self.seq_floor(), self.rows.first_slot(), self.ctx.shown().0);
         let (feed, mut closed) = (state::change::<FeedRow>(self.rows, &head)?, Vec::new());
         for (kind, from, to) in changes {
             let open = feed.open.get_or_insert_default();

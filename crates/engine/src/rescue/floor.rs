@@ -2,7 +2,7 @@
 //! stream and a user's session numbers each move up to it when they are next used.
 
 use stentor_proto::{
-    ids::{ApplyLevel, Seq},
+    ids::{AppId, ApplyLevel, Seq},
     internal::{Command, ConversationRow, GapsRow, RaiseSeqFloor, Stay, UserRow, command::Op},
     reason::Reason,
 };
@@ -37,27 +37,49 @@ pub fn choose(now_ms: u64, highest_seq: u64) -> u64 {
 /// Raises the floor of the shard in whose log it stands. A rescue writes it into the log directly, and a restore
 /// proposes it to each shard.
 pub fn raise_seq_floor(floor: u64) -> Command {
-    command::of_meta(Op::RaiseSeqFloor(RaiseSeqFloor { floor }))
+    command::of_meta(Op::RaiseSeqFloor(RaiseSeqFloor { floor, app: String::new() }))
+}
+
+/// Raises the floor of one app in the shard in whose log it stands.
+pub fn raise_app_floor(app: &AppId, floor: u64) -> Command {
+    command::of_meta(Op::RaiseSeqFloor(RaiseSeqFloor { floor, app: app.as_str().to_owned() }))
+}
+
+impl<R: Rows> Txn<'_, R> {
+    /// The lowest seq that the command's app may assign in this shard.
+    pub(crate) fn seq_floor(&self) -> u64 {
+        self.rows.seq_floor().max(self.rows.app_floor(self.app()))
+    }
 }
 
 impl Operation for RaiseSeqFloor {
     const SCOPE: Scope = Scope::Meta;
     const SINCE: ApplyLevel = super::SINCE;
 
+    fn since(&self) -> ApplyLevel {
+        if self.app.is_empty() { Self::SINCE } else { command::APP_RESTORES }
+    }
+
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
+        if !self.app.is_empty() {
+            operation::id(AppId::check(self.app.as_bytes()))?;
+        }
         let is_floor = (Seq(0).next_era().0..MOST).contains(&self.floor) && Seq(self.floor).follows(Seq(0));
         if is_floor { Ok(()) } else { Err(Reason::Malformed) }
     }
 
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
-        txn.rows.raise_seq_floor(self.floor);
+        match self.app.as_str() {
+            "" => txn.rows.raise_seq_floor(self.floor),
+            app => txn.rows.raise_app_floor(app, self.floor),
+        }
         Ok(Outcome::Done)
     }
 }
 
 /// Moves the command's conversation up to the floor. This is complete in itself, so the command may still wait for rows.
 pub(crate) fn skip_lost_seqs<R: Rows>(op: &Op, txn: &mut Txn<'_, R>) -> Result<(), ApplyError> {
-    let floor = txn.rows.seq_floor();
+    let floor = txn.seq_floor();
     // A restore recognizes a repeated part by the unchanged head, and a removal has listed its rows already.
     if floor == 0
         || operation::kind(op).0 != Scope::Conversation

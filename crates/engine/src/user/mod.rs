@@ -61,7 +61,7 @@ fn changed<R: Rows>(txn: &mut Txn<'_, R>, head: Seq) {
 
 /// Gives a change of his list the next seq of the user's own stream, and says so. Nothing may be read afterwards.
 fn change_list<R: Rows>(txn: &mut Txn<'_, R>, user: &mut UserRow) -> Seq {
-    let head = head(user).next().max(Seq(txn.rows.seq_floor()));
+    let head = head(user).next().max(Seq(txn.seq_floor()));
     user.next_seq = head.next().0;
     changed(txn, head);
     if txn.ctx.level >= LEVEL_4 && head.0.is_multiple_of(txn.rules().list_changes) {

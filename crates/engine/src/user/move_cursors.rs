@@ -71,7 +71,7 @@ impl Operation for MoveCursors {
             return Err(Reason::DeviceSignedOut.into());
         }
         let device = device.map(|device| (device.session_no, device.used_ms));
-        let is_lost = floor::is_lost(floor::lost_sessions(&user, txn.rows.seq_floor()), self.session_no);
+        let is_lost = floor::is_lost(floor::lost_sessions(&user, txn.seq_floor()), self.session_no);
         let used_ms = match device {
             Some((current, _)) if self.session_no < current => return Err(Reason::SessionSuperseded.into()),
             // The gateway ends the connection, and the device opens its session again.

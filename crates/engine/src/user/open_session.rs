@@ -76,7 +76,7 @@ impl Operation for OpenSession {
         let (user_key, device_key) = (user_key(&entity), device_key(&entity, command::text(&self.device)));
         password::check_session(txn, &entity, self)?;
         let mut user = state::read::<UserRow>(txn.rows, &user_key)?.cloned().unwrap_or_default();
-        let (status, floor) = (user.status.clone(), txn.rows.seq_floor());
+        let (status, floor) = (user.status.clone(), txn.seq_floor());
         let device = state::read::<DeviceRow>(txn.rows, &device_key)?;
         if let Some(device) = device {
             if is_stale(self, device) {

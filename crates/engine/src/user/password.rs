@@ -205,7 +205,7 @@ impl Operation for RevokeDevicePasswords {
         if let Some(mut counters) = counters.filter(|_| !devices.is_empty()) {
             for key in &devices {
                 // A session number that nobody holds ends the device's session.
-                let session_no = counters.next_session_no.max(txn.rows.seq_floor());
+                let session_no = counters.next_session_no.max(txn.seq_floor());
                 let device = state::change::<DeviceRow>(txn.rows, key)?;
                 (device.session_no, device.nonce, counters.next_session_no) =
                     (session_no, Bytes::new(), session_no + 1);

@@ -89,7 +89,7 @@ impl Operation for RemoveDevice {
         cursors.iter().for_each(|key| txn.rows.remove(key));
         txn.rows.remove(&device_key);
         if user.is_some() {
-            let floor = txn.rows.seq_floor();
+            let floor = txn.seq_floor();
             let row = state::change::<UserRow>(txn.rows, &user_key)?;
             row.devices = row.devices.saturating_sub(u32::from(known));
             row.cursors = row.cursors.saturating_sub(cursors.len() as u32);

@@ -48,7 +48,7 @@ impl Operation for RestoreUser {
             let Some((kind, row)) = Row::restored(told) else { return Err(Reason::Malformed.into()) };
             if let Row::User(before) = row {
                 // What his devices know of his list is counted in seqs that the lost cluster has given.
-                let (head, floor) = (Seq(before.next_seq.saturating_sub(1)), Seq(txn.rows.seq_floor()));
+                let (head, floor) = (Seq(before.next_seq.saturating_sub(1)), Seq(txn.seq_floor()));
                 let next = if floor > head { floor } else { head.next_era() }.next();
                 user.next_seq = user.next_seq.max(next.0);
                 user.next_session_no = user.next_session_no.max(before.next_session_no);

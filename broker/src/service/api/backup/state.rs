@@ -47,7 +47,13 @@ pub(crate) fn get(node: &Node) -> Result<GetBackupStateResponse, Refusal> {
     );
     let lineage = view.lineage.map(|Lineage { id, series, inherited_ms }| BackupLineage { id, series, inherited_ms });
     let apps = names.into_iter().map(|app| settings(&view, app, node.wall_ms())).collect();
-    Ok(GetBackupStateResponse { apps, lineage, restoring: view.restoring, safeguards: Some(view.safeguards) })
+    Ok(GetBackupStateResponse {
+        apps,
+        lineage,
+        restoring: view.restoring,
+        safeguards: Some(view.safeguards),
+        ..Default::default()
+    })
 }
 
 fn settings(view: &MetaView, app: String, now_ms: u64) -> AppSettings {

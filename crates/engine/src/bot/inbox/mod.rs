@@ -169,7 +169,7 @@ fn confirm<R: Rows>(
     number: u64,
     is_expiry: bool,
 ) -> Outcome {
-    let upto = confirmed_by(&head, txn.rows.seq_floor(), number).min(head.confirmed + REMOVED_AT_ONCE);
+    let upto = confirmed_by(&head, txn.seq_floor(), number).min(head.confirmed + REMOVED_AT_ONCE);
     if upto > head.confirmed {
         head.dropped += if is_expiry { upto - head.confirmed } else { 0 };
         remove_upto(txn.rows, entity, &mut head, upto);
@@ -185,12 +185,7 @@ fn remove_upto(rows: &mut impl Rows, entity: &Entity, head: &mut BotInboxRow, up
 
 /// An outcome whose seq is the number of this index.
 fn numbered<R: Rows>(txn: &Txn<'_, R>, index: u64, repeat: bool) -> Outcome {
-    Outcome::Accepted {
-        seq: Seq(index + txn.rows.seq_floor()),
-        stamp: txn.ctx.shown(),
-        repeat,
-        version: Default::default(),
-    }
+    Outcome::Accepted { seq: Seq(index + txn.seq_floor()), stamp: txn.ctx.shown(), repeat, version: Default::default() }
 }
 
 fn check_update(update: &BotUpdateRow) -> Result<(), Refusal> {

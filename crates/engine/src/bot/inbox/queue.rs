@@ -156,7 +156,7 @@ fn push<R: Rows>(txn: &mut Txn<'_, R>, (entity, bot): (&Entity, u64), head: &mut
 
 fn finish<R: Rows>(txn: &mut Txn<'_, R>, names: Names, head: BotInboxRow) {
     let (app, bot) = (txn.command.app.clone(), txn.command.target.clone());
-    txn.effects.push(Effect::Queued { app, bot, last: head.last + txn.rows.seq_floor() });
+    txn.effects.push(Effect::Queued { app, bot, last: head.last + txn.seq_floor() });
     txn.rows.put(head_key(&names.entity), head.into());
     names.write(txn.rows);
 }
