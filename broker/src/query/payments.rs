@@ -78,6 +78,6 @@ impl Query for FindPaymentRequest {
         let key = id.key(&Entity::conversation(&cx.lookup.app, &self.conversation));
         let row = payments(cx.hosted.reader.row(&key).await?).unwrap_or_default();
         let mut all = payment::shown(id.seq, &row);
-        Ok(if is_own { all.last() } else { all.nth(id.index) }.ok_or(Reason::UnknownPayment)?)
+        Ok(if is_own { all.last() } else { all.find(|it| it.id == self.payment) }.ok_or(Reason::UnknownPayment)?)
     }
 }

@@ -136,8 +136,13 @@ impl Row {
         }
     }
 
-    /// Drops the inbox's fields from a restored row below level 5, as a replica of an older release does when it decodes it.
+    /// Drops the fields of later levels from a restored row, as a replica of an older release does when it decodes it.
     pub(crate) fn drop_inbox_fields(&mut self, level: stentor_proto::ids::ApplyLevel) {
+        match self {
+            _ if level >= crate::rules::LEVEL_6 => {}
+            Self::Payments(row) => row.attempts.iter_mut().for_each(|attempt| attempt.salt = 0),
+            _ => {}
+        }
         match self {
             _ if level >= crate::rules::LEVEL_5 => {}
             Self::Conversation(row) => {

@@ -129,6 +129,8 @@ const FOURTH: Rules = Rules { stays_make_room: true, devices: 512, ..FIRST };
 pub const LEVEL_4: ApplyLevel = ApplyLevel(4);
 /// The level of release 0.3.0.
 pub const LEVEL_5: ApplyLevel = ApplyLevel(5);
+/// The level after release 0.3.0.
+pub const LEVEL_6: ApplyLevel = ApplyLevel(6);
 
 /// How long a call rings by default.
 pub const CALL_RING_MS: u32 = 45_000;

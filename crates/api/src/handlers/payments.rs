@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use serde_json::json;
-use stentor_engine::{bot::scope, conversation::payment, effect::Outcome, rules::LEVEL_5};
+use stentor_engine::{bot::scope, conversation::payment, effect::Outcome, rules::{LEVEL_5, LEVEL_6}};
 use stentor_proto::{
     ids::AppId,
     internal::{BeginPayment, BotUpdateRow, ConfirmPayment, FindPaymentRequest, SettlePayment, change_payment::Step},
@@ -30,6 +30,8 @@ const CONFIRM_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How long the provider accepts a checkout token.
 const CHECKOUT_LIFETIME_S: u64 = 15 * 60;
+/// The number in a payment's id has at most 15 digits.
+const SALTS: u64 = 10_000_000_000_000;
 
 /// The body of a callback.
 #[derive(Deserialize)]
@@ -77,6 +79,7 @@ impl Handlers {
             repeatable: invoice.repeatable,
             confirm: invoice.confirm,
             checkout: XxHash3_64::oneshot(client_id.as_bytes()),
+salt: if self.cluster.level() >= LEVEL_6 { self.cluster.host().random::<u64>() % SALTS } else { 0 },
         };
         self.propose(&claims.app, &id, &payment::change(&claims.app, &id, Some(actor(claims)), Step::Begin(begin)))
             .await?;

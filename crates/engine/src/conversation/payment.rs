@@ -26,7 +26,7 @@ use crate::{
     key::{Entity, Kind, RowKey},
     operation::{Operation, Scope, Stop, check_actor, id},
     rows::Rows,
-    rules::{LEVEL_5, Rules},
+    rules::{LEVEL_5, LEVEL_6, Rules},
     state,
 };
 
@@ -35,7 +35,7 @@ pub const MAX_PAYMENTS: usize = 100;
 /// Bytes of a charge's id, a seller's refusal and an invoice's payload.
 const MAX_TEXT_BYTES: usize = 256;
 
-/// The id of a payment. Its text is `SEQ-PAYER-NUMBER`, with the payer as a hash.
+/// The id of a payment. Its text is `SEQ-PAYER-NUMBER`, with the payer as a hash. The number is `100 × salt + index`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PaymentId {
     /// Of the invoice.
@@ -43,21 +43,24 @@ pub struct PaymentId {
     payer: u64,
     /// The position in the payer's row.
     pub index: usize,
+    /// Random, since a position is used again after a restore, a rescue or an erasure. 0 below apply level 6.
+    salt: u64,
 }
 
 impl PaymentId {
-    /// The id of a user's first payment.
+    /// The id of a user's first payment, without a salt.
     pub fn first(seq: u64, user: &str) -> Self {
-        Self { seq, payer: XxHash3_64::oneshot_with_seed(seq, user.as_bytes()), index: 0 }
+        Self { seq, payer: XxHash3_64::oneshot_with_seed(seq, user.as_bytes()), index: 0, salt: 0 }
     }
 
     /// Accepts only the spelling that [`fmt::Display`] gives.
     pub fn parse(text: &str) -> Result<Self, Reason> {
         let parse = || {
             let (seq, rest) = text.split_once('-')?;
-            let (payer, index) = rest.split_once('-')?;
+            let (payer, number) = rest.split_once('-')?;
             let payer = u64::from_str_radix(payer, 16).ok()?;
-            Some(Self { seq: seq.parse().ok()?, payer, index: index.parse().ok()? })
+            let (number, positions) = (number.parse::<u64>().ok()?, MAX_PAYMENTS as u64);
+Some(Self { seq: seq.parse().ok()?, payer, index: (number % positions) as usize, salt: number / positions })
         };
         parse().filter(|id| id.to_string() == text).ok_or(Reason::UnknownPayment)
     }
@@ -70,7 +73,8 @@ impl PaymentId {
 
 impl fmt::Display for PaymentId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{:016x}-{}", self.seq, self.payer, self.index)
+        let number = u128::from(self.salt) * MAX_PAYMENTS as u128 + self.index as u128;
+write!(f, "{}-{:016x}-{number}", self.seq, self.payer)
     }
 }
 
@@ -83,7 +87,7 @@ pub fn invoice_key(entity: &Entity, seq: u64) -> RowKey {
 pub fn shown(seq: u64, row: &PaymentsRow) -> impl Iterator<Item = Payment> {
     let first = PaymentId::first(seq, &row.payer);
     row.attempts.iter().enumerate().map(move |(index, attempt)| Payment {
-        id: PaymentId { index, ..first }.to_string(),
+        id: PaymentId { index, salt: attempt.salt, ..first }.to_string(),
         seq,
         payer: row.payer.clone(),
         amount: row.amount,
@@ -112,6 +116,10 @@ fn check_text(field: &str, text: &str) -> Result<(), Refusal> {
 impl Operation for ChangePayment {
     const SCOPE: Scope = Scope::Conversation;
     const SINCE: ApplyLevel = LEVEL_5;
+
+fn since(&self) -> ApplyLevel {
+if matches!(&self.step, Some(Step::Begin(begin)) if begin.salt != 0) { LEVEL_6 } else { Self::SINCE }
+}
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         match self.step.as_ref().ok_or(Reason::Malformed)? {
@@ -182,9 +190,10 @@ fn begin<R: Rows>(txn: &mut Txn<'_, R>, actor: &Actor, step: &BeginPayment) -> R
         return Ok(Outcome::Done);
     }
     let status = if step.confirm { PaymentStatus::Unconfirmed } else { PaymentStatus::Open };
+    let salt = unpaid.as_ref().map_or(step.salt, |last| last.salt);
     let opened = !step.confirm || unpaid.is_some_and(|last| last.opened);
     let (status, changed_ms, checkout) = (status.into(), now.0, step.checkout);
-    row.attempts.push(PaymentAttempt { status, changed_ms, checkout, opened, ..PaymentAttempt::default() });
+    row.attempts.push(PaymentAttempt { status, changed_ms, checkout, opened, salt, ..PaymentAttempt::default() });
     txn.rows.put(key, row.into());
     Ok(Outcome::Done)
 }
@@ -196,6 +205,7 @@ fn find<R: Rows>(
     id: PaymentId,
 ) -> Result<PaymentsRow, Stop> {
     let row = state::read::<PaymentsRow>(txn.rows, &id.key(entity))?;
+    let row = row.filter(|row| row.attempts.get(id.index).is_some_and(|attempt| attempt.salt == id.salt));
     Ok(row.filter(|_| id.seq >= head.first_seq).ok_or(Reason::UnknownPayment)?.clone())
 }
 

@@ -209,3 +209,16 @@ fn no_order_of_steps_pays_or_refunds_twice() {
         assert!(histories.is_empty(), "seed {seed}");
     }
 }
+
+#[test]
+fn the_callback_of_a_lost_checkout_does_not_pay_a_new_one() {
+    let salted = |salt| {
+        let payment = PaymentId { salt, ..PaymentId::first(INVOICE, "ann") }.to_string();
+        SettlePayment { payment, ..report("ann", 0, "c1") }
+    };
+    let mut shop = Shop::new();
+    assert_eq!(shop.begin("ann", BeginPayment { salt: 8, ..terms(1) }), "done");
+    assert_eq!(shop.begin("ann", BeginPayment { salt: 9, ..terms(2) }), "done");
+    assert_eq!([0, 7, 9].map(|salt| shop.settle(salted(salt))), ["UNKNOWN_PAYMENT"; 3]);
+    assert_eq!(shop.settle(salted(8)), "event", "an unpaid payment keeps its first id");
+}
