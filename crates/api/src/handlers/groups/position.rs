@@ -22,7 +22,8 @@ pub(super) fn encode(position: &GroupPosition) -> String {
     format!("{FORMAT}{}", BASE64_URL_SAFE_NO_PAD.encode(position.encode_to_vec()))
 }
 
-/// Refuses a position of another group or cluster, or from before a reset.
+/// Refuses a position of another group, or from before a reset. One from before a restore loses its cursors: it
+/// acknowledges nothing, and a pull continues at the saved position.
 pub(super) fn decode(text: &str, instance: u64, group: &ConsumerGroup) -> Result<GroupPosition, Refusal> {
     Reason::Malformed.at_most("position", text.len(), MAX_BYTES, "bytes")?;
     let bytes = text.strip_prefix(FORMAT).and_then(|text| BASE64_URL_SAFE_NO_PAD.decode(text).ok());
@@ -31,10 +32,12 @@ pub(super) fn decode(text: &str, instance: u64, group: &ConsumerGroup) -> Result
         it.part < it.parts && is_ordered && it.shards.iter().all(|shard| shard.holder != 0)
     });
     let position = position.ok_or_else(|| Reason::Malformed.with("`position` is not one that `Pull` has returned"))?;
-    if position.instance != instance {
-        return Err(Reason::FeedTaken.with("`position` is from another cluster, or from before a restore"));
+    check_epoch(&position, group)?;
+    if position.instance == instance {
+        return Ok(position);
     }
-    check_epoch(&position, group).map(|()| position)
+    let GroupPosition { epoch, part, parts, .. } = position;
+    Ok(GroupPosition { instance, epoch, part, parts, ..GroupPosition::default() })
 }
 
 pub(super) fn check_epoch(position: &GroupPosition, group: &ConsumerGroup) -> Result<(), Refusal> {
@@ -86,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn a_position_is_good_only_for_its_cluster_and_epoch() {
+    fn a_position_needs_its_epoch_and_starts_over_after_a_restore() {
         let (holder, start, end_slot) = (u64::MAX, u64::MAX, 16_384);
         let cursor = |shard| ShardCursor { shard, holder, position: u64::MAX, start, behind: true, end_slot };
         let shards = (1..=4_096).map(cursor).collect();
@@ -96,7 +99,8 @@ mod tests {
         };
         let text = encode(&position);
         assert_eq!(reason(&text, 7, 9), Ok(position.clone()));
-        assert_eq!(reason(&text, 8, 9), Err("FEED_TAKEN".into()));
+        assert_eq!(reason(&text, 8, 9), Ok(GroupPosition { instance: 8, shards: Vec::new(), ..position.clone() }));
+assert_eq!(reason(&text, 8, 10), Err("FEED_TAKEN".into()));
         assert_eq!(reason(&text, 7, 10), Err("FEED_TAKEN".into()));
         let no_lease = encode(&GroupPosition { shards: vec![ShardCursor::default()], ..position.clone() });
         let twice = encode(&GroupPosition { shards: vec![cursor(1), cursor(1)], ..position });
