@@ -150,7 +150,7 @@ pub async fn create<S: Leaders>(
     // A shard that was split since is read whole.
     let unchanged: HashSet<u32> =
         base.shards.iter().filter(|shard| about.shards.contains(shard)).map(|shard| shard.shard).collect();
-    base.cursors.retain(|cursor| unchanged.contains(&cursor.shard));
+    base.cursors.retain(|cursor| unchanged.contains(&cursor.shard) && (cursor.has_push_tokens || !cursor.users));
     let there = place.chunks().await?;
     let known = base.pieces.iter().map(|piece| piece.chunk.clone()).filter(|chunk| there.contains_key(chunk)).collect();
     let (stored_bytes, read_bytes) = (AtomicU64::new(0), AtomicU64::new(0));
@@ -283,7 +283,7 @@ impl<S: Leaders> Reading<'_, S> {
             false => full(store, (what, shard), pages, self.now_ms).await?,
         };
         let can_continue = !position.0.is_empty() && unfinished.len() <= MAX_UNFINISHED;
-        Ok((pieces, can_continue.then_some(Cursor { shard, users, position, unfinished })))
+        Ok((pieces, can_continue.then_some(Cursor { shard, users, position, has_push_tokens: users, unfinished })))
     }
 }
 

@@ -60,6 +60,9 @@ pub(crate) struct Cursor {
     pub(crate) users: bool,
     /// As the broker reported it.
     pub(crate) position: Hex,
+    /// False in a backup of 0.3.0 or older, whose users must be read whole once.
+    #[serde(default)]
+    pub(crate) has_push_tokens: bool,
     /// Key prefixes of the conversations that were left out because they were being restored or imported.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) unfinished: Vec<Hex>,

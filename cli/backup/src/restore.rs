@@ -233,7 +233,8 @@ impl<T: Target> Batch<'_, T> {
 
     /// All rows of a conversation or a user have been read.
     async fn end(&mut self, Entity { mut part, late, head }: Entity) -> Result<(), BackupError> {
-        self.done.users += u64::from(part.is_user && !part.is_ledger());
+        let is_bucket = matches!(&part.rows[..], [(kind, ..)] if *kind == stentor_engine::key::Kind::PushOwners as u8);
+        self.done.users += u64::from(part.is_user && !part.is_ledger() && !is_bucket);
         for row in late {
             self.add(&mut part, row).await?;
         }

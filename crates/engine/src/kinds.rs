@@ -336,11 +336,11 @@ row_kinds! {
     /// The user's picture.
     0x2f UserAvatar = Avatar,                                      5 Empty     Owned     Never   Rows     IfAbsent;
     /// The push tokens of the user's devices. A restore must not bring back one that another user has by now.
-    0x30 PushTokens: PushTokens(PushTokensRow),                    5 Empty     Owned     Never   Local    Refused;
+    0x30 PushTokens: PushTokens(PushTokensRow),                    5 Empty     Owned     Never   Rows     IfAbsent;
     /// The push preferences of the user and the user's devices.
     0x31 PushPreferences: PushPreferences(PushPreferencesRow, Box), 5 Empty     Owned     Never   Rows     IfAbsent;
     /// One bucket of the index from a push token to its user. The bucket is stored as a user.
-    0x32 PushOwners: PushOwners(PushOwnersRow),                    5 Empty     Owned     Never   Local    Refused;
+    0x32 PushOwners: PushOwners(PushOwnersRow),                    5 Empty     Owned     Never   Rows     IfAbsent;
     /// The user key, the devices' keys and packages of last resort, and the sealed secrets.
     0x33 UserKeys: UserKeys(UserKeysRow, Box),                     5 Empty     Owned     Never   Rows     IfAbsent;
     /// A device's single-use key packages. A restore must not bring a used one back. Sub key: device.

@@ -33,6 +33,9 @@ const MAX_BYTES_PER_SLOT: u64 = 64 << 10;
 /// The most records that one checkpoint removes.
 const TRIM_RECORDS: usize = 64;
 const POSITION_BYTES: usize = 40;
+/// The top byte of a position's term. Raise it when backups gain an existing kind of row: earlier records do not list its
+/// changes, and must match no later position.
+const VERSION: u64 = 1 << 56;
 
 /// The keys `[from, end)`.
 type Span = (Vec<u8>, Vec<u8>);
@@ -53,7 +56,7 @@ impl Position {
     pub fn of(row: &AppliedRow) -> Self {
         let members = row.membership.as_ref().map(Message::encode_to_vec).unwrap_or_default();
         let members = chain(row.membership_term.rotate_left(32) ^ row.membership_index, &members);
-        Self { term: row.term, index: row.index, stamp_ms: row.last_stamp_ms, chain_hash: row.chain_hash, members }
+        Self { term: row.term | VERSION, index: row.index, stamp_ms: row.last_stamp_ms, chain_hash: row.chain_hash, members }
     }
 
     /// Its opaque form.

@@ -154,8 +154,12 @@ pub(super) async fn commands_set_explain_and_test(world: &World) {
     assert!(!export.stdout.contains("kim-token"));
 }
 
-pub(super) async fn a_restore_has_preferences_and_no_tokens(world: &World) {
+pub(super) async fn a_restored_cluster_notifies_absent_devices(world: &World) {
     let backups = world.cluster.dir.join("backups").display().to_string();
+    world.cluster.run(&["admin", "backup", "create", &backups], b"").well();
+    // Only the incremental backup has this token.
+    world.register("lea", "lea-token").await;
+    world.group("restored", &["lea"]).await;
     world.cluster.run(&["admin", "backup", "create", &backups], b"").well();
     let restored = Processes::with(&["--brokers", "1", "--gateways", "1", "--shards", "2"]);
     restored.run(&["admin", "restore", &backups], b"").well();
@@ -165,5 +169,11 @@ pub(super) async fn a_restore_has_preferences_and_no_tokens(world: &World) {
         [&settings["preferences"]["level"], &settings["conversation"]["level"]],
         ["PUSH_LEVEL_MENTIONS", "PUSH_LEVEL_ALL"]
     );
-    assert_eq!(settings["devices"], json!([{ "device": "tablet", "preferences": { "quietHours": {} } }]));
+    let tablet = &settings["devices"][0];
+    assert_eq!((&tablet["device"], &tablet["preferences"]), (&json!("tablet"), &json!({ "quietHours": {} })));
+    restored.run_line("send restored back --user ann").well();
+    assert_eq!(world.notification("lea-token", "restored", 1 << 32).await["text"], "back");
+    restored.run_line("push register custom lea-token --user max --device phone").well();
+    let previous = admin.ok("Push/GetSettings", json!({ "user": "lea" })).await;
+    assert_eq!(previous["devices"], Value::Null, "the next user of a phone takes its token");
 }

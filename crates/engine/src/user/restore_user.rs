@@ -15,7 +15,7 @@ use crate::{
     key::{Class, Entity, Kind, RowKey},
     operation::{Operation, Scope, Stop},
     rows::{Row, Rows, is_restorable},
-    rules::Rules,
+    rules::{LEVEL_6, Rules},
     state,
 };
 
@@ -28,7 +28,10 @@ impl Operation for RestoreUser {
     const SCOPE: Scope = Scope::User;
 
     fn since(&self) -> ApplyLevel {
-        Kind::level_of(self.rows.iter().map(|row| row.kind))
+        let level = Kind::level_of(self.rows.iter().map(|row| row.kind));
+        // Level 5 has these rows, but refuses to restore them.
+        let is_push = |row: &RestoredRow| matches!(Kind::from_number(row.kind), Some(Kind::PushTokens | Kind::PushOwners));
+        if self.rows.iter().any(is_push) { level.max(LEVEL_6) } else { level }
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
@@ -67,7 +70,10 @@ impl Operation for RestoreUser {
             txn.rows.put(key, row);
         }
         block::wake_runner(txn, &user);
+        // A bucket of token owners is no user.
+        if !matches!(&self.rows[..], [row] if row.kind == Kind::PushOwners as u32) {
         txn.rows.put(user_key(&entity), user.into());
+}
         Ok(Outcome::Done)
     }
 }
