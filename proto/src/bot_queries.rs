@@ -34,4 +34,6 @@ queries! {
     Rows(BotRowsRead) -> BotRows;
     /// Finds the bots of a conversation.
     Members(BotMembersRead) -> BotMembers, by conversation;
+    /// Reads the seqs that a conversation has skipped.
+    Skipped(SkippedSeqsRead) -> SkippedSeqs, by conversation;
 }

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { expect } from "@playwright/test";
 import { BotWorld, type Caller, until } from "./support/bot-world.js";
 import { test } from "./support/chat.js";
+import { Cluster } from "./support/cluster.js";
 import { scopes, type Telegram, telegram } from "./support/telegram/bots.js";
 
 /** A GIF of one pixel. */
@@ -282,4 +283,37 @@ test("a long poll ends when its token is replaced or its gateway stops", async (
   const drained = other("getUpdates", { offset: update_id + 1, timeout: 50 });
   await until(() => pending(kept.bot)).toBe(0);
   await Promise.all([cluster.run("cluster", "stop", "gateway-2"), fails(drained, 502, "Bad Gateway")]);
+});
+
+test("ids ascend within 32 bits after a restore, and that of a lost message is unknown", async ({ cluster }) => {
+  const { token, bot, conversation, chat_id, say } = await pair("rita");
+  const kept = await bot("sendMessage", { chat_id, text: "kept" });
+  const backups = join(cluster.dir, "backups");
+  await cluster.run("admin", "backup", "create", backups);
+  await say("lost");
+  const [lost] = await take(bot, 1);
+
+  const restored = await Cluster.up({ shards: 1, flags: ["--no-search"] });
+  try {
+    await restored.run("admin", "restore", backups);
+    await restored.send("rita", conversation, ["new"]);
+    const again = telegram(restored.url(), token);
+    await until(() => again("getUpdates", { offset: lost.update_id + 1, timeout: 1 })).toHaveLength(1);
+    const [{ update_id, message }] = await take(again, 1);
+    expect(await again("getUpdates")).toEqual([]);
+    expect(update_id).toBeGreaterThan(lost.update_id);
+    expect(message.message_id).toBeGreaterThan(lost.message.message_id);
+    expect(Math.max(update_id, message.message_id)).toBeLessThan(2 ** 31);
+
+    const reply = await again("sendMessage", { chat_id, text: "hi", reply_to_message_id: message.message_id });
+    expect(reply.message_id).toBe(message.message_id + 1);
+    for (const { message_id } of [kept, reply]) {
+      expect(await again("editMessageText", { chat_id, message_id, text: "edited" })).toMatchObject({ message_id });
+      expect(await again("deleteMessage", { chat_id, message_id })).toBe(true);
+    }
+    const late = await again("sendMessage", { chat_id, text: "hi", reply_to_message_id: lost.message.message_id });
+    expect(late.description).toContain("message to be replied not found");
+  } finally {
+    await restored.down();
+  }
 });

@@ -2,17 +2,20 @@
 
 use stentor_engine::{
     access,
-    bot::inbox::{self, BATCH, KINDS},
+    bot::{
+        inbox::{self, BATCH, KINDS},
+        short_ids,
+    },
     conversation::forget::AT_ONCE,
     key::{Entity, Kind, RowKey},
     rows::Row,
 };
 use stentor_proto::{
     Bytes,
-    ids::{AppId, UserId},
+    ids::{AppId, ConversationId, UserId},
     internal::{
         BotCheck, BotInboxPage, BotInboxRead, BotInboxRow, BotMember, BotMembers, BotMembersRead, BotNumberRead,
-        BotNumberRow, BotRows, BotRowsRead, BotStay,
+        BotNumberRow, BotRows, BotRowsRead, BotStay, SkippedSeqs, SkippedSeqsRead,
     },
     reason::Reason,
     v1::Permission,
@@ -30,7 +33,7 @@ const MAX_BOTS: usize = 1_000;
 
 async fn head(hosted: &HostedShard, bot: &Entity) -> Result<BotInboxRow, NotRead> {
     let row = hosted.reader.row(&inbox::head_key(bot)).await?;
-    Ok(if let Some(Row::BotInbox(head)) = row { head } else { BotInboxRow::default() })
+    Ok(if let Some(Row::BotInbox(head)) = row { *head } else { BotInboxRow::default() })
 }
 
 /// The number of a bot's newest update, read without waking the shard.
@@ -61,6 +64,8 @@ impl Query for BotInboxRead {
             upto: floor + upto,
             confirmed: floor + head.confirmed,
             last: floor + head.last,
+            floor,
+            short_base: (head.short_floor == floor).then_some(head.short_base),
             state: Some(inbox::state_of(&head)),
             commands: if let Some(Row::BotCommands(row)) = commands { row.commands } else { Vec::new() },
         })
@@ -80,6 +85,24 @@ impl Query for BotNumberRead {
             }
             _ => Err(Reason::UnknownConversation.invalid("number", self.number, "one that the bot has met").into()),
         }
+    }
+}
+
+/// It needs no participant, since the event that removes a bot has an id too.
+impl Query for SkippedSeqsRead {
+    type Response = SkippedSeqs;
+    type Access = Caller;
+
+    async fn run(&self, cx: Context<'_>, _: Caller) -> Result<SkippedSeqs, NotRead> {
+        ConversationId::check(self.conversation.as_bytes()).map_err(bad_id)?;
+        let entity = Entity::conversation(&cx.lookup.app, &self.conversation);
+        let rows = cx.hosted.reader.rows(vec![entity.head(), entity.gaps()]).await?;
+        let gaps = match &rows[..] {
+            [Some(Row::Conversation(head)), Some(Row::Gaps(row))] => short_ids::skipped_seqs(head, &row.gaps),
+            [Some(Row::Conversation(head)), _] => short_ids::skipped_seqs(head, &[]),
+            _ => Vec::new(),
+        };
+        Ok(SkippedSeqs { gaps })
     }
 }
 

@@ -96,6 +96,7 @@ public_queries! {
     stentor_proto::bot_queries::Members,
     stentor_proto::bot_queries::Number,
     stentor_proto::bot_queries::Rows,
+    stentor_proto::bot_queries::Skipped,
     stentor_proto::feed::Consumers,
     stentor_proto::feed::Events,
     stentor_proto::feed::Notes,

@@ -352,7 +352,7 @@ row_kinds! {
     /// The bytes of that part, under the same sub key.
     0x37 ArchiveData: ArchiveData(ArchiveDataRow),                 5 Id        Owned     Never   Rows     IfAbsent;
     /// The counters of a bot's inbox.
-    0x38 BotInbox: BotInbox(BotInboxRow),                          5 Empty     Owned     Never   Rows     IfAbsent;
+    0x38 BotInbox: BotInbox(BotInboxRow, Box),                     5 Empty     Owned     Never   Rows     IfAbsent;
     /// The commands that clients suggest for a bot.
     0x39 BotCommands: BotCommands(BotCommandsRow),                 5 Empty     Owned     Never   Rows     IfAbsent;
     /// An update that a bot has not confirmed. The erasure of a user whom it names removes it too. Sub key: its index.

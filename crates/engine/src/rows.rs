@@ -140,6 +140,8 @@ impl Row {
     pub(crate) fn drop_inbox_fields(&mut self, level: stentor_proto::ids::ApplyLevel) {
         match self {
             _ if level >= crate::rules::LEVEL_6 => {}
+            Self::Conversation(row) => row.created_floor = 0,
+            Self::BotInbox(row) => (row.short_base, row.short_floor) = (0, 0),
             Self::Payments(row) => row.attempts.iter_mut().for_each(|attempt| attempt.salt = 0),
             _ => {}
         }

@@ -170,8 +170,9 @@ impl<'a> Call<'a> {
 
     /// The message of `message_id`, whatever the bot's scopes. Its content must pass [`Self::may_read`] before the bot gets it.
     pub(crate) async fn message(&self, chat: &Chat, verb: &str) -> Result<Event, Error> {
-        let seq = self.params.required_number("message_id")?;
+        let id = self.params.required_number("message_id")?;
         Budget::of_caller(&**self.handlers.cluster(), self.caller).admit(Cost::of(Meter::Calls, 1))?;
+        let seq = self.seq_of(chat, id).await?;
         let request = HistoryRequest {
             conversation: chat.id.clone(),
             seqs: vec![seq],

@@ -15,10 +15,12 @@ mod methods;
 mod multipart;
 mod objects;
 mod params;
+mod short_ids;
 mod updates;
 
 pub use call::{Call, call_from_webhook};
 pub use error::Error;
 pub use extension::EXTENSION;
 pub use params::Params;
+pub use short_ids::webhook_updates;
 pub use updates::updates_json;

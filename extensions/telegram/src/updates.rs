@@ -1,6 +1,6 @@
 //! Translates the updates of a bot's inbox. One of them can be several of Telegram's, such as the pictures of an album.
 //!
-//! The last `update_id` of the inbox's update `n` is `10 n`, and the others count down from it. So an offset says which
+//! The last `update_id` of the update with the short number `n` is `10 n`, and the others count down from it. So an offset says which
 //! updates of the inbox are confirmed, and no gateway keeps state.
 
 use serde_json::{Value, json};
@@ -21,17 +21,23 @@ const STRIDE: u64 = 10;
 /// An update's type and content.
 type Typed = (&'static str, Value);
 
-/// The number up to which an offset confirms the inbox.
+/// The short number up to which an offset confirms the inbox.
 pub(crate) fn confirmed_by(offset: u64) -> u64 {
     offset.saturating_sub(1) / STRIDE
 }
 
-/// Telegram's updates for one of the inbox, as far as the bot's `allowed_updates` has their types.
-pub fn updates_json(app: &AppId, stored: &StoredBot, update: &BotUpdate) -> Vec<Value> {
-    stored.bot.as_ref().map_or_else(Vec::new, |bot| translate(app, bot, &stored.allowed_updates, update))
+/// The last short number of which an offset has seen a part.
+pub(crate) fn seen_by(offset: u64) -> u64 {
+    offset.saturating_sub(1).div_ceil(STRIDE)
 }
 
-pub(crate) fn translate(app: &AppId, bot: &Bot, allowed: &[String], update: &BotUpdate) -> Vec<Value> {
+/// Telegram's updates for one of the inbox, as far as the bot's `allowed_updates` has their types. Their ids are
+/// not shortened.
+pub fn updates_json(app: &AppId, stored: &StoredBot, update: &BotUpdate) -> Vec<Value> {
+    stored.bot.as_ref().map_or_else(Vec::new, |bot| translate(app, bot, &stored.allowed_updates, update, update.number))
+}
+
+pub(crate) fn translate(app: &AppId, bot: &Bot, allowed: &[String], update: &BotUpdate, short: u64) -> Vec<Value> {
     let scene = Scene {
         app,
         bot,
@@ -43,7 +49,7 @@ pub(crate) fn translate(app: &AppId, bot: &Bot, allowed: &[String], update: &Bot
     };
     let mut typed = typed(&scene, update).unwrap_or_default();
     typed.truncate(STRIDE as usize);
-    let first = (update.number.saturating_mul(STRIDE).saturating_add(1)).saturating_sub(typed.len() as u64);
+    let first = (short.saturating_mul(STRIDE).saturating_add(1)).saturating_sub(typed.len() as u64);
     let is_allowed = |name: &str| match allowed {
         [] => name != "chat_member",
         _ => allowed.iter().any(|it| it == name),
@@ -173,7 +179,7 @@ mod tests {
         let update =
             BotUpdate { number: 3, kind: kind.into(), conversation: "tea".into(), user: "ann".into(), ..update };
         let allowed: Vec<_> = allowed.iter().map(|it| (*it).to_owned()).collect();
-        translate(&AppId::new("app").unwrap(), &bot, &allowed, &update)
+        translate(&AppId::new("app").unwrap(), &bot, &allowed, &update, update.number)
     }
 
     fn of(event: Event) -> BotUpdate {

@@ -56,7 +56,13 @@ impl Position {
     pub fn of(row: &AppliedRow) -> Self {
         let members = row.membership.as_ref().map(Message::encode_to_vec).unwrap_or_default();
         let members = chain(row.membership_term.rotate_left(32) ^ row.membership_index, &members);
-        Self { term: row.term | VERSION, index: row.index, stamp_ms: row.last_stamp_ms, chain_hash: row.chain_hash, members }
+        Self {
+            term: row.term | VERSION,
+            index: row.index,
+            stamp_ms: row.last_stamp_ms,
+            chain_hash: row.chain_hash,
+            members,
+        }
     }
 
     /// Its opaque form.

@@ -4,7 +4,12 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use serde_json::json;
-use stentor_engine::{bot::scope, conversation::payment, effect::Outcome, rules::{LEVEL_5, LEVEL_6}};
+use stentor_engine::{
+    bot::scope,
+    conversation::payment,
+    effect::Outcome,
+    rules::{LEVEL_5, LEVEL_6},
+};
 use stentor_proto::{
     ids::AppId,
     internal::{BeginPayment, BotUpdateRow, ConfirmPayment, FindPaymentRequest, SettlePayment, change_payment::Step},
@@ -79,7 +84,7 @@ impl Handlers {
             repeatable: invoice.repeatable,
             confirm: invoice.confirm,
             checkout: XxHash3_64::oneshot(client_id.as_bytes()),
-salt: if self.cluster.level() >= LEVEL_6 { self.cluster.host().random::<u64>() % SALTS } else { 0 },
+            salt: if self.cluster.level() >= LEVEL_6 { self.cluster.host().random::<u64>() % SALTS } else { 0 },
         };
         self.propose(&claims.app, &id, &payment::change(&claims.app, &id, Some(actor(claims)), Step::Begin(begin)))
             .await?;

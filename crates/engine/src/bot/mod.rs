@@ -8,4 +8,5 @@ pub mod methods;
 pub mod numbers;
 pub mod registry;
 pub mod scope;
+pub mod short_ids;
 pub mod trail;

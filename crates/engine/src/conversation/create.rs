@@ -110,6 +110,7 @@ impl Operation for Create {
             next_seq: first.0,
             version: deleted.version,
             deletion: deleted.deletion,
+            created_floor: created_floor(txn, &deleted),
             epoch: deleted.epoch,
             changes: deleted.changes,
             last_ms: if txn.ctx.level >= crate::rules::LEVEL_5 { txn.ctx.shown().0 } else { 0 },
@@ -227,6 +228,11 @@ fn creation_seq(head: &ConversationRow, level: ApplyLevel) -> Seq {
     }
     let era = Seq(0).next_era().0;
     Seq((head.first_seq - head.first_seq % era).max(1))
+}
+
+fn created_floor<R: Rows>(txn: &Txn<'_, R>, deleted: &ConversationRow) -> u64 {
+    let is_first = txn.ctx.level >= crate::rules::LEVEL_6 && deleted.next_seq == 0;
+    if is_first { txn.seq_floor() } else { deleted.created_floor }
 }
 
 /// Lets the first participants in, each by an event of its own.

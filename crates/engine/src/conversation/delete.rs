@@ -101,6 +101,7 @@ impl Operation for DeleteConversation {
         call.into_iter().for_each(|call| call.discard(txn));
         let (seq, next_seq, version) = (Seq(head.next_seq), head.next_seq + 1, head.version);
         let mut tombstone = ConversationRow { first_seq: next_seq, next_seq, version, deletion, ..Default::default() };
+        tombstone.created_floor = head.created_floor;
         if super::encryption::is_encrypted(&head) {
             (tombstone.encrypted_seq, tombstone.epoch, tombstone.changes) =
                 (head.encrypted_seq, head.epoch, head.changes);

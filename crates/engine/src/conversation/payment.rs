@@ -60,7 +60,7 @@ impl PaymentId {
             let (payer, number) = rest.split_once('-')?;
             let payer = u64::from_str_radix(payer, 16).ok()?;
             let (number, positions) = (number.parse::<u64>().ok()?, MAX_PAYMENTS as u64);
-Some(Self { seq: seq.parse().ok()?, payer, index: (number % positions) as usize, salt: number / positions })
+            Some(Self { seq: seq.parse().ok()?, payer, index: (number % positions) as usize, salt: number / positions })
         };
         parse().filter(|id| id.to_string() == text).ok_or(Reason::UnknownPayment)
     }
@@ -74,7 +74,7 @@ Some(Self { seq: seq.parse().ok()?, payer, index: (number % positions) as usize,
 impl fmt::Display for PaymentId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let number = u128::from(self.salt) * MAX_PAYMENTS as u128 + self.index as u128;
-write!(f, "{}-{:016x}-{number}", self.seq, self.payer)
+        write!(f, "{}-{:016x}-{number}", self.seq, self.payer)
     }
 }
 
@@ -117,9 +117,9 @@ impl Operation for ChangePayment {
     const SCOPE: Scope = Scope::Conversation;
     const SINCE: ApplyLevel = LEVEL_5;
 
-fn since(&self) -> ApplyLevel {
-if matches!(&self.step, Some(Step::Begin(begin)) if begin.salt != 0) { LEVEL_6 } else { Self::SINCE }
-}
+    fn since(&self) -> ApplyLevel {
+        if matches!(&self.step, Some(Step::Begin(begin)) if begin.salt != 0) { LEVEL_6 } else { Self::SINCE }
+    }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         match self.step.as_ref().ok_or(Reason::Malformed)? {

@@ -30,7 +30,8 @@ impl Operation for RestoreUser {
     fn since(&self) -> ApplyLevel {
         let level = Kind::level_of(self.rows.iter().map(|row| row.kind));
         // Level 5 has these rows, but refuses to restore them.
-        let is_push = |row: &RestoredRow| matches!(Kind::from_number(row.kind), Some(Kind::PushTokens | Kind::PushOwners));
+        let is_push =
+            |row: &RestoredRow| matches!(Kind::from_number(row.kind), Some(Kind::PushTokens | Kind::PushOwners));
         if self.rows.iter().any(is_push) { level.max(LEVEL_6) } else { level }
     }
 
@@ -72,8 +73,8 @@ impl Operation for RestoreUser {
         block::wake_runner(txn, &user);
         // A bucket of token owners is no user.
         if !matches!(&self.rows[..], [row] if row.kind == Kind::PushOwners as u32) {
-        txn.rows.put(user_key(&entity), user.into());
-}
+            txn.rows.put(user_key(&entity), user.into());
+        }
         Ok(Outcome::Done)
     }
 }

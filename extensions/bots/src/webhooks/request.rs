@@ -59,7 +59,8 @@ pub(super) async fn send(
         let headers = webhook::headers(&id, lease.cluster.host().wall_ms(), body.as_bytes(), &[key.as_slice()]);
         return post(lease, metrics, Request::post(&target.url, headers, body)).await.map(drop);
     }
-    for part in stentor_telegram::updates_json(&lease.app, stored, update) {
+    let parts = Box::pin(stentor_telegram::webhook_updates(&lease.handlers, &lease.app, stored, update)).await;
+    for part in parts.map_err(|refusal| failure(&refusal.reason, 0))? {
         let mut headers = vec![("content-type", "application/json".to_owned())];
         if !target.secret.is_empty() {
             headers.push(("x-telegram-bot-api-secret-token", target.secret.clone()));

@@ -62,11 +62,12 @@ pub(super) async fn edit(call: &Call<'_>, part: Option<&str>) -> Result<Value, E
     let shown = call.outline(&chat).await;
     let mut result = call.scene(&chat, &shown, &BTreeMap::new(), &[]).message(&message);
     result["edit_date"] = (call.now_ms() / 1_000).into();
-    Ok(result)
+    Ok(call.with_short_ids(&chat, vec![result]).await?.pop().unwrap_or_default())
 }
 
 /// Returns whether the message was there.
-async fn delete_one(call: &Call<'_>, chat: &Chat, seq: u64) -> Result<bool, Error> {
+async fn delete_one(call: &Call<'_>, chat: &Chat, id: u64) -> Result<bool, Error> {
+    let seq = call.seq_of(chat, id).await?;
     // A private command has the id 0.
     if seq == 0 {
         return Ok(false);
@@ -83,17 +84,17 @@ async fn delete_one(call: &Call<'_>, chat: &Chat, seq: u64) -> Result<bool, Erro
 }
 
 pub(super) async fn delete(call: &Call<'_>) -> Result<Value, Error> {
-    let (chat, seq) = (call.chat().await?, call.params.required_number("message_id")?);
-    if delete_one(call, &chat, seq).await? { Ok(true.into()) } else { Err(Error::bad("message to delete not found")) }
+    let (chat, id) = (call.chat().await?, call.params.required_number("message_id")?);
+    if delete_one(call, &chat, id).await? { Ok(true.into()) } else { Err(Error::bad("message to delete not found")) }
 }
 
 pub(super) async fn delete_all(call: &Call<'_>) -> Result<Value, Error> {
     let ids = call.params.list("message_ids", 100)?;
-    let seqs: Option<Vec<u64>> = ids.iter().map(|id| id.as_u64().or_else(|| string(id).parse().ok())).collect();
-    let seqs = seqs.filter(|seqs| !seqs.is_empty()).ok_or_else(|| Error::bad("invalid message_ids specified"))?;
+    let ids: Option<Vec<u64>> = ids.iter().map(|id| id.as_u64().or_else(|| string(id).parse().ok())).collect();
+    let ids = ids.filter(|ids| !ids.is_empty()).ok_or_else(|| Error::bad("invalid message_ids specified"))?;
     let chat = call.chat().await?;
-    for seq in seqs {
-        delete_one(call, &chat, seq).await?;
+    for id in ids {
+        delete_one(call, &chat, id).await?;
     }
     Ok(true.into())
 }
@@ -139,7 +140,7 @@ pub(super) async fn pin(call: &Call<'_>, remove: bool) -> Result<Value, Error> {
             call.api::<conversations::Show>(ShowRequest { conversation: chat.id.clone(), linearizable: true }).await?;
         *shown.pinned.last().ok_or_else(|| Error::bad("message to unpin not found"))?
     } else {
-        call.params.required_number("message_id")?
+        call.seq_of(&chat, call.params.required_number("message_id")?).await?
     };
     call.api::<messages::Pin>(PinRequest { conversation: chat.id, seq, remove, client_id: String::new() }).await?;
     Ok(true.into())

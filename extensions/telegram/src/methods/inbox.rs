@@ -11,7 +11,7 @@ use stentor_proto::{
     },
 };
 
-use crate::{Call, Error, objects::string, updates};
+use crate::{Call, Error, objects::string, short_ids::translate_page, updates};
 
 const MAX_WAIT_S: i64 = 50;
 /// The pages that one call passes over. They cover a full inbox.
@@ -79,20 +79,23 @@ pub(super) async fn get_updates(call: &Call<'_>) -> Result<Value, Error> {
     let wait_ms = params.number::<i64>("timeout")?.unwrap_or_default().clamp(0, MAX_WAIT_S) as u64 * 1_000;
     let (allowed, deadline_ms) = (allowed_types(call).await?, call.now_ms() + wait_ms);
     let first_id = u64::try_from(offset).unwrap_or_default();
+    // An offset within an album has seen one update more than it confirms.
+    let (confirmed, seen) = (updates::confirmed_by(first_id), updates::seen_by(first_id));
     let mut after = match offset {
-        0.. => updates::confirmed_by(first_id),
+        0 => 0,
+        1.. => call.handlers.update_ids(app, &call.bot, seen).await?.number(confirmed),
         _ => skip_to_last(call, usize::try_from(offset.unsigned_abs()).unwrap_or(usize::MAX)).await?,
     };
     for _ in 0..MAX_PAGES {
         let left_ms = deadline_ms.saturating_sub(call.now_ms()).min(wait_ms);
         let page = page(call, after, limit, left_ms as u32).await?;
-        let translated = page.iter().flat_map(|update| updates::translate(app, &call.bot, &allowed, update));
+        let translated = translate_page(call.handlers, (app, &*call.bot), &allowed, (&page[..], seen)).await?;
         // Only the update that follows the confirmed ones can be confirmed in part.
         let is_seen = |update: &Value| {
             let id = update["update_id"].as_u64().unwrap_or_default();
-            id < first_id && updates::confirmed_by(id) == updates::confirmed_by(first_id)
+            id < first_id && updates::confirmed_by(id) == confirmed
         };
-        let found: Vec<_> = translated.filter(|update| !is_seen(update)).take(limit as usize).collect();
+        let found: Vec<_> = translated.into_iter().filter(|update| !is_seen(update)).take(limit as usize).collect();
         match page.last() {
             // The bot cannot confirm what it never gets.
             Some(last) if found.is_empty() => after = last.number,

@@ -28,16 +28,17 @@ fn of_json(content_type: &str, body: &Value) -> Send {
     Send { content_type: content_type.into(), body: body.to_string().into(), ..Send::default() }
 }
 
-/// The seq that the message replies to, and whether it is sent even if that message is gone.
+/// The id that the message replies to, and whether it is sent even if that message is gone.
 fn reply(params: &Params) -> Result<(u64, bool), Error> {
     let newer = Params::of(params.json("reply_parameters")?);
-    let seq = newer.number("message_id")?.or(params.number("reply_to_message_id")?).unwrap_or_default();
-    Ok((seq, [&newer, params].iter().any(|it| it.flag("allow_sending_without_reply"))))
+    let id = newer.number("message_id")?.or(params.number("reply_to_message_id")?).unwrap_or_default();
+    Ok((id, [&newer, params].iter().any(|it| it.flag("allow_sending_without_reply"))))
 }
 
 /// Sends a message with the parameters that all sends have, and returns one `Message` per file, or one without a file.
 pub(super) async fn post(call: &Call<'_>, chat: &Chat, mut send: Send, files: &[File]) -> Result<Vec<Value>, Error> {
     let (reply_to, is_optional) = reply(&call.params)?;
+    let reply_to = call.seq_of(chat, reply_to).await?;
     send.conversation.clone_from(&chat.id);
     send.files = files.iter().map(|file| file.id.clone()).collect();
     send.fields.extend(keyboards::field(&call.params.json("reply_markup")?)?);
@@ -68,7 +69,8 @@ pub(super) async fn post(call: &Call<'_>, chat: &Chat, mut send: Send, files: &[
         files: files.iter().map(attachment).collect(),
         ..Event::default()
     };
-    Ok(call.scene(chat, &shown, &BTreeMap::new(), files).messages(&event))
+    let messages = call.scene(chat, &shown, &BTreeMap::new(), files).messages(&event);
+    call.with_short_ids(chat, messages).await
 }
 
 pub(super) async fn post_one(call: &Call<'_>, chat: &Chat, send: Send, files: &[File]) -> Result<Value, Error> {

@@ -3,6 +3,7 @@
 
 mod actions;
 mod fill;
+mod short_ids;
 
 use std::time::Duration;
 

@@ -100,7 +100,7 @@ mod tests {
         let text = encode(&position);
         assert_eq!(reason(&text, 7, 9), Ok(position.clone()));
         assert_eq!(reason(&text, 8, 9), Ok(GroupPosition { instance: 8, shards: Vec::new(), ..position.clone() }));
-assert_eq!(reason(&text, 8, 10), Err("FEED_TAKEN".into()));
+        assert_eq!(reason(&text, 8, 10), Err("FEED_TAKEN".into()));
         assert_eq!(reason(&text, 7, 10), Err("FEED_TAKEN".into()));
         let no_lease = encode(&GroupPosition { shards: vec![ShardCursor::default()], ..position.clone() });
         let twice = encode(&GroupPosition { shards: vec![cursor(1), cursor(1)], ..position });

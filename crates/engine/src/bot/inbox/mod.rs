@@ -19,7 +19,7 @@ use stentor_proto::{
 
 use twox_hash::XxHash3_64;
 
-use super::numbers;
+use super::{numbers, short_ids};
 use crate::{
     apply::Txn,
     command,
@@ -28,7 +28,7 @@ use crate::{
     key::{Entity, Kind, RowKey},
     operation::{Operation, Scope, Stop, id},
     rows::{Row, Rows},
-    rules::{LEVEL_5, Rules},
+    rules::{LEVEL_5, LEVEL_6, Rules},
     state,
 };
 
@@ -113,6 +113,10 @@ impl Operation for ChangeBotInbox {
     const SCOPE: Scope = Scope::User;
     const SINCE: ApplyLevel = LEVEL_5;
 
+    fn since(&self) -> ApplyLevel {
+        if matches!(self.step, Some(Step::Rebase(_))) { LEVEL_6 } else { Self::SINCE }
+    }
+
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         match self.step.as_ref().ok_or(Reason::Malformed)? {
             Step::Events(events) => {
@@ -131,7 +135,7 @@ impl Operation for ChangeBotInbox {
             }
             Step::Commands(row) => check_commands(&row.commands),
             Step::Error(error) => Reason::Malformed.at_most("error", error.len(), LABEL_BYTES, "bytes"),
-            Step::Confirm(_) | Step::Expire(_) => Ok(()),
+            Step::Confirm(_) | Step::Expire(_) | Step::Rebase(_) => Ok(()),
         }
     }
 
@@ -148,6 +152,11 @@ impl Operation for ChangeBotInbox {
             Step::Remember(names) => queue::remember(txn, self.bot, names),
             Step::Confirm(number) => Ok(confirm(txn, (&entity, head), *number, false)),
             Step::Expire(number) => Ok(confirm(txn, (&entity, head), *number, true)),
+            Step::Rebase(seen) => {
+                short_ids::rebase(&mut head, txn.seq_floor(), *seen);
+                txn.rows.put(head_key(&entity), head.into());
+                Ok(Outcome::Done)
+            }
             Step::Commands(row) => {
                 txn.rows.put(commands_key(&entity), BotCommandsRow::clone(row).into());
                 Ok(Outcome::Done)

@@ -51,7 +51,7 @@ impl Inbox {
 
     fn head(&self) -> BotInboxRow {
         if let Some(Row::BotInbox(head)) = self.0.rows.get(&head_key(&entity())) {
-            head.clone()
+            BotInboxRow::clone(head)
         } else {
             Default::default()
         }
