@@ -34,6 +34,11 @@ fn main() -> Result<(), Box<dyn Error>> {
     fs::write(out.join("descriptors.bin"), compiler.encode_file_descriptor_set())?;
     fs::write(out.join("methods.rs"), methods(&compiler.descriptor_pool())?)?;
     let descriptors = protox::compile(public.into_iter().chain(internal), ["proto"])?;
+    builder().compile_fds(descriptors)?;
+    Ok(())
+}
+
+fn builder() -> tonic_prost_build::Builder {
     tonic_prost_build::configure()
         .bytes(".")
         // What stands in a log and in rows must be the same on every replica.
@@ -56,6 +61,9 @@ fn main() -> Result<(), Box<dyn Error>> {
         .boxed(".stentor.internal.v1.RelatedRow.card")
         .boxed(".stentor.internal.v1.Schedule.screened")
         .boxed(".stentor.internal.v1.Due.rewritten")
+        .boxed(".stentor.internal.v1.AppendImported.change.send")
+        .boxed(".stentor.internal.v1.AppendImported.change.relate")
+        .boxed(".stentor.internal.v1.AppendImported.change.participant")
         .boxed(".stentor.internal.v1.CreateFile.file")
         .boxed(".stentor.internal.v1.CompleteFile.file")
         .boxed(".stentor.internal.v1.PutDevicePassword.password")
@@ -79,8 +87,6 @@ fn main() -> Result<(), Box<dyn Error>> {
         .build_transport(false)
         .build_client(cfg!(feature = "server"))
         .build_server(cfg!(feature = "server"))
-        .compile_fds(descriptors)?;
-    Ok(())
 }
 
 /// A module per service with the markers of its unary methods, and the functions that range over all of them.

@@ -162,6 +162,11 @@ impl<R: Rows> Txn<'_, R> {
         self.ctx.rules()
     }
 
+    /// The same command in another context. What it changes is not recorded in the feed.
+    pub(crate) fn without_feed<'b>(&'b mut self, ctx: &'b Context) -> Txn<'b, R> {
+        Txn { rows: self.rows, ctx, command: self.command, effects: self.effects, feed: None, records: self.records }
+    }
+
     /// The app, as text.
     pub(crate) fn app(&self) -> &str {
         command::text(&self.command.app)

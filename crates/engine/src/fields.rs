@@ -18,6 +18,9 @@ pub const PUSH_TEXT: &str = "stentor.push_text";
 pub const PUSH_SILENT: &str = "stentor.push_silent";
 /// The field with the buttons under a bot's message.
 pub const BUTTONS: &str = "stentor.buttons";
+/// The id that a person or a conversation has in the product from which it was imported, such as `slack:U1`. It is a field
+/// of a profile, where only admins read and write it, and of a conversation's first event.
+pub const SOURCE_ID: &str = "stentor.source_id";
 /// The field with a bot's reply keyboard.
 pub const KEYBOARD: &str = "stentor.keyboard";
 

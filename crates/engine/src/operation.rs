@@ -144,7 +144,7 @@ macro_rules! operations {
         }
 
         /// See [`Operation::check`].
-        fn check_one(op: &Op, command: &Command, rules: &Rules) -> Result<(), Refusal> {
+        pub(crate) fn check_one(op: &Op, command: &Command, rules: &Rules) -> Result<(), Refusal> {
             match op { $(Op::$name(op) => op.check(command, rules).map_err(Into::into),)* }
         }
 
@@ -202,6 +202,7 @@ operations! {
     DeleteConversation Clear Purge DeleteForMe
     ChangeCall CallDue
     Remind
+    AppendImported
     ChangePayment
     EnableEncryption CommitGroup Annotate ConfirmWelcome NoteKeyChange
     ReadThread Forget ForgetUser PutRetention

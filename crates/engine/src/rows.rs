@@ -145,6 +145,11 @@ impl Row {
             Self::Payments(row) => row.attempts.iter_mut().for_each(|attempt| attempt.salt = 0),
             _ => {}
         }
+        if level < crate::conversation::append_imported::SINCE
+            && let Self::Conversation(row) = self
+        {
+            row.imported_seq = 0;
+        }
         match self {
             _ if level >= crate::rules::LEVEL_5 => {}
             Self::Conversation(row) => {

@@ -77,6 +77,7 @@ pub fn commands() -> Vec<Command> {
         ("a", "d", deleted),
         ("a", "lobby", public_group()),
         ("a", "f", files()),
+        ("a", "imported", imported()),
         ("a", "v", calls()),
         ("a", "cards", cards()),
         ("a", "e", encrypted_group()),
@@ -94,6 +95,17 @@ pub fn commands() -> Vec<Command> {
         ops.into_iter().map(move |op| wrap(app.into(), Bytes::copy_from_slice(target.as_bytes()), op))
     });
     commands.collect()
+}
+
+fn imported() -> Vec<Op> {
+    let id = "a".repeat(32);
+    let file = ImportedFile { file: Some(message!(v1::File { id: id.clone() })), key: vec![1; 32].into() };
+    let run = message!(SendRun { actor: actor("ann"), items: vec![message!(RunItem { files: vec![id] })] });
+    let change = append_imported::Change::Send(Box::new(run));
+    vec![
+        op!(Create { actor: actor("ann"), kind: v1::ConversationKind::Group as i32 }),
+        op!(AppendImported { after_seq: 1, time_ms: 1, files: vec![file], change: Some(change) }),
+    ]
 }
 
 #[rustfmt::skip]

@@ -111,6 +111,9 @@ fn bulk(target: String) -> Description {
 
 fn describe(method: &str, request: &Bytes) -> Option<Description> {
     // These are large and many, and reflection would copy them.
+    if method == "AppendImported" {
+        return Some(bulk(String::new()));
+    }
     if method == "Restore" {
         let parts = RestoreRequest::decode(request.clone()).ok()?.parts;
         let app = parts.first().map(|first| &first.app).filter(|app| parts.iter().all(|part| part.app == **app));

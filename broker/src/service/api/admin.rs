@@ -110,6 +110,7 @@ admin_table! { |api, node, admin, metadata, request|
     SetRestoreState for Operator => backup::state::set_restore(api, &admin, request).await,
     RestoreSettings for Operator at meta_leader =>
         backup::state::restore_settings(api, &admin, &metadata, request.settings.unwrap_or_default()).await,
+    AppendImported for Operator => super::import::append(node, &admin.app, request).await,
     Hold for AppAdmin => api.handlers().hold(&admin, request).await,
     Retention for AppAdmin => {
         api.handlers().check_level(LEVEL_4).map_err(refused)?;

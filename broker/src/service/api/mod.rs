@@ -9,6 +9,7 @@ mod backup;
 mod bots;
 mod content_checks;
 mod erase;
+mod import;
 mod inspect;
 mod integrations;
 mod leaders;

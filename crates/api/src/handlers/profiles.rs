@@ -7,6 +7,7 @@ use stentor_engine::{
     bot::scope,
     command,
     effect::Outcome,
+    fields::SOURCE_ID,
     slots,
     user::update_profile::{take_fields, with_avatar},
 };
@@ -62,6 +63,7 @@ impl Handlers {
         let reserved = [policy.backend_written_fields, policy.backend_only_fields].concat();
         if !claims.admin {
             check_not_reserved(&profile, &reserved)?;
+            check_not_reserved(&profile, &[SOURCE_ID.to_owned()])?;
         }
         let made = with_avatar(&claims.app, &claims.user, (profile, reserved), image);
         let changed = self.change_own(&claims, &made).await.map(drop);
@@ -131,10 +133,13 @@ impl Handlers {
         let request = GetProfilesRequest { users, allow_partial: false };
         let found = self.if_available(shard, || self.query_slots::<GetProfiles>(claims, slots.clone(), &request));
         let mut profiles = found.await?.unwrap_or_default().profiles;
-        if let Some(policy) = self.cluster.app_config(&claims.app).policy.as_ref().filter(|_| !claims.admin) {
+        if !claims.admin {
+            let config = self.cluster.app_config(&claims.app);
+            let hidden = config.policy.as_ref().map_or(&[][..], |policy| &policy.backend_only_fields[..]);
             for found in &mut profiles {
                 found.profile.take_if(|profile| {
-                    take_fields(profile, &policy.backend_only_fields);
+                    take_fields(profile, hidden);
+                    profile.fields.remove(SOURCE_ID);
                     *profile == Profile::default()
                 });
             }

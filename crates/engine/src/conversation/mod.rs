@@ -1,6 +1,7 @@
 //! The conversation state machine, with one file per operation. A command reads all its rows, decides, and only then
 //! writes. A refused command consumes no `seq`.
 
+pub mod append_imported;
 pub(crate) mod blocked;
 pub mod change_details;
 pub(crate) mod change_participant;

@@ -55,6 +55,19 @@ impl Attaching {
         }
         prefetch(entity, items, &mut |key| txn.rows.expect(&key));
         attaching.uploads = uploads(txn, entity, command::text(&actor.user))?;
+        let command = txn.command;
+        if let Some(Op::AppendImported(append)) = &command.op {
+            // An import brings its files along. They count as uploads until `write` subtracts them.
+            for id in named(items) {
+                let found = append.files.iter().find(|it| it.file.as_ref().is_some_and(|file| file.id == *id));
+                if let (Some(found), None) = (found, txn.rows.get(&entity.file(id))?) {
+                    let (file, key) = (found.file.clone(), crate::state::own(&found.key));
+                    attaching.free.insert(id.clone(), FileRow { file, key, complete: true, ..FileRow::default() });
+                    attaching.uploads = attaching.uploads.saturating_add(1);
+                }
+            }
+            return Ok(attaching);
+        }
         let fired = if let Some(Op::Due(due)) = &txn.command.op { due.no } else { 0 };
         for id in named(items) {
             let Some(row) = upload_of(txn, entity, &actor.user, id)? else { continue };

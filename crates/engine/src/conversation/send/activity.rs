@@ -22,7 +22,7 @@ pub(super) struct Activity {
     prior_seq: u64,
     /// False for a head from below level 5, which says nothing about earlier messages.
     is_recorded: bool,
-    /// Its sender may be away, so it does not count as reading.
+    /// It is scheduled or imported. Its sender may be away, so it does not count as reading.
     is_scheduled: bool,
     has_message: bool,
     /// The sender's row, if there is one.
@@ -43,7 +43,7 @@ impl Activity {
             run_seq: head.run_seq,
             prior_seq: head.prior_seq,
             is_recorded: head.last_ms > 0,
-            is_scheduled: matches!(txn.command.op, Some(Op::Due(_))),
+            is_scheduled: matches!(txn.command.op, Some(Op::Due(_) | Op::AppendImported(_))),
             has_message: false,
             sender: txn.rows.get(&key)?.is_some().then_some(key),
         })
