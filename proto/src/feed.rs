@@ -37,6 +37,10 @@ queries! {
     Slots(FeedSlotsRead) -> FeedSlots;
     /// Lists the consumers with their lag.
     Consumers(FeedConsumersRead) -> FeedConsumers;
+    /// Lists the apps that have become active.
+    Wakeups(FeedWakeupsRead) -> FeedWakeups;
+    /// Reads the heads and the consumers of several apps.
+    States(FeedStatesRead) -> FeedStates;
 }
 
 /// The id of an event's entry. A conversation id never uses a seq twice, also after a deletion, a restore or a rescue.

@@ -29,7 +29,7 @@ use super::{
 use crate::replica::shard::HostedShard;
 
 /// Bots that one query looks for: more than an app can have.
-const MAX_BOTS: usize = 1_000;
+pub(super) const MAX_BOTS: usize = 1_000;
 
 async fn head(hosted: &HostedShard, bot: &Entity) -> Result<BotInboxRow, NotRead> {
     let row = hosted.reader.row(&inbox::head_key(bot)).await?;

@@ -103,6 +103,8 @@ public_queries! {
     stentor_proto::feed::Pages,
     stentor_proto::feed::Read,
     stentor_proto::feed::Slots,
+    stentor_proto::feed::States,
+    stentor_proto::feed::Wakeups,
     file_queries::Find,
     directory_queries::Names,
     inbox_queries::Activity,

@@ -9,11 +9,14 @@ use parking_lot::Mutex;
 use stentor_api::FeedHints;
 use stentor_engine::{
     effect::Effect,
-    feed::{Changed, Leases},
+    feed::{
+        Changed, Leases,
+        wakeups::{self, Wakeups},
+    },
 };
 use stentor_proto::{
     ids::{AppId, ShardId},
-    internal::{FeedConsumer, FeedMoved, broker_frame::Frame},
+    internal::{FeedConsumer, FeedMoved, FeedWakeups, broker_frame::Frame},
 };
 use tokio::time::Instant;
 
@@ -67,7 +70,10 @@ pub(crate) struct Surveys {
     pub(crate) term: u64,
     /// The end of its slots then. A split changes the lag of every feed.
     pub(crate) end_slot: u16,
+    /// Without the feeds that have nothing to report or to remove.
     pub(crate) apps: BTreeMap<AppId, Survey>,
+    /// A lower bound of their `oldest_ms`.
+    pub(crate) oldest_ms: u64,
 }
 
 impl Surveys {
@@ -87,6 +93,8 @@ struct State {
     inboxes: BTreeMap<(Vec<u8>, Vec<u8>), Waiters>,
     /// The apps whose feeds have changed since their survey.
     changed: BTreeSet<Vec<u8>>,
+    /// `None` until a worker has asked this leader.
+    wakeups: Option<Wakeups>,
 }
 
 /// The feeds of one replica.
@@ -131,6 +139,7 @@ impl ShardFeeds {
         for effect in effects.iter().rev() {
             if let Effect::Queued { app, bot, last } = effect {
                 let state = locked.get_or_insert_with(|| self.state.lock());
+                self.wake(state, app);
                 if let Some(waiters) = state.inboxes.remove(&(app.to_vec(), bot.to_vec())) {
                     self.hint((&app[..], &bot[..]), &waiters, Some(*last));
                 }
@@ -145,14 +154,43 @@ impl ShardFeeds {
                 Changed::Closed => None,
                 Changed::Other => continue,
             };
+            self.wake(state, app);
             if let Some(waiters) = state.waiters.remove(&app[..]) {
                 self.hint((&app[..], &[]), &waiters, head);
             }
         }
     }
 
+    fn wake(&self, state: &mut State, app: &[u8]) {
+        let Some(head) = state.wakeups.as_mut().and_then(|wakeups| wakeups.record(app)) else { return };
+        let topic = (wakeups::TOPIC.0.as_bytes(), wakeups::TOPIC.1.as_bytes());
+        if let Some(waiters) = state.inboxes.remove(&(topic.0.to_vec(), topic.1.to_vec())) {
+            self.hint(topic, &waiters, Some(head));
+        }
+    }
+
+    /// The apps that have become active after a position. The first call of a term starts the list.
+    pub(crate) fn wakeups(&self, term: u64, now_ms: u64, after: u64) -> FeedWakeups {
+        let wakeups = &mut self.state.lock().wakeups;
+        wakeups.take_if(|wakeups| wakeups.term < term);
+        wakeups.get_or_insert_with(|| Wakeups::new(term, now_ms)).after(after)
+    }
+
+    /// The head of that list; 0 if this term has none.
+    pub(crate) fn wakeups_head(&self, term: u64) -> u64 {
+        self.state.lock().wakeups.as_ref().filter(|wakeups| wakeups.term == term).map_or(0, Wakeups::head)
+    }
+
+    /// Makes the app's next change a wake-up.
+    pub(crate) fn rearm(&self, app: &AppId) {
+        if let Some(wakeups) = &mut self.state.lock().wakeups {
+            wakeups.rearm(app);
+        }
+    }
+
     /// This replica has begun or ceased to lead: entries may have been applied without a hint.
     pub(crate) fn leadership_changed(&self) {
+        self.state.lock().wakeups = None;
         let waiters = std::mem::take(&mut self.state.lock().waiters);
         waiters.iter().for_each(|(app, waiters)| self.hint((app, &[]), waiters, None));
         let inboxes = std::mem::take(&mut self.state.lock().inboxes);

@@ -24,10 +24,10 @@ fn label(text: &str) -> String {
 
 pub(super) fn figures(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
     let (now_ms, mut lags) = (node.wall_ms(), BTreeMap::<_, Lag>::new());
-    let apps: std::collections::BTreeSet<_> = node.meta.view().iter().flat_map(|view| view.keys.apps()).collect();
+    let view = node.meta.view().unwrap_or_default();
     for hosted in node.replicas.leaders() {
         let (term, surveys) = (hosted.leadership().term, hosted.effects.feeds.surveys.lock());
-        for (app, survey) in surveys.apps.iter().filter(|(app, _)| surveys.term == term && apps.contains(*app)) {
+        for (app, survey) in surveys.apps.iter().filter(|(app, _)| surveys.term == term && view.keys.has_app(app)) {
             for consumer in &survey.consumers {
                 let labels = [("app", label(app.as_str())), ("consumer", label(&consumer.name))];
                 let lag = lags.entry(labels).or_default();

@@ -55,7 +55,11 @@ async fn shard(node: &Node, hosted: Arc<HostedShard>) {
     let cutoff_ms =
         cutoff_ms([node.config.store.feed_retention_ms, 0], node.time().reached_ms).unwrap_or_default().max(1);
     let due: Vec<AppId> = {
-        let surveys = feeds.surveys.lock();
+        let mut surveys = feeds.surveys.lock();
+        if surveys.oldest_ms >= cutoff_ms {
+            return;
+        }
+        surveys.oldest_ms = surveys.apps.values().filter_map(|survey| survey.oldest_ms).min().unwrap_or(u64::MAX);
         let due = surveys.apps.iter().filter(|(_, survey)| survey.oldest_ms.is_some_and(|ms| ms < cutoff_ms));
         due.map(|(app, _)| app.clone()).collect()
     };
@@ -74,10 +78,11 @@ async fn survey(node: &Node, hosted: &HostedShard, app: &AppId) -> Result<(), No
         false => Some(0),
     };
     let survey = Survey { consumers: found.lags(node, node.wall_ms()).await?, oldest_ms, read_at: Instant::now() };
-    let apps = &mut hosted.effects.feeds.surveys.lock().apps;
-    match survey.consumers.is_empty() && oldest_ms.is_none() {
-        true => apps.remove(app),
-        false => apps.insert(app.clone(), survey),
+    let mut surveys = hosted.effects.feeds.surveys.lock();
+    surveys.oldest_ms = surveys.oldest_ms.min(oldest_ms.unwrap_or(u64::MAX));
+    match oldest_ms.is_none() && survey.consumers.iter().all(|consumer| consumer.saved >= consumer.head) {
+        true => surveys.apps.remove(app),
+        false => surveys.apps.insert(app.clone(), survey),
     };
     Ok(())
 }

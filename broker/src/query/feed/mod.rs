@@ -2,6 +2,7 @@
 
 mod ancestors;
 mod entries;
+mod wakeups;
 
 use std::ops::Range;
 
@@ -182,6 +183,7 @@ pub(crate) async fn moved(hosted: &HostedShard, (app, inbox): (&AppId, &str), af
     }
     let head = match inbox {
         "" => Feed::open(hosted, app.as_str()).await.ok()?.head,
+        _ if inbox == feed::wakeups::TOPIC.1 => hosted.effects.feeds.wakeups_head(hosted.leadership().term),
         bot => super::bot_inbox::last(hosted, app, bot).await?,
     };
     (head != after).then(|| FeedMoved {

@@ -3,13 +3,14 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use stentor_engine::{command, rules::LEVEL_5, slots};
+use stentor_engine::{command, feed::wakeups, rules::LEVEL_5, slots};
 use stentor_proto::{
     Bytes, Message, feed,
     ids::{AppId, META_SHARD, ShardId},
     internal::{
         ChangeFeed, FeedBatch, FeedConsumer, FeedConsumersRead, FeedEvents, FeedEventsRead, FeedNote, FeedNotesRead,
-        FeedProgress, FeedRead, Lookup, lookup::What,
+        FeedProgress, FeedRead, FeedState, FeedStateRead, FeedStatesRead, FeedWakeups, FeedWakeupsRead, Lookup,
+        lookup::What,
     },
     method::Method,
     reason::Reason,
@@ -122,6 +123,29 @@ impl Handlers {
     /// nor polls the shard, and is cancel-safe.
     pub async fn feed_moved(&self, app: &AppId, shard: ShardId, after: u64) {
         self.cluster.head_moved(app, None, shard, after).await;
+    }
+
+    /// Waits until apps have become active in a shard, and lists them. With `after` 0 it returns the head at once.
+    pub async fn next_wakeups(&self, shard: ShardId, after: u64) -> Result<FeedWakeups, Refusal> {
+        let app = AppId::from_field("app", wakeups::TOPIC.0)?;
+        if after != 0 {
+            self.cluster.head_moved(&app, Some(wakeups::TOPIC.1), shard, after).await;
+        }
+        self.ask_feed::<feed::Wakeups>(&app, shard, &FeedWakeupsRead { after }).await
+    }
+
+    /// The states of these feeds, in their order. The next change of each is a wake-up.
+    pub async fn feed_states(&self, shard: ShardId, feeds: &[FeedStateRead]) -> Result<Vec<FeedState>, Refusal> {
+        let (app, mut states) = (AppId::from_field("app", wakeups::TOPIC.0)?, Vec::new());
+        while states.len() < feeds.len() {
+            let read = FeedStatesRead { feeds: feeds[states.len()..].to_vec() };
+            let page = self.ask_feed::<feed::States>(&app, shard, &read).await?.states;
+            if page.is_empty() {
+                return Err(Reason::Internal.with("the leader has returned no feed state"));
+            }
+            states.extend(page);
+        }
+        Ok(states)
     }
 
     async fn ask_feed<M: Method>(

@@ -8,6 +8,7 @@ mod lease;
 mod page;
 pub mod split;
 pub(crate) mod trim;
+pub mod wakeups;
 pub(crate) mod write;
 
 pub use lease::Leases;
