@@ -12,7 +12,7 @@ use stentor_engine::{
 use stentor_proto::{
     file_queries::Find,
     ids::{ConversationId, Seq},
-    internal::{Audience, FileQuery, FileRow, FoundFiles, file_query::Purpose},
+    internal::{Audience, ChangedFiles, FileCursor, FileQuery, FileRow, FoundFiles, file_query::Purpose},
     reason::Reason,
     v1::{ListFilesRequest, Permission},
 };
@@ -83,6 +83,20 @@ impl Query for FileQuery {
     }
 }
 
+impl Query for FileCursor {
+    type Response = ChangedFiles;
+    type Access = Admin;
+
+    async fn run(&self, cx: Context<'_>, _: Admin) -> Result<ChangedFiles, NotRead> {
+        let page = cx.hosted.reader.changed_files(self.clone()).await?;
+        // The next pass then finds these rows in the journal, however soon it comes.
+        if !page.has_more && cx.hosted.reader.has_dirty_files() {
+            cx.hosted.control().start_checkpoint().await.map_err(|_| Reason::Unavailable)?;
+        }
+        Ok(page)
+    }
+}
+
 async fn rows(cx: Context<'_>, entity: &Entity, ids: &[String]) -> Result<Vec<FileRow>, NotRead> {
     let rows = cx.hosted.reader.rows(ids.iter().map(|id| entity.file(id)).collect()).await?;
     Ok(rows.into_iter().filter_map(|row| if let Some(Row::File(row)) = row { Some(*row) } else { None }).collect())
@@ -104,11 +118,12 @@ async fn readable(cx: Context<'_>, member: &Member, held: bool, ids: &[String]) 
 async fn existing(cx: Context<'_>, entity: &Entity, ids: &[String]) -> Result<Vec<String>, NotRead> {
     let keys: Vec<RowKey> = [entity.head()].into_iter().chain(ids.iter().map(|id| entity.file(id))).collect();
     let mut rows = cx.hosted.reader.rows(keys).await?.into_iter();
-    // A restore writes the rows one after the other.
-    let is_restoring =
-        matches!(rows.next(), Some(Some(Row::Conversation(head))) if head.kind == 0 && head.deletion == 0);
+    // A restore writes the rows one after the other, and the removal of an app has the same head.
+    if matches!(rows.next(), Some(Some(Row::Conversation(head))) if head.kind == 0 && head.deletion == 0) {
+        return Err(Reason::WrongVersion.with("the conversation is being restored or removed").into());
+    }
     let has_bytes = |row: &Option<Row>| matches!(row, Some(Row::File(row)) if row.sent_as.is_none());
-    Ok(ids.iter().zip(rows).filter(|(_, row)| is_restoring || has_bytes(row)).map(|(id, _)| id.clone()).collect())
+    Ok(ids.iter().zip(rows).filter(|(_, row)| has_bytes(row)).map(|(id, _)| id.clone()).collect())
 }
 
 /// The ids of one page, and its `next`. Only messages that the reader sees are visited, so `next` reveals no other.

@@ -106,6 +106,7 @@ public_queries! {
     stentor_proto::feed::States,
     stentor_proto::feed::Wakeups,
     file_queries::Find,
+    stentor_engine::conversation::files::read::Changes,
     directory_queries::Names,
     inbox_queries::Activity,
     inbox_queries::Entry,

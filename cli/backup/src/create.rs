@@ -170,7 +170,7 @@ pub async fn create<S: Leaders>(
         )));
     }
     let files = match about.file_store.filter(|_| manifest.totals.files > 0) {
-        Some(store) => Some(Box::pin(files::back_up(place, &manifest, &store)).await),
+        Some(store) => Some(Box::pin(files::back_up(place, &manifest, (!options.full).then_some(&base), &store)).await),
         None => None,
     };
     if let Some(Ok(copied)) = &files {

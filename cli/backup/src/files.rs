@@ -3,13 +3,13 @@
 
 use std::{
     collections::{HashMap, HashSet},
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, TryStreamExt, stream};
 use stentor_engine::{key::Kind, rows::Row};
-use stentor_files::{FileName, Key, Store, StoreError, StoredFile};
+use stentor_files::{FileName, Key, Sizes, Store, StoreError, StoredFile};
 use stentor_proto::ids::Slot;
 use stentor_raft_store::snapshot::rows_of;
 
@@ -26,6 +26,14 @@ use crate::{
 const AT_ONCE: usize = 4;
 /// The app of all copies. They name no real app or conversation, which an encrypted backup must not reveal.
 const COPY_APP: &str = "backup";
+/// The note among the copies that makes the next backup check them all.
+const RECHECK: &str = "recheck";
+/// The note with the day on which the copies were last pruned.
+const PRUNED: &str = "pruned";
+/// The first backup of each week checks all copies.
+const WEEK_MS: u64 = 7 * 24 * 60 * 60 * 1_000;
+/// Up to this many copies, it is cheap to visit each one.
+const FEW_COPIES: usize = 1_000;
 
 /// A complete file in a backup's rows.
 #[derive(Debug)]
@@ -131,16 +139,98 @@ async fn transfer(
     Ok(target.find(to).await?.filter(|file| file.length == size).map(|_| written))
 }
 
-/// Copies the files of a new backup that the place does not have yet.
-pub(crate) async fn back_up(place: &Place, manifest: &Manifest, store: &Store) -> Result<FilesCopied, BackupError> {
+/// Copies the files of a new backup that the place lacks. It trusts the copies of `base`, the previous backup.
+pub(crate) async fn back_up(
+    place: &Place,
+    manifest: &Manifest,
+    base: Option<&Manifest>,
+    store: &Store,
+) -> Result<FilesCopied, BackupError> {
+    let had_folder = place.may_have_copies();
     place.copies.create_folder().await.map_err(failed)?;
-    let (originals, copies) = (&inventory(store).await?, &inventory(&place.copies).await?);
-    let copied = listed(place, manifest.pieces.iter().collect()).map_ok(|entry| async move {
-        let is_current = copies.get(&entry.copy).is_some_and(|copy| {
-            copy.length == entry.size
-                && originals.get(&entry.name).is_none_or(|it| it.content_bytes() == copy.content_bytes())
-        });
-        let written = match is_current {
+    let must_recheck = place.copies.note(RECHECK).await.map_err(failed)?.is_some();
+    let base = base.filter(|base| base.has_files && base.begun_ms / WEEK_MS == manifest.begun_ms / WEEK_MS);
+    if let Some(base) = base.filter(|_| had_folder && !must_recheck) {
+        return Box::pin(copy_changes(place, manifest, base, store)).await;
+    }
+    let whole = whole_copies(place, store).await.map_err(failed)?;
+    let copied = copy_missing(place, manifest.pieces.iter().collect(), &whole, store).await?;
+    if must_recheck {
+        place.copies.set_note(RECHECK, None).await.map_err(failed)?;
+    }
+    Ok(copied)
+}
+
+/// The ids and lengths of the copies that listings show to have all bytes of their originals. The store can be far larger
+/// than a backup of one app, so it is not listed for a few copies.
+async fn whole_copies(place: &Place, store: &Store) -> Result<HashMap<String, u64>, StoreError> {
+    let mut copies: HashMap<String, Sizes> = place.copies.list_sizes().try_collect().await?;
+    if copies.len() <= FEW_COPIES {
+        return Ok(HashMap::new());
+    }
+    let mut originals = store.list_sizes();
+    while let Some((id, sizes)) = originals.try_next().await? {
+        if copies.get(&id) != Some(&sizes) {
+            copies.remove(&id);
+        }
+    }
+    Ok(copies.into_iter().map(|(id, sizes)| (id, sizes.length)).collect())
+}
+
+/// Compares the chunks that differ from those of `base`, one shard at a time, and copies the new files.
+async fn copy_changes(
+    place: &Place,
+    manifest: &Manifest,
+    base: &Manifest,
+    store: &Store,
+) -> Result<FilesCopied, BackupError> {
+    let (old, new, mut total) = (chunks_by_shard(base), chunks_by_shard(manifest), FilesCopied::default());
+    for shard in &manifest.shards {
+        let parent = base.shard_of(shard.first_slot as u16).and_then(|parent| old.get(&parent));
+        let (mut replaced, mut changed) = (parent.cloned().unwrap_or_default(), Vec::new());
+        for (chunk, piece) in new.get(&shard.shard).cloned().unwrap_or_default() {
+            // A missing file is retried, and can be in any chunk.
+            if base.missing_files.is_empty() && replaced.remove(chunk).is_some() {
+                total.files += piece.files;
+            } else {
+                changed.push(piece);
+            }
+        }
+        let (mut entries, mut whole) = (Box::pin(listed(place, replaced.into_values().collect())), HashMap::new());
+        // The files of an old chunk that cannot be read are checked one by one.
+        while let Some(Ok(entry)) = entries.next().await {
+            let id = entry.name.id().to_owned();
+            // An unsent video can still get a poster.
+            if entry.seq > 0 && base.missing_files.binary_search(&id).is_err() {
+                whole.insert(id, entry.size);
+            }
+        }
+        let copied = copy_missing(place, changed, &whole, store).await?;
+        (total.files, total.bytes) = (total.files + copied.files, total.bytes + copied.bytes);
+        total.missing.extend(copied.missing);
+    }
+    total.missing.sort();
+    Ok(total)
+}
+
+/// The chunks that have files, by shard and name.
+fn chunks_by_shard(manifest: &Manifest) -> HashMap<u32, HashMap<&str, &Piece>> {
+    let mut shards = HashMap::<u32, HashMap<&str, &Piece>>::new();
+    for piece in manifest.pieces.iter().filter(|piece| piece.files > 0) {
+        shards.entry(piece.shard).or_default().insert(&piece.chunk, piece);
+    }
+    shards
+}
+
+/// Copies the files of these chunks, except those whose id and size are in `whole`.
+async fn copy_missing(
+    place: &Place,
+    pieces: Vec<&Piece>,
+    whole: &HashMap<String, u64>,
+    store: &Store,
+) -> Result<FilesCopied, BackupError> {
+    let copied = listed(place, pieces).map_ok(|entry| async move {
+        let written = match whole.get(entry.name.id()) == Some(&entry.size) {
             true => Some(0),
             false => transfer((store, &entry.name), (&place.copies, &entry.copy), entry.size).await.map_err(failed)?,
         };
@@ -197,8 +287,10 @@ async fn restore_one(
 ) -> Result<Option<u64>, StoreError> {
     let renamed = only.map(|only| FileName::new(&only.app, &only.copy, entry.name.id())).transpose()?;
     let name = renamed.as_ref().unwrap_or(&entry.name);
-    if store.find(name).await?.is_some_and(|file| file.unused_since.is_some()) {
-        store.mark_used(name).await?;
+    match store.find(name).await? {
+        Some(file) if file.unused_since.is_some() => store.mark_used(name).await?,
+        Some(_) => {}
+        None => store.schedule_check(name).await?,
     }
     if place.may_have_copies()
         && let Some(written) = transfer((&place.copies, &entry.copy), (store, name), entry.size).await?
@@ -233,6 +325,10 @@ pub(crate) async fn verify(place: &Place, manifest: &Manifest, verified: &mut Ve
             }
         }
     }
+    if !verified.findings.is_empty() && !place.is_dry_run {
+        // The caller may only have read access.
+        let _ = place.copies.set_note(RECHECK, Some(Vec::new())).await;
+    }
     Ok(())
 }
 
@@ -244,12 +340,17 @@ async fn decrypt(copies: &Store, entry: &Entry) -> Result<(), StoreError> {
 }
 
 /// Removes the copies that no backup has a row for and that are at least `min_age` old. Returns their number. Chunks are
-/// read only while such a copy may be left.
+/// read only while such a copy may be left. Many copies are pruned only once a day, except by an erasure, which has no `min_age`.
 pub(crate) async fn prune(place: &Place, min_age: Duration) -> Result<u64, BackupError> {
     if place.is_dry_run || !place.may_have_copies() {
         return Ok(0);
     }
+    let today = (SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() / 86_400).to_string().into_bytes();
+    if !min_age.is_zero() && place.copies.note(PRUNED).await.map_err(failed)?.is_some_and(|day| day == today) {
+        return Ok(0);
+    }
     let mut unused = inventory(&place.copies).await?;
+    let has_many = unused.len() > FEW_COPIES;
     unused
         .retain(|name, file| name.app().as_str() == COPY_APP && file.modified.elapsed().unwrap_or_default() >= min_age);
     let mut seen = HashSet::new();
@@ -266,6 +367,13 @@ pub(crate) async fn prune(place: &Place, min_age: Duration) -> Result<u64, Backu
     }
     for name in unused.keys() {
         place.copies.remove(name).await.map_err(failed)?;
+    }
+    if min_age.is_zero() && !unused.is_empty() {
+        // A backup that is under way may have relied on one of them.
+        place.copies.set_note(RECHECK, Some(Vec::new())).await.map_err(failed)?;
+    }
+    if has_many {
+        place.copies.set_note(PRUNED, Some(today)).await.map_err(failed)?;
     }
     Ok(unused.len() as u64)
 }

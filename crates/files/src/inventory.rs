@@ -26,17 +26,12 @@ pub struct StoredFile {
     pub length: u64,
     /// The bytes of all its objects.
     pub stored_bytes: u64,
+    /// The time of its first write.
+    pub created: SystemTime,
     /// The time of its last write, not counting [`Store::mark_unused`].
     pub modified: SystemTime,
     /// The time of [`Store::mark_unused`].
     pub unused_since: Option<SystemTime>,
-}
-
-impl StoredFile {
-    /// The stored bytes without those of its name. A whole copy has the same number.
-    pub fn content_bytes(&self) -> u64 {
-        self.stored_bytes.saturating_sub(self.name.owner().len() as u64)
-    }
 }
 
 /// What [`Store::copy_to`] has written.
@@ -48,6 +43,31 @@ pub struct Copied {
     pub bytes: u64,
 }
 
+/// The sizes of a file, which a listing gives without its owner.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Sizes {
+    /// As [`StoredFile::length`].
+    pub length: u64,
+    /// The bytes of all objects but `owner`. A whole copy has the same number.
+    pub content_bytes: u64,
+}
+
+/// The objects of one file.
+struct Folder {
+    path: Path,
+    group: String,
+    id: String,
+    objects: Vec<ObjectMeta>,
+}
+
+impl Folder {
+    fn sizes(self) -> (String, Sizes) {
+        let content = self.objects.iter().filter(|object| object.location.filename() != Some(OWNER));
+        let content_bytes = content.map(|object| object.size).sum();
+        (self.id, Sizes { length: Chain::of(&self.objects).length(), content_bytes })
+    }
+}
+
 /// The state of [`Store::list`].
 struct Listing {
     store: Store,
@@ -57,7 +77,22 @@ struct Listing {
 }
 
 impl Listing {
+    async fn open(store: Store) -> Result<Self, StoreError> {
+        store.check_folder().await?;
+        let objects = store.at.objects.list(Some(&store.at.prefix)).peekable();
+        Ok(Self { store, objects, previous: None })
+    }
+
     async fn next(&mut self) -> Option<Result<StoredFile, StoreError>> {
+        Some(match self.next_folder().await? {
+            Ok(Folder { path, group, id, objects }) => {
+                self.name(&path, &group, &id).await.map(|name| describe(name, &objects))
+            }
+            Err(error) => Err(error),
+        })
+    }
+
+    async fn next_folder(&mut self) -> Option<Result<Folder, StoreError>> {
         loop {
             let first = match self.objects.next().await? {
                 Ok(object) => object,
@@ -76,7 +111,7 @@ impl Listing {
             while let Some(Ok(object)) = Pin::new(&mut self.objects).next_if(is_same).await {
                 objects.push(object);
             }
-            return Some(self.name(&folder, &group, &id).await.map(|name| describe(name, &objects)));
+            return Some(Ok(Folder { path: folder, group, id, objects }));
         }
     }
 
@@ -106,6 +141,7 @@ fn describe(name: FileName, objects: &[ObjectMeta]) -> StoredFile {
         name,
         length: Chain::of(objects).length(),
         stored_bytes: objects.iter().map(|object| object.size).sum(),
+        created: objects.iter().map(time).min().unwrap_or(SystemTime::UNIX_EPOCH),
         modified: objects.iter().filter(|object| !is_mark(object)).map(time).max().unwrap_or(SystemTime::UNIX_EPOCH),
         unused_since: objects.iter().find(is_mark).map(time),
     }
@@ -116,15 +152,21 @@ impl Store {
     /// belong to no file. [`StoreError::Damaged`] stands for one file whose owner is unknown, and the stream continues
     /// after it. After another error the listing is incomplete.
     pub fn list(&self) -> BoxStream<'static, Result<StoredFile, StoreError>> {
-        let store = self.clone();
-        let opened = async move {
-            store.check_folder().await?;
-            let objects = store.at.objects.list(Some(&store.at.prefix)).peekable();
-            let listing = Listing { store, objects, previous: None };
-            let files = stream::unfold(listing, |mut listing| async move { Some((listing.next().await?, listing)) });
-            Ok::<_, StoreError>(files)
-        };
-        stream::once(opened).try_flatten().boxed()
+        let next = |mut listing: Listing| async move { Some((listing.next().await?, listing)) };
+        stream::once(Listing::open(self.clone()))
+            .map_ok(move |listing| stream::unfold(listing, next))
+            .try_flatten()
+            .boxed()
+    }
+
+    /// The ids and sizes of all files. It reads no object.
+    pub fn list_sizes(&self) -> BoxStream<'static, Result<(String, Sizes), StoreError>> {
+        let next =
+            |mut listing: Listing| async move { Some((listing.next_folder().await?.map(Folder::sizes), listing)) };
+        stream::once(Listing::open(self.clone()))
+            .map_ok(move |listing| stream::unfold(listing, next))
+            .try_flatten()
+            .boxed()
     }
 
     /// Describes one file; `None` if the store has no object of it.

@@ -19,6 +19,7 @@ pub mod inspect;
 mod inventory;
 mod location;
 mod name;
+mod notes;
 mod store;
 pub mod sweep;
 #[cfg(test)]
@@ -29,7 +30,7 @@ use thiserror::Error;
 pub use self::{
     chain::{Chain, Reader, Span},
     crypto::{Key, Piece},
-    inventory::{Copied, StoredFile},
+    inventory::{Copied, Sizes, StoredFile},
     location::Location,
     name::FileName,
     store::Store,

@@ -1,18 +1,36 @@
 //! Removes the stored bytes of files that have no row any more (docs/features/files.md, "Removal of stored bytes"). One
 //! pass marks such a file, and a later one removes it if it still has no row. Only the cluster that owns the store does
-//! either.
+//! either. A cursor is saved only after the files before it are marked and queued, so an interrupted pass loses none.
 
-use std::time::{Duration, SystemTime};
+use std::{
+    collections::BTreeSet,
+    ops::Range,
+    time::{Duration, SystemTime},
+};
 
-use futures_util::StreamExt;
-use stentor_proto::{ids::AppId, v1::Refusal};
+use futures_util::{StreamExt, TryStreamExt, future::try_join_all};
+use stentor_proto::{
+    Message,
+    ids::{AppId, ShardId},
+    internal::{ChangedFiles, FileCursor, SweepState},
+    reason::Reason,
+    v1::Refusal,
+};
 use thiserror::Error;
 
-use crate::{Store, StoreError, StoredFile};
+use crate::{FileName, Store, StoreError, StoredFile};
 
-/// The files of one conversation that are checked together, and the most that are in memory.
+/// The note with the [`SweepState`].
+const STATE: &str = "sweep-state";
+/// The longest time between full passes. They find objects that no row ever named, and correct the totals.
+const FULL_EVERY_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
+/// Changed files that are collected before they are checked.
+const MAX_CHANGED: usize = 32_768;
+/// Concurrent requests for changed files.
+const AT_ONCE: usize = 16;
+/// The files of one conversation that are checked together.
 const BATCH: usize = 256;
-/// A pass ends after this many conversations in a row whose shard has not responded.
+/// A pass ends after this many consecutive reads without a response.
 const MAX_FAILURES: u32 = 100;
 
 /// The cluster whose rows refer to the files.
@@ -24,7 +42,17 @@ pub trait Rows: Sync {
     /// Whether the brokers' clocks agree with this node's.
     fn clocks_agree(&self) -> bool;
 
-    /// The ids that have a row, by a linearizable read.
+    /// The data shards.
+    fn shards(&self) -> Vec<ShardId>;
+
+    /// A page of the files whose rows were written or removed since `cursor`. The default cursor gets a gap.
+    fn changed(
+        &self,
+        shard: ShardId,
+        cursor: &FileCursor,
+    ) -> impl Future<Output = Result<ChangedFiles, Refusal>> + Send;
+
+    /// The ids that have a row, by a linearizable read. `WRONG_VERSION` while the conversation is being restored or removed.
     fn existing(
         &self,
         app: &AppId,
@@ -36,13 +64,15 @@ pub trait Rows: Sync {
 /// What a pass has found and done.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Swept {
-    /// The files that stay in the store.
+    /// The files whose rows were read.
+    pub checked: u64,
+    /// The files that stay in the store. Between full passes it is an estimate.
     pub files: u64,
     /// The stored bytes of those.
     pub bytes: u64,
     /// Those of them that have no row, and wait for their removal.
     pub unused: u64,
-    /// Those of them that could not be checked.
+    /// The files and shards that could not be checked.
     pub skipped: u64,
     /// The files that were removed.
     pub removed: u64,
@@ -84,7 +114,8 @@ impl Sweeper {
         (self.keep_deleted / 4).clamp(Duration::from_secs(1), Duration::from_secs(6 * 3_600))
     }
 
-    /// Checks every file once. `swept` counts also what is done before an error.
+    /// Checks the files that have changed or are due, or all if the changes are unknown.
+    /// `swept` counts also what is done before an error.
     ///
     /// # Errors
     /// See [`SweepError`].
@@ -98,179 +129,234 @@ impl Sweeper {
         if owner != instance {
             return Err(SweepError::Foreign(owner));
         }
-        let mut pass = Pass { sweeper: self, rows, instance, now, swept, failures: 0 };
-        let (mut listing, mut batch) = (self.store.list(), Vec::<StoredFile>::new());
-        while let Some(file) = listing.next().await {
-            let file = match file {
-                Ok(file) => file,
-                Err(StoreError::Damaged(_)) => {
-                    pass.swept.files += 1;
-                    pass.swept.skipped += 1;
-                    continue;
-                }
-                Err(error) => return Err(error.into()),
-            };
-            let is_other = batch.last().is_some_and(|last| {
-                last.name.app() != file.name.app() || last.name.conversation() != file.name.conversation()
-            });
-            if is_other || batch.len() == BATCH {
-                pass.check(std::mem::take(&mut batch)).await?;
-            }
-            batch.push(file);
-        }
-        pass.check(batch).await
+        let state = self.store.note(STATE).await?.and_then(|bytes| SweepState::decode(bytes).ok());
+        let state = state
+            .filter(|state| state.instance == instance)
+            .unwrap_or(SweepState { instance, ..SweepState::default() });
+        Pass { sweeper: self, rows, state, now_ms: unix_ms(now), swept, failures: 0 }.run().await
     }
+}
+
+fn unix_ms(time: SystemTime) -> u64 {
+    time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_millis() as u64
+}
+
+/// The time of a marked file's mark, or of a later write.
+fn unused_ms(file: &StoredFile) -> Option<u64> {
+    file.unused_since.map(|since| unix_ms(since.max(file.modified)))
+}
+
+fn is_same_conversation(one: &StoredFile, other: &StoredFile) -> bool {
+    one.name.app() == other.name.app() && one.name.conversation() == other.name.conversation()
 }
 
 struct Pass<'a, R> {
     sweeper: &'a Sweeper,
     rows: &'a R,
-    instance: String,
-    now: SystemTime,
+    state: SweepState,
+    now_ms: u64,
     swept: &'a mut Swept,
-    /// Consecutive batches without a response.
+    /// Consecutive reads without a response.
     failures: u32,
 }
 
 impl<R: Rows> Pass<'_, R> {
-    /// Checks files of one conversation.
-    async fn check(&mut self, batch: Vec<StoredFile>) -> Result<(), SweepError> {
-        let Some(first) = batch.first() else { return Ok(()) };
-        let ids: Vec<String> = batch.iter().map(|file| file.name.id().to_owned()).collect();
-        let existing = self.rows.existing(first.name.app(), first.name.conversation(), &ids).await.ok();
-        self.failures = if existing.is_some() { 0 } else { self.failures + 1 };
-        // After the read, since a restore may have begun during the pass.
-        if self.rows.instance().as_ref() != Some(&self.instance) || self.failures >= MAX_FAILURES {
-            return Err(SweepError::NotReady);
+    async fn run(&mut self) -> Result<(), SweepError> {
+        Box::pin(self.check_queue()).await?;
+        let shards = self.rows.shards();
+        let mut is_complete = self.now_ms.abs_diff(self.state.full_ms) < FULL_EVERY_MS;
+        for &shard in &shards {
+            is_complete = is_complete && Box::pin(self.check_changes(shard)).await?;
         }
-        if !self.rows.clocks_agree() {
-            return Err(SweepError::ClocksDisagree);
+        if !is_complete {
+            Box::pin(self.check_all(&shards)).await?;
         }
-        for (file, id) in batch.iter().zip(&ids) {
-            match existing.as_ref().map(|existing| existing.contains(id)) {
-                None => self.swept.skipped += 1,
-                Some(true) if file.unused_since.is_some() => self.sweeper.store.mark_used(&file.name).await?,
-                Some(true) => {}
-                Some(false) => {
-                    if self.retire(file).await? {
-                        self.swept.removed += 1;
-                        self.swept.removed_bytes += file.stored_bytes;
-                        continue;
-                    }
-                    self.swept.unused += 1;
-                }
-            }
-            self.swept.files += 1;
-            self.swept.bytes += file.stored_bytes;
+        self.sweeper.store.set_note(STATE, Some(self.state.encode_to_vec())).await?;
+        (self.swept.files, self.swept.bytes) = (self.state.files, self.state.bytes);
+        let mut queue = self.sweeper.store.queue();
+        while let Some(entry) = queue.try_next().await? {
+            self.swept.unused += u64::from(entry.unused_ms > 0);
         }
         Ok(())
     }
 
-    /// Marks a file without a row, or removes it if it is due. Returns whether it was removed.
-    async fn retire(&self, file: &StoredFile) -> Result<bool, StoreError> {
-        let store = &self.sweeper.store;
-        if file.unused_since.is_none() {
-            return store.mark_unused(&file.name).await.map(|()| false);
+    /// Checks the queued files that are due.
+    async fn check_queue(&mut self) -> Result<(), SweepError> {
+        let sweeper = self.sweeper;
+        let (store, mut queue) = (&sweeper.store, sweeper.store.queue());
+        while let Some(entry) = queue.try_next().await? {
+            let is_due = match entry.unused_ms {
+                // The entry was written before the file.
+                0 => self.has_passed(sweeper.interval(), unix_ms(entry.written)),
+                since_ms => self.has_passed(sweeper.keep_deleted, since_ms),
+            };
+            if !is_due {
+                continue;
+            }
+            let file = match store.queued_file(&entry).await? {
+                Some(name) => store.find(&name).await?,
+                None => None,
+            };
+            if self.check(file.as_slice()).await? {
+                store.delete(&entry.path).await?;
+            }
         }
-        // The listing can be old, and a restore removes the mark before it writes the row.
-        if !self.is_due(file) || !store.find(&file.name).await?.is_some_and(|file| self.is_due(&file)) {
-            return Ok(false);
-        }
-        store.remove(&file.name).await.map(|()| true)
+        Ok(())
     }
 
-    fn is_due(&self, file: &StoredFile) -> bool {
-        let age = file.unused_since.and_then(|since| self.now.duration_since(since.max(file.modified)).ok());
-        age.is_some_and(|age| age >= self.sweeper.keep_deleted)
+    /// Checks the files whose rows have changed in a shard. Returns false if its journal cannot name them.
+    async fn check_changes(&mut self, shard: ShardId) -> Result<bool, SweepError> {
+        let mut cursor = self.state.cursors.get(&shard.0).cloned().unwrap_or_default();
+        let (mut names, mut from_ms, skipped) = (BTreeSet::new(), cursor.stamp_ms, self.swept.skipped);
+        while let Some(page) = self.changed(shard, &cursor).await? {
+            if page.has_gap {
+                return Ok(false);
+            }
+            for file in &page.files {
+                names.extend(FileName::new(&file.app, &file.conversation, &file.id).ok());
+            }
+            cursor = page.next.unwrap_or_default();
+            if page.has_more && names.len() < MAX_CHANGED {
+                continue;
+            }
+            let batch: Vec<FileName> = std::mem::take(&mut names).into_iter().collect();
+            self.check_names(&batch, from_ms.max(self.state.full_ms) + 1..cursor.stamp_ms + 1).await?;
+            if self.swept.skipped > skipped {
+                break;
+            }
+            from_ms = cursor.stamp_ms;
+            self.state.cursors.insert(shard.0, cursor.clone());
+            if !page.has_more {
+                break;
+            }
+        }
+        Ok(true)
+    }
+
+    /// Checks sorted files, and adds those to the totals that were created within `new_ms`.
+    async fn check_names(&mut self, names: &[FileName], new_ms: Range<u64>) -> Result<(), SweepError> {
+        let sweeper = self.sweeper;
+        for names in names.chunks(AT_ONCE) {
+            let requests: Vec<_> = names.iter().map(|name| sweeper.store.find(name)).collect();
+            let found = try_join_all(requests).await?;
+            let files: Vec<StoredFile> = found.into_iter().flatten().collect();
+            files.iter().for_each(|file| self.count(file, &new_ms));
+            let batches: Vec<&[StoredFile]> = files.chunk_by(is_same_conversation).collect();
+            for batch in batches {
+                self.check(batch).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Lists the store and checks every file. The cursors are taken first, so the next pass sees what changes meanwhile.
+    async fn check_all(&mut self, shards: &[ShardId]) -> Result<(), SweepError> {
+        self.state = SweepState { instance: self.state.instance.clone(), ..SweepState::default() };
+        for &shard in shards {
+            let page = self.changed(shard, &FileCursor::default()).await?;
+            self.state.cursors.extend(page.and_then(|page| page.next).map(|cursor| (shard.0, cursor)));
+        }
+        let (mut listing, mut batch) = (self.sweeper.store.list(), Vec::<StoredFile>::new());
+        let created_ms = 0..self.now_ms + 1;
+        while let Some(file) = listing.next().await {
+            let file = match file {
+                Ok(file) => file,
+                Err(StoreError::Damaged(_)) => {
+                    self.state.files += 1;
+                    self.swept.skipped += 1;
+                    continue;
+                }
+                Err(error) => return Err(error.into()),
+            };
+            if batch.len() == BATCH || batch.last().is_some_and(|last| !is_same_conversation(last, &file)) {
+                self.check(&batch).await?;
+                batch.clear();
+            }
+            self.count(&file, &created_ms);
+            batch.push(file);
+        }
+        self.check(&batch).await?;
+        if self.swept.skipped == 0 {
+            self.state.full_ms = self.now_ms;
+        }
+        Ok(())
+    }
+
+    fn count(&mut self, file: &StoredFile, created_ms: &Range<u64>) {
+        if created_ms.contains(&unix_ms(file.created)) {
+            self.state.files += 1;
+            self.state.bytes += file.stored_bytes;
+        }
+    }
+
+    async fn changed(&mut self, shard: ShardId, cursor: &FileCursor) -> Result<Option<ChangedFiles>, SweepError> {
+        let page = self.rows.changed(shard, cursor).await.ok();
+        self.swept.skipped += u64::from(page.is_none());
+        self.after_read(page.is_some()).map(|()| page)
+    }
+
+    /// Ends the pass if the result of a read cannot be trusted: a restore may have begun meanwhile.
+    fn after_read(&mut self, has_response: bool) -> Result<(), SweepError> {
+        self.failures = if has_response { 0 } else { self.failures + 1 };
+        if self.rows.instance().as_ref() != Some(&self.state.instance) || self.failures >= MAX_FAILURES {
+            return Err(SweepError::NotReady);
+        }
+        if self.rows.clocks_agree() { Ok(()) } else { Err(SweepError::ClocksDisagree) }
+    }
+
+    /// Checks files of one conversation. Returns false if they must be checked again.
+    async fn check(&mut self, batch: &[StoredFile]) -> Result<bool, SweepError> {
+        let Some(first) = batch.first() else { return Ok(true) };
+        let ids: Vec<String> = batch.iter().map(|file| file.name.id().to_owned()).collect();
+        let existing = self.rows.existing(first.name.app(), first.name.conversation(), &ids).await;
+        let is_unfinished = existing.as_ref().is_err_and(|refusal| refusal.reason == Reason::WrongVersion.code());
+        self.after_read(existing.is_ok() || is_unfinished)?;
+        if is_unfinished {
+            // The journal will not name these files again.
+            for file in batch {
+                self.sweeper.store.schedule_check(&file.name).await?;
+            }
+            return Ok(false);
+        }
+        let Ok(existing) = existing else {
+            self.swept.skipped += batch.len() as u64;
+            return Ok(false);
+        };
+        self.swept.checked += batch.len() as u64;
+        for (file, id) in batch.iter().zip(&ids) {
+            if !existing.contains(id) {
+                Box::pin(self.retire(file)).await?;
+            } else if file.unused_since.is_some() {
+                self.sweeper.store.mark_used(&file.name).await?;
+            }
+        }
+        Ok(true)
+    }
+
+    /// Marks and queues a file without a row, or removes it if it is due.
+    async fn retire(&mut self, listed: &StoredFile) -> Result<(), StoreError> {
+        let Sweeper { store, keep_deleted, .. } = self.sweeper;
+        if listed.unused_since.is_none() {
+            store.mark_unused(&listed.name).await?;
+        }
+        // The listing can be old, and a restore removes the mark before it writes the row.
+        let Some(file) = store.find(&listed.name).await? else { return Ok(()) };
+        let since_ms = unused_ms(&file).unwrap_or(self.now_ms);
+        if listed.unused_since.is_none() || file.unused_since.is_none() || !self.has_passed(*keep_deleted, since_ms) {
+            return store.enqueue(&file.name, since_ms).await;
+        }
+        store.remove(&file.name).await?;
+        self.swept.removed += 1;
+        self.swept.removed_bytes += file.stored_bytes;
+        self.state.files = self.state.files.saturating_sub(1);
+        self.state.bytes = self.state.bytes.saturating_sub(file.stored_bytes);
+        Ok(())
+    }
+
+    fn has_passed(&self, wait: Duration, since_ms: u64) -> bool {
+        self.now_ms.checked_sub(since_ms).is_some_and(|age| Duration::from_millis(age) >= wait)
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use stentor_proto::reason::Reason;
-
-    use super::*;
-    use crate::{FileName, Key};
-
-    const DAY: Duration = Duration::from_secs(86_400);
-
-    /// The shard of the conversation `away` does not respond.
-    struct Cluster {
-        instance: Option<&'static str>,
-        rows: Vec<u32>,
-        clocks_agree: bool,
-    }
-
-    impl Rows for Cluster {
-        fn instance(&self) -> Option<String> {
-            self.instance.map(str::to_owned)
-        }
-
-        fn clocks_agree(&self) -> bool {
-            self.clocks_agree
-        }
-
-        async fn existing(&self, _: &AppId, conversation: &str, ids: &[String]) -> Result<Vec<String>, Refusal> {
-            assert!(ids.len() <= BATCH);
-            if conversation == "away" {
-                return Err(Reason::Unavailable.refusal());
-            }
-            Ok(self.rows.iter().map(|n| format!("{n:032x}")).filter(|id| ids.contains(id)).collect())
-        }
-    }
-
-    async fn sweeper(files: &[(&str, u32)]) -> (tempfile::TempDir, Sweeper) {
-        let folder = tempfile::tempdir().unwrap();
-        let store = Store::open(folder.path().to_str().unwrap()).unwrap();
-        for (conversation, n) in files {
-            let name = FileName::new("app", conversation, &format!("{n:032x}")).unwrap();
-            store.write(&name, &Key::new(&[1; 32]).unwrap(), b"bytes").await.unwrap();
-        }
-        (folder, Sweeper { store, keep_deleted: 7 * DAY, take_over_from: None })
-    }
-
-    /// The numbers of files that stay, are unused, were skipped and were removed by a pass after some days.
-    async fn pass(
-        sweeper: &Sweeper,
-        instance: Option<&'static str>,
-        rows: &[u32],
-        days: u32,
-    ) -> Result<[u64; 4], SweepError> {
-        let (cluster, mut swept) = (Cluster { instance, rows: rows.to_vec(), clocks_agree: true }, Swept::default());
-        sweeper.pass(&cluster, SystemTime::now() + days * DAY, &mut swept).await?;
-        assert_eq!(sweeper.store.list().count().await as u64, swept.files);
-        Ok([swept.files, swept.unused, swept.skipped, swept.removed])
-    }
-
-    #[tokio::test]
-    async fn a_file_goes_only_after_two_passes_without_a_row() {
-        let (_folder, sweeper) = sweeper(&[("tea", 1), ("tea", 2), ("milk", 3), ("away", 4)]).await;
-        assert_eq!(pass(&sweeper, Some("a"), &[1], 100).await, Ok([4, 2, 1, 0]), "age alone removes nothing");
-        assert_eq!(pass(&sweeper, Some("a"), &[1], 6).await, Ok([4, 2, 1, 0]));
-        assert_eq!(pass(&sweeper, Some("a"), &[1, 2], 8).await, Ok([3, 0, 1, 1]), "the row of 2 is back");
-        assert_eq!(pass(&sweeper, Some("a"), &[1], 8).await, Ok([3, 1, 1, 0]), "its time begins again");
-    }
-
-    #[tokio::test]
-    async fn a_wrong_clock_neither_marks_nor_removes() {
-        let (_folder, sweeper) = sweeper(&[("tea", 1), ("tea", 2)]).await;
-        assert_eq!(pass(&sweeper, Some("a"), &[2], 0).await, Ok([2, 1, 0, 0]));
-        let cluster = Cluster { instance: Some("a"), rows: Vec::new(), clocks_agree: false };
-        let ended = sweeper.pass(&cluster, SystemTime::now() + 40 * DAY, &mut Swept::default()).await;
-        assert_eq!(ended, Err(SweepError::ClocksDisagree));
-        assert_eq!(pass(&sweeper, Some("a"), &[], 8).await, Ok([1, 1, 0, 1]), "1 was still there, and 2 had no mark");
-    }
-
-    #[tokio::test]
-    async fn only_the_owner_of_a_store_removes_files() {
-        let (_folder, mut sweeper) = sweeper(&[("tea", 1)]).await;
-        assert_eq!(pass(&sweeper, Some("a"), &[], 0).await, Ok([1, 1, 0, 0]));
-        assert_eq!(pass(&sweeper, None, &[], 8).await, Err(SweepError::NotReady));
-        assert_eq!(pass(&sweeper, Some("b"), &[], 8).await, Err(SweepError::Foreign("a".into())));
-        sweeper.take_over_from = Some("c".into());
-        assert_eq!(pass(&sweeper, Some("b"), &[], 8).await, Err(SweepError::Foreign("a".into())));
-        sweeper.take_over_from = Some("a".into());
-        assert_eq!(pass(&sweeper, Some("b"), &[], 8).await, Ok([0, 0, 0, 1]));
-        assert_eq!(pass(&sweeper, Some("a"), &[], 8).await, Err(SweepError::Foreign("b".into())));
-    }
-}
+mod tests;

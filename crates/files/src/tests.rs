@@ -143,6 +143,8 @@ async fn files_are_listed_backed_up_and_removed() {
     for file in &names {
         assert_eq!(store.copy_to(&backup, file).await.unwrap().objects, 2);
         assert_eq!(store.copy_to(&backup, file).await.unwrap(), Copied::default());
+        let sizes = store.list_sizes().next().await.unwrap().unwrap().1;
+        assert_eq!((sizes.length, sizes), (7, backup.list_sizes().next().await.unwrap().unwrap().1));
         fs::write(on_disk(&store, file, "0000000000000007#1"), "left by a killed gateway").unwrap();
         store.remove(file).await.unwrap();
         assert_eq!(store.find(file).await.unwrap(), None);

@@ -5,7 +5,11 @@ use std::{sync::Arc, time::Duration, time::SystemTime};
 use stentor_api::Handlers;
 use stentor_engine::{cluster_time::MAX_SKEW_MS, health::NEWS};
 use stentor_files::sweep::{Rows, SweepError, Sweeper, Swept};
-use stentor_proto::{ids::AppId, v1::Refusal};
+use stentor_proto::{
+    ids::{AppId, SLOTS, ShardId},
+    internal::{ChangedFiles, FileCursor},
+    v1::Refusal,
+};
 use tokio::time::{Instant, sleep};
 
 use crate::{core::Core, metrics::Metrics};
@@ -27,6 +31,14 @@ impl Rows for Cluster {
 
     fn clocks_agree(&self) -> bool {
         self.core.cluster_clock.agreed_ms().is_some_and(|ms| ms.abs_diff(self.core.host.machine_ms()) <= MAX_SKEW_MS)
+    }
+
+    fn shards(&self) -> Vec<ShardId> {
+        stentor_api::Cluster::slots(&*self.core).cover(0..SLOTS).into_iter().map(|(shard, _)| shard).collect()
+    }
+
+    async fn changed(&self, shard: ShardId, cursor: &FileCursor) -> Result<ChangedFiles, Refusal> {
+        Box::pin(self.handlers.changed_files(shard, cursor)).await
     }
 
     async fn existing(&self, app: &AppId, conversation: &str, ids: &[String]) -> Result<Vec<String>, Refusal> {
@@ -72,11 +84,11 @@ fn report(metrics: &Metrics, swept: &Swept, is_failing: bool) {
     metrics.file_sweep_failing.set(is_failing.into());
 }
 
-fn log(outcome: &Result<(), SweepError>, &Swept { files, unused, skipped, removed, .. }: &Swept) {
+fn log(outcome: &Result<(), SweepError>, &Swept { files, unused, skipped, removed, checked, .. }: &Swept) {
     match outcome {
         Ok(()) if removed + skipped == 0 => {}
         Ok(()) => {
-            tracing::info!(target: NEWS, event = "files_swept", files, unused, skipped, removed, "swept the file store");
+            tracing::info!(target: NEWS, event = "files_swept", files, checked, unused, skipped, removed, "swept the file store");
         }
         Err(SweepError::Foreign(owner)) => tracing::warn!(
             event = "file_store_foreign",

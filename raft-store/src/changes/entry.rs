@@ -122,6 +122,31 @@ pub(super) fn encode(db: &Db, layer: &Layer, out: &mut Vec<u8>) -> Result<(), Db
     Ok(())
 }
 
+/// Visits the scope and the item of each entry of a record; `None` if one cannot be parsed.
+fn decode(mut bytes: &[u8], mut visit: impl FnMut(&[u8], &[u8]) -> Option<()>) -> Option<()> {
+    let mut scope = &[][..];
+    while let Some((length, rest)) = bytes.split_first_chunk() {
+        let (written, rest) = rest.split_at_checked(u16::from_be_bytes(*length).into())?;
+        let (&length, rest) = rest.split_first()?;
+        let (item, rest) = rest.split_at_checked(length.into())?;
+        (scope, bytes) = (if written.is_empty() { scope } else { written }, rest);
+        visit(scope, item)?;
+    }
+    bytes.is_empty().then_some(())
+}
+
+/// The changed rows of a record, for a kind whose entries have whole keys.
+pub(super) fn keys_of(kind: Kind, bytes: &[u8]) -> Option<Vec<Vec<u8>>> {
+    let mut keys = Vec::new();
+    decode(bytes, |scope, item| {
+        if item.starts_with(&[ROW, kind as u8]) {
+            keys.push([scope, &item[1..]].concat());
+        }
+        Some(())
+    })?;
+    Some(keys)
+}
+
 /// For each hash of a name, the suffixes that follow the name.
 type Names = BTreeMap<u128, BTreeSet<Vec<u8>>>;
 
@@ -147,18 +172,13 @@ impl Entries {
     }
 
     /// Adds the entries of a record; `None` if they cannot be parsed.
-    pub(super) fn add(&mut self, class: Class, mut bytes: &[u8]) -> Option<()> {
-        let mut scope = &[][..];
-        while let Some((length, rest)) = bytes.split_first_chunk() {
-            let (written, rest) = rest.split_at_checked(u16::from_be_bytes(*length).into())?;
-            let (&length, rest) = rest.split_first()?;
-            let (item, rest) = rest.split_at_checked(length.into())?;
-            (scope, bytes) = (if written.is_empty() { scope } else { written }, rest);
+    pub(super) fn add(&mut self, class: Class, bytes: &[u8]) -> Option<()> {
+        decode(bytes, |scope, item| {
             if class.is_read_with(*scope.get(3 + usize::from(*scope.get(2)?))?) {
                 self.add_item(scope, item)?;
             }
-        }
-        bytes.is_empty().then_some(())
+            Some(())
+        })
     }
 
     fn add_item(&mut self, scope: &[u8], item: &[u8]) -> Option<()> {

@@ -8,6 +8,7 @@
 //! ```
 
 mod entry;
+mod files;
 mod read;
 
 use std::ops::Range;

@@ -4,7 +4,7 @@ use stentor_engine::{
     key::{Class, Entity, Kind, RowKey},
     rows::Row,
 };
-use stentor_proto::internal::{CursorRow, ParticipantRow};
+use stentor_proto::internal::{CursorRow, FileCursor, ParticipantRow};
 
 use super::{read::entries_since, *};
 use crate::db::Rocks;
@@ -93,4 +93,36 @@ fn a_position_that_the_journal_does_not_reach_is_refused() {
     checkpoint(&db, &AppliedRow { last_stamp_ms: MAX_AGE_MS + 50, ..at(2, 50) }, &[], true);
     assert!(!is_usable(at(2, 30)) && is_usable(at(2, 40)), "old records are removed");
     assert!(db.get(record_key(SHARD, 10)).unwrap().is_none());
+}
+
+#[test]
+fn changed_files_come_in_pages_and_a_gap_is_reported() {
+    let dir = tempfile::tempdir().unwrap();
+    let (db, tea) = (open(&dir), Entity::conversation("app", "tea"));
+    let page = |cursor: Option<FileCursor>| files::page(&db.snapshot(), SHARD, 25, cursor.unwrap_or_default()).unwrap();
+    let start = page(None);
+    assert!(start.has_gap);
+    let ids: Vec<String> = (0..files::PAGE_FILES + 3).map(|n| format!("{n:032x}")).collect();
+    let mut rows: Vec<(RowKey, Option<Row>)> = ids.iter().map(|id| (tea.file(id), None)).collect();
+    rows.push((tea.head(), None));
+    checkpoint(&db, &at(1, 10), &rows[..1], true);
+    checkpoint(&db, &at(1, 20), &rows[1..], true);
+    let first = page(start.next);
+    let second = page(first.next.clone());
+    assert!(first.has_more && !second.has_more && !second.has_gap);
+    assert!(first.files.iter().chain(&second.files).map(|file| &file.id).eq(&ids));
+    assert_eq!((first.files[0].app.as_str(), first.files[0].conversation.as_str()), ("app", "tea"));
+    let other_replica = page(first.next.map(|cursor| FileCursor { record: vec![10, 19], ..cursor }));
+    assert_eq!(other_replica.files[0].id, ids[1]);
+
+    let cursor = |index| Some(FileCursor { position: Position::of(&at(1, index)).encode(), ..FileCursor::default() });
+    for unchanged in [second.next.clone(), cursor(25)] {
+        let found = page(unchanged.clone());
+        assert_eq!((found.files.len(), found.has_gap, found.next), (0, false, unchanged));
+    }
+    assert!(page(cursor(26)).has_gap, "the shard has lost entries");
+    checkpoint(&db, &at(1, 22), &rows[..1], false);
+    assert!(page(second.next.clone()).has_gap);
+    checkpoint(&db, &at(1, 24), &[], true);
+    assert!(page(second.next).has_gap);
 }

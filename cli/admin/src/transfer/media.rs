@@ -224,6 +224,7 @@ impl Media {
         Planned { entry, file, key }: &Planned,
     ) -> Result<v1::File, Box<dyn std::error::Error>> {
         let (local, key) = (self.open(&entry.path)?, Key::new(key)?);
+        store.schedule_check(name).await?;
         store.create(name).await?;
         store.mark_used(name).await?;
         let mut chain = store.chain(name).await?;

@@ -40,6 +40,7 @@ fn a_restored_cluster_serves_its_files() {
     assert!(!files_in(Path::new(&desk.path("backups/file-copies"))).iter().any(has_id), "copies name no conversation");
     let ids = [&large_seq, &photo_seq, &small_seq].map(|seq| files_of(&before, &tea, seq)[0]["id"].clone());
     backups_without_bytes_say_so(&before, &desk);
+    only_new_and_missing_files_are_visited(&before, &desk, &tea, &ids[2]);
     drop(before);
 
     let after = Cluster::start();
@@ -69,6 +70,25 @@ fn a_restored_cluster_serves_its_files() {
     damage_is_found_and_mended(&after, &place, &ids[0]);
     run(&after, &["message", "delete", &tea, &small_seq]).well();
     copies_leave_with_their_rows(&after, &place, &ids);
+}
+
+fn only_new_and_missing_files_are_visited(cluster: &Cluster, desk: &Desk, conversation: &str, id: &Value) {
+    let (place, original) = (desk.path("changes"), piece_of(&cluster.dir.path().join("files"), id).unwrap());
+    fs::rename(&original, desk.path("away")).unwrap();
+    for _ in 0..2 {
+        assert_eq!(create(cluster, &place, &[])["missing_files"], 1);
+    }
+    fs::rename(desk.path("away"), &original).unwrap();
+    let week = || SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs() / (7 * 86_400);
+    let began = week();
+    assert_eq!(create(cluster, &place, &[])["missing_files"], 0);
+    run(cluster, &["send", conversation, "changes the chunk that has the files"]).well();
+    // Any request to this store fails.
+    let unvisited = run(cluster, &["admin", "backup", "create", &place, "--files", &desk.path("absent")]);
+    assert!(unvisited.code == 0 || week() != began, "{}", unvisited.stderr);
+    fs::remove_file(piece_of(Path::new(&place), id).unwrap()).unwrap();
+    create(cluster, &place, &["--full"]);
+    assert!(piece_of(Path::new(&place), id).is_some());
 }
 
 fn backups_without_bytes_say_so(cluster: &Cluster, desk: &Desk) {

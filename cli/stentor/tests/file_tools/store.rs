@@ -78,5 +78,11 @@ async fn transfers_outlive_gateways_and_deleted_bytes_leave_the_store() {
     cluster.run(&["message", "delete", "tea", &seq], b"").well();
     cluster.until("gateway-1", "stentor_gateway_removed_files_total", |files| files == 1.0).await;
     assert_eq!(piece_of(&store, &json!(id)), None);
+    cluster.until("gateway-1", "stentor_gateway_stored_files", |files| files == 2.0).await;
+    let log = fs::read_to_string(cluster.dir.join("logs/gateway-1.log")).unwrap();
+    let swept = log.lines().rfind(|line| line.contains("files_swept")).unwrap();
+    assert!(swept.contains("checked=1"), "only the deleted file is visited: {swept}");
+    transfers.upload(&tea, &Upload::new("new"), Cursor::new(b"new"), |_| ()).await.unwrap();
+    cluster.until("gateway-1", "stentor_gateway_stored_files", |files| files == 3.0).await;
     assert_eq!(download(&cluster.dir, "tea", &kept_seq), Ok(b"kept".to_vec()));
 }

@@ -11,14 +11,14 @@ use stentor_engine::{
 use stentor_proto::{
     Bytes, Message,
     file_queries::Find,
-    ids::{AppId, UserId},
+    ids::{AppId, ShardId, UserId},
     internal::{
-        Audience, CompleteFile, CreateFile, FileCopy, FileQuery, FileRow, FoundFiles, Lookup, RemoveUpload, Salt,
-        file_query::Purpose,
+        Audience, ChangedFiles, CompleteFile, CreateFile, FileCopy, FileCursor, FileQuery, FileRow, FoundFiles, Lookup,
+        RemoveUpload, Salt, file_query::Purpose, lookup::What,
     },
     method::Method,
     reason::Reason,
-    v1::{File, GetFilesRequest, GetFilesResponse, ListFilesRequest, ListFilesResponse, Refusal},
+    v1::{File, GetFilesRequest, GetFilesResponse, ListFilesRequest, ListFilesResponse, Refusal, Rpc},
 };
 use stentor_transport::token::{
     Caller, Claims,
@@ -184,7 +184,7 @@ impl Handlers {
     }
 
     /// The ids that still have a row: incomplete, unsent and held files too. It is linearizable. While a conversation is
-    /// being restored, all its ids count.
+    /// being restored or removed, it is refused with `WRONG_VERSION`.
     pub async fn existing_files(
         &self,
         app: &AppId,
@@ -200,6 +200,21 @@ impl Handlers {
             existing.extend(self.find_files(&claims, Audience::Unspecified, &query).await?.ids);
         }
         Ok(existing)
+    }
+
+    /// A page of the files whose rows have changed in a shard. A broker without this query counts as a gap in its journal.
+    pub async fn changed_files(&self, shard: ShardId, cursor: &FileCursor) -> Result<ChangedFiles, Refusal> {
+        let gap = ChangedFiles { has_gap: true, ..ChangedFiles::default() };
+        if self.cluster.level() < LEVEL_5 {
+            return Ok(gap);
+        }
+        let what =
+            Some(What::Query(Rpc { method: read::Changes::PATH.into(), request: cursor.encode_to_vec().into() }));
+        let lookup = Lookup { shard: shard.0, user: "files".into(), admin: true, what, ..Lookup::default() };
+        match self.run_query(lookup).await {
+            Err(refusal) if refusal.reason == Reason::NotBuilt.code() => Ok(gap),
+            response => decode_response(response?),
+        }
     }
 
     /// A file as the API returns it. It has addresses if these handlers come from [`Self::for_caller`] with the same caller,

@@ -4,7 +4,8 @@ use std::fmt;
 
 use stentor_proto::{
     ids::Seq,
-    internal::{AttachedRow, FileRow},
+    internal::{AttachedRow, ChangedFiles, FileCursor, FileRow},
+    method::{Method, Retry},
 };
 
 use super::{is_id, is_upload_of};
@@ -12,6 +13,17 @@ use crate::access::View;
 
 /// Files in one response.
 pub const PAGE: usize = 50;
+
+/// The sweeper's query for the changed files of a shard. It covers all apps, so the API's method table must never have it.
+#[derive(Debug, Clone, Copy)]
+pub struct Changes;
+
+impl Method for Changes {
+    type Request = FileCursor;
+    type Response = ChangedFiles;
+    const PATH: &'static str = "/stentor.internal.v1.Files/Changes";
+    const RETRY: Retry = Retry::Read;
+}
 
 /// One who may read a conversation.
 #[derive(Debug, Clone, Copy)]
