@@ -71,7 +71,7 @@ fn admin_of_shop(private_key: &str, kid: &str) -> String {
 
 /// The apps and the `kid`s of their keys.
 async fn apps(cluster: &Cluster) -> Vec<String> {
-    let asked = with_token(ListAppsRequest {}, &cluster.token("operator", None, true));
+    let asked = with_token(ListAppsRequest::default(), &cluster.token("operator", None, true));
     let apps = AdminClient::new(cluster.api(0)).list_apps(asked).await.unwrap().into_inner().apps;
     let told = |app: &App| {
         format!("{}: {}", app.app, app.keys.iter().map(|key| key.kid.as_str()).collect::<Vec<_>>().join(" "))

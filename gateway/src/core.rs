@@ -23,7 +23,7 @@ use stentor_gossip::{Gossip, Watch};
 use stentor_proto::{
     Bytes,
     ids::{AppId, ApplyLevel, BrokerId, ConversationId, DeviceId, Seq, SessionNo, ShardId, UserId},
-    internal::{AppInfo, BrokerBatch, BrokerFrame, Revoked, broker_frame, gateway_frame::Frame},
+    internal::{BrokerBatch, BrokerFrame, broker_frame, gateway_frame::Frame},
     reason::Reason,
     v1,
 };
@@ -33,6 +33,7 @@ use stentor_transport::{
     outbound::Outbound,
     rtc::MediaServers,
     token::{BadToken, Caller, Keys, UnknownKeys},
+    view::Settings,
 };
 use tokio::{sync::watch, time::Instant};
 
@@ -71,16 +72,18 @@ pub(crate) struct Broker {
     announced: String,
 }
 
+type SharedShard = Arc<Mutex<Shard>>;
+
 /// The cluster as the last placement has it.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct View {
     cluster_id: String,
     /// Of the meta shard's log, that this shows.
     position: u64,
     slots: Arc<SlotMap>,
-    shards: BTreeMap<ShardId, Arc<Mutex<Shard>>>,
+    shards: Arc<BTreeMap<ShardId, SharedShard>>,
     /// By their places at this gateway. One that is gone keeps its place: sessions may still name it.
-    places: Vec<Arc<Mutex<Shard>>>,
+    places: Arc<Vec<SharedShard>>,
     brokers: Arc<[Broker]>,
     /// Where brokers serve the public API.
     apis: Vec<Address>,
@@ -220,13 +223,16 @@ impl Core {
         }
     }
 
-    fn take_keys(&self, apps: Vec<AppInfo>, revoked: Option<Revoked>) {
-        let changed = self.keys.borrow().changed(apps, revoked.map(|revoked| revoked.tokens));
-        let Some(keys) = changed else { return };
+    fn take_keys(&self, settings: &Settings) {
+        let before = self.keys();
+        let Some(keys) = before.updated(settings) else { return };
+        let changed = keys.changed_apps(&before);
+        let is_affected =
+            |caller: &Caller| [caller, caller.owner()].iter().any(|it| changed.binary_search(&it.app).is_ok());
         self.keys.send_replace(Arc::new(keys));
         // Not under the lock: there may be very many.
         let sessions = self.places.read().everybody();
-        sessions.iter().for_each(|session| self.judge(session));
+        sessions.iter().filter(|it| it.caller().is_some_and(is_affected)).for_each(|session| self.judge(session));
     }
 
     /// Other gateways that a device can go to, the best first.

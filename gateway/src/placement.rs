@@ -1,16 +1,18 @@
 //! Keeps the placement current by watching several brokers, and switches to another when a stream breaks. A placement
 //! of another cluster is ignored.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use stentor_engine::limits;
-use stentor_proto::{
-    Bytes,
-    internal::{FetchKeysRequest, PlacementView, Revoke, Revoked, WatchPlacementRequest, broker_client::BrokerClient},
+use stentor_proto::internal::{FetchKeysRequest, WatchPlacementRequest, broker_client::BrokerClient};
+use stentor_transport::{
+    Address,
+    grpc::Channel,
+    tls::ClientTls,
+    view::{Decoder, Snapshot},
 };
-use stentor_transport::{Address, grpc::Channel, tls::ClientTls};
 use tokio::{
-    sync::mpsc,
+    sync::{Mutex, mpsc},
     task::{JoinError, JoinSet},
     time::timeout,
 };
@@ -21,8 +23,10 @@ use crate::{core::Core, link::Lines};
 /// Brokers that are asked at a time. One that is cut off from the others tells nothing new, and what was revoked must be heard
 /// within seconds.
 const ASKED: usize = 3;
-/// Until the first view; a broker that has none yet says so by an error.
+/// For the first message of a stream.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long the other streams wait at the start for the one that has responded first.
+const FIRST_VIEW_TIMEOUT: Duration = Duration::from_secs(10);
 /// Before the next broker is asked; it grows up to ten times as long while nobody answers.
 const PAUSE: Duration = Duration::from_millis(100);
 /// The shortest time between two requests to fetch keys.
@@ -32,7 +36,11 @@ const FETCH_KEYS_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) async fn watch(core: Arc<Core>, tls: ClientTls) {
     let (told, mut views) = mpsc::channel(1);
     let mut asking = JoinSet::new();
-    (0..ASKED).for_each(|place| drop(asking.spawn(ask(core.clone(), tls.clone(), place, told.clone()))));
+    let (first_load, mut last) = (Arc::new(Mutex::new(())), vec![Snapshot::default(); ASKED]);
+    for place in 0..ASKED {
+        let watcher = Watcher { place, snapshots: told.clone(), first_load: first_load.clone() };
+        asking.spawn(ask(core.clone(), tls.clone(), watcher));
+    }
     asking.spawn(request_keys(core.clone(), tls.clone()));
     let mut lines = Lines::new(tls);
     loop {
@@ -40,8 +48,8 @@ pub(crate) async fn watch(core: Arc<Core>, tls: ClientTls) {
             biased;
             Some(ended) = asking.join_next() => ended,
             Some(ended) = lines.tasks.join_next() => ended,
-            Some(view) = views.recv() => {
-                core.placed(view);
+            Some((place, snapshot)) = views.recv() => {
+                core.placed(snapshot, &mut last[place]);
                 lines.follow(&core);
                 continue;
             }
@@ -70,34 +78,16 @@ async fn request_keys(core: Arc<Core>, tls: ClientTls) {
     }
 }
 
-/// Collects the revocations that one stream sends app by app.
-#[derive(Default)]
-struct RevokedByApp {
-    apps: BTreeMap<Bytes, Vec<Revoke>>,
-    /// An earlier view already had the current ones.
-    is_delivered: bool,
-}
-
-impl RevokedByApp {
-    /// Returns a view, with all revocations if any have changed. `None`: the message had only those of one app.
-    fn complete(&mut self, mut view: PlacementView) -> Option<PlacementView> {
-        if let Some(part) = view.revoked.take_if(|revoked| !revoked.only_app.is_empty()) {
-            self.apps.insert(part.only_app, part.tokens);
-            self.is_delivered = false;
-            return None;
-        }
-        // A broker of 0.2.0 sends them in the view.
-        if view.revoked.is_none() && !self.is_delivered {
-            let tokens = self.apps.values().flatten().cloned().collect();
-            view.revoked = Some(Revoked { tokens, ..Revoked::default() });
-        }
-        self.is_delivered = true;
-        Some(view)
-    }
+/// One of the [`ASKED`] streams.
+struct Watcher {
+    place: usize,
+    snapshots: mpsc::Sender<(usize, Snapshot)>,
+    /// Held by the stream that loads the first view. The others then share its settings, and need no memory for a copy.
+    first_load: Arc<Mutex<()>>,
 }
 
 /// Asks one broker after the other, beginning with that at a place, and others than those who ask beside it.
-async fn ask(core: Arc<Core>, tls: ClientTls, place: usize, told: mpsc::Sender<PlacementView>) {
+async fn ask(core: Arc<Core>, tls: ClientTls, watcher: Watcher) {
     let mut failures = 0;
     for turn in 0usize.. {
         // Those of the configuration first: they are there before anything else is known.
@@ -108,11 +98,11 @@ async fn ask(core: Arc<Core>, tls: ClientTls, place: usize, told: mpsc::Sender<P
                 places.push(known.addr.clone());
             }
         }
-        let own = share(&places, place);
+        let own = share(&places, watcher.place);
         if let Some(&broker) = own.get(turn % own.len().max(1)) {
             match core.host.channel(broker.clone(), &tls) {
                 Ok(channel) => {
-                    if let Err(status) = follow(&core, channel, &told, &mut failures).await {
+                    if let Err(status) = follow(&core, channel, &watcher, &mut failures).await {
                         tracing::debug!(%status, "cannot follow the placement here");
                     }
                 }
@@ -129,32 +119,38 @@ fn share(brokers: &[Address], place: usize) -> Vec<&Address> {
     brokers.iter().skip(place).step_by(ASKED).collect()
 }
 
-async fn follow(
-    core: &Core,
-    channel: Channel,
-    told: &mpsc::Sender<PlacementView>,
-    failures: &mut u32,
-) -> Result<(), Status> {
+async fn follow(core: &Core, channel: Channel, watcher: &Watcher, failures: &mut u32) -> Result<(), Status> {
     let request = WatchPlacementRequest {
         gateway: core.config.name.clone(),
         cluster_id: core.cluster_id(),
         revoked_by_app: true,
         with_time: true,
+        differences: true,
     };
     let mut client = BrokerClient::new(channel).max_decoding_message_size(limits::PEER_MESSAGE_BYTES);
     let late = |_| Status::deadline_exceeded("no placement in time");
     let mut views = timeout(ANSWER_TIMEOUT, client.watch_placement(request)).await.map_err(late)??.into_inner();
     let mut first = timeout(ANSWER_TIMEOUT, views.message()).await.map_err(late)??;
-    let mut revoked = RevokedByApp::default();
+    let (mut decoder, mut turn) = (Decoder::default(), None);
     while let Some(message) = first.take() {
         *failures = 0;
         if message.agreed_time_ms > 0 {
             core.cluster_clock.set(message.agreed_time_ms);
             core.host.set_cluster_time(message.agreed_time_ms);
-        } else if let Some(view) = revoked.complete(message)
-            && told.send(view).await.is_err()
-        {
-            return Ok(());
+        } else {
+            if turn.is_none() && message.change.as_ref().is_some_and(|change| change.more) {
+                turn = Some(tokio::select! {
+                    biased;
+                    _ = timeout(FIRST_VIEW_TIMEOUT, core.placement_known()) => None,
+                    guard = watcher.first_load.lock() => Some(guard),
+                });
+            }
+            let snapshot = decoder.decode(message, core.keys().settings());
+            if let Some(snapshot) = snapshot
+                && watcher.snapshots.send((watcher.place, snapshot)).await.is_err()
+            {
+                return Ok(());
+            }
         }
         first = views.message().await?;
     }
@@ -164,24 +160,6 @@ async fn follow(
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn revocations_that_come_by_app_are_delivered_together() {
-        let of = |app: &'static str| Revoke { app: app.into(), ..Revoke::default() };
-        let part = |app: &'static str, tokens| PlacementView {
-            revoked: Some(Revoked { tokens, only_app: app.into() }),
-            ..PlacementView::default()
-        };
-        let mut stream = RevokedByApp::default();
-        let mut after = |parts: Vec<PlacementView>| {
-            parts.into_iter().for_each(|part| assert_eq!(stream.complete(part), None));
-            stream.complete(PlacementView::default()).unwrap().revoked.map(|revoked| revoked.tokens)
-        };
-        assert_eq!(after(vec![]), Some(vec![]));
-        assert_eq!(after(vec![part("b", vec![of("b")]), part("a", vec![of("a")])]), Some(vec![of("a"), of("b")]));
-        assert_eq!(after(vec![]), None);
-        assert_eq!(after(vec![part("a", vec![])]), Some(vec![of("b")]));
-    }
 
     #[test]
     fn no_broker_is_asked_from_two_places() {

@@ -21,6 +21,7 @@ use stentor_proto::{ids::Seq, internal::Split};
 
 use crate::{
     bounds::Bounds,
+    changed_meta::ChangedMeta,
     changed_users::ChangedUsers,
     conversation_index::{Change, Changes},
     event_blocks::EventRun,
@@ -146,6 +147,7 @@ pub(crate) struct Cache {
     /// A working copy of `Progress::seqs` while an entry is applied.
     pub(crate) seqs: Seqs,
     pub(crate) bounds: Bounds,
+    pub(crate) changed_meta: ChangedMeta,
     pub(crate) changed_users: ChangedUsers,
     /// A write that broke the contract of [`Rows`]: the replica must stop.
     broken: Option<String>,
@@ -165,6 +167,7 @@ impl Cache {
             appended: 0,
             seqs: Seqs::default(),
             bounds: Bounds::default(),
+            changed_meta: ChangedMeta::default(),
             changed_users: ChangedUsers::default(),
             broken: None,
         }
@@ -363,6 +366,7 @@ impl Cache {
                 counts[kind as usize] += i64::from(is_pending) - i64::from(was_pending);
             }
         }
+        self.changed_meta.add(&key);
         if self.changed_users.wants(&key, || self.peek(&key), row.as_ref()) {
             self.changed_users.add(&key);
         }
@@ -396,6 +400,7 @@ impl Rows for Cache {
     }
 
     fn get_mut(&mut self, key: &RowKey) -> Option<&mut Row> {
+        self.changed_meta.add(key);
         if !self.dirty.rows.contains_key(key) {
             self.make_dirty(key);
         }

@@ -8,6 +8,7 @@ pub mod baseline;
 pub mod blocks;
 mod bounds;
 mod cache;
+mod changed_meta;
 mod changed_users;
 pub mod changes;
 mod checkpoint;
@@ -55,6 +56,7 @@ pub mod verify;
 mod wal;
 pub mod wire;
 
+pub use changed_meta::MetaChanges;
 pub use install::staging::{RESUME_WITHIN, SnapshotReceiver, Transfer};
 pub use log::ShardLog;
 pub use machine::ShardMachine;

@@ -18,7 +18,7 @@ use stentor_engine::{
 };
 use stentor_proto::{
     ids::{AppId, META_SHARD},
-    internal::{AppInfo, FetchKeysRequest, SigningKey, broker_client::BrokerClient},
+    internal::{FetchKeysRequest, SigningKey, broker_client::BrokerClient},
     v1::{AppConfig, TokenRules},
 };
 use stentor_transport::{
@@ -119,8 +119,8 @@ async fn forward(node: &Node, app: &str) -> Option<()> {
 }
 
 /// Stores the section's token rules, or removes those that an earlier configuration has left.
-async fn store_rules(node: &Node, of: &AppKeys, known: Option<&AppInfo>) -> Result<(), NoKeys> {
-    let stored = known.and_then(|known| known.config.as_ref()?.tokens.as_ref());
+async fn store_rules(node: &Node, of: &AppKeys, config: Option<AppConfig>) -> Result<(), NoKeys> {
+    let stored = config.as_ref().and_then(|config| config.tokens.as_ref());
     let wanted = match of.rules() {
         Some(rules) => rules,
         None if stored.is_some_and(|stored| stored.configured) => TokenRules::default(),
@@ -141,10 +141,10 @@ async fn store_rules(node: &Node, of: &AppKeys, known: Option<&AppInfo>) -> Resu
 async fn bring(node: &Node, of: &AppKeys, leads: bool) -> Result<(), NoKeys> {
     let keys = read(of).await;
     let view = node.meta.view();
-    let known = view.as_ref().and_then(|view| view.apps.iter().find(|app| app.app == of.app));
+    let known = view.as_ref().and_then(|view| view.settings.keys(&of.app));
     // The rules come first: without them, a provider's keys would admit all of its customers.
     if leads && (known.is_some() || keys.is_ok()) {
-        store_rules(node, of, known).await?;
+        store_rules(node, of, view.and_then(|view| view.settings.config(&of.app))).await?;
     }
     let keys = keys?;
     let most = Rules::at(LEVEL).signing_keys;
@@ -156,7 +156,7 @@ async fn bring(node: &Node, of: &AppKeys, leads: bool) -> Result<(), NoKeys> {
     if of.app == OPERATOR_APP {
         node.operator_keys.lock().clone_from(&keys);
     }
-    if !leads || known.is_some_and(|known| known.keys == keys) {
+    if !leads || known.is_some_and(|known| known == keys) {
         return Ok(());
     }
     let app = AppId::new(&of.app).map_err(|bad| NoKeys::Refused(bad.to_string()))?;

@@ -1,164 +1,38 @@
-//! Loads the meta shard into a `MetaView` after each change, and writes a new cluster's rows unless some exist already.
+//! Publishes a `MetaView` after each change of the meta shard, and writes a new cluster's rows unless some exist already.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::{Arc, atomic::Ordering},
-};
+use std::sync::{Arc, atomic::Ordering};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use stentor_engine::{
     command,
     effect::Outcome,
     health::NEWS,
-    key::{Entity, Kind, Parts, RowKey},
     limits,
-    meta::{FIRST_INCARNATION, cluster_key},
-    placement::{self, SlotMap},
-    planner,
+    meta::{FIRST_INCARNATION, cluster_key, placement_key},
+    placement, planner,
     rows::Row,
     rules::LEVEL_5,
-    upgrade,
 };
 use stentor_proto::{
     Bytes, Message,
     ids::{AppId, BrokerId, META_SHARD, ReplicaId, ShardId},
-    internal::{self, AppInfo, BrokerInfo, BrokerState, SigningKey},
+    internal::{self, BrokerInfo, BrokerState, SigningKey},
     reason::Reason,
     v1::SetSafeguardsRequest,
 };
-use stentor_raft_store::{ReadError, ShardReader};
-use stentor_transport::{Address, suspended, token::Keys};
-use thiserror::Error;
+use stentor_raft_store::ShardReader;
+use stentor_transport::Address;
 
 use super::{
+    meta_loader::Loader,
     open_replicas::{self, HostError},
     peers, upgrade as upgrade_task,
 };
 use crate::{
-    base::{
-        config::{Bootstrap, BrokerConfig},
-        text,
-    },
-    node::{
-        Node,
-        meta_view::{Known, MetaView},
-    },
+    base::config::{Bootstrap, BrokerConfig},
+    node::{Node, meta_view::MetaView},
     replica::shard::HostedShard,
 };
-
-/// Rows of one scan; the meta shard has few.
-const SCAN_ROWS: usize = 256;
-
-/// Why the meta shard's rows cannot be used: damage, or a fault of ours.
-#[derive(Debug, Error)]
-pub(crate) enum MetaError {
-    /// They cannot be read.
-    #[error(transparent)]
-    Read(#[from] ReadError),
-    /// They contradict themselves.
-    #[error("the placement cannot be used: {0}")]
-    Placement(#[from] placement::BadPlacement),
-}
-
-async fn all_rows(reader: &ShardReader) -> Result<Vec<(RowKey, Row)>, ReadError> {
-    let (entity, mut all) = (Entity::meta(), Vec::<(RowKey, Row)>::new());
-    loop {
-        let rows = reader.scan(entity.as_bytes(), all.last().map(|(key, _)| key), SCAN_ROWS).await?;
-        let is_last = rows.len() < SCAN_ROWS;
-        all.extend(rows);
-        if is_last {
-            return Ok(all);
-        }
-    }
-}
-
-async fn load(reader: &ShardReader, config: &BrokerConfig) -> Result<Option<MetaView>, MetaError> {
-    let position = reader.applied().borrow().map_or(0, |id| id.index);
-    let (mut cluster, mut placement, mut brokers, mut apps) = (None, None, Vec::new(), Vec::new());
-    let (mut revoked, mut retentions, mut configs) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
-    let (mut all, mut removed, mut suspensions) = (BTreeMap::new(), BTreeSet::new(), BTreeMap::new());
-    let mut integrations = BTreeMap::new();
-    for (key, row) in all_rows(reader).await? {
-        match row {
-            Row::Cluster(row) => cluster = Some(row),
-            Row::Placement(row) => placement = Some(row),
-            Row::Broker(row) => {
-                let known = Known::of(&row);
-                let state = known.state;
-                all.extend(broker_of(&key).map(|broker| (broker, known)));
-                // Without an address a number was given, and has not reached a disk yet.
-                let Some(put) = row.broker else { continue };
-                match state {
-                    BrokerState::Removed => drop(removed.insert(text(&put.name))),
-                    _ => brokers.push(broker_info(&put)),
-                }
-            }
-            Row::App(row) => apps.extend(app_info(&key, row.keys)),
-            Row::AppConfig(row) => drop(configs.insert(key.name().sub, row.config.unwrap_or_default())),
-            Row::Integrations(row) => drop(integrations.insert(key.name().sub, *row)),
-            Row::Suspended(row) => drop(suspensions.insert(key.name().sub, row.suspensions)),
-            Row::Revoked(row) => revoked.extend(row.revoked),
-            Row::Retention(row) => drop(retentions.insert(key.name().sub, row.retention_ms)),
-            _ => {}
-        }
-    }
-    let (Some(cluster), Some(placement)) = (cluster, placement) else { return Ok(None) };
-    for app in &mut apps {
-        app.config = configs.get(app.app.as_bytes()).cloned();
-        app.retention_ms = retentions.get(app.app.as_bytes()).copied().unwrap_or_default();
-        app.integrations = integrations.get(app.app.as_bytes()).cloned();
-        app.suspended = suspensions.get(app.app.as_bytes()).map(|all| suspended::pack(all)).unwrap_or_default();
-    }
-    let slots = SlotMap::from_row(&placement)?;
-    let followers = followers(&brokers, &all, &slots);
-    Ok(Some(MetaView {
-        cluster_id: text(&cluster.cluster_id),
-        level: upgrade::level(cluster.level),
-        founded_level: cluster.founded_level,
-        instance: cluster.instance,
-        safeguards: cluster.safeguards.unwrap_or_default(),
-        auto_split: cluster.auto_split.unwrap_or_default(),
-        gossip_keys: cluster.gossip_keys,
-        backup_ms: cluster.backup_ms,
-        lineage: cluster.lineage,
-        restoring: cluster.restoring,
-        restoring_apps: cluster.restoring_apps,
-        slots: Arc::new(slots),
-        placement,
-        brokers,
-        known: all,
-        followers,
-        removed,
-        keys: Keys::new(apps.clone(), config.development)
-            .for_audience(config.token_audience.clone())
-            .without(revoked.clone())
-            .into(),
-        apps,
-        position,
-        rescues: cluster.rescues,
-        revoked,
-        retentions,
-        configs,
-        integrations,
-        suspensions,
-    }))
-}
-
-/// The brokers without a vote in the meta shard.
-fn followers(brokers: &[BrokerInfo], all: &BTreeMap<BrokerId, Known>, slots: &SlotMap) -> Vec<ReplicaId> {
-    let ids = brokers.iter().map(|info| BrokerId(info.broker));
-    let ids = ids.filter_map(|broker| Some(ReplicaId { broker, incarnation: all.get(&broker)?.current }));
-    ids.filter(|id| !slots.replicas(META_SHARD).contains(id)).collect()
-}
-
-fn broker_of(key: &RowKey) -> Option<BrokerId> {
-    let parts = Parts::of(key.as_bytes()).filter(|parts| parts.kind == Kind::Broker)?;
-    Some(BrokerId(u32::from_be_bytes(parts.sub.try_into().ok()?)))
-}
-
-fn broker_info(row: &internal::PutBroker) -> BrokerInfo {
-    BrokerInfo { broker: row.broker, name: text(&row.name), peer: text(&row.peer), api: text(&row.api) }
-}
 
 /// Replaces the addresses of the rows, which may be old, with the configured ones. Records removed brokers first, because
 /// their entries may be old too.
@@ -173,20 +47,20 @@ fn relocate(view: &mut MetaView, node: &Node) {
     }
 }
 
-fn app_info(key: &RowKey, keys: Vec<SigningKey>) -> Option<AppInfo> {
-    let parts = Parts::of(key.as_bytes()).filter(|parts| parts.kind == Kind::App)?;
-    Some(AppInfo { app: text(parts.sub), keys, ..AppInfo::default() })
-}
-
 /// Keeps the picture up to date and the replicas open, until the broker stops.
 pub(crate) async fn follow(node: Arc<Node>, reader: ShardReader, own: ReplicaId) {
     // Moved by every entry, and by a snapshot that takes the place of many.
     let mut applied = reader.applied();
     // One at a time, beside this: thousands of replicas take long to open, and meanwhile the picture changes.
     let (mut opening, mut behind, mut slots) = (FuturesUnordered::new(), false, node.store.slots_changed());
+    let mut loader = Loader::new(&node.config);
     loop {
         applied.mark_unchanged();
-        match load(&reader, &node.config).await {
+        match loader.load(&reader).await {
+            Ok(Some(mut view)) if !loader.has_new_topology => {
+                relocate(&mut view, &node);
+                node.meta.publish(view);
+            }
             Ok(Some(mut view)) => {
                 relocate(&mut view, &node);
                 node.levels.heard(view.level);
@@ -293,7 +167,7 @@ pub(crate) async fn found(node: Arc<Node>, meta: Arc<HostedShard>, bootstrap: Bo
         }
         if leadership.borrow_and_update().ready {
             // The first entry of this term is applied: no rows here means that nobody has written any.
-            match load(&meta.reader, &node.config).await {
+            match meta.reader.row(&placement_key()).await {
                 Ok(None) => {
                     if let Err(what) = write_rows(&node, &meta, &bootstrap).await {
                         tracing::info!(what, "the cluster is not founded yet");

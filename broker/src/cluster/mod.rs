@@ -13,6 +13,7 @@ pub(crate) mod leadership;
 pub(crate) mod log_retention;
 pub(crate) mod membership;
 pub(crate) mod meta_follower;
+mod meta_loader;
 pub(crate) mod moves;
 pub(crate) mod open_replicas;
 pub(crate) mod parking;

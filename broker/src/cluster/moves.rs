@@ -161,7 +161,7 @@ async fn go_on(node: &Node, view: &MetaView) -> bool {
     if !begun.is_empty() {
         // The members' leaders go where there are fewer.
         node.moves.leaders.store(true, Ordering::Relaxed);
-        match propose(node, &command::put_placement(shards, view.version())).await {
+        match propose(node, &command::change_placement(&view.placement, shards, view.level)).await {
             Ok(()) => begun.iter().for_each(|step| tell(view, step)),
             Err(refusal) => tracing::debug!(reason = refusal.reason, "replicas do not move yet"),
         }
@@ -358,7 +358,7 @@ pub(crate) async fn move_one(node: &Node, shard: ShardId, from: &str, to: &str) 
     let step = checked_move(node, &view, shard, from, to).await?;
     let mut shards = view.placement.shards.clone();
     planner::carry_out(&mut shards, &step);
-    propose(node, &command::put_placement(shards, view.version())).await.map_err(|refusal| {
+    propose(node, &command::change_placement(&view.placement, shards, view.level)).await.map_err(|refusal| {
         // Somebody else's change was faster.
         if refusal.reason == Reason::WrongVersion.code() { Reason::MoveUnderWay.refusal() } else { refusal }
     })?;

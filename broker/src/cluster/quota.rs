@@ -1,7 +1,11 @@
 //! Measures the storage use of apps with a quota. Each broker measures the shards that it leads, and asks the others
 //! for theirs. Nothing is stored: after a start, the figures come from the data again.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use futures_util::future::join_all;
 use stentor_proto::{
@@ -10,11 +14,11 @@ use stentor_proto::{
     reason::Reason,
     v1::{AppUsage, Refusal},
 };
+use stentor_transport::token::Keys;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::node::{
     Node,
-    meta_view::MetaView,
     quota::{Measured, quota_bytes},
 };
 
@@ -32,10 +36,19 @@ const MAX_VALIDITY: Duration = Duration::from_secs(600);
 /// Runs until the broker stops.
 pub(crate) async fn run(node: Arc<Node>) {
     let mut changes = node.meta.watch();
+    let (mut seen, mut apps) = (Arc::<Keys>::default(), BTreeSet::<AppId>::new());
     loop {
         let view = changes.borrow_and_update().clone();
-        let apps = view.as_deref().map(apps_with_quota).unwrap_or_default();
-        let has_quota = |name: &String| apps.iter().any(|app| app.as_str() == name);
+        if let Some(view) = view {
+            for app in view.keys.changed_apps(&seen) {
+                match quota_bytes(&view, &app) {
+                    0 => apps.remove(&app),
+                    _ => apps.insert(app),
+                };
+            }
+            seen = view.keys.clone();
+        }
+        let has_quota = |name: &String| AppId::new(name).is_ok_and(|app| apps.contains(&app));
         node.app_bytes.reported.write().retain(|name, _| has_quota(name));
         node.app_bytes.measured.lock().await.retain(|name, _| has_quota(name));
         for app in &apps {
@@ -48,11 +61,6 @@ pub(crate) async fn run(node: Arc<Node>) {
             return;
         }
     }
-}
-
-fn apps_with_quota(view: &MetaView) -> Vec<AppId> {
-    let apps = view.apps.iter().filter_map(|app| AppId::new(&app.app).ok());
-    apps.filter(|app| quota_bytes(view, app) > 0).collect()
 }
 
 /// An app's bytes in each shard that this broker leads.

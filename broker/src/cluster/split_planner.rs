@@ -111,7 +111,7 @@ fn answers(node: &Node, broker: BrokerId) -> bool {
 
 /// Proposes the placement that begins these splits, unless another change has come first.
 async fn begin(node: &Node, view: &MetaView, shards: Vec<ShardPlacement>, planned: &[Planned]) -> Result<(), Refusal> {
-    moves::propose(node, &command::put_placement(shards, view.version())).await?;
+    moves::propose(node, &command::change_placement(&view.placement, shards, view.level)).await?;
     for Planned { shard, split: Split { child, slot }, cause } in planned {
         let (shard, child, slot, cause) = (shard.0, *child, *slot, cause.name());
         node.metrics.splits.get_or_create(&[("cause", cause)]).inc();

@@ -15,13 +15,15 @@ use stentor_proto::{
     Bytes,
     ids::{ApplyLevel, BrokerId, Incarnation, META_SHARD, ReplicaId, ShardId},
     internal::{
-        AppInfo, AutoSplitState, BrokerInfo, BrokerRow, BrokerState, Integrations, LeaderHint, Lineage, PlacementRow,
-        PlacementView, Revoke, Revoked,
+        AutoSplitState, BrokerInfo, BrokerRow, BrokerState, LeaderHint, Lineage, PlacementRow, PlacementView, Revoked,
     },
     reason::Reason,
-    v1::{AppConfig, Refusal, Safeguards, Suspension},
+    v1::{Refusal, Safeguards, Suspension},
 };
-use stentor_transport::token::Keys;
+use stentor_transport::{
+    token::Keys,
+    view::{Settings, SharedMap, Snapshot},
+};
 use tokio::sync::watch;
 
 use crate::{base::text, replica::replicas::Replicas};
@@ -44,10 +46,10 @@ pub(crate) struct Known {
 }
 
 /// One picture of the meta shard.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct MetaView {
     pub(crate) cluster_id: String,
-    pub(crate) placement: PlacementRow,
+    pub(crate) placement: Arc<PlacementRow>,
     pub(crate) slots: Arc<SlotMap>,
     pub(crate) brokers: Vec<BrokerInfo>,
     /// What the cluster knows of each broker, of removed ones too.
@@ -56,7 +58,8 @@ pub(crate) struct MetaView {
     pub(crate) followers: Vec<ReplicaId>,
     /// The names of brokers that were removed.
     pub(crate) removed: BTreeSet<String>,
-    pub(crate) apps: Vec<AppInfo>,
+    pub(crate) settings: Settings,
+    /// The decoded `settings`.
     pub(crate) keys: Arc<Keys>,
     /// The rules that the cluster follows.
     pub(crate) level: ApplyLevel,
@@ -82,16 +85,10 @@ pub(crate) struct MetaView {
     pub(crate) position: u64,
     /// The number of completed rescues.
     pub(crate) rescues: u32,
-    /// Whose tokens are refused.
-    pub(crate) revoked: Vec<Revoke>,
     /// The age in ms at which events are removed, by app.
-    pub(crate) retentions: BTreeMap<Bytes, u64>,
-    /// By app, including restored apps that have no keys.
-    pub(crate) configs: BTreeMap<Bytes, AppConfig>,
-    /// By app, including restored apps that have no keys.
-    pub(crate) integrations: BTreeMap<Bytes, Integrations>,
+    pub(crate) retentions: Arc<BTreeMap<Bytes, u64>>,
     /// By app, each ordered by user. Some may have ended.
-    pub(crate) suspensions: BTreeMap<Bytes, Vec<Suspension>>,
+    pub(crate) suspensions: SharedMap<Arc<str>, Arc<Vec<Suspension>>>,
 }
 
 impl MetaView {
@@ -102,7 +99,7 @@ impl MetaView {
 
     /// A user's suspension, if one is in force.
     pub(crate) fn suspension(&self, app: &str, user: &str, now_ms: u64) -> Option<&Suspension> {
-        find_suspension(self.suspensions.get(app.as_bytes())?, user, now_ms)
+        find_suspension(self.suspensions.get(app)?.as_slice(), user, now_ms)
     }
 
     /// Whether a restore of the cluster or of this app is unfinished.
@@ -178,22 +175,29 @@ impl MetaView {
     }
 
     /// As gateways get it.
+    pub(crate) fn snapshot(&self, leaders: Vec<LeaderHint>) -> Snapshot {
+        let (placement, settings) = (self.placement.clone(), self.settings.clone());
+        Snapshot { head: self.head(), placement, leaders: Arc::new(leaders), settings }
+    }
+
+    /// As gateways up to 0.3.0 get it.
     pub(crate) fn to_proto(&self, leaders: Vec<LeaderHint>) -> PlacementView {
+        let (apps, tokens) = self.settings.to_lists();
+        let (shards, revoked) = (self.placement.shards.clone(), Some(Revoked { tokens, ..Revoked::default() }));
+        PlacementView { version: self.version(), shards, apps, leaders, revoked, ..self.head() }
+    }
+
+    fn head(&self) -> PlacementView {
         PlacementView {
             cluster_id: self.cluster_id.clone(),
-            version: self.placement.version,
-            shards: self.placement.shards.clone(),
             brokers: self.brokers.clone(),
-            apps: self.apps.clone(),
-            leaders,
             level: self.level.0,
             gossip_keys: self.gossip_keys.clone(),
             // Gateways ignore lower positions, and may have seen some that a rescue has lost.
             position: self.position + (u64::from(self.rescues) << 40),
-            revoked: Some(Revoked { tokens: self.revoked.clone(), ..Revoked::default() }),
             safeguards: Some(self.safeguards),
             instance: if self.restoring == 0 { self.instance } else { 0 },
-            agreed_time_ms: 0,
+            ..PlacementView::default()
         }
     }
 }

@@ -27,6 +27,7 @@ use stentor_raft_store::Pause;
 use stentor_transport::{
     line::{Line, Lines},
     role::Role,
+    view::Encoder,
 };
 use tokio::{sync::mpsc, task::JoinSet};
 use tonic::{Request, Response, Status};
@@ -41,7 +42,7 @@ use crate::{
     node::{
         Node,
         local::{Fit, Unfit, call, checked},
-        meta_view::{self, Meta},
+        meta_view::{self, Meta, MetaView},
         ping,
         reads::{self, Arrival, QueuedRead},
     },
@@ -85,19 +86,13 @@ impl Broker for GatewayService {
         &self,
         request: Request<WatchPlacementRequest>,
     ) -> Result<Response<Self::WatchPlacementStream>, Status> {
-        let WatchPlacementRequest { cluster_id, revoked_by_app, with_time, .. } = request.into_inner();
+        let WatchPlacementRequest { cluster_id, revoked_by_app, with_time, differences, .. } = request.into_inner();
         let times = futures_util::stream::iter(with_time.then(|| agreed_times(self.node.clone(), cluster_id.clone())));
-        let start = (self.node.clone(), cluster_id, None::<PlacementView>);
-        let views = futures_util::stream::unfold(start, move |(node, cluster_id, last)| async move {
-            let view = next_placement(&node, last.as_ref()).await?;
-            let messages = if !cluster_id.is_empty() && cluster_id != view.cluster_id {
-                vec![Err(Status::failed_precondition(Reason::WrongCluster.code()))]
-            } else {
-                revocations::messages(last.as_ref(), view.clone(), revoked_by_app).into_iter().map(Ok).collect()
-            };
-            Some((futures_util::stream::iter(messages), (node, cluster_id, Some(view))))
-        });
-        Ok(Response::new(Box::pin(futures_util::stream::select(times.flatten(), views.flatten()))))
+        let views = match differences {
+            true => view_changes(self.node.clone(), cluster_id),
+            false => whole_views(self.node.clone(), cluster_id, revoked_by_app),
+        };
+        Ok(Response::new(Box::pin(futures_util::stream::select(times.flatten(), views))))
     }
 
     async fn record_sign_out(&self, request: Request<Revoke>) -> Result<Response<SignOutResponse>, Status> {
@@ -152,23 +147,57 @@ fn agreed_times(node: Arc<Node>, cluster_id: String) -> Outgoing<PlacementView> 
     Box::pin(times.take_until(stopped))
 }
 
-/// The next placement that differs from the last one told; `None` when the broker stops.
-async fn next_placement(node: &Node, last: Option<&PlacementView>) -> Option<PlacementView> {
+/// The view, and then its changes. A gateway that reads slowly gets several changes as one.
+fn view_changes(node: Arc<Node>, cluster_id: String) -> Outgoing<PlacementView> {
+    let start = (node, cluster_id, Encoder::default());
+    let views = futures_util::stream::unfold(start, |(node, cluster_id, mut encoder)| async move {
+        let changed = |view: &MetaView| {
+            let messages = encoder.encode(view.snapshot(meta_view::leader_hints(&node.replicas)));
+            (!messages.is_empty()).then(|| for_cluster(&cluster_id, &view.cluster_id, messages))
+        };
+        let messages = next_change(&node, changed).await?;
+        Some((futures_util::stream::iter(messages), (node, cluster_id, encoder)))
+    });
+    Box::pin(views.flatten())
+}
+
+/// Gateways up to 0.3.0 get the whole view after each change.
+fn whole_views(node: Arc<Node>, cluster_id: String, revoked_by_app: bool) -> Outgoing<PlacementView> {
+    let start = (node, cluster_id, None::<PlacementView>);
+    let views = futures_util::stream::unfold(start, move |(node, cluster_id, last)| async move {
+        let changed = |view: &MetaView| {
+            let now = view.to_proto(meta_view::leader_hints(&node.replicas));
+            (last.as_ref() != Some(&now)).then_some(now)
+        };
+        let view = next_change(&node, changed).await?;
+        let messages = revocations::messages(last.as_ref(), view.clone(), revoked_by_app);
+        let messages = for_cluster(&cluster_id, &view.cluster_id, messages);
+        Some((futures_util::stream::iter(messages), (node, cluster_id, Some(view))))
+    });
+    Box::pin(views.flatten())
+}
+
+fn for_cluster(wanted: &str, own: &str, messages: Vec<PlacementView>) -> Vec<Result<PlacementView, Status>> {
+    if !wanted.is_empty() && wanted != own {
+        return vec![Err(Status::failed_precondition(Reason::WrongCluster.code()))];
+    }
+    messages.into_iter().map(Ok).collect()
+}
+
+/// Waits until `changed` finds something new in the view or the leaders; `None` when the broker stops.
+async fn next_change<T>(node: &Node, mut changed: impl FnMut(&MetaView) -> Option<T>) -> Option<T> {
     let (mut changes, mut leaders) = (node.meta.watch(), node.leaders.subscribe());
     loop {
         leaders.mark_unchanged();
         let view = changes.borrow_and_update().clone();
-        if let Some(view) = view {
-            let now = view.to_proto(meta_view::leader_hints(&node.replicas));
-            if last != Some(&now) {
-                return Some(now);
-            }
+        if let Some(change) = view.as_deref().and_then(&mut changed) {
+            return Some(change);
         }
         tokio::select! {
             changed = changes.changed() => changed.ok()?,
             changed = leaders.changed() => {
                 changed.ok()?;
-                // Elections come in crowds, and all shards are told each time. Requests wait for the placement that follows
+                // Elections come in bursts, which share a message. Requests wait for the placement that follows
                 // the election in the child of a split, so that is not held back.
                 let _ = tokio::time::timeout(LEADERS_SETTLE, changes.changed()).await;
             }

@@ -1,5 +1,5 @@
-//! Splits the revocations of a placement by app. A gateway receives only the apps that have changed, and no message has
-//! more than one app's limit.
+//! Splits the revocations of a placement by app, for gateways up to 0.3.0. They receive only the apps that have changed, and no
+//! message has more than one app's limit.
 
 use std::collections::BTreeMap;
 

@@ -23,7 +23,8 @@ const PAGE: usize = 128;
 /// Visits the inboxes that lie in this shard.
 pub(super) async fn expire(node: &Node, hosted: &HostedShard) {
     let Some(view) = node.meta.view() else { return };
-    for (app, settings) in &view.integrations {
+    let apps: Vec<_> = view.keys.all_integrations().collect();
+    for (app, settings) in apps {
         for bot in settings.bots.iter().filter_map(|stored| stored.bot.as_ref()) {
             let (Ok(app), Ok(user)) = (AppId::new(app), UserId::new(&bot.user)) else { continue };
             if let Err(why) = expire_one(node, hosted, &app, &user).await {

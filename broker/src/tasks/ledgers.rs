@@ -13,10 +13,9 @@ use crate::{
 pub(super) async fn expire(node: &Node, hosted: &HostedShard) {
     let Some(view) = node.meta.view() else { return };
     let mut ledgers = vec![(CLUSTER_APP, Ledger::Cluster, DEFAULT_RETENTION_MS)];
-    for known in &view.apps {
-        let retention_ms =
-            view.integrations.get(known.app.as_bytes()).map_or(DEFAULT_RETENTION_MS, ledger::retention_ms);
-        ledgers.extend(Ledger::OF_APP.map(|ledger| (known.app.as_str(), ledger, retention_ms)));
+    for (app, settings) in view.keys.all_integrations() {
+        let retention_ms = ledger::retention_ms(settings);
+        ledgers.extend(Ledger::OF_APP.map(|ledger| (app, ledger, retention_ms)));
     }
     ledgers.retain(|(app, ledger, _)| hosted.slots().contains(&Slot::of(app, ledger.id()).0));
     for (app, ledger, retention_ms) in ledgers {

@@ -12,8 +12,8 @@ use super::batch::Batch;
 
 pub(super) async fn run(batch: &Batch<'_>) -> Option<()> {
     let (conversation, view) = (ConversationId::new(batch.id).ok()?, batch.node.meta.view()?);
-    let checks = batch.node.services.screener.checks(&batch.app, view.keys.integrations(&batch.app));
-    let rows = match checks.is_some() || view.suspensions.contains_key(batch.app.as_str().as_bytes()) {
+    let checks = batch.node.services.screener.checks(&batch.app, view.keys.content_checks(&batch.app));
+    let rows = match checks.is_some() || view.keys.has_suspensions(&batch.app) {
         true => batch.hosted.reader.rows(batch.tasks.iter().map(|task| task.key.clone()).collect()).await.ok()?,
         false => vec![None; batch.tasks.len()],
     };

@@ -18,7 +18,7 @@ const PASS_DELAY: Duration = Duration::from_secs(1);
 
 /// Prints the apps that the caller may see.
 pub(super) async fn list(api: &Api, output: Output) -> Result<(), Failure> {
-    let apps = api.call::<admin::ListApps>(ListAppsRequest {}).await?.apps;
+    let apps = api.call::<admin::ListApps>(ListAppsRequest::default()).await?.apps;
     let kids = |app: &App| app.keys.iter().map(|key| key.kid.clone()).collect::<Vec<_>>();
     if output.json() {
         return apps.iter().try_for_each(|app| output.value(&json!({ "app": app.app, "keys": kids(app) })));
@@ -30,7 +30,7 @@ pub(super) async fn list(api: &Api, output: Output) -> Result<(), Failure> {
 pub(super) async fn remove(api: &Api, app: String, output: Output) -> Result<(), Failure> {
     AppId::new(&app)?;
     // The call itself takes a misspelled app for one that is gone already.
-    if api.call::<admin::ListApps>(ListAppsRequest {}).await?.apps.iter().all(|known| known.app != app) {
+    if api.call::<admin::ListApps>(ListAppsRequest::default()).await?.apps.iter().all(|known| known.app != app) {
         return Err(Failure::Refused(Reason::WrongApp.with(format!("`admin apps` lists no app `{app}`"))));
     }
     output.news(&format!("removing the app `{app}` with its conversations, users and settings"));

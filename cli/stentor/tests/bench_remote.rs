@@ -109,7 +109,7 @@ impl Remote {
 
     fn apps(&self) -> Vec<App> {
         self.admin(async |mut admin, token| {
-            admin.list_apps(with_token(ListAppsRequest {}, &token)).await.unwrap().into_inner().apps
+            admin.list_apps(with_token(ListAppsRequest::default(), &token)).await.unwrap().into_inner().apps
         })
     }
 

@@ -150,14 +150,14 @@ impl dyn Cluster {
         self.keys().config(app)
     }
 
-    /// The consumer groups, webhooks, push credentials and filters of an app.
+    /// The consumer groups, webhooks, push credentials and bots of an app, without its word filters.
     pub fn integrations(&self, app: &AppId) -> Arc<Integrations> {
         self.keys().integrations(app)
     }
 
     /// The word filters and the hook of an app, if it has any.
     pub fn content_checks(&self, app: &AppId) -> Option<Arc<Checks>> {
-        self.services().screener.checks(app, self.integrations(app))
+        self.services().screener.checks(app, self.keys().content_checks(app))
     }
 }
 

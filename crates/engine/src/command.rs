@@ -63,7 +63,7 @@ pub use crate::{
         put_cluster::put_cluster,
         put_gossip_key::put_gossip_key,
         put_integrations::{put_integrations, restore_integrations},
-        put_placement::put_placement,
+        put_placement::{change_placement, put_placement},
         put_retention::put_retention,
         put_safeguards::put_safeguards,
         raise_level::raise_level,

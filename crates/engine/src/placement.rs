@@ -10,7 +10,7 @@ use std::{
 
 use stentor_proto::{
     ids::{META_SHARD, PlacementVersion, ReplicaId, SLOTS, ShardId, Slot},
-    internal::{PlacementRow, PlacementView, ShardPlacement},
+    internal::{PlacementRow, ShardPlacement},
 };
 use thiserror::Error;
 
@@ -80,14 +80,6 @@ impl SlotMap {
     /// See [`BadPlacement`].
     pub fn from_row(row: &PlacementRow) -> Result<Self, BadPlacement> {
         Self::new(PlacementVersion(row.version), &row.shards)
-    }
-
-    /// From what brokers tell gateways.
-    ///
-    /// # Errors
-    /// See [`BadPlacement`].
-    pub fn from_view(view: &PlacementView) -> Result<Self, BadPlacement> {
-        Self::new(PlacementVersion(view.version), &view.shards)
     }
 
     /// Checks that every slot has exactly one shard. The meta shard may be listed; it has no slots.

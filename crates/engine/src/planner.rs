@@ -354,9 +354,12 @@ impl<'a> Picture<'a> {
         for (most, from) in serving.iter().rev() {
             let least_gap = |weight: u64| weight + (weight / 2).max(most.bytes / 10);
             let lighter = |(least, _): &&(Load, &Broker)| least.weight + least_gap(REPLICA_WEIGHT) <= most.weight;
+            let is_held = |placed: &&Placed| placed.replicas.iter().any(|id| id.broker == from.id.broker);
+            let mut held: Option<Vec<&Placed>> = None;
             for (least, to) in serving.iter().take_while(lighter) {
+                let held = held.get_or_insert_with(|| free.clone().filter(is_held).collect());
                 let gap = most.weight - least.weight;
-                let moves = free.clone().filter_map(|placed| self.optional(placed, from, to, Why::Balance));
+                let moves = held.iter().filter_map(|placed| self.optional(placed, from, to, Why::Balance));
                 let useful = moves.filter(|step| least_gap(weight(step.shard)) <= gap);
                 if let Some(step) = useful.min_by_key(|step| weight(step.shard).abs_diff(gap / 2)) {
                     return Some(step);

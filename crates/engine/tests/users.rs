@@ -442,6 +442,20 @@ fn the_meta_shard_checks_versions() {
     let initialized: Vec<_> = row.shards.iter().filter(|s| s.initialized).map(|s| s.shard).collect();
     assert_eq!((row.version, initialized), (2, vec![2]), "a shard that was initialized stays so");
     assert_eq!(placement::SlotMap::from_row(row).unwrap().version().0, 2);
+
+    let (before, mut moved) = (row.clone(), row.shards.clone());
+    moved[3].replicas.reverse();
+    let (old, new) = (stentor_engine::rules::LEVEL_5, stentor_engine::rules::LEVEL_6);
+    let [whole, partial] = [old, new].map(|level| command::change_placement(&before, moved.clone(), level));
+    assert!(command::since(&whole) <= old && command::since(&partial) == new);
+    assert!(command::encode(&partial).len() * 3 < command::encode(&whole).len());
+    let mut with_gap = moved.clone();
+    with_gap[3].end_slot -= 1;
+    assert_eq!(shard.apply(&command::change_placement(&before, with_gap, new)), Outcome::refused(Reason::Malformed));
+    assert_eq!(shard.apply(&partial), Outcome::Done);
+    assert_eq!(shard.apply(&partial), Outcome::refused(Reason::WrongVersion));
+    let Some(Row::Placement(row)) = shard.rows.get(&meta::placement_key()).unwrap() else { panic!() };
+    assert_eq!((row.version, &row.shards), (3, &moved));
 }
 
 #[test]

@@ -34,6 +34,7 @@ cfg_if::cfg_if! {
         pub mod lists;
         pub mod rtc;
         mod sealed;
+        pub mod view;
         pub mod xmpp;
 
         pub use self::auth::{for_app, join_token, jwks, revoked::erased_name, suspended, token, token_rules};

@@ -13,10 +13,10 @@ use stentor_engine::{
 };
 use stentor_proto::{
     ids::{ApplyLevel, BrokerId, ShardId, Slot},
-    internal::{BrokerInfo, FeedWait, GatewayFrame, PlacementView, gateway_frame::Frame},
+    internal::{BrokerInfo, FeedWait, GatewayFrame, PlacementRow, gateway_frame::Frame},
     v1::Safeguards,
 };
-use stentor_transport::Address;
+use stentor_transport::{Address, view::Snapshot};
 
 use super::{Broker, Core, View};
 use crate::shard::Shard;
@@ -92,70 +92,73 @@ impl Core {
         listed.iter().filter_map(located).collect()
     }
 
-    /// Takes over a placement, unless it is older than the present one or of another cluster.
-    pub(crate) fn placed(&self, view: PlacementView) {
-        let before = self.view.load_full();
+    /// Takes over a snapshot, unless it is older than the present one or of another cluster. `last` is the one that was last
+    /// taken from the same stream: the shards are visited only if their placement or leaders have changed since.
+    pub(crate) fn placed(&self, snapshot: Snapshot, last: &mut Snapshot) {
+        let (before, view) = (self.view.load_full(), &snapshot.head);
         // Several brokers are asked, and some are behind the others.
         if view.position > 0 && view.position < before.position {
             return;
         }
-        let foreign = !before.cluster_id.is_empty() && before.cluster_id != view.cluster_id;
-        let slots = match SlotMap::from_view(&view) {
-            Ok(slots) if !foreign && slots.version() >= before.slots.version() => Arc::new(slots),
-            Ok(_) => {
-                return tracing::warn!(
-                    event = "placement_ignored",
-                    version = view.version,
-                    "ignored an old or foreign placement"
-                );
-            }
-            Err(error) => {
-                return tracing::warn!(event = "placement_ignored", %error, "ignored a placement that cannot be used");
-            }
+        let (version, current) = (snapshot.placement.version, before.slots.version().0);
+        if version < current || (!before.cluster_id.is_empty() && before.cluster_id != view.cluster_id) {
+            return tracing::warn!(event = "placement_ignored", version, "ignored an old or foreign placement");
+        }
+        let mut next = View {
+            cluster_id: view.cluster_id.clone(),
+            position: view.position.max(before.position),
+            apis: view.brokers.iter().filter_map(|broker| broker.api.parse().ok()).collect(),
+            level: upgrade::level(view.level),
+            safeguards: view.safeguards.unwrap_or_default(),
+            instance: view.instance,
+            ..View::clone(&before)
         };
-        // A rescue of the meta shard can drop a child from the placement for a while. Its parent still passes requests on.
-        let (mut shards, mut places) = (before.shards.clone(), before.places.clone());
-        // No device has anything in the meta shard, and places are counted.
-        for (id, range) in slots.cover(slots::ALL) {
-            let shard = match before.shards.get(&id) {
-                Some(shard) => shard.clone(),
-                None if places.len() >= limits::MAX_SHARDS as usize => {
-                    return tracing::error!(
-                        event = "placement_ignored",
-                        shard = %id,
-                        "ignored a placement: too many shards came and went"
-                    );
-                }
-                None => {
-                    let shard = Arc::new(Mutex::new(Shard::new(id, places.len() as u16, range.end, &self.metrics)));
-                    places.push(shard.clone());
-                    shard
-                }
-            };
-            shards.insert(id, shard);
+        let is_new = !Arc::ptr_eq(&snapshot.placement, &last.placement);
+        if is_new && let Err(error) = self.place_shards(&mut next, &snapshot.placement) {
+            return tracing::error!(event = "placement_ignored", error, "ignored a placement that cannot be used");
         }
-        let apis = view.brokers.iter().filter_map(|broker| broker.api.parse().ok()).collect();
-        let brokers = self.locate(&view.brokers, &before);
-        let level = upgrade::level(view.level);
+        next.brokers = self.locate(&view.brokers, &before);
         self.traces.iter().for_each(|traces| traces.of_cluster(&view.cluster_id));
-        let (cluster_id, position) = (view.cluster_id, view.position.max(before.position));
-        let (safeguards, instance) = (view.safeguards.unwrap_or_default(), view.instance);
-        let next =
-            Arc::new(View { cluster_id, position, shards, places, slots, brokers, apis, level, safeguards, instance });
-        self.replace_view(&before, &next);
-        self.gossip.hear_keys(&view.gossip_keys);
-        self.take_keys(view.apps, view.revoked);
-        let around = self.around(&next);
-        let leaders: BTreeMap<_, _> = view.leaders.iter().map(|hint| (hint.shard, BrokerId(hint.broker))).collect();
-        for (id, shard) in next.shards.iter().filter(|(id, _)| next.slots.shard(**id).is_some()) {
-            let leader = leaders.get(&id.0).copied();
-            let replicas = next.slots.replicas(*id).iter().map(|replica| replica.broker).collect();
-            shard.lock().placed(replicas, leader, &around);
+        let next = Arc::new(next);
+        if is_new {
+            self.replace_view(&before, &next);
+        } else {
+            self.view.store(next.clone());
         }
-        if next.slots.version() != before.slots.version() {
+        self.gossip.hear_keys(&view.gossip_keys);
+        self.take_keys(&snapshot.settings);
+        if is_new || !Arc::ptr_eq(&snapshot.leaders, &last.leaders) {
+            let around = self.around(&next);
+            let leaders: BTreeMap<_, _> = snapshot.leaders.iter().map(|it| (it.shard, BrokerId(it.broker))).collect();
+            for (id, shard) in next.shards.iter().filter(|(id, _)| next.slots.shard(**id).is_some()) {
+                let replicas = next.slots.replicas(*id).iter().map(|replica| replica.broker).collect();
+                shard.lock().placed(replicas, leaders.get(&id.0).copied(), &around);
+            }
+        }
+        if version != current {
             self.feed_hints.renew();
         }
         self.placed.send_replace(true);
+        (last.placement, last.leaders) = (snapshot.placement, snapshot.leaders);
+    }
+
+    /// Adds the shards that are new. None is removed: a rescue of the meta shard can drop a child from the placement for a
+    /// while, and its parent still passes requests on.
+    fn place_shards(&self, view: &mut View, placement: &PlacementRow) -> Result<(), String> {
+        view.slots = Arc::new(SlotMap::from_row(placement).map_err(|error| error.to_string())?);
+        // No device has anything in the meta shard, and places are counted.
+        for (id, range) in view.slots.cover(slots::ALL) {
+            if view.shards.contains_key(&id) {
+                continue;
+            }
+            if view.places.len() >= limits::MAX_SHARDS as usize {
+                return Err("too many shards came and went".into());
+            }
+            let shard = Arc::new(Mutex::new(Shard::new(id, view.places.len() as u16, range.end, &self.metrics)));
+            Arc::make_mut(&mut view.places).push(shard.clone());
+            Arc::make_mut(&mut view.shards).insert(id, shard);
+        }
+        Ok(())
     }
 
     /// Stores a view, and moves what waits for the upper half of each split shard to its child. The parents stay locked until
@@ -209,11 +212,15 @@ impl Core {
 mod tests {
     use stentor_engine::placement::plan;
     use stentor_gossip::Gossip;
-    use stentor_proto::ids::ReplicaId;
-    use stentor_transport::Host;
+    use stentor_proto::{ids::ReplicaId, internal::PlacementView};
+    use stentor_transport::{Host, view::Decoder};
 
     use super::*;
     use crate::config::GatewayConfig;
+
+    fn place(core: &Core, view: PlacementView) {
+        core.placed(Decoder::default().decode(view, core.keys().settings()).unwrap(), &mut Snapshot::default());
+    }
 
     fn core() -> Core {
         let config = GatewayConfig::from_toml(crate::config::tests::GOOD).unwrap();
@@ -226,7 +233,7 @@ mod tests {
         let located = |announced: Option<&str>| {
             let info = |peer: &str| BrokerInfo { broker: 1, peer: peer.into(), ..Default::default() };
             let brokers = announced.map(info).into_iter().collect();
-            core.placed(PlacementView { version: 1, shards: shards.clone(), brokers, ..Default::default() });
+            place(&core, PlacementView { version: 1, shards: shards.clone(), brokers, ..Default::default() });
             core.brokers().first().map(|broker| broker.addr.to_string())
         };
         let (configured, old, new) = (Some("127.0.0.1:7411"), Some("10.0.0.1:1"), Some("10.0.0.2:1"));
@@ -243,9 +250,9 @@ mod tests {
         let brokers: Vec<_> = (1..=3).map(|broker| ReplicaId::from_u64(broker << 32 | 1)).collect();
         let shards = plan(&brokers, limits::MAX_SHARDS, 3).unwrap();
         let view = PlacementView { cluster_id: "c".into(), version: 1, shards, ..Default::default() };
-        core.placed(view.clone());
+        place(&core, view.clone());
         assert!(*core.placed.borrow());
-        core.placed(PlacementView { version: 2, ..view });
+        place(&core, PlacementView { version: 2, ..view });
         assert_eq!(core.view.load().slots.version().0, 2, "those that are known take no second place");
     }
 }

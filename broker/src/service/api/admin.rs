@@ -84,8 +84,9 @@ admin_table! { |api, node, admin, metadata, request|
     Upgrade for Operator => change_upgrade(node, request.action()).await,
     ListApps for AppAdmin => {
         let is_confined = api.is_confined(&metadata);
-        let mut listed = api.apps(metadata).await.map_err(refused)?;
-        listed.apps.retain(|known| !is_confined || known.app == admin.app.as_str());
+        let mut listed = api.apps(metadata, is_confined.then_some(&admin.app), &request).await.map_err(refused)?;
+        // An older leader ignores `after`, and may not confine the caller.
+        listed.apps.retain(|known| known.app > request.after && (!is_confined || known.app == admin.app.as_str()));
         Ok(listed)
     },
     PutApp for AppAdmin at meta_leader =>

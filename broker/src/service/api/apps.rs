@@ -4,21 +4,22 @@ use stentor_engine::{apply::LEVEL, command, meta::app_key, rows::Row, rules::Rul
 use stentor_proto::{
     Bytes,
     ids::{AppId, META_SHARD},
-    internal::{self, AppInfo},
+    internal,
     reason::Reason,
     text::quoted,
-    v1::{App, Refusal, SigningKey},
+    v1::{App, ListAppsRequest, ListAppsResponse, Refusal, SigningKey},
 };
 use stentor_transport::{
     for_app::OPERATOR_APP,
     token::{self, Claims},
+    view::Settings,
 };
 
 use super::{levels::operator_only, meta, settings_budget};
 use crate::node::{Node, router};
 
 /// An app as callers see it.
-pub(super) fn told(app: &AppInfo) -> App {
+pub(super) fn told(settings: &Settings, app: &str) -> Option<App> {
     let text = |bytes: &Bytes| String::from_utf8_lossy(bytes).into_owned();
     let key = |key: &internal::SigningKey| SigningKey {
         kid: text(&key.kid),
@@ -26,7 +27,17 @@ pub(super) fn told(app: &AppInfo) -> App {
         public_key_pem: text(&key.public_key_pem),
         development: key.dev,
     };
-    App { app: app.app.clone(), keys: app.keys.iter().map(key).collect() }
+    Some(App { app: app.to_owned(), keys: settings.keys(app)?.iter().map(key).collect() })
+}
+
+/// A page of all apps, or of `only` one.
+pub(super) fn page(settings: &Settings, only: Option<&AppId>, request: &ListAppsRequest) -> ListAppsResponse {
+    let names = only.map_or_else(|| settings.names(), |app| vec![app.as_str()]);
+    let mut rest = names.into_iter().filter(|app| *app > request.after.as_str()).filter_map(|app| told(settings, app));
+    let limit = if request.limit == 0 { usize::MAX } else { request.limit as usize };
+    let apps: Vec<App> = rest.by_ref().take(limit).collect();
+    let next = rest.next().and(apps.last()).map(|last| last.app.clone()).unwrap_or_default();
+    ListAppsResponse { apps, next }
 }
 
 /// Creates an app, or replaces the keys of the caller's own. This broker leads the meta shard: only there it is certain that
@@ -36,9 +47,10 @@ pub(super) async fn put(node: &Node, claims: &Claims, is_confined: bool, app: Ap
     let mut keys = checked(app.keys)?;
     // A development key that stays must not become one that a production cluster accepts.
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
-    let before = || view.apps.iter().filter(|known| known.app == name.as_str()).flat_map(|known| &known.keys);
+    let before = view.settings.keys(name.as_str()).unwrap_or_default();
     for key in &mut keys {
-        key.dev = before().any(|known| known.dev && known.kid == key.kid && known.public_key_pem == key.public_key_pem);
+        key.dev =
+            before.iter().any(|known| known.dev && known.kid == key.kid && known.public_key_pem == key.public_key_pem);
     }
     let known = meta::read(node, app_key(name.as_str())).await?;
     let is_new = known.is_none();
@@ -98,6 +110,22 @@ pub(super) fn checked(keys: Vec<SigningKey>) -> Result<Vec<internal::SigningKey>
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn apps_are_listed_in_pages() {
+        let apps = ["c", "a", "b"].map(|app| internal::AppInfo { app: app.into(), ..Default::default() });
+        let (settings, own) = (Settings::from_lists(apps.to_vec(), Vec::new()), AppId::new("b").unwrap());
+        for (only, after, limit, expected) in [
+            (None, "", 0, ("abc", "")),
+            (None, "", 2, ("ab", "b")),
+            (None, "b", 1, ("c", "")),
+            (Some(&own), "", 1, ("b", "")),
+        ] {
+            let listed = page(&settings, only, &ListAppsRequest { after: after.into(), limit });
+            let names: String = listed.apps.into_iter().map(|it| it.app).collect();
+            assert_eq!((names.as_str(), listed.next.as_str()), expected);
+        }
+    }
 
     #[test]
     fn only_keys_that_verify_are_taken() {

@@ -55,7 +55,7 @@ pub(super) async fn change_anywhere<T>(
     let mut views = api.node.meta.watch();
     for _ in 0..ATTEMPTS {
         let view = views.borrow_and_update().clone().ok_or(Reason::Unavailable)?;
-        let mut integrations = view.integrations.get(app.as_str().as_bytes()).cloned().unwrap_or_default();
+        let mut integrations = view.settings.integrations(app.as_str()).unwrap_or_default();
         let result = edit(&mut integrations);
         let version = integrations.version.saturating_add(1);
         integrations.version = version;

@@ -115,15 +115,20 @@ impl Api {
     }
 
     /// Prefers the meta leader's list: key changes start from it, and a stale copy would bring a removed key back.
-    pub(super) async fn apps(&self, mut metadata: MetadataMap) -> Result<v1::ListAppsResponse, Refusal> {
+    pub(super) async fn apps(
+        &self,
+        mut metadata: MetadataMap,
+        only: Option<&stentor_proto::ids::AppId>,
+        request: &v1::ListAppsRequest,
+    ) -> Result<v1::ListAppsResponse, Refusal> {
         if let Ok(Some(leader)) = self.other_meta_leader(&mut metadata) {
-            let asking = unary::call::<admin::ListApps>(leader, metadata, &v1::ListAppsRequest {});
+            let asking = unary::call::<admin::ListApps>(leader, metadata, request);
             if let Ok(Ok(answer)) = tokio::time::timeout(LIST_TIMEOUT, asking).await {
                 return Ok(answer);
             }
         }
         let view = self.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
-        Ok(v1::ListAppsResponse { apps: view.apps.iter().map(apps::told).collect() })
+        Ok(apps::page(&view.settings, only, request))
     }
 
     pub(super) async fn preview_at_leader(

@@ -33,7 +33,7 @@ pub(super) async fn enable(api: &Api, request: EnablePushRequest) -> Result<Stri
     let (app, mut changes) = (AppId::from_field("app", &request.app)?, api.node.meta.watch());
     for _ in 0..ATTEMPTS {
         let view = changes.borrow_and_update().clone().ok_or(Reason::Unavailable)?;
-        let old = view.integrations.get(app.as_str().as_bytes()).cloned().unwrap_or_default();
+        let old = view.settings.integrations(app.as_str()).unwrap_or_default();
         let mut new = old.clone();
         if request.activate {
             new.push_delivery.get_or_insert_default().active = true;

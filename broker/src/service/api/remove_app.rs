@@ -95,7 +95,7 @@ fn check(node: &Node, admin: &Claims, app: &str) -> Result<(), Refusal> {
         );
     }
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
-    if view.apps.iter().all(|known| known.app == app) {
+    if view.keys.all_integrations().all(|(known, _)| known == app) {
         return Err(Reason::PermissionDenied.with("this is the only app; without it, the cluster would have no admin"));
     }
     Ok(())
@@ -109,7 +109,7 @@ fn shard_at(node: &Node, slot: u16) -> Result<Option<ShardId>, Refusal> {
 /// Takes all keys from an app, which ends its connections. False if it has none.
 async fn withdraw_keys(node: &Node, app: &AppId) -> Result<bool, Refusal> {
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
-    let has_keys = view.apps.iter().any(|known| known.app == app.as_str() && !known.keys.is_empty());
+    let has_keys = view.settings.keys(app.as_str()).is_some_and(|keys| !keys.is_empty());
     if has_keys {
         propose(node, META_SHARD, command::encode(&command::put_app(app, Vec::new()))).await?;
     }

@@ -1,17 +1,18 @@
-//! Bounds the keys, configuration and suspensions of all apps together. Revocations travel app by app, and do not count.
-//!
-//! Gateways get them in one message. Without this bound, a few apps at their own limits would cut all
-//! gateways off from placements. The check reads this broker's view, so concurrent calls can exceed the bound a little.
+//! Bounds the keys, configuration and suspensions of all apps together, at apply level 5 only: nodes of 0.3.0 exchange them
+//! in one message. The check reads this broker's view, so concurrent calls can exceed the bound a little.
 
 use stentor_engine::rules::LEVEL_5;
 use stentor_proto::{
     Message,
-    internal::{Command, SigningKey, command::Op},
+    internal::{AppPart, Command, SigningKey, command::Op},
     reason::Reason,
     v1::{AppConfig, Refusal, Suspension},
 };
 
-use crate::node::{Node, meta_view::MetaView};
+use crate::{
+    base::text,
+    node::{Node, meta_view::MetaView},
+};
 
 /// All apps together. It is about half of a message between nodes.
 const TOTAL_BYTES: usize = 3_840 * 1024;
@@ -26,12 +27,16 @@ const PACKED_SUSPENSION_BYTES: usize = 24;
 /// Refuses a command of the meta shard that would make the settings too large. One that adds nothing always passes.
 pub(super) fn check(node: &Node, command: &Command) -> Result<(), Refusal> {
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
-    let Some((app, added, reason)) = growth(&view, command, node.wall_ms()) else { return Ok(()) };
-    if view.level < LEVEL_5 || fits(added, used(&view, |name| name == app), used(&view, |_| true)) {
+    if view.level != LEVEL_5 {
         return Ok(());
     }
-    Err(reason
-        .with("the cluster has no space for further keys, configuration or suspensions of this app; lift suspensions"))
+    let Some((app, added, reason)) = growth(&view, command, node.wall_ms()) else { return Ok(()) };
+    if fits(added, used(&view, &text(app)), view.settings.names().into_iter().map(|app| used(&view, app)).sum()) {
+        return Ok(());
+    }
+    Err(reason.with(
+        "the cluster has no space for further keys, configuration or suspensions of this app; finish the upgrade",
+    ))
 }
 
 fn fits(added: usize, of_app: usize, total: usize) -> bool {
@@ -43,11 +48,11 @@ fn fits(added: usize, of_app: usize, total: usize) -> bool {
 fn growth<'a>(view: &MetaView, command: &'a Command, now_ms: u64) -> Option<(&'a [u8], usize, Reason)> {
     let (app, new, freed, reason) = match command.op.as_ref()? {
         Op::PutApp(put) => {
-            let old = view.apps.iter().find(|known| known.app.as_bytes() == &put.name[..]);
-            (&put.name[..], keys_bytes(&put.keys), old.map_or(0, |old| keys_bytes(&old.keys)), Reason::Malformed)
+            let old = view.settings.keys(&text(&put.name));
+            (&put.name[..], keys_bytes(&put.keys), old.map_or(0, |old| keys_bytes(&old)), Reason::Malformed)
         }
         Op::PutAppConfig(put) => {
-            let (new, old) = (put.config.as_deref()?, view.configs.get(&put.app).cloned().unwrap_or_default());
+            let (new, old) = (put.config.as_deref()?, view.settings.config(&text(&put.app)).unwrap_or_default());
             let replaced = AppConfig {
                 policy: old.policy.filter(|_| new.policy.is_some()),
                 tokens: old.tokens.filter(|_| new.tokens.is_some()),
@@ -57,12 +62,12 @@ fn growth<'a>(view: &MetaView, command: &'a Command, now_ms: u64) -> Option<(&'a
             (&put.app[..], new.encoded_len(), replaced.encoded_len(), Reason::Malformed)
         }
         Op::PutIntegrations(put) => {
-            let old = view.integrations.get(&put.app).map_or(0, Message::encoded_len);
+            let old = view.settings.integrations(&text(&put.app)).as_ref().map_or(0, Message::encoded_len);
             // The version may take a byte more, which must not refuse a removal.
             (&put.app[..], put.integrations.as_deref()?.encoded_len(), old + 1, Reason::Malformed)
         }
         Op::Suspend(put) if !put.lift => {
-            let (new, old) = (put.suspension.as_ref()?, view.suspensions.get(&put.app).into_iter().flatten());
+            let (new, old) = (put.suspension.as_ref()?, suspensions(view, &text(&put.app)).iter());
             let ended = old.filter(|old| old.user == new.user || (1..=now_ms).contains(&old.until_ms));
             (
                 &put.app[..],
@@ -76,13 +81,15 @@ fn growth<'a>(view: &MetaView, command: &'a Command, now_ms: u64) -> Option<(&'a
     Some((app, new.saturating_sub(freed), reason))
 }
 
-/// The size of the settings of the chosen apps.
-fn used(view: &MetaView, is_chosen: impl Fn(&[u8]) -> bool) -> usize {
-    let keys = view.apps.iter().filter(|it| is_chosen(it.app.as_bytes())).map(|it| it.app.len() + keys_bytes(&it.keys));
-    let configs = view.configs.iter().filter(|(app, _)| is_chosen(&app[..])).map(|(_, config)| entry_bytes(config));
-    let suspended = view.suspensions.iter().filter(|(app, _)| is_chosen(&app[..])).flat_map(|(_, all)| all);
-    let integrations = view.integrations.iter().filter(|(app, _)| is_chosen(&app[..])).map(|(_, it)| entry_bytes(it));
-    keys.chain(configs).chain(integrations).chain(suspended.map(suspension_bytes)).sum()
+/// The size of an app's settings.
+fn used(view: &MetaView, app: &str) -> usize {
+    let parts = [AppPart::Keys, AppPart::Config, AppPart::Integrations, AppPart::WordFilters].into_iter();
+    let parts = parts.filter_map(|part| view.settings.bytes(app, part)).map(|bytes| bytes.len() + FRAMING_BYTES);
+    app.len() + parts.chain(suspensions(view, app).iter().map(suspension_bytes)).sum::<usize>()
+}
+
+fn suspensions<'a>(view: &'a MetaView, app: &str) -> &'a [Suspension] {
+    view.suspensions.get(app).map(|all| all.as_slice()).unwrap_or_default()
 }
 
 fn entry_bytes<T: Message>(entry: &T) -> usize {

@@ -5,7 +5,7 @@ use stentor_proto::internal::{PlacementRow, ShardPlacement};
 use super::*;
 
 fn view() -> MetaView {
-    let placement = PlacementRow { version: 4, shards: vec![] };
+    let placement = PlacementRow { version: 4, shards: vec![] }.into();
     MetaView { cluster_id: "c".into(), placement, ..MetaView::default() }
 }
 
@@ -36,7 +36,7 @@ fn a_shard_is_as_its_leader_tells_it() {
 #[test]
 fn a_shard_of_which_nobody_tells_has_no_quorum() {
     let placed = |shard| ShardPlacement { shard, replicas: vec![3 << 32 | 1], initialized: true, ..Default::default() };
-    let placement = PlacementRow { version: 4, shards: vec![placed(1), placed(2)] };
+    let placement = PlacementRow { version: 4, shards: vec![placed(1), placed(2)] }.into();
     let told = [(peer(1), Some(vec![shard("broker-1", 3, 90, 90, true)])), (peer(3), None)];
     let status = merged(&MetaView { placement, ..view() }, &told);
     assert_eq!(status.shards.iter().map(|s| (s.shard, s.quorum)).collect::<Vec<_>>(), [(1, true), (2, false)]);

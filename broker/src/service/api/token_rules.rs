@@ -1,9 +1,11 @@
 //! Decides whether a caller may set an app's token rules. They must not take another app's issuer, contradict the
 //! brokers' configuration, or lock the caller out.
 
+use std::sync::Arc;
+
 use stentor_proto::{
     ids::AppId,
-    internal::AppInfo,
+    internal::AppPart,
     reason::Reason,
     v1::{AppConfig, Refusal, TokenRules},
 };
@@ -32,16 +34,16 @@ pub(super) fn checked(
     }
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     let (token, _) = ForApp::split(stentor_api::bearer(metadata).unwrap_or_default())?;
-    check_issuer(&view.apps, app, &wanted, is_configured_elsewhere(node, app, &wanted), api.is_operator(metadata))?;
+    check_issuer(&view.keys, app, &wanted, is_configured_elsewhere(node, app, &wanted), api.is_operator(metadata))?;
 
     let now_s = node.wall_ms() / 1_000;
     if view.keys.owner(token, now_s)?.app != *app {
         return Ok(wanted);
     }
     let config = Some(AppConfig { tokens: Some(wanted.clone()), ..AppConfig::default() });
-    let own = view.apps.iter().filter(|known| known.app == app.as_str());
-    let own = own.map(|known| AppInfo { config: config.clone(), ..known.clone() }).collect();
-    let keys = Keys::new(own, node.config.development).for_audience(node.config.token_audience.clone());
+    let mut settings = view.settings.clone();
+    settings.set(app.as_str(), AppPart::Config, config);
+    let keys = view.keys.updated(&settings).map_or_else(|| view.keys.clone(), Arc::new);
     let why = match keys.verify(token, now_s) {
         Ok(caller) if caller.admin => return Ok(wanted),
         Ok(_) => "the token lacks the admin claim".to_owned(),
@@ -55,7 +57,7 @@ pub(super) fn restored(node: &Node, app: &AppId, rules: TokenRules, is_operator:
     token_rules::validate(&rules)?;
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     if view.restoring == 0 {
-        check_issuer(&view.apps, app, &rules, is_configured_elsewhere(node, app, &rules), is_operator)?;
+        check_issuer(&view.keys, app, &rules, is_configured_elsewhere(node, app, &rules), is_operator)?;
     }
     Ok(TokenRules { configured: false, keys_by_url: false, ..rules })
 }
@@ -68,15 +70,15 @@ fn is_configured_elsewhere(node: &Node, app: &AppId, rules: &TokenRules) -> bool
 
 /// An issuer belongs to the first app that has it. Only the operator can share it, and only with separate audiences.
 fn check_issuer(
-    apps: &[AppInfo],
+    keys: &Keys,
     app: &AppId,
     wanted: &TokenRules,
     is_configured: bool,
     is_operator: bool,
 ) -> Result<(), Refusal> {
     let with_issuer = |of_caller: bool| {
-        let apps = apps.iter().filter(move |known| (known.app == app.as_str()) == of_caller);
-        apps.filter_map(|known| known.config.as_ref()?.tokens.as_ref()).filter(|rules| rules.issuer == wanted.issuer)
+        let apps = keys.apps_with_issuer(&wanted.issuer).into_iter();
+        apps.filter(move |(known, _)| (*known == app.as_str()) == of_caller).map(|(_, rules)| rules)
     };
     if wanted.issuer.is_empty() || with_issuer(true).any(|own| own.audiences == wanted.audiences) {
         return Ok(());
@@ -96,6 +98,8 @@ fn check_issuer(
 
 #[cfg(test)]
 mod tests {
+    use stentor_proto::internal::AppInfo;
+
     use super::*;
 
     fn rules(audiences: &[&str]) -> TokenRules {
@@ -110,7 +114,7 @@ mod tests {
             config: Some(AppConfig { tokens: Some(rules(&[name])), ..AppConfig::default() }),
             ..AppInfo::default()
         };
-        let apps = [app("shop"), app("mail")];
+        let apps = Keys::new(vec![app("shop"), app("mail")], false);
         let may = |name: &str, wanted: TokenRules, is_operator: bool| {
             check_issuer(&apps, &AppId::new(name).unwrap(), &wanted, false, is_operator).is_ok()
         };
@@ -119,6 +123,6 @@ mod tests {
         assert!(may("mail", TokenRules { max_lifetime_s: 60, ..rules(&["mail"]) }, false));
         assert!(!may("mail", rules(&["mail", "account"]), false), "the other app's tokens may have this audience too");
         assert!(may("mail", TokenRules::default(), false));
-        assert!(check_issuer(&[], &AppId::new("new").unwrap(), &rules(&["new"]), true, true).is_err());
+        assert!(check_issuer(&Keys::default(), &AppId::new("new").unwrap(), &rules(&["new"]), true, true).is_err());
     }
 }

@@ -214,7 +214,7 @@ impl Cluster {
             }
         }
         failure.map_or(Ok(()), Err)?;
-        let apps = self.api().call::<admin::ListApps>(ListAppsRequest {}).await?.apps.into_iter();
+        let apps = self.api().call::<admin::ListApps>(ListAppsRequest::default()).await?.apps.into_iter();
         let apps = apps.map(|v1::App { app, keys }| AppSettings { app, keys, ..AppSettings::default() }).collect();
         Ok(State { apps, lineage: None, restoring: 0, is_complete: false, safeguards: Vec::new(), now_ms })
     }

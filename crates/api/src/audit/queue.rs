@@ -149,7 +149,7 @@ async fn drain(handlers: &Handlers, log: Log) -> Log {
 
 async fn append(handlers: &Handlers, (app, ledger): &Log, entries: Vec<AuditEntry>) -> Result<(), Refusal> {
     // The next app of that name must inherit nothing.
-    if *ledger != Ledger::Cluster && !handlers.cluster.keys().apps().contains(app) {
+    if *ledger != Ledger::Cluster && !handlers.cluster.keys().has_app(app) {
         return Err(Reason::WrongApp.refusal());
     }
     handlers.submit(app, ledger.id(), &audit::append(app, *ledger, entries)).await?.into_result().map(drop)

@@ -39,7 +39,7 @@ const FILTER_THREADS: QueueLimits =
     QueueLimits { capacity: 2, per_app: 2, per_user: 1, waiting: ALL, waiting_per_user: ALL };
 /// No check is shed, since its refusal would be final. The sends in flight bound how many wait.
 const ALL: usize = usize::MAX;
-/// Apps whose checks a node keeps. Removed apps stay until this is reached.
+/// From this many apps on, the checks of settings that were replaced or removed are dropped.
 const CACHED_APPS: usize = 4_096;
 /// A node logs the failures of an app's hook at most this often.
 const LOG_EVERY_MS: u64 = 10_000;
@@ -104,7 +104,7 @@ impl Screener {
         let checks = Arc::new(Checks { node, app: app.clone(), source: integrations, filters, hook_calls, logged_ms });
         let mut apps = self.apps.lock();
         if apps.len() >= CACHED_APPS {
-            apps.clear();
+            apps.retain(|_, checks| Arc::strong_count(&checks.source) > 1);
         }
         apps.insert(app.clone(), checks.clone());
         Some(checks)

@@ -19,7 +19,7 @@ use crate::{
     state,
 };
 
-/// Every gateway gets the configuration of every app with each placement.
+/// Every node keeps the configuration of every app in memory.
 const MAX_CONFIG_BYTES: usize = 16 * 1024;
 
 /// Replaces the sections that are set in `config`.

@@ -20,7 +20,7 @@ use crate::{
     state,
 };
 
-/// Every gateway gets the integrations of every app with each placement.
+/// Every node keeps the integrations of every app in memory.
 const MAX_BYTES: usize = 96 * 1024;
 
 /// Stores `integrations`, whose version must be one above the stored one (WRONG_VERSION).

@@ -73,10 +73,6 @@ impl Revoked {
         Self { list, ..revoked }
     }
 
-    pub(crate) fn is_of(&self, list: &[Revoke]) -> bool {
-        self.list == list
-    }
-
     /// Whether the caller's token is one of them.
     pub(crate) fn has(&self, caller: &Caller, now_ms: u64) -> bool {
         if self.list.is_empty() {

@@ -4,6 +4,10 @@ use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use jsonwebtoken::{EncodingKey, Header};
 use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
 use serde_json::{Value, json};
+use stentor_proto::{
+    internal::{AppInfo, Revoke},
+    v1::AppConfig,
+};
 
 use super::*;
 use crate::token_rules::validate;

@@ -18,6 +18,14 @@ impl Signed {
         digest.as_ref().try_into().unwrap_or_default()
     }
 
+    /// The cache outlives changes of keys, so an entry covers the token and the key that has verified it.
+    pub(crate) fn entry(token: &[u8; 32], key: &[u8]) -> [u8; 32] {
+        let mut hash = ring::digest::Context::new(&ring::digest::SHA256);
+        hash.update(token);
+        hash.update(key);
+        hash.finish().as_ref().try_into().unwrap_or_default()
+    }
+
     pub(crate) fn has(&self, digest: &[u8; 32]) -> bool {
         let mut generations = self.0.lock();
         if generations[0].contains(digest) {

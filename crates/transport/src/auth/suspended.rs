@@ -4,7 +4,7 @@
 //! Entries are sorted, so the size does not depend on the ids and a lookup needs no index.
 
 use ring::digest::{SHA256, digest};
-use stentor_proto::{Bytes, internal::AppInfo, v1::Suspension};
+use stentor_proto::{Bytes, v1::Suspension};
 
 use crate::token::{BadToken, Claims};
 
@@ -20,9 +20,11 @@ pub fn pack(suspensions: &[Suspension]) -> Bytes {
 }
 
 /// Refuses a caller who is suspended at `now_s`.
-pub(crate) fn check(apps: &[AppInfo], caller: &Claims, now_s: u64) -> Result<(), BadToken> {
-    let app = apps.iter().find(|app| !app.suspended.is_empty() && app.app == caller.app.as_str());
-    match app.and_then(|app| until_ms(&app.suspended, caller.user.as_str())) {
+pub(crate) fn check(packed: &[u8], caller: &Claims, now_s: u64) -> Result<(), BadToken> {
+    if packed.is_empty() {
+        return Ok(());
+    }
+    match until_ms(packed, caller.user.as_str()) {
         Some(until_ms) if until_ms == 0 || now_s.saturating_mul(1_000) < until_ms => Err(BadToken::Suspended(until_ms)),
         _ => Ok(()),
     }
@@ -40,18 +42,22 @@ fn hash(user: &str) -> [u8; HASH_BYTES] {
 
 #[cfg(test)]
 mod tests {
-    use stentor_proto::ids::{AppId, UserId};
+    use stentor_proto::{
+        ids::{AppId, UserId},
+        internal::AppInfo,
+    };
 
     use super::*;
+    use crate::token::Keys;
 
     #[test]
     fn only_the_named_users_of_the_app_are_refused_until_the_end() {
         let suspension = |n: u64| Suspension { user: format!("user-{n}"), since_ms: 0, until_ms: n * 1_000 };
         let suspended = pack(&(0..100).map(suspension).collect::<Vec<_>>());
-        let apps = [AppInfo { app: "a".into(), suspended, ..AppInfo::default() }];
+        let keys = Keys::new(vec![AppInfo { app: "a".into(), suspended, ..AppInfo::default() }], false);
         let judge = |app: &str, user: &str, now_s: u64| {
             let (app, user) = (AppId::new(app).unwrap(), UserId::new(user).unwrap());
-            check(&apps, &Claims { app, user, device: None, admin: false, expires_s: u64::MAX }, now_s)
+            keys.check_suspension(&Claims { app, user, device: None, admin: false, expires_s: u64::MAX }, now_s)
         };
         for n in 1..100 {
             assert_eq!(judge("a", &format!("user-{n}"), n - 1), Err(BadToken::Suspended(n * 1_000)));

@@ -1,12 +1,12 @@
 //! The JWTs with which an integrator's backend identifies a user and a device. A token is verified against the keys of its
 //! own app, and only with the algorithm of the key.
 
+mod apps;
 pub mod bot;
 pub mod grant;
 pub mod password;
 
 use std::{
-    collections::BTreeMap,
     ops::{Deref, RangeInclusive},
     sync::Arc,
 };
@@ -14,8 +14,8 @@ use std::{
 use jsonwebtoken::{Algorithm, DecodingKey};
 use stentor_proto::{
     ids::{AppId, DeviceId, UserId},
-    internal::{AppInfo, Integrations, Revoke, SigningKey},
-    v1::{AppConfig, Bot, Refusal, TokenRules},
+    internal::SigningKey,
+    v1::{Bot, Refusal, TokenRules},
 };
 
 pub use super::{
@@ -23,12 +23,8 @@ pub use super::{
     mint::{Envelope, KeyError, derive_key, generate_key, key_of_seed, mint, mint_at, mint_with},
     unknown_keys::UnknownKeys,
 };
-use super::{
-    jwt::Jwt,
-    revoked::{self, Revoked},
-    signed::Signed,
-    token_rules::RulesByApp,
-};
+use super::{jwt::Jwt, revoked, signed::Signed};
+use crate::view::{Settings, SharedMap};
 
 /// The longest token. With the other headers of a call it fits the 16 KiB that HTTP/2 servers accept.
 pub const MAX_TOKEN_BYTES: usize = 12 * 1024;
@@ -145,24 +141,16 @@ pub fn device_header(device: &DeviceId) -> String {
     percent_encoding::utf8_percent_encode(device.as_str(), percent_encoding::NON_ALPHANUMERIC).to_string()
 }
 
-/// The public keys of all apps, and the tokens that were revoked.
-#[derive(Debug, Default)]
+/// The public keys and settings of all apps, and the tokens that were revoked.
+#[derive(Debug, Clone, Default)]
 pub struct Keys {
-    /// What they were made of.
-    apps: Vec<AppInfo>,
-    /// By (app, kid): two apps may use the same kid.
-    keys: Arc<BTreeMap<(String, String), PublicKey>>,
-    /// By app. An app without an entry has the defaults.
-    configs: Arc<BTreeMap<String, Arc<AppConfig>>>,
-    default_config: Arc<AppConfig>,
-    /// By app. An app without an entry has none.
-    integrations: Arc<BTreeMap<String, Arc<Integrations>>>,
-    no_integrations: Arc<Integrations>,
-    bots: Arc<bot::Bots>,
-    rules: Arc<RulesByApp>,
+    settings: Settings,
+    apps: SharedMap<Arc<str>, Arc<apps::App>>,
+    no_app: Arc<apps::App>,
+    by_issuer: apps::Index<Arc<str>>,
+    by_bot: apps::Index<u64>,
     /// Devices come back with the token that they had, and to check it again was a tenth of what that costs a gateway.
     signed: Arc<Signed>,
-    revoked: Arc<Revoked>,
     development: bool,
     /// What a token's `aud` must name.
     audience: Option<String>,
@@ -176,96 +164,10 @@ struct PublicKey {
 }
 
 impl Keys {
-    /// The keys as the placement has them. One that cannot be used is left out with a warning: it must not lock out
-    /// the others. So are keys that are marked as made for development, unless `development` says that this is one.
-    pub fn new(apps: Vec<AppInfo>, development: bool) -> Self {
-        let mut keys = BTreeMap::new();
-        for app in &apps {
-            for key in &app.keys {
-                let kid = String::from_utf8_lossy(&key.kid).into_owned();
-                if key.dev && !development {
-                    tracing::warn!(
-                        event = "key_ignored",
-                        app = app.app,
-                        kid,
-                        "a development key signs nothing here: development is off"
-                    );
-                    continue;
-                }
-                match public_key(key) {
-                    Some(public) => drop(keys.insert((app.app.clone(), kid), public)),
-                    None => tracing::warn!(event = "key_ignored", app = app.app, kid, "signing key cannot be used"),
-                }
-            }
-        }
-        let configs = apps.iter().filter_map(|app| Some((app.app.clone(), Arc::new(app.config.clone()?)))).collect();
-        let rules = Arc::new(RulesByApp::new(&apps));
-        let integrations = apps.iter().filter_map(|app| Some((app.app.clone(), Arc::new(app.integrations.clone()?))));
-        let (integrations, configs) = (Arc::new(integrations.collect()), Arc::new(configs));
-        let bots = Arc::new(bot::Bots::new(&apps));
-        Self { apps, keys: Arc::new(keys), configs, integrations, bots, rules, development, ..Self::default() }
-    }
-
-    /// All apps.
-    pub fn apps(&self) -> Vec<AppId> {
-        self.apps.iter().filter_map(|app| AppId::new(&app.app).ok()).collect()
-    }
-
-    /// Whether an app exists.
-    pub fn has_app(&self, app: &AppId) -> bool {
-        self.apps.iter().any(|known| known.app == app.as_str())
-    }
-
-    /// The integrations of an app.
-    pub fn integrations(&self, app: &AppId) -> Arc<Integrations> {
-        self.integrations.get(app.as_str()).unwrap_or(&self.no_integrations).clone()
-    }
-
-    /// The configuration of an app.
-    pub fn config(&self, app: &AppId) -> Arc<AppConfig> {
-        self.configs.get(app.as_str()).unwrap_or(&self.default_config).clone()
-    }
-
-    /// The age at which an app's events are removed; 0: never.
-    pub fn retention_ms(&self, app: &AppId) -> u64 {
-        self.apps.iter().find(|known| known.app == app.as_str()).map_or(0, |known| known.retention_ms)
-    }
-
     /// Requires this audience of the tokens of apps that have none of their own.
     #[must_use]
     pub fn for_audience(self, audience: Option<String>) -> Self {
         Self { audience, ..self }
-    }
-
-    /// Refuses what was revoked.
-    #[must_use]
-    pub fn without(self, revoked: Vec<Revoke>) -> Self {
-        Self { revoked: Arc::new(Revoked::new(revoked)), ..self }
-    }
-
-    /// The keys and revocations of now, if they are others; `None` for revocations: they are the same. With the same keys it is
-    /// remembered whose tokens were checked.
-    pub fn changed(&self, apps: Vec<AppInfo>, revoked: Option<Vec<Revoke>>) -> Option<Self> {
-        let revoked = revoked.filter(|revoked| !self.revoked.is_of(revoked));
-        let has_same_keys = self.apps == apps;
-        if has_same_keys && revoked.is_none() {
-            return None;
-        }
-        let keys = match has_same_keys {
-            true => Self {
-                apps,
-                keys: self.keys.clone(),
-                configs: self.configs.clone(),
-                integrations: self.integrations.clone(),
-                bots: self.bots.clone(),
-                rules: self.rules.clone(),
-                signed: self.signed.clone(),
-                ..Self::default()
-            },
-            false => Self::new(apps, self.development),
-        };
-        let revoked = revoked.map_or_else(|| self.revoked.clone(), |revoked| Arc::new(Revoked::new(revoked)));
-        Some(Self { revoked, development: self.development, audience: self.audience.clone(), ..keys })
     }
 
     /// Who the token's bearer is. `now_s` is the wall clock in seconds since the Unix epoch.
@@ -288,9 +190,9 @@ impl Keys {
         if self.is_revoked(&caller, now_s) {
             return Err(BadToken::Revoked);
         }
-        caller.mark.may_be_revoked_device =
-            caller.device.is_none() && self.revoked.has_any_device(&caller, now_s.saturating_mul(1_000));
-        super::suspended::check(&self.apps, &caller, now_s).map(|()| caller)
+        caller.mark.may_be_revoked_device = caller.device.is_none()
+            && self.app(caller.app.as_str()).revoked.has_any_device(&caller, now_s.saturating_mul(1_000));
+        self.check_suspension(&caller, now_s).map(|()| caller)
     }
 
     /// Whether a token that was good still is.
@@ -310,15 +212,15 @@ impl Keys {
         if caller.expires_s <= now_s {
             return Err(BadToken::Expired);
         }
-        let key = self.keys.get(&(caller.app.to_string(), caller.mark.kid.clone()));
-        if key.is_none_or(|key| key.bytes != caller.mark.key) {
+        let key = self.key(caller.app.as_str(), Some(caller.mark.kid.as_str()));
+        if key.is_none_or(|(_, key)| key.bytes != caller.mark.key) {
             return Err(BadToken::KeyRemoved);
         }
         if self.is_revoked(caller, now_s) {
             return Err(BadToken::Revoked);
         }
-        super::suspended::check(&self.apps, caller, now_s)?;
-        if *self.rules.of(caller.app.as_str()) == caller.mark.rules { Ok(()) } else { Err(BadToken::RulesChanged) }
+        self.check_suspension(caller, now_s)?;
+        if self.app(caller.app.as_str()).rules == caller.mark.rules { Ok(()) } else { Err(BadToken::RulesChanged) }
     }
 
     fn check_rules(&self, jwt: &Jwt<'_>, caller: &Caller) -> Result<(), BadToken> {
@@ -349,17 +251,17 @@ impl Keys {
 
     /// Refuses a user who is suspended. An admin who acts as that user has no more rights than the user.
     pub fn check_suspension(&self, user: &Claims, now_s: u64) -> Result<(), BadToken> {
-        super::suspended::check(&self.apps, user, now_s)
+        super::suspended::check(self.app(user.app.as_str()).suspended(), user, now_s)
     }
 
     /// Whether the app lists any suspension, also one that has ended.
     pub fn has_suspensions(&self, app: &AppId) -> bool {
-        self.apps.iter().any(|info| !info.suspended.is_empty() && info.app == app.as_str())
+        !self.app(app.as_str()).suspended().is_empty()
     }
 
     /// A person who gets a bot's id from the identity provider must not get its conversations and its inbox.
     fn check_not_bot(&self, caller: &Caller) -> Result<(), BadToken> {
-        if self.bots.of(caller).is_some() { Err(BadToken::UserIsBot) } else { Ok(()) }
+        if self.bot_of(caller).is_some() { Err(BadToken::UserIsBot) } else { Ok(()) }
     }
 
     fn check_guest(&self, caller: &Caller) -> Result<(), BadToken> {
@@ -368,7 +270,7 @@ impl Keys {
     }
 
     fn is_revoked(&self, caller: &Caller, now_s: u64) -> bool {
-        self.revoked.has(caller, now_s.saturating_mul(1_000))
+        self.app(caller.app.as_str()).revoked.has(caller, now_s.saturating_mul(1_000))
     }
 
     /// Who a token was made for, whether it is good now or not.
@@ -384,38 +286,46 @@ impl Keys {
         if let Some(app) = jwt.string("app") {
             return vec![app];
         }
-        let sharing = || self.rules.apps_of(jwt.string("iss").unwrap_or_default());
-        let addressed: Vec<&str> = sharing().filter(|app| self.accepts_audience(self.rules.of(app), jwt)).collect();
-        if addressed.is_empty() { sharing().collect() } else { addressed }
+        let mut sharing = self.apps_with_issuer(jwt.string("iss").unwrap_or_default());
+        // If the brokers' configuration gives the issuer to an app, no other app has it.
+        if sharing.iter().any(|(_, rules)| rules.configured) {
+            sharing.retain(|(_, rules)| rules.configured);
+        }
+        if sharing.iter().any(|(_, rules)| self.accepts_audience(rules, jwt)) {
+            sharing.retain(|(_, rules)| self.accepts_audience(rules, jwt));
+        }
+        sharing.into_iter().map(|(app, _)| app).collect()
     }
 
     /// An app's key and its name. An issuer with a single key need not name it (OpenID Connect Core, section 10.1).
-    fn key(&self, app: &str, kid: Option<&str>) -> Option<(&(String, String), &PublicKey)> {
-        if let Some(kid) = kid {
-            return self.keys.get_key_value(&(app.to_owned(), kid.to_owned()));
+    fn key(&self, app: &str, kid: Option<&str>) -> Option<&(String, PublicKey)> {
+        let app = self.app(app);
+        match kid {
+            Some(kid) => app.keys.iter().find(|(name, _)| name == kid),
+            None => app.keys.first().filter(|_| app.keys.len() == 1 && !app.rules.issuer.is_empty()),
         }
-        let mut keys = self.keys.range((app.to_owned(), String::new())..).take_while(|((of, _), _)| of == app);
-        keys.next().filter(|_| keys.next().is_none() && !self.rules.of(app).issuer.is_empty())
     }
 
     /// What a token says, if a key of its app has signed it.
     fn read(&self, jwt: &Jwt<'_>, now_s: u64) -> Result<Caller, BadToken> {
         // Until the signature is checked, the claims only choose the key.
         let apps = self.apps_of(jwt);
-        let Some(((app, kid), key)) = apps.iter().find_map(|app| self.key(app, jwt.head.kid.as_deref())) else {
+        let found = apps.iter().find_map(|&app| Some((app, self.key(app, jwt.head.kid.as_deref())?)));
+        let Some((app, (kid, key))) = found else {
             return Err(self.without_key(jwt, &apps, now_s));
         };
         let digest = Signed::digest(jwt.text);
-        if !self.signed.has(&digest) {
+        let entry = Signed::entry(&digest, &key.bytes);
+        if !self.signed.has(&entry) {
             if !is_signed(jwt, key) {
                 return Err(BadToken::Unverified);
             }
-            self.signed.remember(digest);
+            self.signed.remember(entry);
         }
         if apps.len() > 1 {
             return Err(BadToken::AmbiguousAudience);
         }
-        let rules = self.rules.of(app);
+        let rules = &self.app(app).rules;
         let claims = claims(jwt, app, rules)?;
         // A time before the epoch becomes 0.
         let issued_ms = (jwt.seconds("iat", Claim::IssuedAt)?.unwrap_or_default() * 1_000.0).round() as u64;
@@ -440,12 +350,13 @@ impl Keys {
     /// Why none of `apps` has the token's key. A mix-up is named only if a key of some other app has signed the token.
     fn without_key(&self, jwt: &Jwt<'_>, apps: &[&str], now_s: u64) -> BadToken {
         let Some(wanted) = &jwt.head.kid else { return BadToken::Unverified };
-        if apps.iter().any(|app| self.rules.of(app).keys_by_url) {
+        if apps.iter().any(|app| self.app(app).rules.keys_by_url) {
             // Providers drop a key when its tokens have expired. The client needs a new token, and no fetch helps.
             let has_expired = matches!(jwt.seconds("exp", Claim::Expiry), Ok(Some(exp)) if exp as u64 <= now_s);
             return if has_expired { BadToken::Expired } else { BadToken::UnknownKey };
         }
-        let mut candidates = self.keys.iter().filter(|((_, kid), _)| kid == wanted).take(MAX_CANDIDATES);
+        let keys = self.apps.iter().flat_map(|(_, app)| app.keys.iter());
+        let mut candidates = keys.filter(|(kid, _)| kid == wanted).take(MAX_CANDIDATES);
         match candidates.any(|(_, key)| is_signed(jwt, key)) {
             true if apps.is_empty() => BadToken::NoApp,
             true => BadToken::WrongApp,

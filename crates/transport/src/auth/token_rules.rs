@@ -1,9 +1,6 @@
-//! The token rules of apps: their validation, and the lookup of an app by its issuer.
-
-use std::{collections::BTreeMap, sync::Arc};
+//! Validates the token rules of an app.
 
 use stentor_proto::{
-    internal::AppInfo,
     reason::Reason,
     text::quoted,
     v1::{Refusal, TokenRules},
@@ -56,37 +53,4 @@ fn text(field: &str, value: &str) -> Result<(), Refusal> {
 
 fn invalid(field: &str, value: &str, expected: &str) -> Refusal {
     Reason::Malformed.invalid(&format!("tokens.{field}"), quoted(value), expected)
-}
-
-/// The rules of all apps.
-#[derive(Debug, Default)]
-pub(crate) struct RulesByApp {
-    by_app: BTreeMap<String, Arc<TokenRules>>,
-    default: Arc<TokenRules>,
-    /// The apps of each issuer. Where the brokers' configuration gives an issuer to an app, no other app is listed.
-    by_issuer: BTreeMap<String, Vec<String>>,
-}
-
-impl RulesByApp {
-    pub(crate) fn new(apps: &[AppInfo]) -> Self {
-        let entry = |app: &AppInfo| Some((app.app.clone(), Arc::new(app.config.as_ref()?.tokens.clone()?)));
-        let by_app: BTreeMap<String, Arc<TokenRules>> = apps.iter().filter_map(entry).collect();
-        let mut by_issuer: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        for (app, rules) in by_app.iter().filter(|(_, rules)| !rules.issuer.is_empty()) {
-            by_issuer.entry(rules.issuer.clone()).or_default().push(app.clone());
-        }
-        let is_configured = |app: &String| by_app.get(app).is_some_and(|rules| rules.configured);
-        for sharing in by_issuer.values_mut().filter(|sharing| sharing.iter().any(is_configured)) {
-            sharing.retain(is_configured);
-        }
-        Self { by_app, default: Arc::default(), by_issuer }
-    }
-
-    pub(crate) fn of(&self, app: &str) -> &Arc<TokenRules> {
-        self.by_app.get(app).unwrap_or(&self.default)
-    }
-
-    pub(crate) fn apps_of(&self, issuer: &str) -> impl Iterator<Item = &str> + use<'_> {
-        self.by_issuer.get(issuer).into_iter().flatten().map(String::as_str)
-    }
 }

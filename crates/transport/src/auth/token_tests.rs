@@ -4,7 +4,10 @@ use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use jsonwebtoken::{EncodingKey, Header};
 use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
 use serde_json::json;
-use stentor_proto::reason::Reason;
+use stentor_proto::{
+    internal::{AppInfo, Revoke},
+    reason::Reason,
+};
 
 use super::*;
 
@@ -265,10 +268,11 @@ fn who_was_let_in_is_judged_again() {
     let caller = keys.verify(&token, NOW_S).unwrap();
     assert_eq!(keys.check(&caller, NOW_S + 59), Ok(()));
     assert_eq!(keys.check(&caller, NOW_S + 60), Err(BadToken::Expired));
-    let rotated = keys.changed(apps(&new_public), None).unwrap();
+    let rotated = keys.updated(&Settings::from_lists(apps(&new_public), Vec::new())).unwrap();
+    assert_eq!(rotated.who(&token, NOW_S), Err(BadToken::Unverified), "the cached check was for the old key");
     assert_eq!(rotated.check(&caller, NOW_S), Err(BadToken::KeyRemoved), "under the same kid");
     let one = Revoke { app: "a".into(), token: caller.token_digest().to_vec().into(), ..Default::default() };
-    let without = keys.changed(apps(&old_public), Some(vec![one])).unwrap();
+    let without = keys.without(vec![one]);
     assert_eq!(without.check(&caller, NOW_S), Err(BadToken::Revoked));
     assert_eq!(without.who(&token, NOW_S), Err(BadToken::Revoked));
     assert_eq!(without.owner(&token, NOW_S), Ok(caller), "it can be revoked again");

@@ -2,7 +2,7 @@
 //! Another existing app's settings change only while it has no conversations, and only during a restore or for the
 //! operator.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, future::try_join_all, stream};
 use stentor_engine::{
@@ -40,13 +40,8 @@ pub(super) fn stored(BackupLineage { id, series, inherited_ms }: BackupLineage) 
 /// The state as this broker's copy of the meta shard has it.
 pub(crate) fn get(node: &Node) -> Result<GetBackupStateResponse, Refusal> {
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
-    let mut names: BTreeSet<String> = view.apps.iter().map(|app| app.app.clone()).collect();
-    names.extend(view.retentions.keys().chain(view.revoked.iter().map(|revoke| &revoke.app)).map(|app| text(app)));
-    names.extend(
-        view.configs.keys().chain(view.suspensions.keys()).chain(view.integrations.keys()).map(|app| text(app)),
-    );
     let lineage = view.lineage.map(|Lineage { id, series, inherited_ms }| BackupLineage { id, series, inherited_ms });
-    let apps = names.into_iter().map(|app| settings(&view, app, node.wall_ms())).collect();
+    let apps = view.settings.names().into_iter().map(|app| settings(&view, app.to_owned(), node.wall_ms())).collect();
     Ok(GetBackupStateResponse {
         apps,
         lineage,
@@ -57,8 +52,8 @@ pub(crate) fn get(node: &Node) -> Result<GetBackupStateResponse, Refusal> {
 }
 
 fn settings(view: &MetaView, app: String, now_ms: u64) -> AppSettings {
-    let keys = view.apps.iter().find(|known| known.app == app).map(|known| apps::told(known).keys).unwrap_or_default();
-    let revocations = view.revoked.iter().filter(|revoke| revoke.app == app && revoke.until_ms > now_ms);
+    let keys = apps::told(&view.settings, &app).unwrap_or_default().keys;
+    let revocations = view.settings.revoked(&app).into_iter().filter(|revoke| revoke.until_ms > now_ms);
     let revocations = revocations.map(|revoke| Revocation {
         token: revoke.token.clone(),
         user: text(&revoke.user),
@@ -67,10 +62,10 @@ fn settings(view: &MetaView, app: String, now_ms: u64) -> AppSettings {
         until_ms: revoke.until_ms,
     });
     let (revocations, retention_ms) = (revocations.collect(), view.retention_ms(app.as_bytes()));
-    let suspensions = view.suspensions.get(app.as_bytes()).into_iter().flatten();
+    let suspensions = view.suspensions.get(app.as_str()).into_iter().flat_map(|all| all.iter());
     let suspensions = suspensions.filter(|it| is_in_force(it, now_ms)).cloned().collect();
-    let config = view.configs.get(app.as_bytes()).cloned();
-    let integrations = view.integrations.get(app.as_bytes()).map(Message::encode_to_vec).unwrap_or_default().into();
+    let config = view.settings.config(&app);
+    let integrations = view.settings.integrations(&app).as_ref().map(Message::encode_to_vec).unwrap_or_default().into();
     AppSettings { app, keys, retention_ms, revocations, config, suspensions, integrations }
 }
 
@@ -83,9 +78,9 @@ pub(crate) async fn set_restore(
     api.handlers().check_level(command::LINEAGES)?;
     let view = api.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     if request.source != 0 && request.source != view.restoring {
-        for app in &view.apps {
-            if has_conversations(api, admin, &AppId::from_field("app", &app.app)?).await? {
-                return Err(Reason::AlreadyExists.with(format!("the app `{}` has conversations", app.app)));
+        for app in view.keys.apps() {
+            if has_conversations(api, admin, &app).await? {
+                return Err(Reason::AlreadyExists.with(format!("the app `{app}` has conversations")));
             }
         }
     }
@@ -104,8 +99,9 @@ pub(crate) async fn set_restore(
 /// and devices have added events. The search index needs none of those entries: it is rebuilt from history.
 async fn open_consumers(api: &Api, view: &MetaView) -> Result<(), Refusal> {
     let (handlers, mut wanted) = (api.handlers(), Vec::new());
-    for (app, settings) in &view.integrations {
-        let app = AppId::from_field("app", text(app))?;
+    for app in view.settings.names() {
+        let Some(settings) = &view.settings.integrations(app) else { continue };
+        let app = AppId::from_field("app", app)?;
         let mut names: Vec<String> = settings.groups.iter().map(|it| consumer_groups::consumer(&it.name)).collect();
         names.extend(settings.webhooks.iter().map(|it| webhook::consumer_name(&it.id)));
         names.extend(settings.kafka.is_some().then(|| webhook::kafka::CONSUMER.to_owned()));
@@ -148,7 +144,7 @@ pub(crate) async fn restore_settings(
     let mut skipped = (!api.may_set_limits(metadata) && config.limits.take().is_some()) || !of_caller.is_empty();
     let in_use = has_conversations(api, admin, &app).await?;
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
-    let exists = view.apps.iter().any(|known| known.app == app.as_str());
+    let exists = view.keys.has_app(&app);
     if exists && app != admin.app && !is_operator && view.restoring == 0 {
         return Err(Reason::WrongApp.with("outside a restore, only an admin of the app itself may change its settings"));
     }
@@ -157,14 +153,14 @@ pub(crate) async fn restore_settings(
         commands.push(command::put_retention(&app, settings.retention_ms));
     }
     if !in_use && !settings.keys.is_empty() {
-        let known = view.apps.iter().find(|known| known.app == app.as_str()).map_or(&[][..], |known| &known.keys);
+        let known = view.settings.keys(app.as_str()).unwrap_or_default();
         let is_configured = node.config.apps.iter().any(|configured| configured.app == app.as_str());
         let is_new = |key: &SigningKey| known.iter().all(|known| known.kid != key.kid);
         let new: Vec<_> = apps::checked(settings.keys)?.into_iter().filter(is_new).collect();
         // No call may choose the operator's keys: they open every app.
         let is_fixed = is_configured && (!known.is_empty() || app.as_str() == OPERATOR_APP);
         if !new.is_empty() && !is_fixed {
-            commands.push(command::put_app(&app, [known, &new[..]].concat()));
+            commands.push(command::put_app(&app, [known, new].concat()));
         }
     }
     if !in_use || app == admin.app || is_operator {

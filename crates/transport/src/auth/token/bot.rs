@@ -1,14 +1,14 @@
 //! The tokens of bots: `NUMBER:SECRET`, with a secret of 35 characters. Every node has their hashes with the apps' keys.
 //! They do not expire, so revocations, which do, are not applied to them: a bot's token is replaced instead.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use ring::hmac;
 use stentor_proto::{
     Bytes,
     ids::{AppId, UserId},
-    internal::{AppInfo, StoredBot},
+    internal::StoredBot,
     v1::Bot,
 };
 
@@ -44,33 +44,6 @@ pub fn secrets(number: u64, salt: &[u8], key: &str) -> StoredBot {
     }
 }
 
-/// The bots of all apps, each as the caller that its token stands for.
-#[derive(Debug, Default)]
-pub(super) struct Bots {
-    by_user: BTreeMap<AppId, BTreeMap<UserId, Arc<Caller>>>,
-    by_number: BTreeMap<u64, Arc<Caller>>,
-}
-
-impl Bots {
-    pub(super) fn new(apps: &[AppInfo]) -> Self {
-        let mut bots = Self::default();
-        for info in apps {
-            let (Ok(app), Some(integrations)) = (AppId::new(&info.app), &info.integrations) else { continue };
-            for caller in integrations.bots.iter().filter_map(|stored| Caller::of_bot(&app, stored)).map(Arc::new) {
-                let number = caller.bot.as_ref().map_or(0, |bot| bot.number);
-                bots.by_number.entry(number).or_insert_with(|| caller.clone());
-                bots.by_user.entry(app.clone()).or_default().insert(caller.user.clone(), caller);
-            }
-        }
-        bots
-    }
-
-    /// The bot that has the user id of these claims. An admin token never stands for a bot.
-    pub(super) fn of(&self, claims: &Claims) -> Option<&Caller> {
-        self.by_user.get(&claims.app)?.get(&claims.user).filter(|_| !claims.admin).map(|caller| &**caller)
-    }
-}
-
 impl Caller {
     /// The caller that a bot's token stands for. Nothing is checked: the bot may be disabled or suspended.
     pub fn of_bot(app: &AppId, stored: &StoredBot) -> Option<Self> {
@@ -93,21 +66,31 @@ impl Caller {
 }
 
 impl Keys {
+    /// The bot that has the user id of these claims. An admin token never stands for a bot.
+    pub(super) fn bot_of(&self, claims: &Claims) -> Option<&Caller> {
+        self.app(claims.app.as_str()).bots.get(&claims.user).filter(|_| !claims.admin).map(|caller| &**caller)
+    }
+
+    fn numbered_bot(&self, number: u64) -> Option<&Arc<Caller>> {
+        let app = self.app(self.by_bot.get(&number)?.first()?.as_ref());
+        app.bots.values().find(|caller| caller.bot.as_ref().is_some_and(|bot| bot.number == number))
+    }
+
     /// The app and the user id of the bot with this number.
     pub fn bot_by_number(&self, number: u64) -> Option<(AppId, UserId)> {
-        self.bots.by_number.get(&number).map(|caller| (caller.app.clone(), caller.user.clone()))
+        self.numbered_bot(number).map(|caller| (caller.app.clone(), caller.user.clone()))
     }
 
     /// Only hashes are compared, so the time of the comparison reveals nothing about the token.
     pub(super) fn verify_bot(&self, number: u64, token: &str, now_s: u64) -> Result<Caller, BadToken> {
-        let known = self.bots.by_number.get(&number).filter(|known| known.mark.token == Signed::digest(token));
+        let known = self.numbered_bot(number).filter(|known| known.mark.token == Signed::digest(token));
         let caller = known.ok_or(BadToken::UnknownBot)?;
         self.check_bot(caller, &caller.mark.token, now_s).map(|_| Caller::clone(caller))
     }
 
     /// The bot as it is now, if the token with this hash is still accepted.
     pub(super) fn check_bot(&self, claims: &Claims, token_hash: &[u8], now_s: u64) -> Result<&Bot, BadToken> {
-        let known = self.bots.of(claims).filter(|known| known.mark.token[..] == *token_hash);
+        let known = self.bot_of(claims).filter(|known| known.mark.token[..] == *token_hash);
         let bot = known.and_then(|known| known.bot.as_deref()).ok_or(BadToken::Revoked)?;
         if bot.disabled {
             return Err(BadToken::BotDisabled);
@@ -119,7 +102,7 @@ impl Keys {
 #[cfg(test)]
 mod tests {
     use stentor_proto::{
-        internal::{Integrations, Revoke},
+        internal::{AppInfo, Integrations, Revoke},
         v1::{BotScope, Suspension},
     };
 
@@ -181,7 +164,7 @@ mod tests {
     fn bots_survive_a_change_of_the_revocations() {
         let apps = vec![app("first", |_| {})];
         let revoked = vec![Revoke { app: "shop".into(), user: "ann".into(), until_ms: u64::MAX, ..Default::default() }];
-        let keys = Keys::new(apps.clone(), false).changed(apps, Some(revoked)).unwrap();
+        let keys = Keys::new(apps, false).without(revoked);
         assert!(keys.verify(&token(NUMBER, b"salt", "first"), 1).is_ok());
     }
 }

@@ -122,17 +122,16 @@ impl Keys {
     /// As [`Self::check`], for the token from which a verified grant was made.
     pub fn check_grant(&self, signed: &SignedGrant, now_s: u64) -> Result<(), BadToken> {
         let (grant, claims) = (&signed.grant, signed.claims.clone());
-        if grant.backend.is_none() && self.bots.of(&claims).is_some() {
+        if grant.backend.is_none() && self.bot_of(&claims).is_some() {
             let has_scope = self.check_bot(&claims, &grant.token, now_s)?.scopes.contains(&BotScope::Files.into());
             return if has_scope { Ok(()) } else { Err(BadToken::ScopeRemoved) };
         }
         let admin = |user| claims_of(user, true, grant.expires_s).ok_or(BadToken::Unverified);
         let backend = grant.backend.as_ref().map(admin).transpose()?;
-        let app = backend.as_ref().unwrap_or(&claims).app.to_string();
-        let rules = self.rules.of(&app);
-        let mut keys = self.keys.range((app.clone(), String::new())..).take_while(|((of, _), _)| *of == app);
-        let found = keys.find(|((_, kid), key)| signer(kid, &key.bytes, &rules.encode_to_vec()) == grant.signer);
-        let ((_, kid), key) = found.ok_or(BadToken::KeyRemoved)?;
+        let app = self.app(backend.as_ref().unwrap_or(&claims).app.as_str());
+        let (rules, mut keys) = (&app.rules, app.keys.iter());
+        let found = keys.find(|(kid, key)| signer(kid, &key.bytes, &rules.encode_to_vec()) == grant.signer);
+        let (kid, key) = found.ok_or(BadToken::KeyRemoved)?;
         let mark = Mark {
             issued_ms: grant.issued_ms,
             token: grant.token[..].try_into().map_err(|_| BadToken::Unverified)?,

@@ -66,10 +66,9 @@ impl Keys {
         (expires_s, now_s): (u64, u64),
     ) -> Result<Caller, BadToken> {
         let creator = password.creator.as_ref().ok_or(BadToken::Unverified)?;
-        let mut keys =
-            self.keys.range((app.to_string(), String::new())..).take_while(|((of, _), _)| of == app.as_str());
-        let found = keys.find(|((_, kid), key)| signer(kid, &key.bytes, &[]) == creator.signing_key);
-        let ((_, kid), key) = found.ok_or(BadToken::KeyRemoved)?;
+        let mut keys = self.app(app.as_str()).keys.iter();
+        let found = keys.find(|(kid, key)| signer(kid, &key.bytes, &[]) == creator.signing_key);
+        let (kid, key) = found.ok_or(BadToken::KeyRemoved)?;
         let digest = |bytes: &Bytes| <[u8; 32]>::try_from(&bytes[..]).map_err(|_| BadToken::Unverified);
         let mark = Mark {
             issued_ms: creator.issued_ms,
@@ -78,7 +77,7 @@ impl Keys {
             fits_any_device: creator.fits_any_device,
             may_be_revoked_device: false,
             password: Some(Arc::new(digest(&password.hash)?)),
-            rules: self.rules.of(app.as_str()).clone(),
+            rules: self.app(app.as_str()).rules.clone(),
             kid: kid.clone(),
             key: key.bytes.clone(),
         };
