@@ -2,15 +2,16 @@
 
 mod progress;
 
-use std::{num::NonZeroU64, ops::Range, sync::Arc, time::Duration};
+use std::{num::NonZeroU64, ops::Range, sync::{Arc, atomic::{AtomicU64, Ordering}}, time::Duration};
 
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use stentor_api::{Cluster, Handlers};
 use stentor_engine::feed::split::is_own;
 use stentor_proto::{
     ids::{AppId, ShardId},
-    internal::{FeedBatch, FeedItem, FeedNote, FeedRead, Integrations},
+    internal::{FeedBatch, FeedConsumerRow, FeedItem, FeedNote, FeedRead, Integrations},
     reason::Reason,
     v1::Refusal,
 };
@@ -29,7 +30,7 @@ const NOTES_PAGE: u32 = 1_000;
 
 /// One kind of built-in consumer, such as webhooks.
 pub trait Consumer: Send + Sync + 'static {
-    /// The consumer names that this app needs now. The runtime asks about once a second, and opens missing ones. It closes
+    /// The consumer names that an app with these settings needs. The runtime opens missing ones. It closes
     /// those of this kind that have been absent for a minute, so all nodes that list the consumer must answer alike.
     fn names(&self, app: &AppId, integrations: &Integrations) -> Vec<String>;
 
@@ -38,10 +39,32 @@ pub trait Consumer: Send + Sync + 'static {
         false
     }
 
+    /// Whether the consumer must run in a shard whose entries it has all handled, as for a retry in its notes.
+    fn has_work(&self, _stored: &FeedConsumerRow, _integrations: &Integrations) -> bool {
+        false
+    }
+
+    /// The bots whose unconfirmed updates are work for this consumer.
+    fn inboxes(&self, _integrations: &Integrations) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Whether it keeps its position outside the shard. It then runs once for each app when the node takes a shard.
+    fn has_external_state(&self) -> bool {
+        false
+    }
+
+    /// The apps whose external state has changed since the last call. The consumer runs for them in all its shards.
+    fn take_requested_runs(&self) -> Vec<AppId> {
+        Vec::new()
+    }
+
     /// Consumes one shard until the future is dropped. After it returns or panics, the runtime saves its progress, waits,
     /// and calls it again.
     fn run(self: Arc<Self>, feed: ShardFeed) -> BoxFuture<'static, Result<(), Refusal>>;
 }
+
+type IdleCheck = Box<dyn Fn(u64) -> bool + Send>;
 
 /// One consumer's hold on one shard.
 pub struct Lease {
@@ -59,9 +82,20 @@ pub struct Lease {
     pub(crate) version: Option<u64>,
     /// The shard's slots at the claim. A split ends the lease.
     pub(crate) slots: Range<u16>,
+    /// The feed's head at the last read.
+    pub(crate) head: AtomicU64,
+    pub(crate) idle_check: Mutex<Option<IdleCheck>>,
 }
 
 impl Lease {
+    pub(crate) fn head(&self) -> u64 {
+        self.head.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn is_idle(&self, head: u64) -> bool {
+        self.idle_check.lock().as_ref().is_some_and(|is_idle| is_idle(head))
+    }
+
     /// Whether a user of the app is in this shard.
     pub fn has_user(&self, user: &str) -> bool {
         is_own(&self.slots, self.app.as_str(), user.as_bytes())
@@ -157,6 +191,12 @@ impl ShardFeed {
     /// The cluster, as this node reaches it.
     pub fn cluster(&self) -> &Arc<dyn Cluster> {
         &self.lease.cluster
+    }
+
+    /// Lets the runtime end this run when all entries are done and `is_idle` holds for the feed's head. The next entry starts
+    /// a new run. `is_idle` must not own the lease or the progress, which own it.
+    pub fn stop_when_idle(&self, is_idle: impl Fn(u64) -> bool + Send + 'static) {
+        *self.lease.idle_check.lock() = Some(Box::new(is_idle));
     }
 
     /// Whether events come with their body, entities and fields. It is off at first.
@@ -271,6 +311,7 @@ impl ShardFeed {
         if *holder != 0 && batch.saved > self.progress.position() {
             return Err(Reason::FeedTaken.with("another holder has saved a later position"));
         }
+        self.lease.head.store(batch.head, Ordering::Relaxed);
         Ok(batch)
     }
 }

@@ -1,8 +1,8 @@
-//! Runs the built-in consumers on this node's share of the shards. Each (app, consumer, shard) is a task of its own.
-//!
-//! The runtime reads only this node's memory to decide what runs, so it never wakes a shard by itself.
+//! Runs the built-in consumers on this node's share of the shards. Each shard has a supervisor, which runs one job per
+//! app and consumer that has work.
 
 mod jobs;
+mod supervisor;
 
 use std::{
     collections::BTreeMap,
@@ -20,18 +20,18 @@ use serde::{Deserialize, Serialize};
 use stentor_api::{Cluster, Handlers};
 use stentor_engine::{
     consumer_groups,
+    feed::wakeups,
     workers::{members, owner},
 };
-use stentor_proto::{
-    ids::{AppId, META_SHARD, ShardId},
-    internal::Integrations,
-};
+use stentor_proto::ids::{AppId, ShardId};
+use stentor_transport::token::Keys;
 use tokio::{
-    sync::{oneshot, watch},
+    sync::{mpsc, watch},
     task::JoinSet,
     time::{Instant, sleep},
 };
 
+use self::{jobs::Job, supervisor::Supervisor};
 use crate::Consumer;
 
 /// How often the settings and the members are compared with what runs.
@@ -67,6 +67,11 @@ impl RuntimeConfig {
         *self == Self::default()
     }
 
+    /// The wait before the search for consumers to close, and the wait after it.
+    fn close_step(&self) -> Duration {
+        Duration::from_millis(self.close_after_ms / 2)
+    }
+
     /// The values that are out of range.
     pub fn contradictions(&self) -> Vec<String> {
         let ranges = [("save_interval_ms", self.save_interval_ms, 100), ("close_after_ms", self.close_after_ms, 2_000)];
@@ -85,30 +90,71 @@ struct Shared {
     /// The data shards with their slots, as of the last tick.
     placed: watch::Sender<BTreeMap<ShardId, Range<u16>>>,
     shards: ByKind<Gauge>,
+    tasks: Gauge,
     restarts: ByKind<Counter>,
 }
 
-/// One task of the runtime. It is replaced when any field changes.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Job {
-    kind: &'static str,
-    app: AppId,
-    work: Work,
+/// By kind. Consumer groups have none: the runtime only opens and closes them.
+type Consumers = BTreeMap<&'static str, Option<Arc<dyn Consumer>>>;
+
+/// What this node runs in one shard.
+#[derive(Default)]
+struct Assignment {
+    consumers: Consumers,
+    keys: Arc<Keys>,
+    /// Whether all brokers report the apps that become active.
+    has_wakeups: bool,
 }
 
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Work {
-    /// Runs the named consumer on a shard.
-    Consume(String, ShardId),
-    /// Makes these the only open consumers of the kind.
-    Reconcile(Vec<String>),
+impl Assignment {
+    /// The consumers that an app's settings name.
+    fn jobs(&self, app: &AppId) -> Vec<Job> {
+        let mut jobs = Vec::new();
+        for (&kind, consumer) in &self.consumers {
+            let names = names(consumer.as_deref(), app, &self.keys).unwrap_or_default();
+            jobs.extend(names.into_iter().map(|name| Job { app: app.clone(), kind, name }));
+        }
+        jobs
+    }
+
+    /// The kind of a consumer's name, if [`Self::jobs`] has all consumers of that kind.
+    fn kind_of(&self, app: &AppId, name: &str) -> Option<&'static str> {
+        let (kind, consumer) = self.consumers.get_key_value(name.split(':').next()?)?;
+        names(consumer.as_deref(), app, &self.keys).map(|_| *kind)
+    }
+
+    /// Whether the app's integrations were ever set. Otherwise it has no consumer to close.
+    fn has_settings(&self, app: &AppId) -> bool {
+        self.keys.has_app(app) && self.keys.integrations(app).version > 0
+    }
+}
+
+/// A message to a supervisor.
+struct Update {
+    assignment: Assignment,
+    /// The apps that were created or removed, or whose integrations have changed.
+    changed: Arc<[AppId]>,
+    /// The results of [`Consumer::take_requested_runs`], each with its kind.
+    requested: Arc<[(AppId, &'static str)]>,
+}
+
+/// What the runtime knew at its last tick.
+#[derive(Default)]
+struct State {
+    keys: Arc<Keys>,
+    has_wakeups: bool,
+    /// The consumers of all apps, by kind.
+    counts: BTreeMap<&'static str, i64>,
+    /// False until an app has a consumer to run or to close.
+    is_needed: bool,
+    /// Each with its kinds. Dropping the sender stops a supervisor.
+    supervisors: BTreeMap<ShardId, (Vec<&'static str>, mpsc::Sender<Update>)>,
 }
 
 /// The consumers of one node.
 pub struct Runtime {
     shared: Arc<Shared>,
-    /// By kind. Consumer groups have none: the runtime only opens and closes them.
-    consumers: BTreeMap<&'static str, Option<Arc<dyn Consumer>>>,
+    consumers: Consumers,
 }
 
 impl Runtime {
@@ -117,9 +163,11 @@ impl Runtime {
         let (shards, restarts) = (ByKind::<Gauge>::default(), ByKind::<Counter>::default());
         registry.register("shards", "Shards that this node consumes, once per app and consumer", shards.clone());
         registry.register("restarts", "Times that a consumer of a shard failed or lost its lease", restarts.clone());
+        let tasks: Gauge = Gauge::default();
+        registry.register("tasks", "Consumers that are not idle, once per app and shard", tasks.clone());
         let consumers = config.enabled.then_some((consumer_groups::KIND, None)).into_iter().collect();
         let (handlers, placed) = (Handlers::new(cluster.clone()), watch::Sender::new(BTreeMap::new()));
-        let shared = Shared { handlers, cluster, config, placed, shards, restarts };
+        let shared = Shared { handlers, cluster, config, placed, shards, tasks, restarts };
         Self { shared: Arc::new(shared), consumers }
     }
 
@@ -148,7 +196,7 @@ impl Runtime {
         gossip.change_card(|card| card.consumers.clear());
     }
 
-    /// Starts and stops jobs. When the future is dropped, all jobs are told to stop.
+    /// Starts and stops supervisors. When the future is dropped, all are told to stop.
     async fn follow(&self, tasks: &mut JoinSet<()>) {
         let cluster = &self.shared.cluster;
         let started = Instant::now();
@@ -156,18 +204,18 @@ impl Runtime {
             sleep(TICK / 5).await;
         }
         sleep(SETTLE).await;
-        let mut running: BTreeMap<Job, oneshot::Sender<()>> = BTreeMap::new();
-        let mut children = BTreeMap::new();
+        let (mut state, mut children) = (State::default(), BTreeMap::new());
         loop {
-            let (mut next, mut wanted) = (BTreeMap::new(), self.wanted());
             self.follow_placement(&mut children);
-            wanted.retain(|job| !matches!(&job.work, Work::Consume(_, shard) if children.contains_key(shard)));
-            for job in wanted {
-                let stop = running.remove(&job).unwrap_or_else(|| self.spawn(job.clone(), tasks));
-                next.insert(job, stop);
+            let changed = self.follow_settings(&mut state);
+            // The instance is 0 below apply level 5 and during a restore.
+            let mut own = if state.is_needed && cluster.instance() != 0 { self.own_shards() } else { BTreeMap::new() };
+            own.retain(|shard, _| !children.contains_key(shard));
+            for (&kind, count) in &state.counts {
+                let shards = own.values().filter(|kinds| kinds.contains(&kind)).count();
+                self.shared.shards.get_or_create(&[("consumer", kind)]).set(count * shards as i64);
             }
-            // Dropping its sender stops a job.
-            running = next;
+            self.assign(&mut state, own, changed, tasks).await;
             while tasks.try_join_next().is_some() {}
             sleep(TICK).await;
         }
@@ -184,57 +232,89 @@ impl Runtime {
         });
     }
 
-    fn spawn(&self, job: Job, tasks: &mut JoinSet<()>) -> oneshot::Sender<()> {
-        let (stop, stopped) = oneshot::channel();
-        let consumer = self.consumers.get(job.kind).cloned().flatten();
-        tasks.spawn(jobs::run(self.shared.clone(), job, consumer, stopped));
-        stop
+    /// Takes the current settings, and returns the apps whose consumers they may change.
+    fn follow_settings(&self, state: &mut State) -> Arc<[AppId]> {
+        let keys = self.shared.cluster.keys();
+        let old = std::mem::replace(&mut state.keys, keys.clone());
+        let mut changed = keys.changed_apps(&old);
+        changed.retain(|app| keys.has_app(app) != old.has_app(app) || keys.integrations(app) != old.integrations(app));
+        for app in &changed {
+            for (&kind, consumer) in self.consumers.iter().filter(|(_, consumer)| consumer.is_some()) {
+                let count = |keys: &Keys| names(consumer.as_deref(), app, keys).map_or(0, |names| names.len() as i64);
+                let added = count(&keys) - count(&old);
+                if added != 0 {
+                    *state.counts.entry(kind).or_default() += added;
+                }
+            }
+            state.is_needed |= !state.counts.is_empty() || keys.integrations(app).version > 0;
+        }
+        changed.into()
     }
 
-    /// The jobs that this node should run now.
-    fn wanted(&self) -> Vec<Job> {
-        let cluster = &self.shared.cluster;
-        // Below apply level 5 and during a restore.
-        if cluster.instance() == 0 {
-            return Vec::new();
+    /// Keeps a supervisor for each of these shards, and tells it what has changed.
+    async fn assign(
+        &self,
+        state: &mut State,
+        own: BTreeMap<ShardId, Vec<&'static str>>,
+        changed: Arc<[AppId]>,
+        tasks: &mut JoinSet<()>,
+    ) {
+        let requested = self.requested_runs();
+        let has_wakeups = self.shared.cluster.level() >= wakeups::SINCE;
+        let is_changed = has_wakeups != state.has_wakeups || !changed.is_empty() || !requested.is_empty();
+        state.has_wakeups = has_wakeups;
+        state.supervisors.retain(|shard, (_, updates)| own.contains_key(shard) && !updates.is_closed());
+        for (shard, kinds) in own {
+            let (known, updates) = state.supervisors.entry(shard).or_insert_with(|| {
+                let (updates, receiver) = mpsc::channel(1);
+                tasks.spawn(Supervisor::new(self.shared.clone(), shard).run(receiver));
+                (Vec::new(), updates)
+            });
+            if is_changed || *known != kinds {
+                let mut consumers = self.consumers.clone();
+                consumers.retain(|kind, _| kinds.contains(kind));
+                *known = kinds;
+                let assignment = Assignment { consumers, keys: state.keys.clone(), has_wakeups };
+                // A supervisor that has failed is replaced at the next tick.
+                let _ = updates.send(Update { assignment, changed: changed.clone(), requested: requested.clone() }).await;
+            }
         }
-        let apps: Vec<_> = cluster.keys().apps().into_iter().map(|app| (cluster.integrations(&app), app)).collect();
-        let mut jobs = Vec::new();
+    }
+
+    fn requested_runs(&self) -> Arc<[(AppId, &'static str)]> {
+        let mut requested = Vec::new();
         for (&kind, consumer) in &self.consumers {
-            let mut own: Option<Vec<ShardId>> = None;
-            for (integrations, app) in &apps {
-                let Some(names) = names(consumer.as_deref(), app, integrations) else { continue };
-                if names.is_empty() && integrations.version == 0 {
-                    continue;
-                }
-                let own = own.get_or_insert_with(|| self.own_shards(kind, consumer.as_deref()));
-                let job = |work| Job { kind, app: app.clone(), work };
-                for &shard in own.iter().filter(|shard| **shard != META_SHARD && consumer.is_some()) {
-                    jobs.extend(names.iter().map(|name| job(Work::Consume(name.clone(), shard))));
-                }
-                // The meta shard has no feed. Its owner looks after the list of consumers.
-                if own.contains(&META_SHARD) && integrations.version > 0 {
-                    jobs.push(job(Work::Reconcile(names)));
+            requested.extend(consumer.iter().flat_map(|it| it.take_requested_runs()).map(|app| (app, kind)));
+        }
+        requested.into()
+    }
+
+    /// This node's shards, each with the kinds of consumer that it runs there.
+    fn own_shards(&self) -> BTreeMap<ShardId, Vec<&'static str>> {
+        let (nodes, placed) = (self.shared.cluster.gossip().nodes(), self.shared.placed.borrow());
+        let (name, mut own) = (nodes.first().map(|node| node.card.name.as_str()), BTreeMap::<_, Vec<_>>::new());
+        // Most kinds have the same members.
+        let mut kinds_by_members = BTreeMap::<_, Vec<&'static str>>::new();
+        for (&kind, consumer) in &self.consumers {
+            let is_divided = !consumer.as_ref().is_some_and(|consumer| consumer.takes_all_shards());
+            kinds_by_members.entry(is_divided.then(|| members(&nodes, kind))).or_default().push(kind);
+        }
+        for (members, kinds) in kinds_by_members {
+            for &shard in placed.keys() {
+                if members.as_ref().is_none_or(|members| owner(members, shard) == name) {
+                    own.entry(shard).or_default().extend_from_slice(&kinds);
                 }
             }
         }
-        jobs
-    }
-
-    fn own_shards(&self, kind: &str, consumer: Option<&dyn Consumer>) -> Vec<ShardId> {
-        let (mut shards, nodes) = (self.shared.cluster.shards(), self.shared.cluster.gossip().nodes());
-        if !consumer.is_some_and(|consumer| consumer.takes_all_shards()) {
-            let (members, own) = (members(&nodes, kind), nodes.first().map(|node| node.card.name.as_str()));
-            shards.retain(|shard| owner(&members, *shard) == own);
-        }
-        shards
+        own
     }
 }
 
-/// The names that an app needs, sorted and without repeats; `None` if the consumer has panicked.
-fn names(consumer: Option<&dyn Consumer>, app: &AppId, integrations: &Integrations) -> Option<Vec<String>> {
+/// The names that an app needs, sorted and without repeats; `None` if the app is gone or the consumer has panicked.
+fn names(consumer: Option<&dyn Consumer>, app: &AppId, keys: &Keys) -> Option<Vec<String>> {
+    let integrations = keys.has_app(app).then(|| keys.integrations(app))?;
     let mut names = match consumer {
-        Some(consumer) => catch_unwind(AssertUnwindSafe(|| consumer.names(app, integrations))).ok()?,
+        Some(consumer) => catch_unwind(AssertUnwindSafe(|| consumer.names(app, &integrations))).ok()?,
         None => integrations.groups.iter().map(|group| consumer_groups::consumer(&group.name)).collect(),
     };
     names.sort();

@@ -3,13 +3,14 @@
 
 mod request;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::{Arc, Weak}, time::Duration};
 
 use futures_util::{FutureExt, future::BoxFuture};
 use prometheus_client::registry::Registry;
 use stentor_engine::bot::{
     audience::CONSUMER,
     delivery::{Delivery, ROUND_MS, webhook_of},
+    scope::user_of,
 };
 use stentor_proto::{
     ids::AppId,
@@ -31,6 +32,8 @@ use crate::inboxes::BotInboxes;
 const TICK: Duration = Duration::from_millis(250);
 /// The longest wait for an update. Each read wakes a parked shard.
 const IDLE: Duration = Duration::from_secs(3_600);
+/// The same after a delivery. A read that ends without updates makes the bot idle.
+const LINGER: Duration = Duration::from_millis(500);
 /// Requests are sent only this long after the shard's leader has confirmed the lease.
 const LEASE: Duration = Duration::from_secs(1);
 
@@ -47,7 +50,7 @@ impl BotWebhooks {
     }
 
     /// Keeps one task per bot, and tells it of its settings. A change lets a request in flight finish.
-    async fn serve(&self, lease: Arc<Lease>) -> Refusal {
+    async fn serve(&self, lease: Arc<Lease>, busy: Arc<()>) -> Refusal {
         let (mut tasks, mut version) = (JoinSet::new(), None);
         let mut served: BTreeMap<u64, watch::Sender<StoredBot>> = BTreeMap::new();
         loop {
@@ -62,7 +65,8 @@ impl BotWebhooks {
                     } else if webhook_of(stored).is_some() && lease.has_user(&bot.user) {
                         let (settings, changes) = watch::channel(stored.clone());
                         let (lease, metrics, delivery) = (lease.clone(), self.metrics.clone(), Delivery::default());
-                        tasks.spawn(Courier { lease, metrics, delivery, confirmed_at: None }.run(changes));
+                        let courier = Courier { lease, metrics, delivery, confirmed_at: None, busy: Some(busy.clone()) };
+tasks.spawn(courier.run(changes, Arc::downgrade(&busy)));
                         served.insert(bot.number, settings);
                     }
                 }
@@ -84,12 +88,18 @@ impl Consumer for BotWebhooks {
         if integrations.bots.is_empty() { Vec::new() } else { vec![CONSUMER.into()] }
     }
 
+    fn inboxes(&self, integrations: &Integrations) -> Vec<String> {
+        integrations.bots.iter().filter(|bot| webhook_of(bot).is_some()).map(|bot| user_of(bot).to_owned()).collect()
+    }
+
     fn run(self: Arc<Self>, feed: ShardFeed) -> BoxFuture<'static, Result<(), Refusal>> {
         Box::pin(async move {
-            let lease = feed.lease();
+            let (lease, busy) = (feed.lease(), Arc::new(()));
+            let holders = Arc::downgrade(&busy);
+            feed.stop_when_idle(move |_| holders.strong_count() == 1);
             tokio::select! {
                 ended = self.inboxes.consume(feed).boxed() => ended,
-                refusal = self.serve(lease) => Err(refusal),
+                refusal = self.serve(lease, busy) => Err(refusal),
             }
         })
     }
@@ -102,11 +112,13 @@ struct Courier {
     delivery: Delivery,
     /// When the lease was last confirmed.
     confirmed_at: Option<Instant>,
+    /// Keeps the consumer running until a read has confirmed all updates and found no more.
+    busy: Option<Arc<()>>,
 }
 
 impl Courier {
     /// Ends when the bot is removed, or with an error when the lease is lost.
-    async fn run(mut self, mut settings: watch::Receiver<StoredBot>) -> Result<(), Refusal> {
+    async fn run(mut self, mut settings: watch::Receiver<StoredBot>, busy: Weak<()>) -> Result<(), Refusal> {
         while settings.has_changed().is_ok() {
             let stored = settings.borrow_and_update().clone();
             let bot = stored.bot.clone().unwrap_or_default();
@@ -120,8 +132,9 @@ impl Courier {
                 let read = tokio::select! {
                     biased;
                     _ = settings.changed() => continue,
-                    read = self.read(&bot, IDLE) => read,
+                    read = self.read(&bot, if self.busy.is_some() { LINGER } else { IDLE }) => read,
                 };
+                self.busy = busy.upgrade().filter(|_| !read.as_ref().is_ok_and(Vec::is_empty));
                 match read {
                     Ok(_) if self.is_barred(&bot) => Duration::ZERO,
                     Ok(updates) => self.deliver(&stored, &bot, &updates).await?,
@@ -136,6 +149,7 @@ impl Courier {
                 if stored.webhook.as_ref().is_none_or(|webhook| webhook.url.is_empty()) {
                     self.report(&bot, "").await;
                 }
+                self.busy = None;
                 IDLE
             };
             if !wait.is_zero() && tokio::time::timeout(wait, settings.changed()).await.is_ok() {

@@ -92,6 +92,7 @@ impl Kafka {
         let (mut wait_ms, mut producer) = (RETRY_MS.0, None);
         // The text is removed later, since the settings can change while the read waits.
         feed.with_content(true);
+        feed.stop_when_idle(|_| true);
         loop {
             report.save(&progress);
             let start = feed.position();

@@ -1,4 +1,4 @@
-//! The metrics of webhooks. The series of one webhook are removed with it.
+//! The metrics of webhooks. The series of one webhook exist only while it is not idle.
 
 use prometheus_client::{
     metrics::{counter::Counter, family::Family, gauge::Gauge},

@@ -87,7 +87,7 @@ async fn track(cluster: Arc<dyn Cluster>, app: AppId, shard: ShardId, queue: mps
     }
 }
 
-fn wants_presence(config: &Config) -> bool {
+pub(super) fn wants_presence(config: &Config) -> bool {
     [ONLINE, OFFLINE].into_iter().any(|type_name| wants_type(&config.filter, type_name))
 }
 

@@ -70,6 +70,8 @@ impl Drop for SaveOnDrop<'_> {
 pub(super) async fn run(webhooks: Arc<Webhooks>, feed: ShardFeed) -> Result<(), Refusal> {
     let (delivery, shard) = (Arc::new(Delivery::start(webhooks, &feed).await?), feed.shard());
     let _saver = SaveOnDrop(&delivery);
+    let watched = Arc::downgrade(&delivery);
+    feed.stop_when_idle(move |_| watched.upgrade().is_some_and(|delivery| delivery.is_idle()));
     tokio::select! {
         biased;
         () = delivery.keep_saving() => Ok(()),
@@ -123,6 +125,12 @@ impl Delivery {
             self.has_room.notify_one();
         }
         new
+    }
+
+    /// Dead letters count as work, so that their gauge stays.
+    fn is_idle(&self) -> bool {
+        let counts = self.state.lock().lanes.counts();
+        counts.pending == 0 && counts.dead_letters == 0 && !presence::wants_presence(&self.config())
     }
 
     /// Changes the state, and wakes the loops that may wait for it.

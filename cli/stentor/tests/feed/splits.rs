@@ -1,4 +1,4 @@
-//! Consumer groups, a webhook, push and search while shards are split. Workers save only when they stop or hand over.
+//! Consumer groups, a webhook, push and search while shards are split, and after idle times.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -54,7 +54,7 @@ struct World {
 
 impl World {
     /// Ann and Bob are in all rooms, and Bob has a push token.
-    async fn start() -> Self {
+    async fn start(save_interval_ms: i64) -> Self {
         let (received, listener) = (Shared::default(), tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap());
         let url = format!("http://{}", listener.local_addr().unwrap());
         let routes = Router::new().route("/{path}", post(receive)).with_state(received.clone());
@@ -62,7 +62,7 @@ impl World {
         let cluster = Processes::with(&["--brokers", "1", "--gateways", "1", "--shards", "1"]);
         let mut config: toml::Table = fs::read_to_string(cluster.config("gateway-1")).unwrap().parse().unwrap();
         let worker = config.entry("worker").or_insert(toml::Table::new().into()).as_table_mut().unwrap();
-        worker.insert("save_interval_ms".into(), 3_600_000.into());
+        worker.insert("save_interval_ms".into(), save_interval_ms.into());
         fs::write(cluster.config("gateway-1"), config.to_string()).unwrap();
         cluster.run_line("cluster stop gateway-1").well();
         cluster.run_line("cluster start gateway-1").well();
@@ -137,9 +137,36 @@ impl World {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn idle_consumers_stop_and_the_next_entry_starts_them() {
+    let world = World::start(100).await;
+    world.webhook("hook");
+    let words = ["first", "second", "third", "fourth"];
+    for (round, word) in (1..).zip(words) {
+        if round > 1 {
+            until("no consumer runs", async || world.cluster.metrics("gateway-1")["stentor_worker_tasks"] == 0.0).await;
+            assert!(world.cluster.metrics("gateway-1").keys().all(|name| !name.contains("webhook=")));
+        }
+        if round == 3 {
+            world.cluster.run_line("cluster stop broker-1").well();
+            world.cluster.run_line("cluster start broker-1").well();
+            world.until_found("first").await;
+        } else if round == 4 {
+            world.split(&[1], 2).await;
+        }
+        world.say(word, round).await;
+        world.until_found(word).await;
+        until("the webhook has all", async || world.accepted("/hook").len() >= round * ROOMS.len()).await;
+    }
+    for room in ROOMS {
+        assert_eq!(texts(&world.accepted("/hook"), room), words, "{room}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "make split-test"]
 async fn built_in_consumers_continue_across_splits_without_repeats() {
-    let world = World::start().await;
+    // Workers save only when they stop or hand over.
+    let world = World::start(3_600_000).await;
     world.received.lock().unwrap().is_down = true;
     let (retried, given_up) = (world.webhook("retried"), world.webhook("given-up --retry-for 1s"));
     world.say("first", 1).await;

@@ -137,7 +137,7 @@ impl Progress {
     }
 
     /// The highest position that this holder has found saved, or can have saved.
-    pub(super) fn position(&self) -> u64 {
+    pub(crate) fn position(&self) -> u64 {
         self.0.pending.lock().done
     }
 

@@ -1,11 +1,11 @@
-//! The runtime's tasks: running one consumer on one shard, and opening and closing an app's consumers.
+//! The runtime's tasks: running, opening or closing one consumer in one shard.
 
-use std::{collections::BTreeSet, panic::AssertUnwindSafe, sync::Arc, time::Duration};
+use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
-use stentor_engine::{health::NEWS, workers::Backoff};
+use stentor_engine::{feed::wakeups, health::NEWS, workers::Backoff};
 use stentor_proto::{
-    ids::{META_SHARD, ShardId},
+    ids::{AppId, ShardId},
     internal::FeedRead,
     reason::Reason,
     v1::Refusal,
@@ -15,7 +15,7 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-use super::{Job, Shared, Work};
+use super::{Shared, TICK};
 use crate::{
     Consumer, Progress, ShardFeed,
     consumer::{Lease, retried, was_split},
@@ -23,21 +23,47 @@ use crate::{
 
 /// The time for the last save of a consumer that stops.
 const LAST_SAVE: Duration = Duration::from_secs(2);
+/// A consumer stops after this many save intervals without work.
+const IDLE_INTERVALS: u64 = 6;
+/// The first and the longest wait between two checks whether a consumer is idle.
+const IDLE_POLL: (Duration, Duration) = (Duration::from_millis(5), Duration::from_secs(2));
 
-/// Runs a job until the sender of `stop` is dropped.
-pub(super) async fn run(shared: Arc<Shared>, job: Job, consumer: Option<Arc<dyn Consumer>>, mut stop: Receiver<()>) {
-    match (&job.work, consumer) {
-        (Work::Consume(name, shard), Some(consumer)) => {
-            let shards = shared.shards.get_or_create(&[("consumer", job.kind)]).clone();
-            shards.inc();
-            Box::pin(Consuming { shared: &shared, job: &job, name, shard: *shard, consumer }.run(&mut stop)).await;
-            shards.dec();
-        }
-        (Work::Consume(..), None) => {}
-        (Work::Reconcile(names), consumer) => {
-            until(&mut stop, Box::pin(reconcile(&shared, &job, names, consumer.is_none()))).await;
-        }
-    }
+/// One consumer of one app.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Job {
+    pub(super) app: AppId,
+    pub(super) kind: &'static str,
+    pub(super) name: String,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Work {
+    /// Runs the consumer until it has been idle for a while.
+    Consume,
+    /// The same, but without new entries it ends as soon as the consumer is idle.
+    Visit,
+    /// Opens a consumer group.
+    Open,
+    /// Closes a consumer that no setting names.
+    Close,
+}
+
+/// Runs a job until it is done or the sender of `stop` is dropped. Returns the head at which the consumer became idle.
+pub(super) async fn run(
+    shared: &Shared,
+    shard: ShardId,
+    (job, work): (&Job, Work),
+    consumer: Option<Arc<dyn Consumer>>,
+    mut stop: Receiver<()>,
+) -> Option<u64> {
+    let (Work::Consume | Work::Visit, Some(consumer)) = (work, consumer) else {
+        until(&mut stop, Box::pin(open_or_close(shared, shard, job, work == Work::Close))).await;
+        return None;
+    };
+    shared.tasks.inc();
+    let idle_head = Box::pin(Consuming { shared, job, name: &job.name, shard, work, consumer }.run(&mut stop)).await;
+    shared.tasks.dec();
+    idle_head
 }
 
 /// `None` if the job is stopped first. `stop` must not be used again after that.
@@ -54,15 +80,19 @@ struct Consuming<'a> {
     job: &'a Job,
     name: &'a str,
     shard: ShardId,
+    work: Work,
     consumer: Arc<dyn Consumer>,
 }
 
 impl Consuming<'_> {
-    async fn run(self, stop: &mut Receiver<()>) {
+    async fn run(self, stop: &mut Receiver<()>) -> Option<u64> {
         let mut backoff = Backoff::default();
         loop {
             let began = Instant::now();
-            let Some(ended) = self.once(stop).await else { return };
+            let ended = self.once(stop).await?;
+            if let Ok(Some(idle_head)) = ended {
+                return Some(idle_head);
+            }
             let mut ran_ms = began.elapsed().as_millis() as u64;
             if let Err(refusal) = &ended {
                 self.report(refusal);
@@ -72,32 +102,51 @@ impl Consuming<'_> {
                 }
             }
             let wait_ms = backoff.wait_ms(ran_ms, self.shared.cluster.host().random::<u64>());
-            if until(stop, sleep(Duration::from_millis(wait_ms))).await.is_none() {
-                return;
-            }
+            until(stop, sleep(Duration::from_millis(wait_ms))).await?;
         }
     }
 
-    /// Takes the lease, runs the consumer and saves its progress. `None`: the job was stopped.
-    async fn once(&self, stop: &mut Receiver<()>) -> Option<Result<(), Refusal>> {
+    /// Takes the lease, runs the consumer and saves its progress. `None`: the job was stopped. The result has the head
+    /// if the consumer is idle.
+    async fn once(&self, stop: &mut Receiver<()>) -> Option<Result<Option<u64>, Refusal>> {
         let feed = match until(stop, self.claim()).await? {
             Ok(feed) => feed,
             Err(refusal) => return Some(Err(refusal)),
         };
         let (progress, consumer, end_slot) = (feed.progress(), self.consumer.clone(), feed.slots().end);
-        let consuming = AssertUnwindSafe(async move { consumer.run(feed).await }).catch_unwind();
+        let lease = feed.lease();
+        let consuming = AssertUnwindSafe(async move { consumer.run(feed).await.map(|()| None) }).catch_unwind();
         let both = async {
             tokio::select! {
                 biased;
                 () = self.until_split(end_slot) => Err(was_split()),
                 refusal = self.keep_saving(&progress) => Err(refusal),
                 ended = consuming => ended.unwrap_or_else(|_| Err(Reason::Internal.with("the consumer has panicked"))),
+                head = self.until_idle(&lease, &progress) => Ok(Some(head)),
             }
         };
         let ended = until(stop, both).await;
         // If this fails, the next holder repeats the entries. It cannot replace the notes of a later holder.
         let _ = timeout(LAST_SAVE, Box::pin(progress.finish())).await;
         ended
+    }
+
+    /// Completes when the consumer has had nothing to do for long enough, and returns the feed's head.
+    async fn until_idle(&self, lease: &Lease, progress: &Progress) -> u64 {
+        let idle_timeout = Duration::from_millis(self.shared.config.save_interval_ms.saturating_mul(IDLE_INTERVALS));
+        let (mut head, mut wait, mut busy_at) = (lease.head(), IDLE_POLL.0, Instant::now());
+        let mut is_active = self.work == Work::Consume;
+        loop {
+            sleep(wait).await;
+            wait = (wait * 3 / 2).min(IDLE_POLL.1).min(idle_timeout);
+            let has_moved = std::mem::replace(&mut head, lease.head()) != head;
+            is_active |= has_moved;
+            if has_moved || progress.position() < head || !lease.is_idle(head) {
+                busy_at = Instant::now();
+            } else if self.shared.cluster.level() >= wakeups::SINCE && (!is_active || busy_at.elapsed() >= idle_timeout) {
+                return head;
+            }
+        }
     }
 
     /// Completes when the placement shows that the shard ends below this slot. A consumer that waits would not notice it.
@@ -114,6 +163,10 @@ impl Consuming<'_> {
         let read = FeedRead { consumer: self.name.into(), claim, ..FeedRead::default() };
         let batch = match retried(|| handlers.read_feed(app, shard, read.clone())).await {
             Err(refusal) if refusal.reason == Reason::UnknownConsumer.code() => {
+                if self.work == Work::Consume {
+                    // The wake-up may be its removal. The new settings then stop this job.
+                    sleep(TICK * 2).await;
+                }
                 retried(|| handlers.open_consumer_in(app, shard, self.name)).await?;
                 retried(|| handlers.read_feed(app, shard, read.clone())).await?
             }
@@ -121,8 +174,9 @@ impl Consuming<'_> {
         };
         let (cluster, handlers, holder) = (cluster.clone(), handlers.clone(), if claim { batch.holder } else { 0 });
         let (version, slots) = (claim.then_some(batch.version), batch.first_slot as u16..batch.end_slot as u16);
+        let (head, idle_check) = (batch.head.into(), Default::default());
         let lease =
-            Lease { cluster, handlers, app: app.clone(), shard, name: self.name.into(), holder, version, slots };
+            Lease { cluster, handlers, app: app.clone(), shard, name: self.name.into(), holder, version, slots, head, idle_check };
         Ok(ShardFeed::new(lease, batch.saved))
     }
 
@@ -149,45 +203,22 @@ impl Consuming<'_> {
     }
 }
 
-/// Opens the consumers that no job opens, and closes those that the settings do not name.
-async fn reconcile(shared: &Shared, job: &Job, names: &[String], must_open: bool) {
-    let mut backoff = Backoff::default();
-    while let Err(refusal) = reconcile_once(shared, job, names, must_open).await {
-        tracing::debug!(app = job.app.as_str(), kind = job.kind, reason = refusal.reason, "cannot reconcile consumers");
+async fn open_or_close(shared: &Shared, shard: ShardId, job: &Job, closes: bool) {
+    let (app, consumer, mut backoff) = (job.app.as_str(), job.name.as_str(), Backoff::default());
+    if closes {
+        // A new consumer is opened before the settings name it. When they do, this job is stopped.
+        sleep(shared.config.close_step()).await;
+    }
+    loop {
+        let changed = match closes {
+            true => shared.handlers.close_consumer_in(&job.app, shard, consumer).await,
+            false => shared.handlers.open_consumer_in(&job.app, shard, consumer).await,
+        };
+        let Err(refusal) = changed else { break };
+        tracing::debug!(app, consumer, reason = refusal.reason, "cannot open or close a consumer");
         sleep(Duration::from_millis(backoff.wait_ms(0, shared.cluster.host().random::<u64>()))).await;
     }
-}
-
-async fn reconcile_once(shared: &Shared, job: &Job, names: &[String], must_open: bool) -> Result<(), Refusal> {
-    let half = Duration::from_millis(shared.config.close_after_ms / 2);
-    if must_open && !names.is_empty() {
-        let open = open_names(shared, job).await?;
-        for name in names {
-            if open.iter().any(|(_, open)| !open.contains(name)) {
-                shared.handlers.open_consumer(&job.app, name).await?;
-            }
-        }
+    if closes {
+        tracing::info!(target: NEWS, event = "consumer_closed", app, consumer, shard = shard.0, "no setting names it");
     }
-    // A node with older settings may still open a removed consumer.
-    sleep(half).await;
-    let open = open_names(shared, job).await?.into_iter().flat_map(|(_, open)| open);
-    let unnamed: BTreeSet<String> = open.filter(|name| !names.contains(name)).collect();
-    // A new consumer is opened before the settings name it. When they do, this job is replaced.
-    sleep(half).await;
-    for name in unnamed {
-        shared.handlers.close_consumer(&job.app, &name).await?;
-        let app = job.app.as_str();
-        tracing::info!(target: NEWS, event = "consumer_closed", app, consumer = name, "no setting names it");
-    }
-    Ok(())
-}
-
-/// The open consumers of the job's kind in each shard.
-async fn open_names(shared: &Shared, job: &Job) -> Result<Vec<(ShardId, BTreeSet<String>)>, Refusal> {
-    let mut all = Vec::new();
-    for shard in shared.cluster.shards().into_iter().filter(|shard| *shard != META_SHARD) {
-        let names = shared.handlers.list_consumers(&job.app, shard).await?.into_iter().map(|it| it.name);
-        all.push((shard, names.filter(|name| name.split(':').next() == Some(job.kind)).collect()));
-    }
-    Ok(all)
 }

@@ -1,6 +1,6 @@
 //! Drives one app's queue of notifications: calls the push services, removes dead tokens, and reports the attempts.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::{Arc, atomic::{AtomicBool, Ordering::Relaxed}}, time::Duration};
 
 use crate::{Outcome, target_of};
 use stentor_engine::push::{
@@ -33,6 +33,8 @@ const WARNING_MS: u64 = 60_000;
 pub(super) struct Dispatcher {
     pub(super) app: Arc<App>,
     pub(super) queue: mpsc::Sender<Notice>,
+    /// Whether notifications or reports wait or are in flight.
+    pub(super) is_busy: Arc<AtomicBool>,
     _task: JoinSet<()>,
 }
 
@@ -47,8 +49,9 @@ impl Dispatcher {
             warned_ms: 0,
             counted: 0,
         };
-        task.spawn(state.run(notices));
-        Self { app, queue, _task: task }
+        let is_busy = Arc::new(AtomicBool::new(false));
+        task.spawn(state.run(notices, is_busy.clone()));
+        Self { app, queue, is_busy, _task: task }
     }
 }
 
@@ -69,7 +72,7 @@ impl Drop for State {
 }
 
 impl State {
-    async fn run(mut self, mut notices: mpsc::Receiver<Notice>) {
+    async fn run(mut self, mut notices: mpsc::Receiver<Notice>, is_busy: Arc<AtomicBool>) {
         let (mut attempts, mut reports) = (JoinSet::new(), JoinSet::new());
         loop {
             let now_ms = self.app.now_ms();
@@ -84,6 +87,7 @@ impl State {
             let waiting = self.queue.waiting() as i64;
             self.app.metrics.waiting.inc_by(waiting - std::mem::replace(&mut self.counted, waiting));
             let due_ms = self.queue.due_ms().into_iter().chain(self.report_ms).min();
+            is_busy.store(waiting > 0 || due_ms.is_some() || !attempts.is_empty() || !reports.is_empty(), Relaxed);
             let wait = Duration::from_millis(due_ms.unwrap_or_default().saturating_sub(now_ms));
             tokio::select! {
                 biased;

@@ -17,7 +17,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use stentor_engine::push::{CONSUMER, is_active};
-use stentor_proto::{ids::AppId, internal::Integrations, v1::Refusal};
+use stentor_proto::{ids::AppId, internal::{FeedConsumerRow, Integrations}, v1::Refusal};
 use stentor_worker::{Consumer, ShardFeed};
 
 use self::{
@@ -63,6 +63,10 @@ impl Push {
 impl Consumer for Push {
     fn names(&self, _: &AppId, integrations: &Integrations) -> Vec<String> {
         if is_active(integrations) { vec![CONSUMER.into()] } else { Vec::new() }
+    }
+
+    fn has_work(&self, stored: &FeedConsumerRow, _: &Integrations) -> bool {
+        stored.notes > 0
     }
 
     fn run(self: Arc<Self>, feed: ShardFeed) -> BoxFuture<'static, Result<(), Refusal>> {

@@ -1,6 +1,6 @@
 //! Follows one shard's feed, and runs its batches, rounds and rings when the engine says that they are due.
 
-use std::{sync::Arc, time::Duration};
+use std::{sync::{Arc, atomic::{AtomicBool, Ordering::Relaxed}}, time::Duration};
 
 use futures_util::{
     StreamExt,
@@ -52,6 +52,9 @@ pub(super) async fn run(dispatcher: Arc<Dispatcher>, feed: ShardFeed) -> Result<
     let mut rounds = Rounds::new(notes.into_iter().filter_map(saved_round).collect());
     let (mut schedule, mut rings) = (Schedule::new(feed.position()), Rings::default());
     let mut reminders = Schedule::new(feed.position());
+    let is_busy = Arc::new(AtomicBool::new(true));
+    let flags = [is_busy.clone(), dispatcher.is_busy.clone()];
+    feed.stop_when_idle(move |_| !flags.iter().any(|is_busy| is_busy.load(Relaxed)));
     // As a stream, a read goes on while other branches complete.
     let mut reads = stream::unfold(feed, read).boxed();
     let mut jobs: FuturesUnordered<BoxFuture<'static, Done>> = FuturesUnordered::new();
@@ -78,6 +81,7 @@ pub(super) async fn run(dispatcher: Arc<Dispatcher>, feed: ShardFeed) -> Result<
         progress.done(schedule.done().min(reminders.done()).min(rings.hold().unwrap_or(u64::MAX)));
         let due_ms =
             [schedule.due_ms(), reminders.due_ms(), rounds.due_ms(), rings.due_ms()].into_iter().flatten().min();
+        is_busy.store(due_ms.is_some() || !jobs.is_empty(), Relaxed);
         let wait = Duration::from_millis(due_ms.unwrap_or_default().saturating_sub(now_ms));
         tokio::select! {
             biased;

@@ -107,7 +107,7 @@ impl Inner {
         let now = Instant::now();
         self.queue.since.get_or_insert(now);
         if let Change::State { key, value } = change {
-            let values = self.states.entry(app.clone()).or_default();
+            let values = Arc::make_mut(self.states.entry(app.clone()).or_default());
             match value {
                 Some(value) => values.insert(key, value),
                 None => values.remove(&key),

@@ -9,6 +9,7 @@ use std::{
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use futures_util::FutureExt;
+use serde_json::Value;
 use stentor_proto::ids::AppId;
 use tantivy::{
     Directory, FutureResult, Index, IndexSettings, IndexWriter, SegmentMeta, TantivyDocument, TantivyError,
@@ -32,8 +33,8 @@ const META: &str = "meta.json";
 /// The writer starts another segment when it has used this much memory.
 const WRITER_BYTES: usize = 48 * 1024 * 1024;
 
-/// The consumer's state by app and key.
-pub(super) type States = BTreeMap<AppId, BTreeMap<String, Vec<u8>>>;
+/// The consumer's state by app and key. A commit's copy shares the apps that have not changed.
+pub(super) type States = BTreeMap<AppId, Arc<BTreeMap<String, Vec<u8>>>>;
 
 pub(super) struct Store {
     path: PathBuf,
@@ -175,11 +176,14 @@ impl Drop for Store {
 
 /// The commit's payload: the format, a checksum and JSON.
 fn encode(states: &States) -> String {
-    let mut apps = BTreeMap::<&str, BTreeMap<&str, String>>::new();
+    // App by app, since a JSON tree of all takes several times the memory.
+    let mut json = String::from("{");
     for (app, values) in states {
-        apps.insert(app.as_str(), values.iter().map(|(key, value)| (&**key, BASE64_STANDARD.encode(value))).collect());
+        let values: Value = values.iter().map(|(key, value)| (key.as_str(), BASE64_STANDARD.encode(value))).collect();
+        let separator = if json.len() > 1 { "," } else { "" };
+        json += &format!("{separator}{}:{values}", Value::from(app.as_str()));
     }
-    let json = serde_json::json!(apps).to_string();
+    json.push('}');
     format!("{FORMAT} {:x} {json}", keys::hash(&[json.as_str()]))
 }
 
@@ -190,7 +194,7 @@ fn decode(payload: &str) -> tantivy::Result<States> {
         let mut states = States::new();
         for (app, values) in serde_json::from_str::<BTreeMap<String, BTreeMap<String, String>>>(json).ok()? {
             let values = values.into_iter().map(|(key, value)| Some((key, BASE64_STANDARD.decode(value).ok()?)));
-            states.insert(AppId::new(app).ok()?, values.collect::<Option<_>>()?);
+            states.insert(AppId::new(app).ok()?, Arc::new(values.collect::<Option<_>>()?));
         }
         Some(states)
     };

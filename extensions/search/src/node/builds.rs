@@ -25,7 +25,7 @@ use tokio::{
     time::Instant,
 };
 
-use super::{SearchNode, is_on};
+use super::SearchNode;
 
 const BUILD_KEY: &str = "build";
 /// How long a node waits for the build that follows another node's removal. That node may have crashed.
@@ -113,6 +113,7 @@ impl SearchNode {
             && missing_since.get_or_insert_with(Instant::now).elapsed() < BUILD_TIMEOUT
         {
             known.is_built.store(false, Ordering::Relaxed);
+            self.check_soon(app);
             if Some(previous.build) == broken {
                 return Err(IndexError::Unavailable("another node is removing the app".to_owned()));
             }
@@ -143,42 +144,26 @@ impl SearchNode {
         if *known.mark.borrow() != Some(mark) {
             known.is_built.store(false, Ordering::Relaxed);
             known.mark.send_replace(Some(mark));
+            self.requested_runs.lock().insert(app.clone());
+            self.unchecked.lock().insert(app.clone());
         }
         Ok(mark)
     }
 
-    /// Removes the apps that are gone or have switched search off, and notes how far the others are built.
-    pub(super) async fn follow_apps(&self, index: &Index, cluster: &dyn Cluster) -> Result<(), IndexError> {
-        let indexed = index.apps().await?;
-        let mut apps = cluster.keys().apps();
-        apps.retain(|app| is_on(&cluster.integrations(app)));
-        apps.sort();
-        self.apps.lock().retain(|app, known| apps.binary_search(app).is_ok() || Arc::strong_count(known) > 1);
-        for app in indexed {
-            if apps.binary_search(&app).is_err() {
-                let purge = Change::PurgeBy(self.purge_deadline_ms(cluster.host().wall_ms()));
-                index.write(index.epoch().await?, &app, vec![Change::RemoveApp, purge]).await?;
-            }
+    /// Begins a build if the app needs one, and returns the number of shards that it still lacks.
+    pub(super) async fn check_build(&self, index: &Index, cluster: &dyn Cluster, app: &AppId) -> Result<usize, IndexError> {
+        let (mark, known) = (self.mark(index, cluster, app, None).await?, self.app(app));
+        if known.is_built.load(Ordering::Relaxed) {
+            return Ok(0);
         }
-        let mut building = 0;
-        for app in &apps {
-            let (mark, known) = (self.mark(index, cluster, app, None).await?, self.app(app));
-            if index.is_embedded() {
-                // It fails while commits do, as on a full disk.
-                index.write(mark.epoch, app, Vec::new()).await?;
-            }
-            if known.is_built.load(Ordering::Relaxed) {
-                continue;
-            }
-            let (built, all) = progress(index, cluster, app, 0).await?;
-            building += all - built;
-            let _deciding = known.deciding.lock().await;
-            if built == all && all > 0 && *known.mark.borrow() == Some(mark) {
-                known.is_built.store(true, Ordering::Relaxed);
-                tracing::debug!(app = app.as_str(), "the index has the app's history");
-            }
+        let (built, all) = progress(index, cluster, app, 0).await?;
+        let _deciding = known.deciding.lock().await;
+        if built == all && all > 0 && *known.mark.borrow() == Some(mark) {
+            known.is_built.store(true, Ordering::Relaxed);
+            tracing::debug!(app = app.as_str(), "the index has the app's history");
+        } else {
+            self.unchecked.lock().insert(app.clone());
         }
-        self.metrics.building_shards.set(building as i64);
-        Ok(())
+        Ok(all - built)
     }
 }

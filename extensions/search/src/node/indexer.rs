@@ -7,6 +7,7 @@ use std::{collections::VecDeque, pin::pin, sync::Arc, time::Duration};
 
 use crate::{Change, Index};
 use futures_util::{StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
 use stentor_api::Handlers;
 use stentor_proto::{
     Bytes, Message,
@@ -41,8 +42,8 @@ const WAITING_RANGES: usize = 64;
 const STEP: Duration = Duration::from_millis(100);
 /// A read costs the brokers as much as this many events.
 const READ_COST: u32 = 10;
-/// How often a position is stored that has moved only past entries for other consumers.
-const IDLE: Duration = Duration::from_secs(600);
+/// How often a position is stored that has moved only past entries for other consumers. The indexer is not idle before.
+const IDLE: Duration = Duration::from_secs(20);
 /// The pause before the indexer continues after a transient failure.
 const PAUSE: Duration = Duration::from_secs(1);
 /// The key of the note that identifies this feed.
@@ -123,6 +124,8 @@ struct Indexer<'a> {
     listed: VecDeque<String>,
     /// The head of the scanned conversation at its first read. Later events come by the feed.
     scan_upto: Option<u64>,
+    /// The stored position, once no history is left to scan.
+    complete_at: Arc<Mutex<Option<u64>>>,
 }
 
 impl<'a> Indexer<'a> {
@@ -138,6 +141,7 @@ impl<'a> Indexer<'a> {
         if before.take_if(|state| state.token != token || !readable.contains(&state.position)).is_some() {
             mark = node.mark(index, &*cluster, &app, Some(mark.build)).await.map_err(unavailable)?;
         }
+        let stored = before.clone();
         if let Some(state) = &mut before {
             splits::narrow(state, app.as_str(), &feed.slots());
         }
@@ -163,8 +167,14 @@ impl<'a> Indexer<'a> {
             state,
             listed: VecDeque::new(),
             scan_upto: None,
+            complete_at: Arc::default(),
         };
-        indexer.store(Vec::new()).await?;
+        if stored.as_ref() != Some(&indexer.state) || lineage.len() > 1 {
+            indexer.store(Vec::new()).await?;
+        }
+        indexer.progress.done(indexer.state.position);
+        let complete_at = Arc::downgrade(&indexer.complete_at);
+        feed.stop_when_idle(move |head| complete_at.upgrade().is_some_and(|position| *position.lock() >= Some(head)));
         Ok(indexer)
     }
 
@@ -174,6 +184,7 @@ impl<'a> Indexer<'a> {
         let mut turn = pin!(node.pace.turn());
         loop {
             let is_built = self.state.built && self.state.ranges.is_empty();
+            *self.complete_at.lock() = is_built.then_some(self.state.position);
             let written = tokio::select! {
                 Some(batch) = batches.recv() => self.follow(batch).await,
                 granted = &mut turn, if !is_built => {
@@ -199,6 +210,7 @@ impl<'a> Indexer<'a> {
     async fn write_changes(&self, changes: Vec<Change>) -> Result<(), Refusal> {
         let documents = changes.iter().filter(|change| matches!(change, Change::Put(_))).count();
         self.index.write(self.mark.epoch, &self.claims.app, changes).await.map_err(unavailable)?;
+        self.node.check_soon(&self.claims.app);
         self.node.metrics.indexed.inc_by(documents as u64);
         Ok(())
     }

@@ -4,6 +4,7 @@
 //! The index is a cache of references. Every hit is read again from the brokers as its caller, so a stale index can miss a
 //! message, but never shows one that history would not.
 
+mod apps;
 mod builds;
 mod changes;
 mod cursor;
@@ -14,7 +15,7 @@ mod query;
 mod splits;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -42,7 +43,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use self::{builds::AppIndex, metrics::Metrics, pace::Pace};
+use self::{apps::Apps, builds::AppIndex, metrics::Metrics, pace::Pace};
 use stentor_worker::{Consumer, ShardFeed};
 
 /// The pause between two checks of the embedded index, and of OpenSearch.
@@ -58,6 +59,10 @@ pub(crate) struct SearchNode {
     /// Why the last check of the index has failed.
     problem: Mutex<Option<String>>,
     apps: Mutex<BTreeMap<AppId, Arc<AppIndex>>>,
+    /// The apps with a new build, which their idle indexers have not seen.
+    requested_runs: Mutex<BTreeSet<AppId>>,
+    /// The apps that the next check visits.
+    unchecked: Mutex<BTreeSet<AppId>>,
     pace: Pace,
     searches: WorkQueue,
     /// When an operator last asked for a purge, in ms since the Unix epoch.
@@ -80,6 +85,8 @@ impl SearchNode {
             index: watch::Sender::new(remote),
             problem: Mutex::default(),
             apps: Mutex::default(),
+            requested_runs: Mutex::default(),
+            unchecked: Mutex::default(),
             pace: Pace::new(config.rebuild_events_per_s),
             searches: WorkQueue::new("searches", SEARCHES),
             purge_asked_ms: AtomicU64::new(0),
@@ -91,8 +98,9 @@ impl SearchNode {
     /// Opens the index, repairs it, and keeps its apps equal to the cluster's, until the future is dropped. It reads nothing
     /// from the shards.
     pub(crate) async fn maintain(self: Arc<Self>, cluster: Arc<dyn Cluster>) {
+        let mut apps = Apps::default();
         loop {
-            let problem = Box::pin(self.check(&*cluster)).await.err().map(|error| error.to_string());
+            let problem = Box::pin(self.check(&*cluster, &mut apps)).await.err().map(|error| error.to_string());
             self.metrics.available.set(i64::from(problem.is_none()));
             let before = std::mem::replace(&mut *self.problem.lock(), problem.clone());
             match (before, problem) {
@@ -119,7 +127,7 @@ impl SearchNode {
         self.index.borrow().clone()
     }
 
-    async fn check(&self, cluster: &dyn Cluster) -> Result<(), IndexError> {
+    async fn check(&self, cluster: &dyn Cluster, apps: &mut Apps) -> Result<(), IndexError> {
         let index = match self.opened() {
             Some(index) => index,
             None => {
@@ -138,8 +146,8 @@ impl SearchNode {
             Ok(_) => {}
         }
         // Below apply level 5, during a restore, and until the node has heard of the apps.
-        if cluster.instance() != 0 {
-            self.follow_apps(&index, cluster).await?;
+        if cluster.instance() != 0 && cluster.keys().all_integrations().next().is_some() {
+            apps.follow(self, &index, cluster).await?;
         }
         let stats = index.stats().await?;
         self.metrics.documents.set(stats.documents as i64);
@@ -161,6 +169,7 @@ impl SearchNode {
     async fn answer(&self, handlers: &Handlers, call: SearchCall) -> Result<SearchReply, Refusal> {
         let (app, user) = (AppId::from_field("app", &call.app)?, UserId::from_field("user", &call.user)?);
         let claims = Claims { app, user, device: None, admin: call.admin, expires_s: 0 };
+        self.check_soon(&claims.app);
         let mut reply = SearchReply::default();
         match call.what.ok_or(Reason::NotBuilt)? {
             What::Search(request) => {
@@ -185,6 +194,13 @@ impl SearchNode {
             }
         }
         Ok(reply)
+    }
+
+    /// With OpenSearch, another node can begin a new build at any time. Apps in use must notice it first.
+    fn check_soon(&self, app: &AppId) {
+        if self.config.folder.is_none() {
+            self.unchecked.lock().insert(app.clone());
+        }
     }
 
     fn index_now(&self) -> Result<Index, IndexError> {
@@ -225,6 +241,14 @@ impl Consumer for SearchNode {
 
     fn takes_all_shards(&self) -> bool {
         self.config.folder.is_some()
+    }
+
+    fn has_external_state(&self) -> bool {
+        true
+    }
+
+    fn take_requested_runs(&self) -> Vec<AppId> {
+        std::mem::take(&mut *self.requested_runs.lock()).into_iter().collect()
     }
 
     fn run(self: Arc<Self>, feed: ShardFeed) -> BoxFuture<'static, Result<(), Refusal>> {
