@@ -3,7 +3,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{Arc, atomic::Ordering::Relaxed},
     time::Duration,
 };
 
@@ -19,13 +19,15 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::node::{
     Node,
-    quota::{Measured, quota_bytes},
+    quota::{Measured, Reported, quota_bytes},
 };
 
 /// Between two rounds, and the least time for which a measurement is valid.
 const INTERVAL: Duration = Duration::from_secs(2);
 /// Between two apps of a round, which bounds the requests between brokers.
 const APP_PAUSE: Duration = Duration::from_millis(50);
+/// Apps without recent commands that a round measures, in turn.
+const IDLE_APPS: usize = 8;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// Bytes of an app in one shard that are counted exactly.
 const EXACT_BYTES: u64 = 4 << 20;
@@ -36,22 +38,26 @@ const MAX_VALIDITY: Duration = Duration::from_secs(600);
 /// Runs until the broker stops.
 pub(crate) async fn run(node: Arc<Node>) {
     let mut changes = node.meta.watch();
-    let (mut seen, mut apps) = (Arc::<Keys>::default(), BTreeSet::<AppId>::new());
+    let (mut seen, mut apps) = (Arc::<Keys>::default(), BTreeSet::<String>::new());
+    let mut turn = 0;
     loop {
         let view = changes.borrow_and_update().clone();
         if let Some(view) = view {
             for app in view.keys.changed_apps(&seen) {
-                match quota_bytes(&view, &app) {
-                    0 => apps.remove(&app),
-                    _ => apps.insert(app),
-                };
+                if quota_bytes(&view, &app) == 0 {
+                    apps.remove(app.as_str());
+                } else {
+                    node.app_bytes.reported.write().entry(app.to_string()).or_default();
+                    apps.insert(app.to_string());
+                }
             }
             seen = view.keys.clone();
         }
-        let has_quota = |name: &String| AppId::new(name).is_ok_and(|app| apps.contains(&app));
-        node.app_bytes.reported.write().retain(|name, _| has_quota(name));
-        node.app_bytes.measured.lock().await.retain(|name, _| has_quota(name));
-        for app in &apps {
+        node.app_bytes.reported.write().retain(|name, _| apps.contains(name));
+        node.app_bytes.measured.lock().await.retain(|name, _| apps.contains(name));
+        let round = next_round(&node.app_bytes.reported.read(), &mut turn);
+        node.app_bytes.round_apps.store(round.len(), Relaxed);
+        for app in &round {
             collect(&node, app).await;
             sleep(APP_PAUSE).await;
         }
@@ -63,6 +69,14 @@ pub(crate) async fn run(node: Arc<Node>) {
     }
 }
 
+/// The active apps, and a few others from position `turn` on.
+fn next_round(apps: &BTreeMap<String, Reported>, turn: &mut usize) -> Vec<AppId> {
+    let idle = *turn..*turn + IDLE_APPS;
+    *turn = if idle.end < apps.len() { idle.end } else { 0 };
+    let due = apps.iter().enumerate().filter(|(at, (_, app))| app.take_round() || idle.contains(at));
+    due.filter_map(|(_, (name, _))| AppId::new(name).ok()).collect()
+}
+
 /// An app's bytes in each shard that this broker leads.
 pub(crate) async fn local(node: &Node, app: &str) -> DiskUsageResponse {
     let mut led = node.replicas.all().to_vec();
@@ -70,7 +84,7 @@ pub(crate) async fn local(node: &Node, app: &str) -> DiskUsageResponse {
     let mut response = DiskUsageResponse::default();
     for hosted in &led {
         let mut measured = node.app_bytes.measured.lock().await;
-        let (count, began) = ((led.len() * measured.len().max(1)) as u32, Instant::now());
+        let (count, began) = ((led.len() * node.app_bytes.round_apps.load(Relaxed).max(1)) as u32, Instant::now());
         let shards = measured.entry(app.to_owned()).or_default();
         let end_slot = hosted.slots().end;
         if shards.get(&hosted.shard).is_none_or(|known| known.valid_until <= began || known.end_slot != end_slot) {
@@ -135,6 +149,16 @@ pub(crate) async fn usage(node: &Node, app: &AppId) -> Result<AppUsage, Refusal>
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn active_apps_are_measured_in_every_round_and_idle_ones_in_turn() {
+        let apps: BTreeMap<_, _> = (100..180).map(|number: u32| (number.to_string(), Reported::default())).collect();
+        apps["150"].mark_active();
+        let (active, mut turn) = (AppId::new("150").unwrap(), 0);
+        let rounds: Vec<_> = (0..40).map(|_| next_round(&apps, &mut turn)).collect();
+        assert!(rounds[..30].iter().all(|round| round.contains(&active) && round.len() <= IDLE_APPS + 1));
+        assert!(rounds[30..].iter().flatten().map(AppId::as_str).eq(apps.keys().map(String::as_str)));
+    }
 
     #[test]
     fn the_bytes_of_a_child_are_never_counted_twice() {

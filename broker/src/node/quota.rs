@@ -1,6 +1,9 @@
 //! How many bytes each app has, and which commands are refused because of an app's storage quota.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::BTreeMap,
+    sync::atomic::{AtomicU8, AtomicUsize, Ordering::Relaxed},
+};
 
 use parking_lot::RwLock;
 use stentor_engine::space::adds_data;
@@ -12,11 +15,26 @@ use tokio::{sync::Mutex, time::Instant};
 
 use super::{Node, meta_view::MetaView};
 
+/// The rounds of measurements in which an app takes part after a command.
+const ACTIVE_ROUNDS: u8 = 30;
+
 /// One app's bytes in the cluster. A shard without a leader keeps its last report.
 #[derive(Default)]
 pub(crate) struct Reported {
     pub(crate) shards: BTreeMap<u32, u64>,
     pub(crate) total: u64,
+    active_rounds: AtomicU8,
+}
+
+impl Reported {
+    pub(crate) fn mark_active(&self) {
+        self.active_rounds.store(ACTIVE_ROUNDS, Relaxed);
+    }
+
+    /// Counts one round, and returns whether the app is active in it.
+    pub(crate) fn take_round(&self) -> bool {
+        self.active_rounds.fetch_update(Relaxed, Relaxed, |rounds| rounds.checked_sub(1)).is_ok()
+    }
 }
 
 /// An app's bytes in one replica of this broker.
@@ -31,6 +49,8 @@ pub(crate) struct Measured {
 #[derive(Default)]
 pub(crate) struct AppBytes {
     pub(crate) reported: RwLock<BTreeMap<String, Reported>>,
+    /// The number of apps in the last round.
+    pub(crate) round_apps: AtomicUsize,
     /// Held during a measurement, so that only one runs at a time.
     pub(crate) measured: Mutex<BTreeMap<String, BTreeMap<ShardId, Measured>>>,
 }
@@ -43,7 +63,7 @@ pub(crate) fn quota_bytes(view: &MetaView, app: &AppId) -> u64 {
 /// Whether a command is refused with `STORAGE_QUOTA`. The restore of a cluster or an app is exempt.
 pub(crate) fn refuses(node: &Node, command: &Command) -> bool {
     let name = str::from_utf8(&command.app).unwrap_or_default();
-    let used = node.app_bytes.reported.read().get(name).map_or(0, |app| app.total);
+    let used = node.app_bytes.reported.read().get(name).inspect(|app| app.mark_active()).map_or(0, |app| app.total);
     let upload = if let Some(Op::CreateFile(create)) = &command.op { create.file.as_deref() } else { None };
     let used = used.saturating_add(upload.map_or(0, |file| file.size));
     if used == 0 || !adds_data(command) {

@@ -2,7 +2,15 @@
 
 mod progress;
 
-use std::{num::NonZeroU64, ops::Range, sync::{Arc, atomic::{AtomicU64, Ordering}}, time::Duration};
+use std::{
+    num::NonZeroU64,
+    ops::Range,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;

@@ -276,7 +276,8 @@ impl Runtime {
                 *known = kinds;
                 let assignment = Assignment { consumers, keys: state.keys.clone(), has_wakeups };
                 // A supervisor that has failed is replaced at the next tick.
-                let _ = updates.send(Update { assignment, changed: changed.clone(), requested: requested.clone() }).await;
+                let _ =
+                    updates.send(Update { assignment, changed: changed.clone(), requested: requested.clone() }).await;
             }
         }
     }

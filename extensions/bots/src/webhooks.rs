@@ -3,7 +3,11 @@
 
 mod request;
 
-use std::{collections::BTreeMap, sync::{Arc, Weak}, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use futures_util::{FutureExt, future::BoxFuture};
 use prometheus_client::registry::Registry;
@@ -65,8 +69,9 @@ impl BotWebhooks {
                     } else if webhook_of(stored).is_some() && lease.has_user(&bot.user) {
                         let (settings, changes) = watch::channel(stored.clone());
                         let (lease, metrics, delivery) = (lease.clone(), self.metrics.clone(), Delivery::default());
-                        let courier = Courier { lease, metrics, delivery, confirmed_at: None, busy: Some(busy.clone()) };
-tasks.spawn(courier.run(changes, Arc::downgrade(&busy)));
+                        let courier =
+                            Courier { lease, metrics, delivery, confirmed_at: None, busy: Some(busy.clone()) };
+                        tasks.spawn(courier.run(changes, Arc::downgrade(&busy)));
                         served.insert(bot.number, settings);
                     }
                 }

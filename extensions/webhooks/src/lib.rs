@@ -14,10 +14,17 @@ use futures_util::future::BoxFuture;
 use prometheus_client::registry::Registry;
 use stentor_engine::webhook::consumer_name;
 use stentor_gateway::extension::Extension;
-use stentor_proto::{ids::AppId, internal::{FeedConsumerRow, Integrations}, v1::Refusal};
+use stentor_proto::{
+    ids::AppId,
+    internal::{FeedConsumerRow, Integrations},
+    v1::Refusal,
+};
 use stentor_worker::{Consumer, ShardFeed};
 
-use self::{endpoint::{Config, Endpoints}, metrics::Metrics};
+use self::{
+    endpoint::{Config, Endpoints},
+    metrics::Metrics,
+};
 
 /// Signed deliveries of the feed.
 pub const EXTENSION: Extension = Extension {

@@ -143,7 +143,8 @@ impl Consuming<'_> {
             is_active |= has_moved;
             if has_moved || progress.position() < head || !lease.is_idle(head) {
                 busy_at = Instant::now();
-            } else if self.shared.cluster.level() >= wakeups::SINCE && (!is_active || busy_at.elapsed() >= idle_timeout) {
+            } else if self.shared.cluster.level() >= wakeups::SINCE && (!is_active || busy_at.elapsed() >= idle_timeout)
+            {
                 return head;
             }
         }
@@ -175,8 +176,18 @@ impl Consuming<'_> {
         let (cluster, handlers, holder) = (cluster.clone(), handlers.clone(), if claim { batch.holder } else { 0 });
         let (version, slots) = (claim.then_some(batch.version), batch.first_slot as u16..batch.end_slot as u16);
         let (head, idle_check) = (batch.head.into(), Default::default());
-        let lease =
-            Lease { cluster, handlers, app: app.clone(), shard, name: self.name.into(), holder, version, slots, head, idle_check };
+        let lease = Lease {
+            cluster,
+            handlers,
+            app: app.clone(),
+            shard,
+            name: self.name.into(),
+            holder,
+            version,
+            slots,
+            head,
+            idle_check,
+        };
         Ok(ShardFeed::new(lease, batch.saved))
     }
 

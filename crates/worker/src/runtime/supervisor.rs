@@ -257,7 +257,8 @@ impl Supervisor {
                     if row.saved < state.head || has_updates || consumer.has_work(row, &integrations) {
                         self.start(job, Work::Consume);
                     } else if consumer.has_external_state() && idle_head != Some(state.head) {
-                        self.queued.insert((if state.head > 0 { Priority::UsedFeed } else { Priority::EmptyFeed }, job));
+                        self.queued
+                            .insert((if state.head > 0 { Priority::UsedFeed } else { Priority::EmptyFeed }, job));
                     }
                 }
             }

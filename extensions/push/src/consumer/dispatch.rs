@@ -1,6 +1,13 @@
 //! Drives one app's queue of notifications: calls the push services, removes dead tokens, and reports the attempts.
 
-use std::{collections::BTreeMap, sync::{Arc, atomic::{AtomicBool, Ordering::Relaxed}}, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+    time::Duration,
+};
 
 use crate::{Outcome, target_of};
 use stentor_engine::push::{

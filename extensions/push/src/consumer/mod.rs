@@ -17,7 +17,11 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use stentor_engine::push::{CONSUMER, is_active};
-use stentor_proto::{ids::AppId, internal::{FeedConsumerRow, Integrations}, v1::Refusal};
+use stentor_proto::{
+    ids::AppId,
+    internal::{FeedConsumerRow, Integrations},
+    v1::Refusal,
+};
 use stentor_worker::{Consumer, ShardFeed};
 
 use self::{

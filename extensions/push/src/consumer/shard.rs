@@ -1,6 +1,12 @@
 //! Follows one shard's feed, and runs its batches, rounds and rings when the engine says that they are due.
 
-use std::{sync::{Arc, atomic::{AtomicBool, Ordering::Relaxed}}, time::Duration};
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+    time::Duration,
+};
 
 use futures_util::{
     StreamExt,

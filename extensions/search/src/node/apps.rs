@@ -34,7 +34,12 @@ fn is_indexed(keys: &Keys, app: &AppId) -> bool {
 
 impl Apps {
     /// Removes the apps that are gone or have switched search off, and notes how far the others are built.
-    pub(super) async fn follow(&mut self, node: &SearchNode, index: &Index, cluster: &dyn Cluster) -> Result<(), IndexError> {
+    pub(super) async fn follow(
+        &mut self,
+        node: &SearchNode,
+        index: &Index,
+        cluster: &dyn Cluster,
+    ) -> Result<(), IndexError> {
         let epoch = index.epoch().await?;
         self.select(node, cluster, epoch);
         if self.checks < self.sweep_until || self.checks.is_multiple_of(SWEEP_EVERY) {

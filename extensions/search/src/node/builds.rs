@@ -151,7 +151,12 @@ impl SearchNode {
     }
 
     /// Begins a build if the app needs one, and returns the number of shards that it still lacks.
-    pub(super) async fn check_build(&self, index: &Index, cluster: &dyn Cluster, app: &AppId) -> Result<usize, IndexError> {
+    pub(super) async fn check_build(
+        &self,
+        index: &Index,
+        cluster: &dyn Cluster,
+        app: &AppId,
+    ) -> Result<usize, IndexError> {
         let (mark, known) = (self.mark(index, cluster, app, None).await?, self.app(app));
         if known.is_built.load(Ordering::Relaxed) {
             return Ok(0);
