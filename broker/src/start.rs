@@ -206,6 +206,7 @@ fn run_tasks(node: &Arc<Node>, is_new: bool) {
     node.run(upkeep::rounds(node.clone()));
     node.run(crate::cluster::clock_watch::run(node.clone()));
     node.run(scrub::run(node.clone()));
+    node.run(crate::tasks::client_ids::run(node.clone()));
     node.run(runner::poll(node.clone()));
     node.run(retention::run(node.clone()));
     node.run(crate::tasks::feeds::run(node.clone()));

@@ -2,6 +2,7 @@
 
 mod batch;
 mod bot_inboxes;
+pub(crate) mod client_ids;
 mod contacts;
 pub(crate) mod eviction;
 pub(crate) mod feeds;

@@ -238,8 +238,9 @@ impl Inventory {
             }
             differences.conversations += 1;
             let mut kinds = wanted.differences(found.conversations.get(name).unwrap_or(&absent));
-            // The outbox drains, and a cluster below apply level 5 keeps less of a client id.
-            kinds.retain(|kind| strictness == Strictness::Paused || !matches!(kind, Kind::Outbox | Kind::ClientKey));
+            // The outbox drains, and client ids expire.
+            let transient = [Kind::Outbox, Kind::ClientKey, Kind::ClientScope, Kind::ClientOrder];
+            kinds.retain(|kind| strictness == Strictness::Paused || !transient.contains(kind));
             differences.different.extend((!kinds.is_empty()).then(|| (name.clone(), kinds)));
         }
         for (name, wanted) in &self.users {

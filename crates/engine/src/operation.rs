@@ -193,6 +193,7 @@ operations! {
     Split FinishSplit PutAutoSplit
     SetRestoreState
     Receive
+    ExpireClientIds
     SetView UpdateProfile Block BlockTold Blocked
     ChangeContact SyncContact ContactSynced
     ChangeInvitation InvitationDelivered NoteInvitation AcceptRequest DeclineRequest

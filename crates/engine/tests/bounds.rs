@@ -8,6 +8,7 @@ use stentor_engine::{
     access::View,
     apply::{self, ApplyError, Context},
     command, conversation,
+    dedup::expiry,
     effect::{Applied, Effect, Outcome},
     key::{Entity, Kind, RowKey},
     rows::{MemoryRows, Row, Rows},
@@ -186,6 +187,35 @@ fn fill(shard: &mut Shard, count: u64, bytes: u64, stamp_ms: u64) {
 
 fn key_row(client_id: &str) -> RowKey {
     entity().key(Kind::ClientKey, &[&[3], b"ann", client_id.as_bytes()])
+}
+
+#[test]
+fn idle_client_ids_expire_after_a_day_and_their_retries_are_refused() {
+    const HOUR_MS: u64 = 3_600_000;
+    let (mut shard, key) = (Shard::with(ConversationKind::Group), entity().key(Kind::ClientScope, &[b"ann"]));
+    for n in 0..300 {
+        shard.apply(&keyed(&format!("key-{n}"), 100 + n, "x"));
+    }
+    shard.stamp = 10 * HOUR_MS;
+    let young = keyed("young", shard.stamp, "x");
+    assert_eq!(seq(&shard.apply(&young)), 302);
+    let expire_at = |shard: &mut Shard, hours: u64| {
+        shard.stamp = hours * HOUR_MS;
+        let mut commands = 0;
+        while let Some(expire) = expiry::next_command(&key, &shard.scope().into(), shard.stamp) {
+            assert_eq!([shard.apply(&expire), shard.apply(&expire)], [Outcome::Done, Outcome::Done]);
+            commands += 1;
+            assert!(commands < 9);
+        }
+        let rows = shard.rows.rows.keys().filter(|key| matches!(key.kind(), Some(Kind::ClientKey | Kind::ClientOrder)));
+        (commands, rows.count())
+    };
+    assert_eq!([24, 25].map(|hours| expire_at(&mut shard, hours)), [(0, 602), (2, 2)]);
+    assert_eq!(refused(shard.apply(&keyed("key-299", 399, "x"))), Reason::DedupWindowPassed);
+    assert!(matches!(shard.apply(&young), Outcome::Accepted { repeat: true, .. }));
+    assert_eq!((expire_at(&mut shard, 48), shard.scope().bytes), ((1, 0), 0));
+    assert_eq!(refused(shard.apply(&young)), Reason::DedupWindowPassed);
+    assert_eq!(seq(&shard.apply(&keyed("new", 48 * HOUR_MS, "x"))), 303);
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use stentor_engine::{
     conversation::public,
+    dedup::expiry::has_client_ids,
     key::{Entity, Kind, Parts, RowKey},
     rows::Row,
 };
@@ -16,7 +17,7 @@ use crate::sieve::ROW_OVERHEAD_BYTES;
 /// The changes of one layer of the cache.
 #[derive(Default)]
 pub(crate) struct Changes {
-    /// Directory and user entries, and whether they exist now.
+    /// The entries without a time, and whether they exist now.
     pub(crate) entries: BTreeMap<Vec<u8>, bool>,
     /// Conversations whose expiry entries may be out of date. The checkpoint recomputes them.
     pub(crate) stale: BTreeSet<Entity>,
@@ -24,7 +25,7 @@ pub(crate) struct Changes {
 
 /// The effect of one write of a row.
 pub(crate) struct Change {
-    entry: Option<(Vec<u8>, bool)>,
+    entries: [Option<(Vec<u8>, bool)>; 2],
     stale: Option<Entity>,
 }
 
@@ -48,13 +49,21 @@ impl Change {
                 let differs = before().map(|row| public::since(row).is_some()) != Some(is_public);
                 (differs.then(|| (keys::public(parts.app, parts.id), is_public)), false)
             }
+            Kind::ClientScope => return Self::of_scope(key.as_bytes(), &parts, before(), after),
             Kind::Hold | Kind::Details => (None, true),
             kind if keys::USER_KINDS.contains(&kind) && before().map(|row| row.is_some()) != Some(after.is_some()) => {
                 (Some((keys::user(key.as_bytes(), &parts)?, after.is_some())), false)
             }
             _ => return None,
         };
-        Some(Self { entry, stale: if is_stale { keys::conversation(&parts) } else { None } })
+        Some(Self { entries: [entry, None], stale: if is_stale { keys::conversation(&parts) } else { None } })
+    }
+
+    fn of_scope(key: &[u8], parts: &Parts<'_>, before: Option<Option<&Row>>, after: Option<&Row>) -> Option<Self> {
+        let (exists, has_ids) = (after.is_some(), has_client_ids(after));
+        let user = if before.map(|row| row.is_some()) == Some(exists) { None } else { keys::user(key, parts) };
+        let ids = (before.map(has_client_ids) != Some(has_ids)).then(|| (keys::client_ids(key, parts), has_ids));
+        (user.is_some() || ids.is_some()).then(|| Self { entries: [user.map(|it| (it, exists)), ids], stale: None })
     }
 }
 
@@ -68,9 +77,9 @@ fn affects_expiry(before: &ConversationRow, after: &ConversationRow) -> bool {
 impl Changes {
     /// Records a change, and returns roughly the bytes of memory that it adds.
     pub(crate) fn add(&mut self, change: Option<Change>) -> usize {
-        let Some(Change { entry, stale }) = change else { return 0 };
+        let Some(Change { entries, stale }) = change else { return 0 };
         let mut bytes = 0;
-        if let Some((entry, exists)) = entry {
+        for (entry, exists) in entries.into_iter().flatten() {
             let size = ROW_OVERHEAD_BYTES + entry.len();
             bytes += if self.entries.insert(entry, exists).is_none() { size } else { 0 };
         }
@@ -83,8 +92,8 @@ impl Changes {
 
     /// Records the changes of a newer layer, and returns roughly the bytes of memory that they add.
     pub(crate) fn extend(&mut self, newer: Self) -> usize {
-        let entries = newer.entries.into_iter().map(|entry| Change { entry: Some(entry), stale: None });
-        let stale = newer.stale.into_iter().map(|stale| Change { entry: None, stale: Some(stale) });
+        let entries = newer.entries.into_iter().map(|entry| Change { entries: [Some(entry), None], stale: None });
+        let stale = newer.stale.into_iter().map(|stale| Change { entries: [None, None], stale: Some(stale) });
         entries.chain(stale).map(|change| self.add(Some(change))).sum()
     }
 }

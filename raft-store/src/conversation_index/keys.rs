@@ -5,6 +5,7 @@
 //! user         2 │ hash of app and user │ row key without its sub key │ hash of a send state's sub key
 //! app expiry   3 │ u8 app_len │ app │ u64 oldest │ key of the head
 //! own expiry   4 │ u64 due │ key of the head
+//! client ids   5 │ key of a scope that has some, without its sub key │ hash of the sub key
 //! public       9 │ u8 app_len │ app │ id
 //! ```
 //!
@@ -17,6 +18,7 @@ const DIRECTORY: u8 = 1;
 const USER: u8 = 2;
 const APP_EXPIRY: u8 = 3;
 const OWN_EXPIRY: u8 = 4;
+pub(crate) const CLIENT_IDS: u8 = 5;
 const PUBLIC: u8 = 9;
 /// Users choose their names, and a collision would hide one user's conversation from an erasure.
 const HASH_BYTES: usize = 16;
@@ -63,6 +65,11 @@ pub(super) fn user(key: &[u8], row: &Parts<'_>) -> Option<Vec<u8>> {
     }
     let (&length, names) = row.sub.split_first()?;
     Some([&user_prefix(row.app, names.get(..length.into())?), without_sub, &hash(&[row.sub])].concat())
+}
+
+/// The entry for a scope that has client ids.
+pub(super) fn client_ids(key: &[u8], scope: &Parts<'_>) -> Vec<u8> {
+    [&[CLIENT_IDS][..], &key[..key.len() - scope.sub.len()], &hash(&[scope.sub])].concat()
 }
 
 /// The prefix of an app's conversations whose oldest event has this time.

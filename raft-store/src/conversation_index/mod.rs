@@ -11,6 +11,7 @@ use std::{hash::BuildHasher, ops::Range};
 use foldhash::fast::FixedState;
 use stentor_engine::{
     conversation::public,
+    dedup::expiry::has_client_ids,
     key::{self, Class, Kind, Parts, RowKey, SHARD_AREA, prefix_end},
     rows::Row,
 };
@@ -32,7 +33,7 @@ const ENTRY_AREA: u16 = SHARD_AREA + 0x10;
 /// Last, so that no entry is the largest key of a flushed table, which RocksDB copies into its MANIFEST.
 const SUMMARY_AREA: u16 = SHARD_AREA + 0x11;
 /// Part of the summary. Raise it when entries are derived differently, so that replicas rebuild them.
-const VERSION: u64 = 1;
+const VERSION: u64 = 2;
 const REBUILD_BATCH_BYTES: usize = 1 << 20;
 
 fn disk_key(area: u16, shard: ShardId, entry: &[u8]) -> Vec<u8> {
@@ -198,6 +199,9 @@ fn derive(
             }
         } else if parts.kind != Kind::Conversation {
             keys::user(key, &parts).map_or(Ok(()), |entry| emit(&entry, &[]))?;
+            if parts.kind == Kind::ClientScope && has_client_ids(Some(&decode(key, value)?)) {
+                emit(&keys::client_ids(key, &parts), &[])?;
+            }
         } else if let Some(head) = listed_head(Some(&decode(key, value)?)) {
             let age = view.age(&keys::conversation(&parts).ok_or_else(bad_key)?, head)?;
             entries_of(key, &parts, age).try_for_each(|(entry, value)| emit(&entry, &value))?;
@@ -242,7 +246,7 @@ mod tests {
             (tea.head(), ConversationRow { kind: 2, ..ConversationRow::default() }.into()),
             (tea.participant("ann"), ParticipantRow::default().into()),
             (tea.send_state("bob", "phone"), SendStateRow::default().into()),
-            (tea.key(Kind::ClientScope, &[b"cat"]), ClientScopeRow::default().into()),
+            (tea.key(Kind::ClientScope, &[b"cat"]), ClientScopeRow { next_order: 1, ..Default::default() }.into()),
             (tea.ban("dan"), BanRow::default().into()),
             (tea.applicant("eve"), ApplicantRow::default().into()),
         ];
@@ -267,6 +271,7 @@ mod tests {
         assert!(!open_at(1), "an index of the same checkpoint is not rebuilt");
         assert!(open_at(2));
         assert_eq!((counts(), count(keys::directory(b"app", b""))), ([1; 5], 1));
+        assert_eq!(count(vec![keys::CLIENT_IDS]), 1);
         let mut batch = db.batch();
         batch.delete(tea.ban("dan").as_bytes());
         db.write(batch).unwrap();

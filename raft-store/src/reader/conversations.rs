@@ -91,6 +91,20 @@ impl ShardReader {
         id.map(Some).ok_or_else(|| bad_entry(&entry))
     }
 
+    /// Up to `limit` conversations after `after` that have client ids, in the order of their keys. Only an empty page is
+    /// the last one.
+    pub async fn with_client_ids(&self, after: Option<&Entity>, limit: usize) -> Result<Vec<Entity>, ReadError> {
+        let all = [keys::CLIENT_IDS];
+        let from = after.map_or_else(|| all.to_vec(), |it| prefix_end(&[&all[..], it.as_bytes()].concat()));
+        let entries = self.index_entries(from..prefix_end(&all), limit).await?;
+        let conversation = |entry: &Vec<u8>| {
+            Parts::of(&entry[all.len()..]).as_ref().and_then(keys::conversation).ok_or_else(|| bad_entry(entry))
+        };
+        let mut found = entries.iter().map(conversation).collect::<Result<Vec<_>, _>>()?;
+        found.dedup();
+        Ok(found)
+    }
+
     /// The conversations that may have expired events at `now_ms`, given the retention of each app in ms.
     pub fn expiring<'a>(&'a self, retentions: &'a BTreeMap<Bytes, u64>, now_ms: u64) -> Expiring<'a> {
         // Taken before the index is read: what a checkpoint removes from memory later is on disk by then.

@@ -279,6 +279,7 @@ fn files() -> Vec<Op> {
         op!(SendRun { actor: ann(), items: vec![message!(RunItem { refused: 265, client_key: key(), screened: screened(0) })] }),
         op!(Relate { actor: ann(), seq: 2, relation: v1::Relation::Edit as i32, client_key: key(), screened: screened(266) }),
         op!(Schedule { actor: ann(), item: Some(RunItem::default()), at_ms: 900_000, no: 8, client_key: key(), screened: screened(267) }),
+        op!(ExpireClientIds { user: "ann".into(), before_ms: u64::MAX, count: 9 }),
         create(3),
         op!(RemoveUpload { actor: ann(), id: id(3) }),
         op!(ExpireUpload { at_ms: 1, no: 0 }),

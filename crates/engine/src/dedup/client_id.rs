@@ -64,11 +64,11 @@ pub fn key_of(entity: &Entity, user: &str, client_id: &[u8]) -> RowKey {
     entity.key(Kind::ClientKey, &[&[user.len() as u8], user.as_bytes(), client_id])
 }
 
-fn scope_key(entity: &Entity, user: &str) -> RowKey {
+pub(super) fn scope_key(entity: &Entity, user: &str) -> RowKey {
     entity.key(Kind::ClientScope, &[user.as_bytes()])
 }
 
-fn order_key(entity: &Entity, user: &str, order: u64) -> RowKey {
+pub(super) fn order_key(entity: &Entity, user: &str, order: u64) -> RowKey {
     entity.key(Kind::ClientOrder, &[&[user.len() as u8], user.as_bytes(), &order.to_be_bytes()])
 }
 
@@ -204,9 +204,7 @@ impl Insert {
             let oldest_key = order_key(entity, user, scope.first_order);
             let oldest = state::read::<ClientOrderRow>(txn.rows, &oldest_key)?;
             let oldest = oldest.ok_or_else(|| ApplyError::Damaged(format!("{oldest_key:?} is missing")))?;
-            scope.forgotten_upto_ms = scope.forgotten_upto_ms.max(oldest.first_try_ms);
-            scope.bytes = scope.bytes.saturating_sub(cost(&oldest.client_id, rules));
-            scope.first_order += 1;
+            evict(scope, oldest, rules);
             self.drop.push(key_of(entity, user, &oldest.client_id));
             self.drop.push(oldest_key);
             scope.oldest_ms =
@@ -239,6 +237,13 @@ impl Insert {
         self.drop.iter().for_each(|key| txn.rows.remove(key));
         txn.rows.put(self.scope_key, self.scope.into());
     }
+}
+
+/// Takes a scope's oldest key out of its counters. The caller removes the rows and sets `oldest_ms`.
+pub(super) fn evict(scope: &mut ClientScopeRow, oldest: &ClientOrderRow, rules: &Rules) {
+    scope.forgotten_upto_ms = scope.forgotten_upto_ms.max(oldest.first_try_ms);
+    scope.bytes = scope.bytes.saturating_sub(cost(&oldest.client_id, rules));
+    scope.first_order += 1;
 }
 
 fn cost(client_id: &[u8], rules: &Rules) -> u64 {

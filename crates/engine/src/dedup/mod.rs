@@ -2,6 +2,7 @@
 //! idempotency key. A retry that is too old to be recognised is refused, never given a second `seq`.
 
 pub mod client_id;
+pub mod expiry;
 pub(crate) mod request;
 pub mod screened;
 pub mod send_no;

@@ -41,7 +41,8 @@ impl Owner {
             };
         }
         let actor = actor! {
-            system: Expire OutboxDone Due Blocked BlockTold Purge InvitationDelivered NoteInvitation ExpireUpload
+            system: ExpireClientIds
+                Expire OutboxDone Due Blocked BlockTold Purge InvitationDelivered NoteInvitation ExpireUpload
                 ReleaseFiles CallDue Remind NoteKeyChange UserConversation ForgetConversation SyncContact ContactSynced
                 TrimFeed Hold Forget ForgetUser RemoveConversation Restore RestoreUser ReviewReport AppendAudit
                 ForgetInLedger ExpireLedger RestoreLedger RemoveLedger;
