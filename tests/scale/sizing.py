@@ -24,6 +24,8 @@ SIZES = {"1 million": 1e6, "10 million": 1e7, "100 million": 1e8}
 REPLICAS = 3
 # Shards hold between half of the split size and all of it.
 SHARD_FILL = 0.75
+# An erasure batch starts at half of `erase_within`, and has this share of it.
+BATCH_SHARE = 0.4
 # The first repeats fit into memory that the gateway has freed.
 FOLLOWED, FOLLOW_REPEATS, SKIPPED_REPEATS = 1000, 60, 20
 
@@ -41,9 +43,9 @@ def cell(label: str, path: Path = PAGE) -> float:
     return float(find(path, rf"^\| {re.escape(label)} \| ([\d,.]+) \|").replace(",", ""))
 
 
-def limit(name: str) -> int:
+def limit(name: str, module: str = "limits") -> int:
     """A constant of the engine that is a number, a product or a shift."""
-    text = find(ROOT / "crates/engine/src/limits.rs", rf"^pub const {name}: \w+ = ([\d_ *<]+);")
+    text = find(ROOT / f"crates/engine/src/{module}.rs", rf"^pub const {name}: \w+ = ([\d_ *<]+);")
     product, _, shift = text.partition("<<")
     return math.prod(map(int, product.split("*"))) << int(shift or 0)
 
@@ -122,6 +124,7 @@ def size(devices: float) -> tuple[Figures, Figures]:
     reconnect_cpu_s = each * cell("gateway CPU per reconnect, µs") / 1e6
     index = kept * float(find(PERFORMANCE, r"size of the index \| \d+ s; (\d+) MB"))
     broker_bytes = devices * cell("memory per device at the brokers, kB", PERFORMANCE) * 1e3
+    stored = REPLICAS * data / brokers
     resources = {
         "messages per second at the peak": messages,
         "deliveries per second at the peak": deliveries,
@@ -134,6 +137,9 @@ def size(devices: float) -> tuple[Figures, Figures]:
         "memory of a broker for the devices, GB": broker_bytes / brokers / 1e9,
         "data of all replicas, TB": REPLICAS * data / 1e12,
         "**brokers**": brokers,
+        "daily rewrite of a broker to erase within 24 hours, TB": 2 * stored / 1e12,
+        "daily rewrite of a broker to erase within 28 days, TB": 2 * stored / 28 / 1e12,
+        "shortest affordable `erase_within`, days": stored / limit("BYTES_PER_S", "scrub") / BATCH_SHARE / 86_400,
         "**shards**": shards,
         "data per shard, GB": data / shards / 1e9,
         "time to move a replica, minutes": data / shards / limit("SNAPSHOT_BYTES_PER_S") / 60,

@@ -41,17 +41,30 @@ pub(crate) fn within_ms(node: &Node) -> u64 {
     )
 }
 
-fn policy(node: &Node) -> Policy {
+/// The estimated bytes that batches write per day, and the shortest deadline in ms that keeps the I/O budget.
+pub(crate) fn cost(node: &Node) -> (u64, u64) {
+    let (policy, bytes) = (configured(node), node.store.scrub_stats().table_bytes);
+    (policy.daily_rewrite_bytes(bytes), policy.affordable_within_ms(bytes))
+}
+
+fn configured(node: &Node) -> Policy {
     let tuning = &node.config.store;
-    let active = || node.links.parking.active(&node.replicas, ACTIVE);
-    let has_backlog = node.store.scrub_stats().backlog_age_ms.is_some();
-    let policy = Policy {
+    Policy {
         after_ms: tuning.erase_after_ms,
         within_ms: within_ms(node),
         checkpoint_ms: tuning.checkpoint_interval_ms,
         bytes_per_s: tuning.erase_bytes_per_s.map_or(scrub::BYTES_PER_S, u64::from),
+        is_replica_behind: false,
+    }
+}
+
+fn policy(node: &Node) -> Policy {
+    let active = || node.links.parking.active(&node.replicas, ACTIVE);
+    let has_backlog = node.store.scrub_stats().backlog_age_ms.is_some();
+    let policy = Policy {
         is_replica_behind: has_backlog
             && active().iter().any(|hosted| log_retention::lag(node, hosted) != Lag::default()),
+        ..configured(node)
     };
     // Deleted and expired content frees its space only in a batch.
     if node.store.is_low_on_space() { policy.unbatched() } else { policy }

@@ -111,6 +111,11 @@ fn erasure(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
     out.gauge("stentor_broker_erase_backlog_age_seconds", help, stats.backlog_age_ms.unwrap_or(0) / 1_000)?;
     let help = "The deadline for removing deleted content from the files.";
     out.gauge("stentor_broker_erase_within_seconds", help, scrub::within_ms(node) / 1_000)?;
+    let (daily_bytes, affordable_ms) = scrub::cost(node);
+    let help = "The shortest deadline at which a rewrite of all tables keeps the I/O budget.";
+    out.gauge("stentor_broker_erase_affordable_within_seconds", help, affordable_ms / 1_000)?;
+    let help = "The estimated bytes that are rewritten per day if deletions touch all tables.";
+    out.gauge("stentor_broker_erase_daily_rewrite_bytes", help, daily_bytes)?;
     let help = "Bytes of the tables that were written to remove deleted content.";
     out.counter("stentor_broker_erase_written_bytes", help, stats.written_bytes)?;
     out.counter("stentor_broker_erase_failures", "Compactions of deleted content that failed.", stats.failures)

@@ -47,6 +47,29 @@ impl Policy {
         Self { within_ms: self.within_ms.min(self.after_ms.saturating_add(work_ms(self.checkpoint_ms))), ..self }
     }
 
+    /// The policy for a store of this size.
+    #[must_use]
+    pub fn for_store(self, store_bytes: u64) -> Self {
+        if store_bytes <= SMALL_STORE_BYTES { self.unbatched() } else { self }
+    }
+
+    /// The bytes that batches write per day if deletions never stop and touch every table.
+    pub fn daily_rewrite_bytes(&self, store_bytes: u64) -> u64 {
+        let period_ms = self.for_store(store_bytes).start_age_ms().max(self.interval_ms());
+        u64::try_from(u128::from(store_bytes) * 86_400_000 / u128::from(period_ms)).unwrap_or(u64::MAX)
+    }
+
+    /// The shortest deadline at which a batch rewrites the whole store within the I/O budget. A batch starts at half of
+    /// the deadline, or at `after_ms` if that is later, and ends at nine tenths.
+    pub fn affordable_within_ms(&self, store_bytes: u64) -> u64 {
+        let batch_ms = u128::from(store_bytes) * 1_000 / u128::from(self.bytes_per_s.max(1));
+        let from_checkpoint_ms = (batch_ms * 5 / 2).max((batch_ms + u128::from(self.after_ms)) * 10 / 9);
+        match store_bytes <= SMALL_STORE_BYTES {
+            true => MIN_WITHIN_MS,
+            false => u64::try_from(from_checkpoint_ms + u128::from(self.checkpoint_ms)).unwrap_or(u64::MAX).max(MIN_WITHIN_MS),
+        }
+    }
+
     /// Whether replaced drafts, profiles and status texts count as erased data. Drafts change all the time in all tables,
     /// so a large store that does not batch would rewrite itself without end.
     pub fn covers_replaced(&self, store_bytes: u64) -> bool {
@@ -141,6 +164,16 @@ mod tests {
     fn the_budget_is_kept_while_the_deadline_allows() {
         assert_eq!(policy(NEW_CLUSTER_WITHIN_MS).pause_ms(12 * 60 * MINUTE_MS, (TABLE, 1_000), 1_000 * TABLE), 4_000);
         assert_eq!(policy(2 * MINUTE_MS).pause_ms(2 * MINUTE_MS, (TABLE, 1_000), TABLE), 0);
+    }
+
+    #[test]
+    fn four_terabytes_need_a_week() {
+        let (day_ms, bytes) = (NEW_CLUSTER_WITHIN_MS, 4_000_000_000_000);
+        assert_eq!([1, 28].map(|days| policy(days * day_ms).daily_rewrite_bytes(bytes) / 1_000_000_000), [8_008, 285]);
+        let within_ms = policy(day_ms).affordable_within_ms(bytes);
+        assert_eq!(within_ms.div_ceil(day_ms), 7);
+        let pause_ms = |policy: Policy| policy.pause_ms(policy.start_age_ms(), (TABLE, 0), bytes - TABLE);
+        assert!(pause_ms(policy(within_ms)) == 4_000 && pause_ms(policy(within_ms / 100 * 99)) < 4_000);
     }
 
     proptest! {

@@ -22,7 +22,7 @@ use crate::{
     wire,
 };
 
-/// Keys of one shard that memory holds; with more, all of the shard's tables are compacted.
+/// Keys of one shard that memory holds; with more, their slots or all of the shard's tables are compacted.
 const KEYS: usize = 4_096;
 /// The same for the row, which each checkpoint with a deletion writes again.
 const ROW_KEYS: usize = 128;
@@ -65,25 +65,34 @@ impl Stale {
         self.slots = self.slots.start.min(other.slots.start)..self.slots.end.max(other.slots.end);
         self.log = self.log.max(other.log);
         self.keys.extend(other.keys);
-        self.everything |= other.everything || self.keys.len() > KEYS;
+        self.everything |= other.everything;
         self.since_ms = self.since_ms.min(other.since_ms);
         self.sequence = self.sequence.max(other.sequence);
         self.last_table = self.last_table.zip(other.last_table).map(|(a, b)| a.max(b));
         self.is_forced |= other.is_forced;
+        self.limit_keys(KEYS);
+    }
+
+    /// Replaces too many keys by their slots, and too many slots by the whole shard.
+    fn limit_keys(&mut self, limit: usize) {
+        if self.keys.len() > limit {
+            self.keys = self.keys.iter().map(|key| key.iter().copied().take(size_of::<u16>()).collect()).collect();
+        }
+        self.everything |= self.keys.len() > limit;
         if self.everything {
             self.keys.clear();
         }
     }
 
-    fn to_row(&self) -> ScrubRow {
-        let everything = self.everything || self.keys.len() > ROW_KEYS;
+    fn into_row(mut self) -> ScrubRow {
+        self.limit_keys(ROW_KEYS);
         ScrubRow {
             first_slot: self.slots.start.into(),
             end_slot: self.slots.end.into(),
             term: self.log.map_or(0, |id| id.leader_id.term),
             index: self.log.map_or(0, |id| id.index),
-            blocks: self.keys.iter().take_while(|_| !everything).map(|key| key.clone().into()).collect(),
-            everything,
+            blocks: self.keys.into_iter().map(Into::into).collect(),
+            everything: self.everything,
             since_ms: self.since_ms,
         }
     }
@@ -129,7 +138,7 @@ impl Stages {
         let (key, mut all) = (RowKey::scrub(shard), None);
         self.each().for_each(|stale| merge(&mut all, Some(stale.clone())));
         match all {
-            Some(all) => batch.put(key.as_bytes(), Row::from(all.to_row()).encode(&key)),
+            Some(all) => batch.put(key.as_bytes(), Row::from(all.into_row()).encode(&key)),
             None => batch.delete(key.as_bytes()),
         }
     }
@@ -411,12 +420,15 @@ mod tests {
         };
         let mut all = stale(2, b"a", 10);
         all.add(stale(3, b"b", 20));
-        let again = Stale::from_row(all.to_row());
+        let again = Stale::from_row(all.clone().into_row());
         assert_eq!((again.log, again.since_ms), (Some(wire::log_id(3, 7)), 10));
         assert_eq!((&again.keys, &again.slots), (&all.keys, &slots));
         (0..ROW_KEYS).for_each(|n| all.add(stale(3, &n.to_be_bytes(), 30)));
-        assert!(!all.everything && all.to_row().everything && all.to_row().blocks.is_empty());
-        (0..KEYS).for_each(|n| all.add(stale(3, &n.to_be_bytes(), 30)));
+        assert_eq!(all.clone().into_row().blocks, [&[0u8, 0][..], b"a", b"b"], "keys of one slot become that slot");
+        (0..ROW_KEYS).for_each(|n| all.add(stale(3, &n.to_le_bytes(), 30)));
+        let row = all.clone().into_row();
+        assert!(!all.everything && row.everything && row.blocks.is_empty());
+        (0..KEYS).for_each(|n| all.add(stale(3, &n.to_le_bytes(), 30)));
         assert!(all.everything && all.keys.is_empty());
     }
 }

@@ -14,7 +14,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use stentor_engine::scrub::{Policy, SMALL_STORE_BYTES};
+use stentor_engine::scrub::Policy;
 use stentor_proto::{ids::ShardId, internal};
 use tokio::time::Instant;
 
@@ -40,6 +40,8 @@ pub struct ScrubStats {
     pub written_bytes: u64,
     /// Compactions that failed.
     pub failures: u64,
+    /// The size of the state's tables, which one batch can rewrite.
+    pub table_bytes: u64,
 }
 
 /// The batch that is being compacted, and counters.
@@ -48,6 +50,7 @@ pub(crate) struct Scrubber {
     running: Mutex<Option<Running>>,
     written_bytes: AtomicU64,
     failures: AtomicU64,
+    table_bytes: AtomicU64,
 }
 
 struct Running {
@@ -67,9 +70,10 @@ impl Store {
         let scrubs = &self.parts.scrubs;
         scrubs.set_clock(now_ms);
         let bytes = self.parts.state_db.table_bytes().map_err(|error| self.scrub_failed(error))?;
+        self.scrubber.table_bytes.store(bytes, Relaxed);
         scrubs.set_covers_replaced(policy.covers_replaced(bytes));
         let Some((age_ms, is_forced)) = scrubs.oldest() else { return Ok(POLL_INTERVAL) };
-        let policy = if bytes <= SMALL_STORE_BYTES { policy.unbatched() } else { policy };
+        let policy = policy.for_store(bytes);
         let running = self.scrubber.running.lock().take();
         let Some(running) = running else { return self.begin_pass(&policy).await };
         let Step { written, remaining, .. } = running.last_step;
@@ -94,6 +98,7 @@ impl Store {
             backlog_age_ms: self.parts.scrubs.oldest().map(|(age_ms, _)| age_ms),
             written_bytes: self.scrubber.written_bytes.load(Relaxed),
             failures: self.scrubber.failures.load(Relaxed),
+            table_bytes: self.scrubber.table_bytes.load(Relaxed),
         }
     }
 

@@ -4,7 +4,7 @@
 //! table of that level can still have two versions if it was written while a snapshot was open, so those that the merges
 //! left are rewritten last.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use stentor_engine::key::prefix_end;
 use stentor_proto::ids::ShardId;
@@ -23,6 +23,8 @@ use crate::{
 const STRIPE_BYTES: u64 = 256 << 20;
 /// Merges that one step tries before it returns, if none of them writes anything.
 const MERGES_PER_STEP: usize = 1_024;
+/// Measuring a step lists all tables. For each so many of them, one following step is assumed to write the same.
+const TABLES_PER_ESTIMATE: usize = 1_024;
 
 /// A first and a last key.
 type Span = (Vec<u8>, Vec<u8>);
@@ -121,9 +123,21 @@ pub(super) struct Step {
 }
 
 /// The compactions that are left in one database.
+#[derive(Default)]
 struct Work {
     targets: Targets,
     merges: VecDeque<Span>,
+    /// The stale tables of the last level at the last listing.
+    rewrites: Vec<Table>,
+    /// How often the rewrite of each table was tried.
+    attempts: BTreeMap<u64, u32>,
+    steps: usize,
+    /// The next step that is measured.
+    measure_at: usize,
+    /// What the last measured step wrote.
+    written: u64,
+    /// Bytes of the tables that may still need a compaction.
+    remaining: u64,
     /// The newest table after the last compaction.
     done_at: Option<u64>,
 }
@@ -132,23 +146,60 @@ impl Work {
     fn new(db: &Db, targets: impl FnOnce(u64) -> Targets) -> Result<Self, DbError> {
         // A flush also removes the WAL files.
         db.flush_now()?;
-        let targets = targets(db.last_table()?);
-        Ok(Self { merges: targets.merges(&db.tables()?), targets, done_at: None })
+        let (targets, tables) = (targets(db.last_table()?), db.tables()?);
+        let mut work = Self { merges: targets.merges(&tables), targets, ..Self::default() };
+        work.find_stale(tables);
+        Ok(work)
     }
 
     /// Runs the next compaction, and returns the bytes of the tables that it produced.
     fn step(&mut self, db: &Db) -> Result<u64, DbError> {
-        let before = db.tables()?;
-        if !self.merges.is_empty() {
-            self.merge(db)?;
-        } else if let Some(table) = before.iter().find(|t| t.level == LAST_LEVEL && self.targets.is_stale(t)) {
-            rewrite(db, table)?;
-        } else {
+        self.steps += 1;
+        if self.steps < self.measure_at && self.compact(db)? {
+            self.remaining = self.remaining.saturating_sub(self.written);
+            return Ok(self.written);
+        }
+        let tables = db.tables()?;
+        let before: BTreeSet<_> = tables.iter().map(|table| table.number).collect();
+        self.find_stale(tables);
+        // Only a fresh listing can show that nothing is left.
+        if !self.compact(db)? {
             self.done_at = Some(db.last_table()?);
         }
-        let before: BTreeSet<_> = before.iter().map(|table| table.number).collect();
+        let tables = db.tables()?;
         let is_output = |table: &&Table| table.level > 0 && !before.contains(&table.number);
-        Ok(db.tables()?.iter().filter(is_output).map(|table| table.bytes).sum())
+        self.written = tables.iter().filter(is_output).map(|table| table.bytes).sum();
+        // The first steps also empty the upper levels, so they are poor samples.
+        self.measure_at = self.steps + 1 + (tables.len() / TABLES_PER_ESTIMATE).min(self.steps / 8);
+        self.find_stale(tables);
+        Ok(self.written)
+    }
+
+    fn find_stale(&mut self, mut tables: Vec<Table>) {
+        tables.retain(|table| self.targets.is_stale(table));
+        self.remaining = tables.iter().map(|table| table.bytes).sum();
+        tables.retain(|table| table.level == LAST_LEVEL && self.merges.is_empty());
+        self.rewrites = tables;
+    }
+
+    /// Runs the next merge or rewrite; false if none is known.
+    fn compact(&mut self, db: &Db) -> Result<bool, DbError> {
+        if !self.merges.is_empty() {
+            return self.merge(db).map(|()| true);
+        }
+        let Some(table) = self.rewrites.pop() else { return Ok(false) };
+        let attempts = self.attempts.entry(table.number).or_default();
+        // A single key leaves the levels above alone. It does not select the table if it is only the start of a range deletion.
+        match *attempts {
+            0 => db.compact((&table.first, &table.first), Bottom::Rewrite)?,
+            1 => db.compact((&table.first, &table.last), Bottom::Rewrite)?,
+            _ => {
+                *attempts = 0;
+                return Err(DbError::Io(format!("table {} was not compacted", table.number)));
+            }
+        }
+        *attempts += 1;
+        Ok(true)
     }
 
     /// Runs merges until one has changed the tables.
@@ -163,10 +214,6 @@ impl Work {
             }
         }
         Ok(())
-    }
-
-    fn remaining(&self, db: &Db) -> Result<u64, DbError> {
-        Ok(db.tables()?.iter().filter(|table| self.targets.is_stale(table)).map(|table| table.bytes).sum())
     }
 }
 
@@ -188,7 +235,7 @@ impl Pass {
         Ok(Some(Self { log, state }))
     }
 
-    /// Runs the next compaction. After an error, the same one is next again. Blocks on the disk.
+    /// Runs the next compaction. One that fails is retried by a later step. Blocks on the disk.
     pub(super) fn step(&mut self, log_db: &Db, state_db: &Db) -> Result<Step, DbError> {
         let written = match (self.log.done_at, self.state.done_at) {
             (None, _) => self.log.step(log_db)?,
@@ -200,23 +247,9 @@ impl Pass {
         };
         Ok(Step {
             written,
-            remaining: self.log.remaining(log_db)? + self.state.remaining(state_db)?,
+            remaining: self.log.remaining + self.state.remaining,
             ..Step::default()
         })
-    }
-}
-
-/// Rewrites one table of the last level.
-fn rewrite(db: &Db, table: &Table) -> Result<(), DbError> {
-    let is_it = |other: &Table| other.number == table.number;
-    // A single key leaves the levels above alone. It does not select the table if it is only the start of a range deletion.
-    db.compact((&table.first, &table.first), Bottom::Rewrite)?;
-    if db.tables()?.iter().any(is_it) {
-        db.compact((&table.first, &table.last), Bottom::Rewrite)?;
-    }
-    match db.tables()?.iter().any(is_it) {
-        true => Err(DbError::Io(format!("table {} was not compacted", table.number))),
-        false => Ok(()),
     }
 }
 

@@ -73,11 +73,14 @@ async fn local(node: &Node, request: &ScrubRequest) -> Result<ScrubBacklog, Refu
         node.store.force_scrub(request.min_age_ms);
         checkpointed.map_err(|_| Reason::Unavailable.with("a replica lags behind its leader"))?;
     }
+    let (daily_rewrite_bytes, affordable_within_ms) = scrub::cost(node);
     Ok(ScrubBacklog {
         name: node.config.name.clone(),
         state: "up".into(),
         age_ms: node.store.scrub_stats().backlog_age_ms,
         within_ms: scrub::within_ms(node),
+        daily_rewrite_bytes,
+        affordable_within_ms,
     })
 }
 

@@ -50,6 +50,7 @@ pub(super) async fn look(args: &ContextArgs) -> Vec<Finding> {
     if cluster.shards.iter().any(|shard| shard.shard == META_SHARD.0 && shard.quorum) {
         findings.extend(safeguards(&api).await);
         findings.extend(search(&api).await);
+        findings.extend(super::erasure::check(&api, &cluster).await);
     }
     findings
 }

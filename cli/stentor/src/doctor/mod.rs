@@ -3,6 +3,7 @@
 pub(crate) mod certificates;
 mod cluster;
 mod disk;
+mod erasure;
 mod faults;
 mod file_store;
 pub(crate) mod finding;

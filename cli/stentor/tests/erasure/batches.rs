@@ -43,6 +43,8 @@ fn an_absent_broker_catches_up_from_the_log_and_an_operator_forces_the_removal()
     assert!(backlogs.iter().all(|broker| broker["within_ms"] == json!(24 * 3_600_000)), "{backlogs:?}");
     assert_eq!(cluster.metric("broker-3", "stentor_broker_received_snapshots_total"), 0);
     assert_eq!(cluster.metric("broker-1", "stentor_broker_erase_within_seconds"), 24 * 3_600);
+    let daily = || cluster.metric("broker-1", "stentor_broker_erase_daily_rewrite_bytes");
+    eventually("two batches a day are predicted", || (2..4).contains(&(daily() / SMALL_STORE_BYTES)).then_some(()));
 
     // The second deletion has no checkpoint yet.
     let seq = cluster.says(&format!("send {tea} {GONE}"))[0]["seq"].to_string();

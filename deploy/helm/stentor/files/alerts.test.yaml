@@ -188,6 +188,18 @@ tests:
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 15m, exp_samples: [{labels: '{alertname="StentorErasureOverdue"}', value: 1}]}
 
+  - name: two stores outgrow their erasure deadline, and one has deletions
+    interval: 30s
+    input_series:
+      - {series: 'stentor_broker_erase_affordable_within_seconds{namespace="chat",job="broker",instance="b1"}', values: "596000x80"}
+      - {series: 'stentor_broker_erase_within_seconds{namespace="chat",job="broker",instance="b1"}', values: "86400x80"}
+      - {series: 'stentor_broker_erase_written_bytes_total{namespace="chat",job="broker",instance="b1"}', values: "0+1000x80"}
+      - {series: 'stentor_broker_erase_affordable_within_seconds{namespace="chat",job="broker",instance="b2"}', values: "596000x80"}
+      - {series: 'stentor_broker_erase_within_seconds{namespace="chat",job="broker",instance="b2"}', values: "86400x80"}
+      - {series: 'stentor_broker_erase_written_bytes_total{namespace="chat",job="broker",instance="b2"}', values: "0x80"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 35m, exp_samples: [{labels: '{alertname="StentorErasureOverBudget"}', value: 1}]}
+
   - name: a consumer of the feed has stopped
     interval: 30s
     input_series:

@@ -153,6 +153,18 @@ groups:
           description: "{{ $labels.instance }} has kept deleted content for {{ $value | humanizeDuration }}."
           runbook_url: docs/operations/runbook.md#stentorerasureoverdue
 
+      - alert: StentorErasureOverBudget
+        expr: >-
+          stentor_broker_erase_affordable_within_seconds > stentor_broker_erase_within_seconds
+          and increase(stentor_broker_erase_written_bytes_total[1d]) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: A broker has too much data for its erasure deadline and I/O budget
+          description: "{{ $labels.instance }} needs an `erase_within` of at least {{ $value | humanizeDuration }}."
+          runbook_url: docs/operations/runbook.md#stentorerasureoverbudget
+
       - alert: StentorBackupTooOld
         expr: time() - max by (namespace) (stentor_broker_last_backup_timestamp_seconds > 0) > 2 * 86400
         for: 10m
