@@ -4,10 +4,10 @@
 pub(crate) mod ingest;
 mod usage;
 
-use std::{collections::BTreeSet, fs, io, ops::Deref};
+use std::{collections::BTreeSet, fs, io, ops::Deref, sync::atomic::AtomicBool};
 
 use bytes::Bytes;
-use rocksdb::{DB, FlushOptions, WriteBatch, WriteOptions};
+use rocksdb::{Cache, DB, FlushOptions, WriteBatch, WriteOptions};
 use thiserror::Error;
 
 use crate::{
@@ -71,12 +71,19 @@ pub(crate) struct Rocks {
     without_wal: WriteOptions,
     reads: Operations,
     bulk_writes: Operations,
+    /// Only that of the state is resized.
+    block_cache: Option<Cache>,
+    writes_zstd: AtomicBool,
 }
 
 impl Rocks {
     pub(crate) fn new(db: DB) -> Self {
-        let (reads, bulk_writes) = Default::default();
-        Self { db, sync: options::synced(), without_wal: options::without_wal(), reads, bulk_writes }
+        let (reads, bulk_writes, block_cache, writes_zstd) = Default::default();
+        Self { db, sync: options::synced(), without_wal: options::without_wal(), reads, bulk_writes, block_cache, writes_zstd }
+    }
+
+    pub(crate) fn with_block_cache(self, block_cache: Option<Cache>) -> Self {
+        Self { block_cache, ..self }
     }
 }
 

@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rocksdb::DB;
+use rocksdb::{Cache, DB};
 
 use crate::{
     db::{Db, Instance, Rocks},
@@ -18,7 +18,7 @@ use crate::{
         files::{MemoryFile, MemoryLock},
     },
     options, space,
-    store::OpenError,
+    store::{OpenError, StoreConfig},
 };
 
 /// Where a data directory lies.
@@ -156,17 +156,15 @@ impl Disk {
     }
 
     /// Opens an instance; made only when `create` says so.
-    pub(crate) fn open_db(
-        &self,
-        dir: &Path,
-        instance: Instance,
-        memtable_bytes: usize,
-        create: bool,
-    ) -> Result<Db, OpenError> {
-        let (path, mut options) = match instance {
-            Instance::Log => (dir.join("log"), options::log(create, memtable_bytes)),
-            Instance::State => (dir.join("state"), options::state(create, memtable_bytes)),
+    pub(crate) fn open_db(&self, config: &StoreConfig, instance: Instance, create: bool) -> Result<Db, OpenError> {
+        let (dir, name, mut options, cache) = match instance {
+            Instance::Log => (config.dir.as_path(), "log", options::log(create, config.log_memtable_bytes()), None),
+            Instance::State => {
+                let cache = Cache::new_lru_cache(options::BLOCK_CACHE_BYTES);
+                (config.dir.as_path(), "state", options::state(create, &cache, config.cache_bytes), Some(cache))
+            }
         };
+        let path = dir.join(name);
         match self {
             Self::Real => {
                 // The instance may be a mount of its own.
@@ -174,7 +172,7 @@ impl Disk {
                 options::past_the_page_cache(&mut options, place);
                 let options = space::fit_options(options, place)
                     .map_err(|error| OpenError::Io { dir: path.clone(), source: io::Error::other(error) })?;
-                open_rocks(path, &options).map_err(|error| match error {
+                open_rocks(path, &options, cache).map_err(|error| match error {
                     // The whole directory is to be given up, not this part of it.
                     OpenError::Corrupt { dir: part, what } => {
                         OpenError::Corrupt { dir: dir.to_path_buf(), what: format!("{}: {what}", part.display()) }
@@ -193,14 +191,14 @@ impl Disk {
 /// How RocksDB words ENOENT.
 const NO_SUCH_FILE: &str = "IO error: No such file or directory";
 
-fn open_rocks(path: PathBuf, options: &rocksdb::Options) -> Result<Db, OpenError> {
+fn open_rocks(path: PathBuf, options: &rocksdb::Options, cache: Option<Cache>) -> Result<Db, OpenError> {
     match framing::check(&path) {
         Ok(Ok(())) => {}
         Ok(Err(what)) => return Err(OpenError::Corrupt { dir: path, what }),
         Err(source) => return Err(OpenError::Io { dir: path, source }),
     }
     match DB::open(options, &path) {
-        Ok(db) => Ok(Db::Rocks(Rocks::new(db))),
+        Ok(db) => Ok(Db::Rocks(Rocks::new(db).with_block_cache(cache))),
         Err(error) => Err(match error.kind() {
             // A file that another one names is lost.
             rocksdb::ErrorKind::IOError if error.to_string().starts_with(NO_SUCH_FILE) => {

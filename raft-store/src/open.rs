@@ -25,7 +25,6 @@ use crate::{
     loader::Loader,
     logkey,
     memory::MemoryDisk,
-    options::STATE_MEMTABLE_BYTES,
     quarantine::{self, Quarantine},
     scrub::Scrubs,
     space::{self, Space},
@@ -73,8 +72,8 @@ fn open_on(disk: Disk, config: StoreConfig, on_applied: Arc<dyn ApplyHook>) -> R
     };
     space::prepare_start(&disk, &dir);
     // A known directory without its databases has lost them: opening must not make empty ones in their place.
-    let log_db = Arc::new(disk.open_db(&dir, Instance::Log, config.log_memtable_bytes(), new)?);
-    let state_db = Arc::new(disk.open_db(&dir, Instance::State, STATE_MEMTABLE_BYTES, new)?);
+    let log_db = Arc::new(disk.open_db(&config, Instance::Log, new)?);
+    let state_db = Arc::new(disk.open_db(&config, Instance::State, new)?);
     let side = SyncedFile::open(&disk, &dir.join("synced")).map_err(io_error)?;
     let disk_error = |error| match error {
         DbError::Corrupt(what) => corrupt(what),

@@ -7,12 +7,23 @@ use rocksdb::{
     BlockBasedIndexType, BlockBasedOptions, BottommostLevelCompaction, Cache, CompactOptions, DBCompressionType,
     DBRecoveryMode, LogLevel, Options, ReadOptions, WriteOptions,
 };
-use rustix::fs::{Mode, OFlags};
+use rustix::{fs::{Mode, OFlags}, process::{Resource, getrlimit}};
+use stentor_proto::ids::ApplyLevel;
 
 use crate::db::KeyRange;
 
-/// Of the state instance; reads of history come from here.
-const BLOCK_CACHE_BYTES: usize = 64 << 20;
+/// The smallest block cache of the state instance; reads of history come from here.
+pub(crate) const BLOCK_CACHE_BYTES: usize = 64 << 20;
+/// The block cache grows by this much for each table of 64 MiB. An open table pins the top of its index and filter there.
+const CACHE_BYTES_PER_TABLE: u64 = 64 << 10;
+const MIN_OPEN_FILES: i32 = 512;
+
+/// Releases below this level cannot read zstd, and a broker can return to one until the level has risen.
+pub(crate) const ZSTD_SINCE: ApplyLevel = ApplyLevel(6);
+/// The fastest level that has entropy coding, since erasure rewrites these tables often.
+pub(crate) const ZSTD: [(&str, &str); 2] =
+    [("bottommost_compression", "kZSTD"), ("bottommost_compression_opts", "{level=1;enabled=true}")];
+
 /// Of the log instance; only a lagging follower or a restart reads from disk.
 const LOG_BLOCK_CACHE_BYTES: usize = 8 << 20;
 
@@ -23,7 +34,7 @@ const INDEX_BLOCK_BYTES: usize = 4 << 10;
 
 /// A memtable of the state. A broker may hold 256 MiB of undurable log, and its checkpoints should not wait until one of
 /// them is written out.
-pub(crate) const STATE_MEMTABLE_BYTES: usize = 64 << 20;
+const STATE_MEMTABLE_BYTES: usize = 64 << 20;
 
 /// What the log instance's files have together before they are merged, a memtable each; four of them at least.
 const LOG_FILES_BYTES: usize = 384 << 20;
@@ -53,8 +64,7 @@ fn both() -> Options {
     // Data settles in the last level, whatever its size.
     options.set_num_levels(LAST_LEVEL + 1);
     options.set_level_compaction_dynamic_level_bytes(true);
-    // 20,000 descriptors a process is the hard limit on small machines; sockets come first.
-    options.set_max_open_files(512);
+    options.set_max_open_files(MIN_OPEN_FILES);
     // The disk space budget keeps 1 GiB for the compactions of both instances.
     options.set_max_compaction_bytes(512 << 20);
     options.set_writable_file_max_buffer_size(WRITE_BYTES);
@@ -108,23 +118,25 @@ pub(crate) fn log(create: bool, memtable_bytes: usize) -> Options {
     options.set_level_zero_stop_writes_trigger(4 * files);
     // Written once, read rarely: compressing would cost more than it saves.
     options.set_compression_type(DBCompressionType::None);
-    options.set_block_based_table_factory(&table(LOG_BLOCK_CACHE_BYTES));
+    options.set_block_based_table_factory(&table(&Cache::new_lru_cache(LOG_BLOCK_CACHE_BYTES)));
     options
 }
 
 /// The state instance: rows and blocks, written at checkpoints, made durable by explicit flushes.
-pub(crate) fn state(create: bool, memtable_bytes: usize) -> Options {
+/// `cache` can grow to `max_cache_bytes`.
+pub(crate) fn state(create: bool, cache: &Cache, max_cache_bytes: usize) -> Options {
     let mut options = both();
+    options.set_max_open_files(open_files(max_cache_bytes, getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)));
     options.create_if_missing(create);
     // One family today. Without WAL, a second one would be torn from it by a memtable flush of one alone.
     options.set_atomic_flush(true);
-    options.set_write_buffer_size(memtable_bytes);
+    options.set_write_buffer_size(STATE_MEMTABLE_BYTES);
     options.set_max_write_buffer_number(4);
     options.set_level_zero_file_num_compaction_trigger(STATE_FILES);
     // What is new is soon written again, and so is the first level below it, with each merge: what lies deeper is
     // compressed, once.
     options.set_compression_per_level(&[DBCompressionType::None, DBCompressionType::None, DBCompressionType::Lz4]);
-    let mut table = table(BLOCK_CACHE_BYTES);
+    let mut table = table(cache);
     // Most loads ask for rows that do not exist yet: a device's first send, a new participant.
     table.set_bloom_filter(10.0, false);
     table.set_whole_key_filtering(true);
@@ -140,9 +152,21 @@ pub(crate) fn state(create: bool, memtable_bytes: usize) -> Options {
     options
 }
 
-fn table(cache_bytes: usize) -> BlockBasedOptions {
+/// As many tables as the largest block cache serves, within a quarter of the file descriptors: sockets come first.
+fn open_files(max_cache_bytes: usize, file_limit: u64) -> i32 {
+    let files = (max_cache_bytes as u64 / CACHE_BYTES_PER_TABLE).min(file_limit / 4);
+    i32::try_from(files).unwrap_or(i32::MAX).max(MIN_OPEN_FILES)
+}
+
+/// The size of the state's block cache for so many bytes of tables.
+pub(crate) fn block_cache_bytes(table_bytes: u64, max_cache_bytes: usize) -> usize {
+    let wanted = table_bytes / (64 << 20) * CACHE_BYTES_PER_TABLE;
+    (wanted.min(max_cache_bytes as u64) as usize).max(BLOCK_CACHE_BYTES)
+}
+
+fn table(cache: &Cache) -> BlockBasedOptions {
     let mut table = BlockBasedOptions::default();
-    table.set_block_cache(&Cache::new_lru_cache(cache_bytes));
+    table.set_block_cache(cache);
     // Indexes and filters are counted in the bound instead of growing beside it.
     table.set_cache_index_and_filter_blocks(true);
     table.set_pin_l0_filter_and_index_blocks_in_cache(true);
@@ -206,5 +230,11 @@ mod tests {
         takes_direct_io(dir.path());
         assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0);
         assert!(!takes_direct_io(&dir.path().join("absent")));
+    }
+
+    #[test]
+    fn the_block_cache_and_the_open_files_grow_within_their_limits() {
+        assert_eq!([1, 256, 4_096].map(|gib| block_cache_bytes(gib << 30, 512 << 20) >> 20), [64, 256, 512]);
+        assert_eq!([1_024, 20_000, 1 << 20].map(|limit| open_files(4 << 30, limit)), [512, 5_000, 65_536]);
     }
 }

@@ -7,7 +7,7 @@ use std::{fs, path::Path};
 use openraft::storage::RaftLogStorage;
 use stentor_engine::{command, conversation::relate::relate, key::Entity};
 use stentor_proto::{
-    ids::{ConversationId, DeviceId, Seq, ShardId, UserId},
+    ids::{ApplyLevel, ConversationId, DeviceId, Seq, ShardId, UserId},
     internal::{Actor, Command, Create, Hold, Relate, Send},
     record,
     v1::{ConversationKind, Relation},
@@ -108,7 +108,7 @@ async fn replicas_that_wrote_checkpoints_at_other_times_are_equal(place: fn() ->
 pub fn files_with(dir: &Path, text: &str) -> usize {
     let entries: Vec<_> = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()).collect();
     let has = |path: &Path| {
-        let bytes = fs::read(path).unwrap_or_default();
+        let bytes = support::tables::decompressed(path);
         bytes.windows(text.len()).any(|window| window == text.as_bytes())
     };
     entries.iter().map(|path| if path.is_dir() { files_with(path, text) } else { usize::from(has(path)) }).sum()
@@ -175,4 +175,28 @@ async fn a_restart_does_not_forget_what_files_still_have() {
     replica.write(4..5).await;
     leave_the_files(&store, &mut replica).await;
     assert_eq!(files_with(dir.path(), text), 0);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn tables_use_zstd_from_level_6_and_lose_deleted_texts() {
+    let place = Place::real();
+    let Place::Real(dir) = &place else { unreachable!() };
+    let (store, mut replica) = place.open_replica().await;
+    let text = "a text that compresses well ".repeat(40);
+    let send = command::send(&app(), &tea(), Send { actor: actor(false), body: text.clone().into(), ..Send::default() });
+    replica.write(0..1).await;
+    for (index, command) in (1..).zip([create(), message(0), message(1), send]) {
+        replica.command(index, &command).await;
+    }
+    replica.checkpoint().await;
+    let is_literal = || {
+        let files = fs::read_dir(dir.path().join("state")).unwrap().map(|file| fs::read(file.unwrap().path()));
+        files.flatten().any(|bytes| String::from_utf8_lossy(&bytes).contains(&text))
+    };
+    for (seq, level, expected) in [(2, 5, (true, 1)), (3, 6, (false, 1)), (4, 6, (false, 0))] {
+        assert_eq!(store.enable_formats(ApplyLevel(level)).await, level == 6);
+        replica.command(seq + 3, &about(seq, Relation::Deleted, "")).await;
+        leave_the_files(&store, &mut replica).await;
+        assert_eq!((is_literal(), files_with(dir.path(), &text)), expected, "after the deletion of {seq}");
+    }
 }

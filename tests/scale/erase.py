@@ -1,7 +1,10 @@
 """The run with a short `erase_within`: deleted texts leave all files by the deadline, and within the I/O budget."""
 
+import ctypes
+import functools
 import itertools
 import random
+import re
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -17,9 +20,10 @@ from support.cluster import BROKERS, Failure
 
 MB = 1e6
 # No other stored text has these characters, and none repeats. LZ4 therefore keeps the first marker of each block
-# literally, and the search cannot miss a block that has one.
+# literally, and the search cannot miss a block that has one. Blocks in zstd are decompressed.
 MARKER = b"#{~@;[!^$|<%*}&?"
-CHUNK_BYTES = 8 << 20
+ZSTD_MAGIC = re.compile(re.escape(b"\x28\xb5\x2f\xfd"))
+MAX_BLOCK_BYTES = 8 << 20
 AGE, WRITTEN = "stentor_broker_erase_backlog_age_seconds", "stentor_broker_erase_written_bytes_total"
 # The share of `erase_within` in which a batch has to rewrite a whole store.
 BATCH_SHARE = 1 / 3
@@ -27,12 +31,22 @@ BATCH_SHARE = 1 / 3
 CHECKPOINT_S = 35
 
 
+@functools.cache
+def libzstd() -> ctypes.CDLL:
+    library, buffer = ctypes.CDLL("libzstd.so.1"), (ctypes.c_void_p, ctypes.c_size_t)
+    library.ZSTD_findFrameCompressedSize.argtypes, library.ZSTD_decompress.argtypes = buffer, buffer + buffer
+    library.ZSTD_findFrameCompressedSize.restype = library.ZSTD_decompress.restype = ctypes.c_ssize_t
+    return library
+
+
 def count_in_file(path: Path) -> int:
-    found, tail = 0, b""
-    with path.open("rb") as file:
-        while chunk := file.read(CHUNK_BYTES):
-            data = tail + chunk
-            found, tail = found + data.count(MARKER), data[1 - len(MARKER) :]
+    data, block, zstd = path.read_bytes(), ctypes.create_string_buffer(MAX_BLOCK_BYTES), libzstd()
+    found, address = data.count(MARKER), ctypes.cast(ctypes.c_char_p(data), ctypes.c_void_p).value or 0
+    for start in (match.start() for match in ZSTD_MAGIC.finditer(data)):
+        # Errors are negative: other data can have these bytes by chance.
+        size = zstd.ZSTD_findFrameCompressedSize(address + start, len(data) - start)
+        if size > 0 and (length := zstd.ZSTD_decompress(block, len(block), address + start, size)) > 0:
+            found += ctypes.string_at(block, length).count(MARKER) - data.count(MARKER, start, start + size)
     return found
 
 

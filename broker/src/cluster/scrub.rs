@@ -1,4 +1,4 @@
-//! Drives the removal of erased data from this broker's files.
+//! Drives the removal of erased data from this broker's files, and enables newer formats for the tables.
 
 use std::{sync::Arc, time::Duration};
 
@@ -15,7 +15,11 @@ const ACTIVE: Duration = Duration::from_secs(10);
 
 /// Runs until the broker stops.
 pub(crate) async fn run(node: Arc<Node>) {
+    let mut has_formats = false;
     loop {
+        if !has_formats && let Some(level) = node.meta.view().map(|view| view.level) {
+            has_formats = node.store.enable_formats(level).await;
+        }
         let pause = match node.store.scrub(policy(&node), node.host.wall_ms()).await {
             Ok(pause) => pause,
             Err(StoreError::Compaction(what)) => {

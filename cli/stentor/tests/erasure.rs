@@ -22,7 +22,7 @@ const HELD: &str = "6650-held-1198-3407";
 const STAYS: &str = "3391-stays-4417-0926";
 
 fn has(file: &Path, text: &str) -> bool {
-    String::from_utf8_lossy(&fs::read(file).unwrap_or_default()).contains(text)
+    String::from_utf8_lossy(&crate::support::tables::decompressed(file)).contains(text)
 }
 
 /// How many files of a folder have this text.

@@ -30,7 +30,7 @@ fn code_in(line: &str) -> String {
 fn holds(folder: &Path, text: &str) -> bool {
     std::fs::read_dir(folder).unwrap().flatten().map(|entry| entry.path()).any(|path| match path.is_dir() {
         true => holds(&path, text),
-        false => String::from_utf8_lossy(&std::fs::read(&path).unwrap_or_default()).contains(text),
+        false => String::from_utf8_lossy(&crate::support::tables::decompressed(&path)).contains(text),
     })
 }
 

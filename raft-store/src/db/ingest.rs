@@ -3,12 +3,12 @@
 use std::{
     fs,
     path::Path,
-    sync::LazyLock,
+    sync::{LazyLock, atomic::Ordering::Relaxed},
     thread,
     time::{Duration, Instant},
 };
 
-use rocksdb::{BottommostLevelCompaction, CompactOptions, IngestExternalFileOptions, LiveFile, Options, SstFileWriter};
+use rocksdb::{BottommostLevelCompaction, Cache, DBCompressionType, CompactOptions, IngestExternalFileOptions, LiveFile, Options, SstFileWriter};
 
 use super::{Db, DbError};
 use crate::{
@@ -19,7 +19,12 @@ use crate::{
 };
 
 /// Tables get the filters, indexes and compression of the state's lowest level.
-static TABLE_OPTIONS: LazyLock<Options> = LazyLock::new(|| options::state(false, options::STATE_MEMTABLE_BYTES));
+static TABLE_OPTIONS: LazyLock<Options> = LazyLock::new(|| options::state(false, &Cache::new_lru_cache(0), 0));
+static ZSTD_TABLE_OPTIONS: LazyLock<Options> = LazyLock::new(|| {
+    let mut options = TABLE_OPTIONS.clone();
+    options.set_bottommost_compression_type(DBCompressionType::Zstd);
+    options
+});
 
 /// An ingestion waits for a running compaction at this many files in level 0. At 20, RocksDB slows all writes.
 const MAX_LEVEL_0_FILES: u64 = 12;
@@ -34,11 +39,10 @@ pub(crate) enum TableWriter {
 
 impl TableWriter {
     /// The path must not exist: it could be a link to a table of the database.
-    pub(crate) fn create(disk: &Disk, path: &Path) -> Result<Self, DbError> {
-        if let Disk::Memory(_) = disk {
-            return Ok(Self::Memory(disk.create(path)?, Vec::new()));
-        }
-        let writer = SstFileWriter::create(&TABLE_OPTIONS);
+    pub(crate) fn create(db: &Db, disk: &Disk, path: &Path) -> Result<Self, DbError> {
+        let Db::Rocks(rocks) = db else { return Ok(Self::Memory(disk.create(path)?, Vec::new())) };
+        let options = if rocks.writes_zstd.load(Relaxed) { &ZSTD_TABLE_OPTIONS } else { &TABLE_OPTIONS };
+        let writer = SstFileWriter::create(options);
         writer.open(path)?;
         Ok(Self::Rocks(writer))
     }

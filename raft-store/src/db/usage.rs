@@ -1,6 +1,9 @@
 //! The disk space that a database uses and still needs, and the options that limit it.
 
-use super::{Db, DbError};
+use std::sync::atomic::Ordering::Relaxed;
+
+use super::{Db, DbError, Rocks};
+use crate::options;
 
 impl Db {
     /// An integer property of RocksDB; 0 on the simulated disk.
@@ -32,7 +35,22 @@ impl Db {
         self.set_option("write_buffer_size", &bytes.to_string())
     }
 
-    fn set_option(&self, name: &str, value: &str) -> Result<(), DbError> {
+    /// Fits the block cache to the size of the tables.
+    pub(crate) fn resize_block_cache(&self, table_bytes: u64, max_cache_bytes: usize) {
+        if let Self::Rocks(Rocks { block_cache: Some(cache), .. }) = self {
+            cache.clone().set_capacity(options::block_cache_bytes(table_bytes, max_cache_bytes));
+        }
+    }
+
+    /// Compresses new tables of the last level with zstd, until the database is closed. Blocks on the disk.
+    pub(crate) fn enable_zstd(&self) -> Result<(), DbError> {
+        let Self::Rocks(rocks) = self else { return Ok(()) };
+        rocks.db.set_options(&options::ZSTD)?;
+        rocks.writes_zstd.store(true, Relaxed);
+        Ok(())
+    }
+
+    pub(crate) fn set_option(&self, name: &str, value: &str) -> Result<(), DbError> {
         let Self::Rocks(rocks) = self else { return Ok(()) };
         Ok(rocks.db.set_options(&[(name, value)])?)
     }

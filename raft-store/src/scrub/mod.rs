@@ -70,7 +70,9 @@ impl Store {
         let scrubs = &self.parts.scrubs;
         scrubs.set_clock(now_ms);
         let bytes = self.parts.state_db.table_bytes().map_err(|error| self.scrub_failed(error))?;
-        self.scrubber.table_bytes.store(bytes, Relaxed);
+        if self.scrubber.table_bytes.swap(bytes, Relaxed) != bytes {
+ self.parts.state_db.resize_block_cache(bytes, self.config.cache_bytes);
+ }
         scrubs.set_covers_replaced(policy.covers_replaced(bytes));
         let Some((age_ms, is_forced)) = scrubs.oldest() else { return Ok(POLL_INTERVAL) };
         let policy = policy.for_store(bytes);

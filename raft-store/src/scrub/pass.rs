@@ -308,7 +308,7 @@ mod tests {
     #[test]
     fn an_old_version_that_a_snapshot_carried_into_the_last_level_is_removed() {
         let (dir, text) = (tempfile::tempdir().unwrap(), b"7361 a text that nobody else has 9174");
-        let open = |instance| Disk::Real.open_db(dir.path(), instance, 1 << 20, true).unwrap();
+        let open = |instance| Disk::Real.open_db(&crate::StoreConfig::new(dir.path()), instance, true).unwrap();
         let (log_db, db) = (open(Instance::Log), open(Instance::State));
         let put = |value: &[u8]| {
             let mut batch = db.batch();

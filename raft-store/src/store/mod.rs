@@ -20,7 +20,7 @@ use std::{
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use stentor_engine::{effect::Applied, key::META_AREA, limits};
-use stentor_proto::ids::{BrokerId, Incarnation, ShardId};
+use stentor_proto::ids::{ApplyLevel, BrokerId, Incarnation, ShardId};
 use tokio::{
     sync::{oneshot, watch},
     time::Instant,
@@ -42,7 +42,7 @@ use crate::{
     loader::Loader,
     log::ShardLog,
     machine::ShardMachine,
-    marker,
+    marker, options,
     quarantine::Quarantine,
     reader::ShardReader,
     scrub::{Scrubber, Scrubs},
@@ -209,7 +209,7 @@ pub(crate) struct Opened {
 
 /// The store of one broker.
 pub struct Store {
-    config: StoreConfig,
+    pub(crate) config: StoreConfig,
     pub(crate) parts: Parts,
     pub(crate) log_db: Arc<Db>,
     wal: Wal,
@@ -282,6 +282,13 @@ impl Store {
     /// The disk refuses; what it says then is not known.
     pub fn hold_upgrade(&self, held: bool) -> io::Result<()> {
         marker::set(&self.parts.disk, &self.config.dir, marker::UPGRADE_HELD, held)
+    }
+
+    /// Starts to write the table formats that the cluster's apply level allows. Returns whether all are in use. Until then
+    /// the caller retries, since a full disk can also prevent the change.
+    pub async fn enable_formats(&self, level: ApplyLevel) -> bool {
+        let db = self.parts.state_db.clone();
+        level >= options::ZSTD_SINCE && matches!(self.parts.disk.exec().run(move || db.enable_zstd()).await, Ok(Ok(())))
     }
 
     /// Whether an operator has cordoned this broker. Blocks on the disk.

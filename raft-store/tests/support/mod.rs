@@ -4,6 +4,7 @@
 #![allow(dead_code, clippy::unwrap_used, clippy::panic, unreachable_pub)]
 
 mod exit;
+pub mod tables;
 
 use std::{collections::BTreeSet, fs, future::Future, path::Path, sync::Arc, time::Duration};
 

@@ -5,7 +5,6 @@ mod lifetime;
 mod sdk;
 
 use std::{
-    fs,
     path::{Path, PathBuf},
 };
 
@@ -86,6 +85,6 @@ impl Setup {
 }
 
 fn files_with(dir: &Path, text: &str) -> Vec<PathBuf> {
-    let has = |path: &PathBuf| String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).contains(text);
+    let has = |path: &PathBuf| String::from_utf8_lossy(&crate::support::tables::decompressed(path)).contains(text);
     files(dir).into_iter().filter(has).collect()
 }

@@ -55,7 +55,7 @@ impl Scene {
 
     /// How many brokers have these bytes in some file.
     fn brokers_with(&self, bytes: &[u8]) -> usize {
-        let has = |file: &std::path::PathBuf| position(&fs::read(file).unwrap_or_default(), bytes).is_some();
+        let has = |file: &std::path::PathBuf| position(&crate::support::tables::decompressed(file), bytes).is_some();
         BROKERS.iter().filter(|broker| files(&self.cluster.data_dir(broker)).iter().any(has)).count()
     }
 

@@ -1,6 +1,8 @@
 //! The harness of `tests/testkit`, and what only these tests add to it.
 
 pub(crate) mod device;
+#[path = "../../../../raft-store/tests/support/tables.rs"]
+pub(crate) mod tables;
 pub(crate) mod terminal;
 
 use std::{
