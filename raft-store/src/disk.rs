@@ -134,6 +134,16 @@ impl Disk {
         }
     }
 
+    /// Writes a small file atomically and durably.
+    pub(crate) fn replace_file(&self, dir: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
+        let temporary = dir.join(format!("{name}.tmp"));
+        let mut file = self.create(&temporary)?;
+        file.write_all(bytes)?;
+        file.sync_all()?;
+        self.rename(&temporary, &dir.join(name))?;
+        self.sync_dir(dir)
+    }
+
     /// Makes the names in a directory durable.
     pub(crate) fn sync_dir(&self, dir: &Path) -> io::Result<()> {
         match self {
@@ -158,7 +168,7 @@ impl Disk {
     /// Opens an instance; made only when `create` says so.
     pub(crate) fn open_db(&self, config: &StoreConfig, instance: Instance, create: bool) -> Result<Db, OpenError> {
         let (dir, name, mut options, cache) = match instance {
-            Instance::Log => (config.dir.as_path(), "log", options::log(create, config.log_memtable_bytes()), None),
+            Instance::Log => (config.log_volume().unwrap_or(&config.dir), "log", options::log(create, config.log_memtable_bytes()), None),
             Instance::State => {
                 let cache = Cache::new_lru_cache(options::BLOCK_CACHE_BYTES);
                 (config.dir.as_path(), "state", options::state(create, &cache, config.cache_bytes), Some(cache))

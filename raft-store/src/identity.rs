@@ -16,7 +16,7 @@ use crate::{disk::Disk, store::Identity};
 /// The format of data directories that this build writes, and the newest that it knows.
 pub(crate) const FORMAT: u32 = 1;
 const MAGIC: &[u8; 8] = b"STENTOR\0";
-const NAME: &str = "identity";
+pub(crate) const NAME: &str = "identity";
 
 /// What the file says.
 pub(crate) enum Found {
@@ -44,12 +44,7 @@ pub(crate) fn write(disk: &Disk, dir: &Path, identity: Option<&Identity>) -> io:
     if identity.is_some_and(|i| i.cluster_id.len() > limits::CLUSTER_ID_BYTES) {
         return Err(io::Error::new(io::ErrorKind::InvalidInput, "the cluster id is too long"));
     }
-    let under_way = dir.join("identity.tmp");
-    let mut file = disk.create(&under_way)?;
-    file.write_all(&encode(identity))?;
-    file.sync_all()?;
-    disk.rename(&under_way, &dir.join(NAME))?;
-    disk.sync_dir(dir)
+    disk.replace_file(dir, NAME, &encode(identity))
 }
 
 fn encode(identity: Option<&Identity>) -> Vec<u8> {

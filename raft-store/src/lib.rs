@@ -26,6 +26,7 @@ mod identity;
 mod install;
 mod loader;
 pub mod log;
+mod log_volume;
 mod logkey;
 pub mod machine;
 mod marker;

@@ -23,7 +23,7 @@ use crate::{
     identity::{self, Found},
     install::{self, staging::StagingArea},
     loader::Loader,
-    logkey,
+    log_volume, logkey,
     memory::MemoryDisk,
     quarantine::{self, Quarantine},
     scrub::Scrubs,
@@ -70,16 +70,22 @@ fn open_on(disk: Disk, config: StoreConfig, on_applied: Arc<dyn ApplyHook>) -> R
         Found::Newer(found) => return Err(OpenError::NewerFormat { dir, found, known: identity::FORMAT }),
         Found::Damaged(what) => return Err(corrupt(what.into())),
     };
+    let unpaired = log_volume::check(&disk, &config, new)?;
+    let log_dir = config.log_volume().unwrap_or(&dir);
     space::prepare_start(&disk, &dir);
+    space::prepare_start(&disk, log_dir);
     // A known directory without its databases has lost them: opening must not make empty ones in their place.
     let log_db = Arc::new(disk.open_db(&config, Instance::Log, new)?);
-    let state_db = Arc::new(disk.open_db(&config, Instance::State, new)?);
-    let side = SyncedFile::open(&disk, &dir.join("synced")).map_err(io_error)?;
     let disk_error = |error| match error {
         DbError::Corrupt(what) => corrupt(what),
         DbError::Io(what) => io_error(io::Error::other(what)),
     };
     let position = position(&log_db).map_err(disk_error)?;
+    if let Some(log_dir) = unpaired {
+        log_volume::pair(&disk, &dir, log_dir, position)?;
+    }
+    let state_db = Arc::new(disk.open_db(&config, Instance::State, new)?);
+    let side = SyncedFile::open(&disk, &log_dir.join("synced")).map_err(io_error)?;
     let synced = side.read().map_err(io_error)?.map_err(corrupt)?;
     if position < synced {
         return Err(corrupt(format!("the log recovers to batch {position}, but batch {synced} was fsynced")));

@@ -1,13 +1,15 @@
-//! Measures the data directory's disk, and keeps the databases, the reserve and incoming snapshots within the budget
-//! that `stentor_engine::space` derives from it.
+//! Measures the store's disks, and keeps the databases, the reserve and incoming snapshots within the budget
+//! that `stentor_engine::space` derives for each.
 
 mod reclaim;
 mod reserve;
+mod volume;
 
 use std::{
     collections::BTreeMap,
     io,
-    path::{Path, PathBuf},
+    os::unix::fs::MetadataExt,
+    path::Path,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
@@ -16,10 +18,10 @@ use std::{
 
 use parking_lot::Mutex;
 use rocksdb::Options;
-use stentor_engine::space::{Budget, Measured};
+use stentor_engine::space::Budget;
 use stentor_proto::ids::ShardId;
 
-use self::{reclaim::Remains, reserve::Reserve};
+use self::{reclaim::Remains, reserve::Reserve, volume::Volume};
 use crate::{
     db::Db,
     disk::Disk,
@@ -63,7 +65,7 @@ pub(crate) fn fit_options(mut options: Options, dir: &Path) -> Result<Options, r
     options.get_options_from_string("allow_fallocate=false;disable_auto_compactions=true")
 }
 
-/// The last measurement of the disk, in bytes.
+/// The last measurement of the data directory's disk, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DiskSpace {
     /// Free on the file system.
@@ -74,6 +76,8 @@ pub struct DiskSpace {
     pub reserve: u64,
     /// How much the stored data may grow. If negative, new data is refused until this much is freed.
     pub spare: i64,
+    /// The same for the log's disk. While it is negative, so is `spare`.
+    pub log_spare: i64,
     /// Whether there is space for a compaction. Automatic ones are paused otherwise.
     pub may_compact: bool,
 }
@@ -81,8 +85,6 @@ pub struct DiskSpace {
 /// The disk space of one store.
 pub(crate) struct Space {
     disk: Disk,
-    dir: PathBuf,
-    min_free: u64,
     configured_memtable: u64,
     log_db: Arc<Db>,
     wal: Arc<WalStats>,
@@ -102,11 +104,10 @@ pub(crate) struct Space {
 }
 
 struct Settings {
-    /// The simulated disk has none.
-    reserve: Option<Reserve>,
+    data: Volume,
+    /// Only if the log is on another file system.
+    log: Option<Volume>,
     log_memtable: u64,
-    /// `None` until it has been set.
-    is_paused: Option<bool>,
 }
 
 impl Space {
@@ -117,13 +118,12 @@ impl Space {
         wal: Arc<WalStats>,
     ) -> Self {
         let log_memtable = config.log_memtable_bytes() as u64;
-        let reserve = matches!(disk, Disk::Real).then(|| Reserve::open(&config.dir));
-        // A recovery does not free this much, so `fit_options` has paused nothing.
-        let has_plenty = reserve.is_some() && space(&config.dir).is_ok_and(|(free, _)| free > 4 * TIGHT_START_BYTES);
+        let device = |dir: &Path| dir.metadata().ok().map(|it| it.dev());
+        let log_dir = config.log_volume().filter(|dir| matches!(disk, Disk::Real) && device(dir) != device(&config.dir));
+        let data = Volume::open(disk, &config.dir, config.min_free_bytes);
+        let log = log_dir.map(|dir| Volume::open(disk, dir, 0));
         let space = Self {
             disk: disk.clone(),
-            dir: config.dir.clone(),
-            min_free: config.min_free_bytes,
             configured_memtable: log_memtable,
             log_db: log_db.clone(),
             wal,
@@ -134,56 +134,44 @@ impl Space {
             claims: Mutex::default(),
             staged: Mutex::default(),
             remains: Mutex::default(),
-            settings: Mutex::new(Settings { reserve, log_memtable, is_paused: has_plenty.then_some(false) }),
+            settings: Mutex::new(Settings { data, log, log_memtable }),
         };
         space.measure(state_db, false);
         space
     }
 
-    /// Measures the disk and applies the budget. `None` if the disk does not report its space. Blocks on the disk.
+    /// Measures the disks and applies their budgets. Returns that of the data directory; `None` if a disk does not report
+    /// its space. Blocks on the disks.
     fn measure(&self, state_db: &Db, may_grow_reserve: bool) -> Option<Budget> {
         let mut settings = self.settings.lock();
-        let written = self.wal.bytes.load(Relaxed);
-        settings.reserve.iter_mut().for_each(Reserve::recount);
-        let (free, total) = match &self.disk {
-            Disk::Real => space(&self.dir).ok()?,
-            Disk::Memory(life) => life.with(|platter, _| Ok(platter.space)).ok()??,
+        let (written, undurable) = (self.wal.bytes.load(Relaxed), self.undurable.log.load(Relaxed));
+        let both = [state_db, &*self.log_db];
+        let (on_data, on_log) = both.split_at(if settings.log.is_some() { 1 } else { 2 });
+        let data = settings.data.measure(&self.disk, on_data, undurable)?;
+        let log = match &mut settings.log {
+            Some(volume) => volume.measure(&self.disk, on_log, 0)?,
+            None => data,
         };
-        let reserved = |settings: &Settings| settings.reserve.as_ref().map_or(0, Reserve::bytes);
-        let measured = Measured {
-            free,
-            total,
-            reserve: reserved(&settings),
-            unflushed: self.log_db.memtable_bytes() + state_db.memtable_bytes() + self.undurable.log.load(Relaxed),
-            tables: self.log_db.table_bytes().unwrap_or(0) + state_db.table_bytes().unwrap_or(0),
-            min_free: self.min_free,
-        };
-        let budget = Budget::of(&measured, self.last.lock().is_some_and(|last| last.spare < 0));
+        let spare = data.spare.min(log.spare);
         let allowance = |bytes: u64| written.saturating_add(bytes / WRITE_AMPLIFICATION);
-        self.low_at.store(u64::try_from(budget.spare).map_or(0, |spare| allowance(spare) + 1), Relaxed);
-        self.exhausted_at.store(allowance(budget.writable), Relaxed);
-        if let Some(reserve) = settings.reserve.as_mut().filter(|it| may_grow_reserve || budget.reserve < it.bytes()) {
-            reserve.resize(budget.reserve);
-        }
-        self.tune(&mut settings, state_db, &budget);
-        let reserve = reserved(&settings);
-        let free = (free + measured.reserve).saturating_sub(reserve);
-        *self.last.lock() =
-            Some(DiskSpace { free, total, reserve, spare: budget.spare, may_compact: budget.may_compact });
-        Some(budget)
-    }
-
-    /// A change of options writes a file and can fail on a full disk. The next measurement repeats it then.
-    fn tune(&self, settings: &mut Settings, state_db: &Db, budget: &Budget) {
-        let pause = !budget.may_compact;
-        if settings.is_paused != Some(pause) {
-            let results = [&*self.log_db, state_db].map(|db| db.pause_compactions(pause));
-            settings.is_paused = results.iter().all(Result::is_ok).then_some(pause);
-        }
-        let memtable = budget.log_memtable(settings.log_memtable, self.configured_memtable);
+        self.low_at.store(u64::try_from(spare).map_or(0, |spare| allowance(spare) + 1), Relaxed);
+        self.exhausted_at.store(allowance(data.writable.min(log.writable)), Relaxed);
+        settings.data.apply(&data, on_data, may_grow_reserve);
+        settings.log.iter_mut().for_each(|volume| volume.apply(&log, on_log, may_grow_reserve));
+        let memtable = log.log_memtable(settings.log_memtable, self.configured_memtable);
         if memtable != settings.log_memtable && self.log_db.resize_memtable(memtable).is_ok() {
             settings.log_memtable = memtable;
         }
+        *self.last.lock() = Some(DiskSpace {
+            free: settings.data.free(),
+            total: settings.data.total(),
+            reserve: settings.data.reserved(),
+            // The log does not grow with the data, so a small volume for it limits no placement.
+            spare: if log.is_low() { spare } else { data.spare },
+            log_spare: log.spare,
+            may_compact: data.may_compact && log.may_compact,
+        });
+        Some(data)
     }
 
     /// Sets space aside for the rest of a snapshot. A new replica must not make the disk low. One that `replaces`

@@ -11,6 +11,7 @@ mod faults;
 mod figure_history;
 mod flips;
 mod giveup;
+mod log_volume;
 mod operations;
 mod quarantine;
 mod removal;

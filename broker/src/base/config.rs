@@ -37,8 +37,11 @@ pub struct BrokerConfig {
     /// This broker's number, from 1. Without one it is that of its name in `peers`, or the cluster gives one.
     #[serde(default, with = "broker_number", skip_serializing_if = "is_default")]
     pub broker: BrokerId,
-    /// Where both RocksDB instances live. One process at a time.
+    /// The data directory. One process at a time.
     pub data_dir: PathBuf,
+    /// Another directory for the Raft log, usually on a faster volume.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub log_dir: Option<PathBuf>,
     /// Where other brokers and gateways connect (mTLS).
     pub peer_listen: Address,
     /// Where callers of the public gRPC API connect (TLS).
@@ -261,7 +264,7 @@ impl BrokerConfig {
     /// The same of a file in `folder`, from which its relative paths count.
     pub fn in_folder(mut self, folder: &Path) -> Self {
         config::beside(folder, &mut self.data_dir);
-        self.zone_file.iter_mut().for_each(|path| config::beside(folder, path));
+        self.zone_file.iter_mut().chain(&mut self.log_dir).for_each(|path| config::beside(folder, path));
         for app in &mut self.apps {
             if let KeySource::Path(path) = &mut app.keys {
                 config::beside(folder, path);
@@ -317,6 +320,7 @@ impl BrokerConfig {
     pub(crate) fn store_config(&self) -> StoreConfig {
         StoreConfig {
             dir: self.data_dir.clone(),
+            log_dir: self.log_dir.clone(),
             cache_bytes: self.store.cache_bytes,
             min_free_bytes: self.store.min_free_bytes,
             snapshot_table_bytes: StoreConfig::SNAPSHOT_TABLE_BYTES,

@@ -83,6 +83,8 @@ fn disk(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
     let Some(disk) = node.store.disk_space() else { return Ok(()) };
     let help = "How much the data may grow; negative while new data is refused.";
     out.gauge("stentor_store_disk_spare_bytes", help, disk.spare as f64)?;
+    let help = "How much the log may grow on its disk; negative while new data is refused.";
+    out.gauge("stentor_store_log_disk_spare_bytes", help, disk.log_spare as f64)?;
     out.gauge("stentor_store_disk_reserve_bytes", "Disk space that the broker holds in reserve.", disk.reserve)
 }
 

@@ -1,12 +1,14 @@
 //! The store's directory and its memory, log and checkpoint limits.
 
-use std::{path::PathBuf, time::Duration};
+use std::{path::{Path, PathBuf}, time::Duration};
 
 /// Where and how much.
 #[derive(Debug, Clone)]
 pub struct StoreConfig {
     /// The data directory; made when missing.
     pub dir: PathBuf,
+    /// Another directory for the log, usually on a faster volume.
+    pub log_dir: Option<PathBuf>,
     /// Bytes of rows in memory, dirty and clean, of all shards.
     pub cache_bytes: usize,
     /// Disk space that stays free in addition to what the store needs for its own work, in bytes.
@@ -30,6 +32,11 @@ impl StoreConfig {
     /// The size of the tables that RocksDB writes itself.
     pub const SNAPSHOT_TABLE_BYTES: usize = 64 << 20;
 
+    /// The log's directory, unless it is the data directory.
+    pub(crate) fn log_volume(&self) -> Option<&Path> {
+        self.log_dir.as_deref().filter(|dir| *dir != self.dir.as_path())
+    }
+
     /// The part of the cache that is for dirty rows: from there on they are checkpointed early.
     pub(crate) fn dirty_bytes(&self) -> usize {
         self.cache_bytes / 4
@@ -50,6 +57,7 @@ impl StoreConfig {
     pub fn new(dir: impl Into<PathBuf>) -> Self {
         Self {
             dir: dir.into(),
+            log_dir: None,
             cache_bytes: 512 << 20,
             min_free_bytes: 0,
             snapshot_table_bytes: Self::SNAPSHOT_TABLE_BYTES,

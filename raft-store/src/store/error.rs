@@ -36,6 +36,17 @@ pub enum OpenError {
         /// What does not fit.
         what: String,
     },
+    /// The data directory and the log's directory do not belong together.
+    #[error(
+        "WRONG_LOG_DIR: {dir}: {what}; check `data_dir`, `log_dir` and their mounts. If one volume is lost, empty both: \
+         the broker then gets its replicas from the others"
+    )]
+    WrongLogDir {
+        /// The log's directory, or the data directory without one.
+        dir: PathBuf,
+        /// What does not match.
+        what: &'static str,
+    },
     /// The operating system refused.
     #[error("{dir}: {source}")]
     Io {

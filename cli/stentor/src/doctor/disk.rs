@@ -18,10 +18,11 @@ const WITHIN: Duration = Duration::from_secs(5);
 /// What a broker writes at once when it has little to do.
 const BLOCK_BYTES: usize = 4096;
 
-/// Looks at the disk of a folder.
-pub(super) fn look(dir: &Path) -> Vec<Finding> {
-    let mut findings = vec![syncs(dir)];
-    findings.extend(space(dir).ok().map(free));
+/// Checks the disks of a data directory and of its log. Sends wait only for the log's fsyncs.
+pub(super) fn look(dir: &Path, log_dir: Option<&Path>) -> Vec<Finding> {
+    let mut findings = vec![syncs(log_dir.unwrap_or(dir))];
+    findings.extend(space(dir).ok().map(|space| free("free_disk", space)));
+    findings.extend(log_dir.and_then(|dir| space(dir).ok()).map(|space| free("free_log_disk", space)));
     findings.push(direct(dir));
     findings
 }
@@ -56,17 +57,17 @@ fn judge(took: Vec<Duration>, dir: &Path) -> Finding {
     let figure = format!("p50 {p50:.1} ms, p99 {p99:.1} ms of {} appends in {}", took.len(), dir.display());
     Finding::new("fsync", state, figure).explained(
         "Each message waits for a sync on a majority of its replicas.",
-        "put data_dir on a local SSD with power-loss protection, and nothing else that writes onto the same disk",
+        "put data_dir or log_dir on a local SSD with power-loss protection, and nothing else that writes onto the same disk",
     )
 }
 
-fn free((free, all): (u64, u64)) -> Finding {
+fn free(check: &'static str, (free, all): (u64, u64)) -> Finding {
     let gib = |bytes: u64| bytes as f64 / f64::from(1 << 30);
     let is_low = matches!(Health::default().disk(free, all), Some(News::DiskLow(_)));
     // A broker reserves up to 256 MiB for its log, and writes as much again before it lets go of it.
     let is_full = free < 1 << 30;
     let figure = format!("{:.1} of {:.1} GiB", gib(free), gib(all));
-    Finding::new("free_disk", State::of(is_full, is_low), figure).explained(
+    Finding::new(check, State::of(is_full, is_low), figure).explained(
         "A broker refuses new data when its disk is nearly full.",
         "enlarge the disk, or add brokers: replicas move to them",
     )
@@ -97,14 +98,14 @@ mod tests {
 
     #[test]
     fn a_full_disk_is_told() {
-        let state = |free: u64| self::free((free << 30, 100 << 30)).state;
+        let state = |free: u64| self::free("free_disk", (free << 30, 100 << 30)).state;
         assert_eq!([state(50), state(4), state(0)], [State::Ok, State::Warning, State::Problem]);
     }
 
     #[test]
     fn a_folder_is_measured_and_left_as_it_was() {
         let dir = tempfile::tempdir().unwrap();
-        let findings = look(dir.path());
+        let findings = look(dir.path(), None);
         assert!(findings[0].figure.starts_with("p50 "), "{findings:?}");
         assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0);
         assert_eq!(syncs(&dir.path().join("absent")).state, State::Problem);

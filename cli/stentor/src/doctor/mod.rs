@@ -23,6 +23,7 @@ use crate::{config, node::Source};
 #[derive(Deserialize)]
 struct Data {
     data_dir: PathBuf,
+    log_dir: Option<PathBuf>,
     #[serde(default)]
     development: bool,
 }
@@ -44,7 +45,7 @@ pub(crate) struct DoctorArgs {
 pub(crate) async fn run(args: DoctorArgs, output: Output) -> Result<(), Failure> {
     let source = args.config.as_deref().map(|file| Source::new(Some(file))).transpose()?;
     let mut findings = vec![machine::open_files(), machine::udp_buffers(), machine::clock()];
-    let mut data_dir = args.data_dir;
+    let (mut data_dir, mut log_dir) = (args.data_dir, None);
     if let Some(source) = &source {
         let checked = config::look(source, None);
         findings.push(configuration(&checked.mistakes));
@@ -58,11 +59,13 @@ pub(crate) async fn run(args: DoctorArgs, output: Output) -> Result<(), Failure>
             let has_data = own.as_deref().and_then(|dir| dir.read_dir().ok()?.next()).is_some();
             let is_production = source.written.part::<Data>().is_some_and(|data| !data.development);
             findings.extend((has_data && is_production && source.written.has("bootstrap")).then(bootstrap));
+            let own_log = source.written.part::<Data>().and_then(|data| data.log_dir);
+            log_dir = own_log.filter(|_| data_dir.is_none()).map(|dir| source.folder.join(dir));
             data_dir = data_dir.or(own);
         }
     }
     if let Some(dir) = data_dir {
-        let looked = tokio::task::spawn_blocking(move || disk::look(nearest(&dir)));
+        let looked = tokio::task::spawn_blocking(move || disk::look(nearest(&dir), log_dir.as_deref().map(nearest)));
         findings.extend(looked.await.map_err(Failure::failed)?);
     }
     if args.context.dir.is_some() || args.context.server.is_some() {

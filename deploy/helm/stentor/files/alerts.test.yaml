@@ -225,6 +225,16 @@ tests:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 15m, exp_samples: [{labels: '{alertname="StentorAuditRecordsLost"}', value: 2}]}
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 80m, exp_samples: []}
 
+  - name: a log volume has little left, and another broker has none
+    interval: 30s
+    input_series:
+      - {series: 'stentor_store_log_disk_spare_bytes{namespace="chat",job="broker",instance="b1"}', values: "50x40"}
+      - {series: 'stentor_store_disk_spare_bytes{namespace="chat",job="broker",instance="b1"}', values: "900x40"}
+      - {series: 'stentor_store_log_disk_spare_bytes{namespace="chat",job="broker",instance="b2"}', values: "900x40"}
+      - {series: 'stentor_store_disk_spare_bytes{namespace="chat",job="broker",instance="b2"}', values: "900x40"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 18m, exp_samples: [{labels: '{alertname="StentorDiskFilling"}', value: 1}]}
+
   - name: a disk has little left
     interval: 30s
     input_series:

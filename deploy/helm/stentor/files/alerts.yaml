@@ -248,6 +248,7 @@ groups:
         expr: >
           stentor_store_disk_free_bytes / stentor_store_disk_size_bytes < 0.15
           or stentor_store_disk_spare_bytes / stentor_store_disk_size_bytes < 0.1
+          or (stentor_store_log_disk_spare_bytes < 2^30) < stentor_store_disk_spare_bytes
           or (predict_linear(stentor_store_disk_free_bytes[6h], 86400) < 0
           and stentor_store_disk_free_bytes / stentor_store_disk_size_bytes < 0.5)
         for: 15m
@@ -255,7 +256,7 @@ groups:
           severity: warning
         annotations:
           summary: A broker's disk fills up
-          description: "The disk of {{ $labels.instance }} has less than 15 % free or 10 % left for new data, or will be full within a day."
+          description: "The disk of {{ $labels.instance }} has less than 15 % free or 10 % left for new data, or will be full within a day; or its log volume has less than 1 GiB left."
           runbook_url: docs/operations/runbook.md#stentordiskfilling
 
       - alert: StentorDiskNearlyFull
