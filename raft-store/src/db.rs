@@ -79,7 +79,15 @@ pub(crate) struct Rocks {
 impl Rocks {
     pub(crate) fn new(db: DB) -> Self {
         let (reads, bulk_writes, block_cache, writes_zstd) = Default::default();
-        Self { db, sync: options::synced(), without_wal: options::without_wal(), reads, bulk_writes, block_cache, writes_zstd }
+        Self {
+            db,
+            sync: options::synced(),
+            without_wal: options::without_wal(),
+            reads,
+            bulk_writes,
+            block_cache,
+            writes_zstd,
+        }
     }
 
     pub(crate) fn with_block_cache(self, block_cache: Option<Cache>) -> Self {

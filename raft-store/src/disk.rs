@@ -168,7 +168,12 @@ impl Disk {
     /// Opens an instance; made only when `create` says so.
     pub(crate) fn open_db(&self, config: &StoreConfig, instance: Instance, create: bool) -> Result<Db, OpenError> {
         let (dir, name, mut options, cache) = match instance {
-            Instance::Log => (config.log_volume().unwrap_or(&config.dir), "log", options::log(create, config.log_memtable_bytes()), None),
+            Instance::Log => (
+                config.log_volume().unwrap_or(&config.dir),
+                "log",
+                options::log(create, config.log_memtable_bytes()),
+                None,
+            ),
             Instance::State => {
                 let cache = Cache::new_lru_cache(options::BLOCK_CACHE_BYTES);
                 (config.dir.as_path(), "state", options::state(create, &cache, config.cache_bytes), Some(cache))

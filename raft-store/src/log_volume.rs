@@ -26,7 +26,11 @@ pub(crate) fn check<'a>(disk: &Disk, config: &'a StoreConfig, is_new: bool) -> R
     let refuse = |dir: &Path, what| Err(OpenError::WrongLogDir { dir: dir.to_path_buf(), what });
     let own = read(disk, &config.dir, NAME)?;
     let Some(dir) = config.log_volume() else {
-        return if own.is_none() { Ok(None) } else { refuse(&config.dir, "it is one of two volumes, but `log_dir` is not set") };
+        return if own.is_none() {
+            Ok(None)
+        } else {
+            refuse(&config.dir, "it is one of two volumes, but `log_dir` is not set")
+        };
     };
     if read(disk, dir, identity::NAME)?.is_some() {
         return refuse(dir, "it is a data directory");

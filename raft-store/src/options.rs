@@ -7,7 +7,10 @@ use rocksdb::{
     BlockBasedIndexType, BlockBasedOptions, BottommostLevelCompaction, Cache, CompactOptions, DBCompressionType,
     DBRecoveryMode, LogLevel, Options, ReadOptions, WriteOptions,
 };
-use rustix::{fs::{Mode, OFlags}, process::{Resource, getrlimit}};
+use rustix::{
+    fs::{Mode, OFlags},
+    process::{Resource, getrlimit},
+};
 use stentor_proto::ids::ApplyLevel;
 
 use crate::db::KeyRange;

@@ -119,7 +119,8 @@ impl Space {
     ) -> Self {
         let log_memtable = config.log_memtable_bytes() as u64;
         let device = |dir: &Path| dir.metadata().ok().map(|it| it.dev());
-        let log_dir = config.log_volume().filter(|dir| matches!(disk, Disk::Real) && device(dir) != device(&config.dir));
+        let log_dir =
+            config.log_volume().filter(|dir| matches!(disk, Disk::Real) && device(dir) != device(&config.dir));
         let data = Volume::open(disk, &config.dir, config.min_free_bytes);
         let log = log_dir.map(|dir| Volume::open(disk, dir, 0));
         let space = Self {

@@ -183,7 +183,8 @@ async fn tables_use_zstd_from_level_6_and_lose_deleted_texts() {
     let Place::Real(dir) = &place else { unreachable!() };
     let (store, mut replica) = place.open_replica().await;
     let text = "a text that compresses well ".repeat(40);
-    let send = command::send(&app(), &tea(), Send { actor: actor(false), body: text.clone().into(), ..Send::default() });
+    let send =
+        command::send(&app(), &tea(), Send { actor: actor(false), body: text.clone().into(), ..Send::default() });
     replica.write(0..1).await;
     for (index, command) in (1..).zip([create(), message(0), message(1), send]) {
         replica.command(index, &command).await;

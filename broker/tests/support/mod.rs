@@ -101,7 +101,7 @@ impl Cluster {
             name: peer.name.clone(),
             broker: peer.broker,
             data_dir: dir.path().join(&peer.name),
-log_dir: None,
+            log_dir: None,
             peer_listen: peer.peer_addr.clone(),
             api_listen: peer.api_addr.clone(),
             http_listen: "127.0.0.1:0".parse().unwrap(),

@@ -376,7 +376,7 @@ fn broker_config(
         name: node.name.clone(),
         broker: BrokerId(number_of(&node.name).unwrap_or(0)),
         data_dir: dir.join(&node.name),
-log_dir: None,
+        log_dir: None,
         peer_listen: address(node.peer)?,
         api_listen: address(node.api)?,
         http_listen: address(node.http)?,

@@ -66,7 +66,9 @@ impl Policy {
         let from_checkpoint_ms = (batch_ms * 5 / 2).max((batch_ms + u128::from(self.after_ms)) * 10 / 9);
         match store_bytes <= SMALL_STORE_BYTES {
             true => MIN_WITHIN_MS,
-            false => u64::try_from(from_checkpoint_ms + u128::from(self.checkpoint_ms)).unwrap_or(u64::MAX).max(MIN_WITHIN_MS),
+            false => u64::try_from(from_checkpoint_ms + u128::from(self.checkpoint_ms))
+                .unwrap_or(u64::MAX)
+                .max(MIN_WITHIN_MS),
         }
     }
 

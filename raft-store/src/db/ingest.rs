@@ -8,7 +8,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rocksdb::{BottommostLevelCompaction, Cache, DBCompressionType, CompactOptions, IngestExternalFileOptions, LiveFile, Options, SstFileWriter};
+use rocksdb::{
+    BottommostLevelCompaction, Cache, CompactOptions, DBCompressionType, IngestExternalFileOptions, LiveFile, Options,
+    SstFileWriter,
+};
 
 use super::{Db, DbError};
 use crate::{

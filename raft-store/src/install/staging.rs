@@ -294,7 +294,10 @@ impl Staging {
         let Parts { disk, state_db, install_dir: dir, .. } = &self.claim.parts;
         let (table, bytes) = match &mut self.table {
             Some(open) => open,
-            none => none.insert((TableWriter::create(state_db, disk, &self.manifest.table_path(dir, self.manifest.tables))?, 0)),
+            none => none.insert((
+                TableWriter::create(state_db, disk, &self.manifest.table_path(dir, self.manifest.tables))?,
+                0,
+            )),
         };
         for row in rows_of(&chunk.rows) {
             let (key, value) = row.map_err(DbError::Corrupt)?;

@@ -71,8 +71,8 @@ impl Store {
         scrubs.set_clock(now_ms);
         let bytes = self.parts.state_db.table_bytes().map_err(|error| self.scrub_failed(error))?;
         if self.scrubber.table_bytes.swap(bytes, Relaxed) != bytes {
- self.parts.state_db.resize_block_cache(bytes, self.config.cache_bytes);
- }
+            self.parts.state_db.resize_block_cache(bytes, self.config.cache_bytes);
+        }
         scrubs.set_covers_replaced(policy.covers_replaced(bytes));
         let Some((age_ms, is_forced)) = scrubs.oldest() else { return Ok(POLL_INTERVAL) };
         let policy = policy.for_store(bytes);
@@ -177,3 +177,6 @@ fn is_purged(log_db: &Db, shard: ShardId, upto: Option<RaftLogId>) -> Result<boo
     let purged = crate::log::small::<internal::RaftLogId>(log_db, shard, LogKind::Purged)?;
     Ok(purged.map(|id| wire::log_id_from_proto(&id)) >= upto)
 }
+
+#[cfg(test)]
+mod tests;

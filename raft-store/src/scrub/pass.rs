@@ -245,11 +245,7 @@ impl Pass {
                 return Ok(Step { is_blocked, is_last: !is_blocked, ..Step::default() });
             }
         };
-        Ok(Step {
-            written,
-            remaining: self.log.remaining + self.state.remaining,
-            ..Step::default()
-        })
+        Ok(Step { written, remaining: self.log.remaining + self.state.remaining, ..Step::default() })
     }
 }
 

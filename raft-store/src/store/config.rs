@@ -1,6 +1,9 @@
 //! The store's directory and its memory, log and checkpoint limits.
 
-use std::{path::{Path, PathBuf}, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 /// Where and how much.
 #[derive(Debug, Clone)]

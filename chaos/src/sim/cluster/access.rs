@@ -82,7 +82,7 @@ impl Cluster {
             name: format!("broker-{}", n + 1),
             broker: BrokerId(n as u32 + 1),
             data_dir: format!("/data/broker-{}", n + 1).into(),
-log_dir: None,
+            log_dir: None,
             peer_listen: at(0),
             api_listen: at(1),
             http_listen: at(2),

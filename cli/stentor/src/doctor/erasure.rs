@@ -22,7 +22,10 @@ fn judge(brokers: &[ScrubBacklog]) -> Option<Finding> {
     let worst = known.max_by_key(|broker| (is_over(broker), broker.affordable_within_ms))?;
     let (within, affordable) = (rounded_up(worst.within_ms), rounded_up(worst.affordable_within_ms));
     let daily_gb = worst.daily_rewrite_bytes as f64 / 1e9;
-    let figure = format!("{} may rewrite {daily_gb:.1} GB a day to erase within {within}; its budget affords {affordable}", worst.name);
+    let figure = format!(
+        "{} may rewrite {daily_gb:.1} GB a day to erase within {within}; its budget affords {affordable}",
+        worst.name
+    );
     Some(Finding::new("erasure", State::of(false, is_over(worst)), figure).explained(
         "A broker exceeds its I/O budget to meet the deadline, which can slow sends and reads.",
         format!("set erase_within to at least \"{affordable}\" if your obligations allow it, raise erase_bytes_per_s, or add brokers"),

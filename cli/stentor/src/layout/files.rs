@@ -59,7 +59,7 @@ impl Config {
         let tls = match self {
             Self::Broker(config) => {
                 detach(folder, &mut config.data_dir);
-config.log_dir.iter_mut().for_each(|dir| detach(folder, dir));
+                config.log_dir.iter_mut().for_each(|dir| detach(folder, dir));
                 for app in &mut config.apps {
                     if let KeySource::Path(path) = &mut app.keys {
                         detach(folder, path);

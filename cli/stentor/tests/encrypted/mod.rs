@@ -4,9 +4,7 @@ mod commands;
 mod lifetime;
 mod sdk;
 
-use std::{
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
