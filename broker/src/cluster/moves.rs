@@ -149,15 +149,8 @@ async fn go_on(node: &Node, view: &MetaView) -> bool {
     let overfull = planner::overfull(&shards, &usage);
     let in_vain =
         |shard: &ShardId| waits_in_vain(view, &brokers, *shard) || cannot_arrive(node, view, &overfull, *shard);
-    let mut busy: BTreeSet<ShardId> = unsettled.iter().copied().filter(|shard| !in_vain(shard)).collect();
-    let mut begun = Vec::new();
-    while busy.len() < AT_ONCE
-        && let Some(step) = planner::next_move(&shards, &brokers, &usage, replicas, |shard| busy.contains(&shard))
-    {
-        planner::carry_out(&mut shards, &step);
-        busy.insert(step.shard);
-        begun.push(step);
-    }
+    let busy: BTreeSet<ShardId> = unsettled.iter().copied().filter(|shard| !in_vain(shard)).collect();
+    let begun = next_moves(&mut shards, &brokers, &usage, replicas, busy);
     if !begun.is_empty() {
         // The members' leaders go where there are fewer.
         node.moves.leaders.store(true, Ordering::Relaxed);
@@ -179,6 +172,19 @@ async fn go_on(node: &Node, view: &MetaView) -> bool {
         }
     }
     spreads && spread_leaders(node, &led, &step_down::eligible(node, shards), &brokers).await
+}
+
+/// Plans moves until [`AT_ONCE`] shards are busy, and applies them to `shards`.
+fn next_moves(shards: &mut [ShardPlacement], brokers: &[Broker], usage: &Usage, replicas: usize, mut busy: BTreeSet<ShardId>) -> Vec<planner::Move> {
+    let mut begun = Vec::new();
+    while busy.len() < AT_ONCE
+        && let Some(step) = planner::next_move(shards, brokers, usage, replicas, |shard| busy.contains(&shard))
+    {
+        planner::carry_out(shards, &step);
+        busy.insert(step.shard);
+        begun.push(step);
+    }
+    begun
 }
 
 fn waits_in_vain(view: &MetaView, brokers: &[Broker], shard: ShardId) -> bool {
@@ -481,3 +487,7 @@ pub(crate) async fn state_of(node: &Node, name: &str) -> Result<(&'static str, u
     let led = settled(node, &view).await;
     Ok((state, unsettled(&view, &led).count() as u32))
 }
+
+#[cfg(test)]
+#[path = "moves_tests.rs"]
+mod tests;
