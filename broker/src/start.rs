@@ -321,7 +321,7 @@ impl Broker {
 
     /// The placement as this broker knows it; `None` as long as it has not heard.
     pub fn placement(&self) -> Option<PlacementRow> {
-        Some(self.node.meta.view()?.placement.clone())
+        Some(self.node.meta.view()?.placement.as_ref().clone())
     }
 
     /// Returns when the cluster is made, and every replica here has caught up and knows its leader.

@@ -175,7 +175,13 @@ async fn go_on(node: &Node, view: &MetaView) -> bool {
 }
 
 /// Plans moves until [`AT_ONCE`] shards are busy, and applies them to `shards`.
-fn next_moves(shards: &mut [ShardPlacement], brokers: &[Broker], usage: &Usage, replicas: usize, mut busy: BTreeSet<ShardId>) -> Vec<planner::Move> {
+fn next_moves(
+    shards: &mut [ShardPlacement],
+    brokers: &[Broker],
+    usage: &Usage,
+    replicas: usize,
+    mut busy: BTreeSet<ShardId>,
+) -> Vec<planner::Move> {
     let mut begun = Vec::new();
     while busy.len() < AT_ONCE
         && let Some(step) = planner::next_move(shards, brokers, usage, replicas, |shard| busy.contains(&shard))

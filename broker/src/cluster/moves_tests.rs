@@ -81,13 +81,15 @@ impl Cluster {
     fn leaders(&self, asked: usize) -> Vec<LeaderHint> {
         let own = self.brokers[asked].id.to_u64();
         let hosted = self.view.placement.shards.iter().filter(|placed| placed.replicas.contains(&own));
-        hosted.map(|it| LeaderHint { shard: it.shard, broker: ReplicaId::from_u64(it.replicas[0]).broker.0, term: 1 }).collect()
+        hosted
+            .map(|it| LeaderHint { shard: it.shard, broker: ReplicaId::from_u64(it.replicas[0]).broker.0, term: 1 })
+            .collect()
     }
 
     /// Brings a placement to all gateways. Returns the bytes of its command and of one gateway's messages.
     fn publish(&mut self, shards: Vec<ShardPlacement>, samples: &mut Samples) -> (usize, usize) {
-        let [whole, entry] =
-            [LEVEL_5, LEVEL].map(|level| command::change_placement(&self.view.placement, shards.clone(), level).encoded_len());
+        let [whole, entry] = [LEVEL_5, LEVEL]
+            .map(|level| command::change_placement(&self.view.placement, shards.clone(), level).encoded_len());
         let info = |it: &Broker| {
             let name = format!("broker-{}", it.id.broker);
             BrokerInfo { broker: it.id.broker.0, peer: format!("{name}:7411"), api: format!("{name}:7412"), name }

@@ -110,7 +110,7 @@ impl Core {
             apis: view.brokers.iter().filter_map(|broker| broker.api.parse().ok()).collect(),
             level: upgrade::level(view.level),
             safeguards: view.safeguards.unwrap_or_default(),
-            instance: view.instance,
+            instance: if view.instance == before.instance { view.instance } else { 0 },
             ..View::clone(&before)
         };
         let is_new = !Arc::ptr_eq(&snapshot.placement, &last.placement);
@@ -127,6 +127,10 @@ impl Core {
         }
         self.gossip.hear_keys(&view.gossip_keys);
         self.take_keys(&snapshot.settings);
+        // After the keys: with an instance, sweeps remove the data of the apps that the keys lack.
+        if next.instance != view.instance {
+            self.view.store(Arc::new(View { instance: view.instance, ..View::clone(&next) }));
+        }
         if is_new || !Arc::ptr_eq(&snapshot.leaders, &last.leaders) {
             let around = self.around(&next);
             let leaders: BTreeMap<_, _> = snapshot.leaders.iter().map(|it| (it.shard, BrokerId(it.broker))).collect();

@@ -154,7 +154,7 @@ fn new_rules_make_connected_callers_verify_again() {
     let keys = provider.keys(rules("shop"));
     let caller = keys.verify(&provider.token(json!({})), NOW_S).unwrap();
     let unrelated = vec![provider.app("shop", rules("shop")), provider.app("mail", rules("mail"))];
-    assert_eq!(keys.changed(unrelated, None).unwrap().check(&caller, NOW_S), Ok(()));
+    assert_eq!(keys.updated(&Settings::from_lists(unrelated, Vec::new())).unwrap().check(&caller, NOW_S), Ok(()));
     let bad = provider.keys(rules("other")).check(&caller, NOW_S).unwrap_err();
     assert!(bad == BadToken::RulesChanged && Refusal::from(bad).retryable);
 }

@@ -60,9 +60,9 @@ fn a_token_that_was_checked_before_is_still_judged() {
         assert_eq!(keys.who(&token, NOW_S + 60), Err(BadToken::Expired));
         assert_eq!(keys.who(&mint(&forger, "k", &claims("a")).unwrap(), NOW_S), Err(BadToken::Unverified));
     }
-    assert!(keys.changed(vec![app("a", "k", "EdDSA", &public)], Some(vec![])).is_none());
+    assert!(keys.updated(&Settings::from_lists(vec![app("a", "k", "EdDSA", &public)], Vec::new())).is_none());
     // With other keys everything is checked anew.
-    let others = keys.changed(vec![], None).unwrap();
+    let others = keys.updated(&Settings::default()).unwrap();
     assert_eq!(others.who(&token, NOW_S), Err(BadToken::Unverified));
 }
 
@@ -145,7 +145,7 @@ fn a_public_key_is_no_secret() {
     let (_, public) = generate_key().unwrap();
     let keys = Keys::new(vec![app("a", "k", "EdDSA", &public)], true);
     let payload = json!({ "app": "a", "sub": "u", "adm": true, "exp": NOW_S + 60 });
-    let der = keys.keys.values().next().unwrap().key.try_get_as_bytes().unwrap().to_vec();
+    let der = keys.app("a").keys[0].1.key.try_get_as_bytes().unwrap().to_vec();
     for secret in [public.as_bytes(), &der] {
         let header = Header { kid: Some("k".into()), ..Header::new(Algorithm::HS256) };
         let token = jsonwebtoken::encode(&header, &payload, &EncodingKey::from_secret(secret)).unwrap();
