@@ -198,6 +198,7 @@ fn run_tasks(node: &Arc<Node>, is_new: bool) {
     node.run(upgrade::run(node.clone()));
     node.run(gossip_key::keep_key(node.clone()));
     node.run(app_keys::run(node.clone()));
+    node.run(crate::tasks::access::run(node.clone()));
     node.run(moves::run(node.clone()));
     node.run(crate::cluster::split_planner::run(node.clone()));
     node.run(remove_replicas::run(node.clone()));

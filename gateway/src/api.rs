@@ -8,7 +8,7 @@ use stentor_gossip::Gossip;
 use stentor_proto::{
     Bytes,
     ids::{AppId, ApplyLevel, ShardId},
-    internal::{Heads, Lookup, Outcomes, Read, gateway_frame::Frame, lookup_done},
+    internal::{Heads, Lookup, Outcomes, Read, UserAccessRow, gateway_frame::Frame, lookup_done},
     reason::Reason,
     v1::{ConversationState, CopyFileRequest, File, HistoryResponse, Refusal, Safeguards, SubscribeRequest},
 };
@@ -69,7 +69,7 @@ impl Cluster for Core {
         Core::keys(self)
     }
 
-    fn caller(&self, bearer: &str) -> Result<Caller, Refusal> {
+    fn verify_token(&self, bearer: &str) -> Result<Caller, Refusal> {
         if !self.knows_placement() {
             return Err(Reason::Unavailable.refusal());
         }
@@ -87,13 +87,17 @@ impl Cluster for Core {
         }
     }
 
+    async fn read_access(&self, keys: Vec<Bytes>, min_head: u64) -> Result<Vec<UserAccessRow>, Refusal> {
+        crate::access::read(self, keys, min_head).await
+    }
+
     async fn commit_meta(&self, change: MetaChange) -> Result<MetaChanged, Refusal> {
         crate::meta::commit(self, change).await
     }
 
     async fn disowned(&self, caller: &Caller) -> Refusal {
         let judge = |caller: &Caller, now_s| self.keys().check(caller, now_s);
-        until_disowned(self.watch_keys(), (self.host(), caller), judge).await
+        until_disowned(self.watch_keys(), (self.cluster(), caller), judge).await
     }
 
     fn shard_of(&self, app: &AppId, id: &str) -> Result<ShardId, Reason> {

@@ -32,7 +32,7 @@ use stentor_transport::{
     Address, Host,
     outbound::Outbound,
     rtc::MediaServers,
-    token::{BadToken, Caller, Keys, UnknownKeys},
+    token::{Caller, Keys, UnknownKeys},
     view::Settings,
 };
 use tokio::{sync::watch, time::Instant};
@@ -130,6 +130,7 @@ pub struct Core {
     pub(crate) unknown_keys: UnknownKeys,
     /// For calls to the peer port of brokers; set at the start.
     pub(crate) peer_tls: std::sync::OnceLock<stentor_transport::tls::ClientTls>,
+    pub(crate) access_sources: crate::access::Sources,
     view: ArcSwap<View>,
     /// The address that each broker had announced when it first left the placement.
     removed_brokers: Mutex<BTreeMap<BrokerId, String>>,
@@ -155,6 +156,7 @@ impl Core {
         Self {
             services: Services::new(host.clone(), outbound, MediaServers::default(), limits, metrics.of_handlers()),
             links: Links::new(&host, &config.name, metrics.faults.clone()),
+            access_sources: crate::access::Sources::new(&config.name),
             config,
             host,
             metrics,
@@ -205,8 +207,8 @@ impl Core {
         self.keys.borrow().clone()
     }
 
-    /// Verifies a token. An unknown `kid` makes the brokers fetch its app's keys.
-    pub fn verify(&self, token: &str) -> Result<Caller, v1::Refusal> {
+    /// Verifies a token against the keys alone. An unknown `kid` makes the brokers fetch its app's keys.
+    pub(crate) fn verify(&self, token: &str) -> Result<Caller, v1::Refusal> {
         self.unknown_keys.verify(&self.keys(), token, self.wall_ms())
     }
 
@@ -380,7 +382,11 @@ impl Core {
         loop {
             interval.tick().await;
             self.each(|shard, around| shard.tick(around));
-            self.note_last_seen();
+            let now_ms = self.now_ms();
+            let due: Vec<_> = std::iter::from_fn(|| self.next_left(now_ms)).take(LAST_SEEN_PER_TICK).collect();
+            if !due.is_empty() {
+                tokio::spawn(self.clone().note_last_seen(due));
+            }
         }
     }
 
@@ -406,16 +412,11 @@ impl Core {
 
     /// The shards of users who are gone hear when they were here last: what nodes gossip is not kept. Slowly, since many may
     /// have gone at once.
-    fn note_last_seen(&self) {
-        let now_ms = self.now_ms();
-        let mut commands = Vec::new();
-        for _ in 0..LAST_SEEN_PER_TICK {
-            let Some((who, caller, session_no, _watch)) = self.next_left(now_ms) else { break };
-            // Erasure revokes the user's tokens. The command would write the name into the log again.
-            if caller.is_some_and(|caller| self.keys().check(&caller, self.wall_ms() / 1_000) == Err(BadToken::Revoked))
-            {
-                continue;
-            }
+    async fn note_last_seen(self: Arc<Self>, departures: Vec<Departure>) {
+        let checks: Vec<_> = departures.iter().map(|(_, caller, ..)| self.may_be_erased(caller.as_ref())).collect();
+        let (erased, mut commands) = (futures_util::future::join_all(checks).await, Vec::new());
+        // The command would write an erased user's name into the log again.
+        for ((who, _, session_no, _watch), _) in departures.into_iter().zip(erased).filter(|(_, erased)| !erased) {
             let is_here = self.gossip.see(who.app.as_str(), who.user.as_str()).is_some_and(|seen| seen.is_here());
             if let Some(shard) = self.shard_of(&who.app, who.user.as_str()).ok().filter(|_| !is_here) {
                 let used = command::move_cursors(&who.app, &who.user, &who.device, session_no, &[], &[]);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use stentor_api::Handlers;
 use stentor_engine::user::password::DEVICE_KIND;
 use stentor_proto::{
-    ids::{AppId, UserId},
+    ids::{AppId, DeviceId, UserId},
     reason::Reason,
     v1::Refusal,
 };
@@ -26,6 +26,11 @@ impl Core {
         let (expires_s, stored) =
             found.ok_or_else(|| Reason::Unauthenticated.with("the user or the password is wrong"))?;
         let mut caller = self.keys().password_caller((app, user), &stored, (expires_s, self.wall_ms() / 1_000))?;
+        // A revocation of the creator's device counts too.
+        let mut creator = caller.clone();
+        creator.claims.device = stored.creator.as_ref().and_then(|it| DeviceId::new(&it.device).ok());
+        self.cluster().check_access(&creator).await?;
+        self.cluster().check_access(&caller).await?;
         caller.device_kind.get_or_insert_with(|| DEVICE_KIND.into());
         Ok(caller)
     }

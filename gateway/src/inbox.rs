@@ -194,12 +194,14 @@ pub(crate) struct Inbox {
     notify: Notify,
     /// Whose token began the session; nobody's where one answer is waited for.
     caller: Option<Box<Caller>>,
+    /// The tags of the rows that can revoke or suspend that caller.
+    pub(crate) access_tags: Box<[u32]>,
 }
 
 impl Inbox {
     /// That of a session.
     pub(crate) fn of(caller: Caller) -> Self {
-        Self { caller: Some(Box::new(caller)), ..Self::default() }
+        Self { access_tags: stentor_api::access::tags_of(&caller), caller: Some(Box::new(caller)), ..Self::default() }
     }
 
     /// Whose token began the session.

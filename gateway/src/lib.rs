@@ -6,6 +6,7 @@
 
 #![forbid(unsafe_code)]
 
+mod access;
 mod admin;
 mod api;
 mod assets;
@@ -219,6 +220,7 @@ pub async fn start_on(
     tasks.spawn(placement::watch(core.clone(), peer_tls));
     tasks.spawn(core.clone().tick());
     tasks.spawn(core.clone().wake_sessions());
+    tasks.spawn(core.clone().recheck_sessions());
     tasks.spawn(stentor_api::tell_receipts(core.clone()));
     tasks.spawn(stentor_api::store_audit_records(core.clone()));
     tasks.spawn(health::run(core.clone()));

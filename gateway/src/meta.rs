@@ -3,6 +3,10 @@
 use std::time::Duration;
 
 use stentor_api::{MetaChange, MetaChanged};
+use stentor_engine::{
+    meta::access::{self, journal},
+    rules::LEVEL_6,
+};
 use stentor_proto::{
     internal::{GroupChanged, broker_client::BrokerClient},
     reason::Reason,
@@ -25,11 +29,17 @@ pub(crate) async fn commit(core: &Core, change: MetaChange) -> Result<MetaChange
     let (tls, brokers) = (core.peer_tls.get().ok_or(Reason::Unavailable)?, core.brokers());
     let reachable: Vec<_> = brokers.iter().filter(|broker| core.links.is_up(broker.id)).take(ATTEMPTS).collect();
     let (mut keys, mut failure) = (core.watch_keys(), Reason::Unavailable);
+    let head = core.services.access.head();
     for broker in reachable {
         let Ok(channel) = core.host.channel(broker.addr.clone(), tls) else { continue };
         let refusal = match timeout(ATTEMPT_TIMEOUT, Box::pin(call(channel, change.clone()))).await {
             Ok(Ok(changed)) => {
-                if matches!(change, MetaChange::SignOut(_) | MetaChange::EnablePush(_)) {
+                if let MetaChange::SignOut(sign_out) = &change
+                    && core.level() >= LEVEL_6
+                {
+                    let tags = [journal::tag(&access::of_revocation(sign_out))];
+                    let _ = timeout(ECHO_TIMEOUT, core.services.access.changed(head, &tags)).await;
+                } else if matches!(change, MetaChange::SignOut(_) | MetaChange::EnablePush(_)) {
                     let _ = timeout(ECHO_TIMEOUT, keys.changed()).await;
                 }
                 return Ok(changed);

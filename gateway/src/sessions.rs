@@ -28,6 +28,11 @@ impl Places {
         self.inboxes.iter().flatten().cloned().collect()
     }
 
+    /// The inboxes of the sessions that meet a condition.
+    pub(crate) fn matching(&self, is_wanted: impl Fn(&Inbox) -> bool) -> Vec<Arc<Inbox>> {
+        self.inboxes.iter().flatten().filter(|inbox| is_wanted(inbox)).cloned().collect()
+    }
+
     /// The inbox of a session, if it is here.
     pub(crate) fn get(&self, session: SessionPlace) -> Option<&Arc<Inbox>> {
         self.inboxes.get(session as usize)?.as_ref()

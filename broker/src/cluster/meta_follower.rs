@@ -56,7 +56,11 @@ pub(crate) async fn follow(node: Arc<Node>, reader: ShardReader, own: ReplicaId)
     let mut loader = Loader::new(&node.config);
     loop {
         applied.mark_unchanged();
-        match loader.load(&reader).await {
+        let loaded = loader.load(&reader).await;
+        if let Ok(Some(view)) = &loaded {
+            node.services.access.advance(&view.access_after(node.services.access.head()));
+        }
+        match loaded {
             Ok(Some(mut view)) if !loader.has_new_topology => {
                 relocate(&mut view, &node);
                 node.meta.publish(view);

@@ -36,6 +36,7 @@ const KINDS: &[Kind] = &[
     Kind::Revoked,
     Kind::AppRevoked,
     Kind::SignedOut,
+    Kind::AccessJournal,
 ];
 /// Rows of one scan.
 const SCAN_ROWS: usize = 64;
@@ -119,6 +120,7 @@ impl Loader {
         self.has_new_topology |= matches!(kind, Kind::Cluster | Kind::Placement | Kind::Broker);
         match row {
             Some(Row::Cluster(row)) => self.put_cluster(*row),
+            Some(Row::AccessJournal(row)) => self.view.access = Arc::new(row),
             Some(Row::Placement(row)) => {
                 self.view.slots = Arc::new(SlotMap::from_row(&row)?);
                 self.view.placement = Arc::new(row);

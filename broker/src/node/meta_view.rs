@@ -7,15 +7,17 @@ use std::{
 
 use stentor_engine::{
     membership::Goal,
-    meta::{find_suspension, numbers},
+    meta::{access::journal, find_suspension, numbers},
     placement::SlotMap,
     rescue::Fences,
+    rules::LEVEL_6,
 };
 use stentor_proto::{
     Bytes,
     ids::{ApplyLevel, BrokerId, Incarnation, META_SHARD, ReplicaId, ShardId},
     internal::{
-        AutoSplitState, BrokerInfo, BrokerRow, BrokerState, LeaderHint, Lineage, PlacementRow, PlacementView, Revoked,
+        AccessJournalRow, AutoSplitState, BrokerInfo, BrokerRow, BrokerState, LeaderHint, Lineage, PlacementRow,
+        PlacementView, Revoked,
     },
     reason::Reason,
     v1::{Refusal, Safeguards, Suspension},
@@ -87,7 +89,9 @@ pub(crate) struct MetaView {
     pub(crate) rescues: u32,
     /// The age in ms at which events are removed, by app.
     pub(crate) retentions: Arc<BTreeMap<Bytes, u64>>,
-    /// By app, each ordered by user. Some may have ended.
+    /// The latest changes of revocations and suspensions.
+    pub(crate) access: Arc<AccessJournalRow>,
+    /// The lists of level 5 by app, each ordered by user. Some may have ended.
     pub(crate) suspensions: SharedMap<Arc<str>, Arc<Vec<Suspension>>>,
 }
 
@@ -97,7 +101,18 @@ impl MetaView {
         self.retentions.get(app).copied().unwrap_or_default()
     }
 
-    /// A user's suspension, if one is in force.
+    /// Rises with each change of a revocation or suspension. It jumps after a rescue, which can lose changes.
+    pub(crate) fn access_head(&self) -> u64 {
+        self.access.head + if self.level >= LEVEL_6 { u64::from(self.rescues) << 40 } else { 0 }
+    }
+
+    /// The changes after an earlier [`Self::access_head`], as far as they are kept.
+    pub(crate) fn access_after(&self, head: u64) -> AccessJournalRow {
+        let stored_head = head.saturating_sub(self.access_head() - self.access.head);
+        AccessJournalRow { head: self.access_head(), ..journal::after(&self.access, stored_head) }
+    }
+
+    /// A user's suspension in a list of level 5, if it is in force.
     pub(crate) fn suspension(&self, app: &str, user: &str, now_ms: u64) -> Option<&Suspension> {
         find_suspension(self.suspensions.get(app)?.as_slice(), user, now_ms)
     }

@@ -16,8 +16,9 @@ use stentor_proto::{
     internal::{
         AttachHello, BotWebhookChanged, BrokerBatch, ChangeBotWebhook, ChangeGroup, DropInterest, EnablePushRequest,
         FeedWait, FetchKeysRequest, FetchKeysResponse, GatewayBatch, GroupChanged, Interest, InterestState,
-        PlacementView, Propose, Proposed, Registered, Revoke, WatchPlacementRequest, broker_frame::Frame as Out,
-        broker_server::Broker, command::Op, gateway_frame::Frame as In, interest_state, proposed,
+        PlacementView, Propose, Proposed, ReadAccessRequest, ReadAccessResponse, Registered, Revoke,
+        WatchPlacementRequest, broker_frame::Frame as Out, broker_server::Broker, command::Op,
+        gateway_frame::Frame as In, interest_state, proposed,
     },
     line,
     reason::Reason,
@@ -27,12 +28,11 @@ use stentor_raft_store::Pause;
 use stentor_transport::{
     line::{Line, Lines},
     role::Role,
-    view::Encoder,
 };
 use tokio::{sync::mpsc, task::JoinSet};
 use tonic::{Request, Response, Status};
 
-use super::revocations;
+use super::views::{view_changes, whole_views};
 use crate::{
     base::{
         queue::{Batches, next_batch},
@@ -42,7 +42,7 @@ use crate::{
     node::{
         Node,
         local::{Fit, Unfit, call, checked},
-        meta_view::{self, Meta, MetaView},
+        meta_view::Meta,
         ping,
         reads::{self, Arrival, QueuedRead},
     },
@@ -58,10 +58,8 @@ use crate::{
     },
 };
 
-type Outgoing<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
+pub(super) type Outgoing<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
-/// Changes of leaders are told together.
-const LEADERS_SETTLE: Duration = Duration::from_millis(100);
 /// How often a gateway gets the cluster's time, and how often agreement is checked while there is none.
 const TIME_INTERVAL: Duration = Duration::from_secs(10);
 const TIME_RETRY_DELAY: Duration = Duration::from_millis(200);
@@ -93,6 +91,15 @@ impl Broker for GatewayService {
             false => whole_views(self.node.clone(), cluster_id, revoked_by_app),
         };
         Ok(Response::new(Box::pin(futures_util::stream::select(times.flatten(), views))))
+    }
+
+    async fn read_access(&self, request: Request<ReadAccessRequest>) -> Result<Response<ReadAccessResponse>, Status> {
+        let ReadAccessRequest { keys, min_head, cluster_id } = request.into_inner();
+        if self.node.meta.view().is_none_or(|view| view.cluster_id != cluster_id) {
+            return Err(Status::failed_precondition(Reason::WrongCluster.code()));
+        }
+        let rows = crate::node::user_access::rows(&self.node, &keys, min_head).await;
+        Ok(Response::new(ReadAccessResponse { rows: rows.map_err(|it| crate::status::from_refusal(&it))? }))
     }
 
     async fn record_sign_out(&self, request: Request<Revoke>) -> Result<Response<SignOutResponse>, Status> {
@@ -145,65 +152,6 @@ fn agreed_times(node: Arc<Node>, cluster_id: String) -> Outgoing<PlacementView> 
             }
         });
     Box::pin(times.take_until(stopped))
-}
-
-/// The view, and then its changes. A gateway that reads slowly gets several changes as one.
-fn view_changes(node: Arc<Node>, cluster_id: String) -> Outgoing<PlacementView> {
-    let start = (node, cluster_id, Encoder::default());
-    let views = futures_util::stream::unfold(start, |(node, cluster_id, mut encoder)| async move {
-        let changed = |view: &MetaView| {
-            let messages = encoder.encode(view.snapshot(meta_view::leader_hints(&node.replicas)));
-            (!messages.is_empty()).then(|| for_cluster(&cluster_id, &view.cluster_id, messages))
-        };
-        let messages = next_change(&node, changed).await?;
-        Some((futures_util::stream::iter(messages), (node, cluster_id, encoder)))
-    });
-    Box::pin(views.flatten())
-}
-
-/// Gateways up to 0.3.0 get the whole view after each change.
-fn whole_views(node: Arc<Node>, cluster_id: String, revoked_by_app: bool) -> Outgoing<PlacementView> {
-    let start = (node, cluster_id, None::<PlacementView>);
-    let views = futures_util::stream::unfold(start, move |(node, cluster_id, last)| async move {
-        let changed = |view: &MetaView| {
-            let now = view.to_proto(meta_view::leader_hints(&node.replicas));
-            (last.as_ref() != Some(&now)).then_some(now)
-        };
-        let view = next_change(&node, changed).await?;
-        let messages = revocations::messages(last.as_ref(), view.clone(), revoked_by_app);
-        let messages = for_cluster(&cluster_id, &view.cluster_id, messages);
-        Some((futures_util::stream::iter(messages), (node, cluster_id, Some(view))))
-    });
-    Box::pin(views.flatten())
-}
-
-fn for_cluster(wanted: &str, own: &str, messages: Vec<PlacementView>) -> Vec<Result<PlacementView, Status>> {
-    if !wanted.is_empty() && wanted != own {
-        return vec![Err(Status::failed_precondition(Reason::WrongCluster.code()))];
-    }
-    messages.into_iter().map(Ok).collect()
-}
-
-/// Waits until `changed` finds something new in the view or the leaders; `None` when the broker stops.
-async fn next_change<T>(node: &Node, mut changed: impl FnMut(&MetaView) -> Option<T>) -> Option<T> {
-    let (mut changes, mut leaders) = (node.meta.watch(), node.leaders.subscribe());
-    loop {
-        leaders.mark_unchanged();
-        let view = changes.borrow_and_update().clone();
-        if let Some(change) = view.as_deref().and_then(&mut changed) {
-            return Some(change);
-        }
-        tokio::select! {
-            changed = changes.changed() => changed.ok()?,
-            changed = leaders.changed() => {
-                changed.ok()?;
-                // Elections come in bursts, which share a message. Requests wait for the placement that follows
-                // the election in the child of a split, so that is not held back.
-                let _ = tokio::time::timeout(LEADERS_SETTLE, changes.changed()).await;
-            }
-            () = node.stop.cancelled() => return None,
-        }
-    }
 }
 
 /// Ends with an answer, unless that comes another way.

@@ -6,3 +6,4 @@ pub(crate) mod gateway;
 pub(crate) mod peer;
 mod revocations;
 pub(crate) mod scrape;
+mod views;

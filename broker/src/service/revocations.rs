@@ -1,12 +1,50 @@
-//! Splits the revocations of a placement by app, for gateways up to 0.3.0. They receive only the apps that have changed, and no
-//! message has more than one app's limit.
+//! Builds the lists of revocations and suspensions that gateways up to 0.3.0 need. Revocations travel app by app, when they
+//! have changed.
 
 use std::collections::BTreeMap;
 
+use stentor_engine::limits::PEER_MESSAGE_BYTES;
 use stentor_proto::{
-    Bytes,
+    Bytes, Message,
     internal::{PlacementView, Revoke, Revoked},
+    v1::{Refusal, Suspension},
 };
+use stentor_transport::suspended;
+
+use crate::node::{Node, user_access};
+
+/// Pages of 1,000 rows that are read for one view.
+const MAX_PAGES: usize = 250;
+
+/// Adds the rows of level 6 to a view's lists. A gateway that cannot take them all gets a view that refuses every token.
+pub(super) async fn with_rows(node: &Node, view: PlacementView, by_app: bool) -> Result<PlacementView, Refusal> {
+    let (mut complete, mut after) = (view.clone(), Bytes::new());
+    let mut suspensions = BTreeMap::<String, Vec<Suspension>>::new();
+    for _ in 0..MAX_PAGES {
+        let page = user_access::page(node, None, &after).await?;
+        complete.revoked.get_or_insert_default().tokens.extend(page.revoked);
+        page.suspensions.into_iter().for_each(|(app, suspension)| suspensions.entry(app).or_default().push(suspension));
+        after = page.next;
+        if after.is_empty() {
+            break;
+        }
+    }
+    // An app that the view still has a list of was migrated since, perhaps in the middle of these pages.
+    for app in complete.apps.iter_mut().filter(|app| app.suspended.is_empty()) {
+        app.suspended = suspensions.get(&app.app).map(|all| suspended::pack(all)).unwrap_or_default();
+    }
+    if after.is_empty()
+        && messages(None, complete.clone(), by_app).iter().all(|it| it.encoded_len() <= PEER_MESSAGE_BYTES)
+    {
+        return Ok(complete);
+    }
+    tracing::warn!(
+        event = "gateway_outdated",
+        "a gateway of 0.3.0 or older cannot hold all settings, so it serves no app; upgrade it"
+    );
+    // Without an instance it runs no consumers and removes no files, as during a restore.
+    Ok(PlacementView { apps: Vec::new(), revoked: Some(Revoked::default()), instance: 0, ..view })
+}
 
 /// The messages that bring a gateway from `last` to `view`. A gateway of 0.2.0 does not ask for them `by_app`.
 pub(super) fn messages(last: Option<&PlacementView>, mut view: PlacementView, by_app: bool) -> Vec<PlacementView> {

@@ -1,5 +1,6 @@
 //! Background work that a shard's leader does for that shard.
 
+pub(crate) mod access;
 mod batch;
 mod bot_inboxes;
 pub(crate) mod client_ids;

@@ -13,7 +13,8 @@ use super::batch::Batch;
 pub(super) async fn run(batch: &Batch<'_>) -> Option<()> {
     let (conversation, view) = (ConversationId::new(batch.id).ok()?, batch.node.meta.view()?);
     let checks = batch.node.services.screener.checks(&batch.app, view.keys.content_checks(&batch.app));
-    let rows = match checks.is_some() || view.keys.has_suspensions(&batch.app) {
+    let rows = match checks.is_some() || view.keys.has_suspensions(&batch.app) || batch.node.services.access.head() > 0
+    {
         true => batch.hosted.reader.rows(batch.tasks.iter().map(|task| task.key.clone()).collect()).await.ok()?,
         false => vec![None; batch.tasks.len()],
     };
@@ -39,7 +40,8 @@ async fn check(
     let no = u64::from_be_bytes(*task.key.as_bytes().last_chunk()?);
     let mut due = Due { at_ms: task.due_ms, no, ..Due::default() };
     if let Some(author) = message.and_then(|it| it.actor.as_ref()).and_then(|it| str::from_utf8(&it.user).ok()) {
-        due.suspended = batch.node.meta.view()?.suspension(batch.app.as_str(), author, batch.node.wall_ms()).is_some();
+        let found = crate::node::user_access::suspension(batch.node, batch.app.as_str(), author, batch.node.wall_ms());
+        due.suspended = found.await.ok()?.is_some();
     }
     if let Some((checks, message)) = checks.zip(message).filter(|_| !due.suspended) {
         match Box::pin(checks.screen_due(conversation.as_str(), message)).await {

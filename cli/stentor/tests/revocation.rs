@@ -156,6 +156,29 @@ async fn a_revoked_user_is_cut_off_on_every_gateway_in_time() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn one_broker_suffices_to_check_a_token_and_without_any_it_is_refused() {
+    let cluster = Processes::up(1, 1);
+    let [ann, bob, cat, dan] = ["ann", "bob", "cat", "dan"].map(|user| cluster.token(user, "phone"));
+    cluster.run_line("admin revoke --user ann").well();
+    cluster.run_line("admin suspend bob").well();
+    for broker in ["broker-1", "broker-2", "broker-3"] {
+        assert_eq!(refused(cluster.channel(broker), bob.clone()).await, "USER_SUSPENDED");
+    }
+    // This gateway has seen none of the changes.
+    cluster.node("kill", "gateway-1");
+    cluster.node("start", "gateway-1");
+    cluster.node("kill", "broker-1");
+    cluster.node("kill", "broker-2");
+    // The call needs no shard.
+    let call =
+        async |token| Way::Http(cluster.channel("gateway-1"), token).call("Presence/Get", &json!({})).await.err();
+    assert_eq!(greeted(&cluster, "gateway-1", ann).await.1, Err("TOKEN_REVOKED".into()));
+    assert_eq!((call(bob).await, call(cat).await), (Some("USER_SUSPENDED".into()), None));
+    cluster.node("kill", "broker-3");
+    assert_eq!(call(dan).await, Some("UNAVAILABLE".into()));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn who_came_with_a_removed_key_is_cut_off_in_time() {
     let cluster = Processes::up(2, 2);
     let channel = cluster.channel("gateway-1");

@@ -125,6 +125,71 @@ impl Traffic {
     }
 }
 
+/// Revokes a user, a device and a token, suspends a user and erases one. Returns their tokens.
+fn bar_users(cluster: &Mixed, prefix: &str) -> Vec<String> {
+    let acts = [
+        "revoke --user USER",
+        "revoke --user USER --device phone",
+        "revoke --revoked-token TOKEN",
+        "suspend USER",
+        "erase-user USER",
+    ];
+    let bar = |(n, act): (usize, &str)| {
+        let user = format!("{prefix}-{n}");
+        let token = cluster.output(Build::Released, &format!("token --user {user} --device phone")).trim().to_owned();
+        let accepted = || {
+            Probe::commands(cluster, &token)
+                .iter_mut()
+                .map(|it| it.output().unwrap())
+                .filter(|it| it.status.success())
+                .count()
+        };
+        wait_until("all nodes accept the token", || accepted() == 4);
+        cluster.output(Build::Released, &format!("admin {}", act.replace("USER", &user).replace("TOKEN", &token)));
+        wait_until("the token is refused", || accepted() == 0);
+        token
+    };
+    acts.into_iter().enumerate().map(bar).collect()
+}
+
+/// Calls all nodes with refused tokens until it is stopped. None may ever be accepted.
+struct Probe(Traffic);
+
+impl Probe {
+    /// A call at each node.
+    fn commands(cluster: &Mixed, token: &str) -> Vec<Command> {
+        let at = |node: &Value| {
+            let server = node["quic"].as_str().or(node["api"].as_str()).unwrap();
+            cluster.command(Build::Released, &["conversation", "list", "--server", server, "--token", token])
+        };
+        list(&cluster_file(cluster.folder.path())["nodes"]).iter().map(at).collect()
+    }
+
+    fn start(cluster: &Mixed, tokens: Vec<String>) -> Self {
+        let mut commands: Vec<_> = tokens.iter().flat_map(|token| Self::commands(cluster, token)).collect();
+        let stop = Arc::new(AtomicBool::new(false));
+        let (stopped, mut refused, mut is_last) = (stop.clone(), 0, false);
+        let sender = std::thread::spawn(move || {
+            while !std::mem::replace(&mut is_last, stopped.load(Ordering::Relaxed)) {
+                for command in &mut commands {
+                    let ended = Ended::new(command.output().unwrap());
+                    assert_ne!(ended.code, 0, "{command:?}");
+                    refused +=
+                        usize::from(["TOKEN_REVOKED", "USER_SUSPENDED"].iter().any(|it| ended.stderr.contains(it)));
+                }
+            }
+            refused
+        });
+        Self(Traffic { stop, sender })
+    }
+
+    fn stop(self) {
+        let refused = self.0.stop();
+        println!("{refused} attempts with revoked tokens were refused");
+        assert!(refused >= 20);
+    }
+}
+
 /// A device of Bob that moves both cursors with every event of a conversation.
 struct Reader {
     client: Client,
@@ -242,6 +307,7 @@ fn the_third_release_is_upgraded_and_exchanges_encrypted_messages_in_every_mix()
     }
     let reads = ["history work", "card show work 4", "push show --user bob", "contact list"];
     let (check_reads, round) = (same_reads(&cluster, &reads), Cell::new(0));
+    let probe = Probe::start(&cluster, bar_users(&cluster, "early"));
     let check = |cluster: &Mixed| {
         check_reads(cluster);
         assert_eq!(cluster.output(Build::This, "file get work 3 --output - --user bob"), "soup");
@@ -260,9 +326,14 @@ fn the_third_release_is_upgraded_and_exchanges_encrypted_messages_in_every_mix()
     upgrade_and_roll_back(&cluster, 5, check, |cluster| {
         // Gateways and backup jobs of this release follow splits.
         cluster.replace("gateway-1", Build::Released);
+        // They also learn what is revoked after the migration.
         cluster.split_all_shards();
+        let late = Probe::start(cluster, bar_users(cluster, "late"));
         old(&format!("admin backup create {folder}/backups"));
+        cluster.replace("gateway-1", Build::This);
+        late.stop();
     });
+    probe.stop();
     crate::support::run(&["admin", "backup", "drill", &format!("{folder}/backups")], b"").well();
 }
 

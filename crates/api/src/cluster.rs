@@ -10,7 +10,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ShardId},
     internal::{
         ChangeBotWebhook, ChangeGroup, ConsumerGroup, EnablePushRequest, Heads, Integrations, Lookup, Read, Revoke,
-        lookup_done,
+        UserAccessRow, lookup_done,
     },
     reason::Reason,
     v1::{
@@ -73,8 +73,11 @@ pub trait Cluster: Send + Sync + 'static {
     /// The signing keys, revocations and settings of all apps, as this node last heard them.
     fn keys(&self) -> Arc<Keys>;
 
-    /// The owner of a token that is valid now.
-    fn caller(&self, token: &str) -> Result<Caller, Refusal>;
+    /// The owner of a token that the keys accept. It may be revoked or suspended: requests are authenticated by `caller`.
+    fn verify_token(&self, token: &str) -> Result<Caller, Refusal>;
+
+    /// The access row of each key, from a copy of the meta shard that has the change `min_head`.
+    async fn read_access(&self, keys: Vec<Bytes>, min_head: u64) -> Result<Vec<UserAccessRow>, Refusal>;
 
     /// Waits until a caller's token expires or is revoked.
     async fn disowned(&self, caller: &Caller) -> Refusal;
@@ -135,11 +138,6 @@ pub trait Cluster: Send + Sync + 'static {
 }
 
 impl dyn Cluster {
-    /// Refuses a suspended user, in whose name an admin wants to act.
-    pub fn check_suspension(&self, user: &Claims) -> Result<(), Refusal> {
-        Ok(self.keys().check_suspension(user, self.host().wall_ms() / 1_000)?)
-    }
-
     /// All shards in ascending order, the meta shard included.
     pub fn shards(&self) -> Vec<ShardId> {
         self.slots().shards().map(|(shard, _)| shard).collect()
@@ -164,12 +162,13 @@ impl dyn Cluster {
 /// See [`Cluster::disowned`]: judges with each change of what tokens are judged by, and looks at the clock.
 pub async fn until_disowned<T>(
     mut changes: watch::Receiver<T>,
-    (host, caller): (&Host, &Caller),
+    (cluster, caller): (&dyn Cluster, &Caller),
     judge: impl Fn(&Caller, u64) -> Result<(), BadToken>,
 ) -> Refusal {
+    let mut access_lost = std::pin::pin!(cluster.access_lost(caller));
     loop {
         changes.mark_unchanged();
-        let now_ms = host.wall_ms();
+        let now_ms = cluster.host().wall_ms();
         if let Err(bad) = judge(caller, now_ms / 1_000) {
             return bad.into();
         }
@@ -178,6 +177,7 @@ pub async fn until_disowned<T>(
         let later = tokio::time::sleep(Duration::from_millis(left_ms));
         tokio::select! {
             changed = changes.changed() => if changed.is_err() { return Reason::Unavailable.refusal() },
+            why = &mut access_lost => return why.into(),
             () = later => {}
         }
     }

@@ -36,6 +36,8 @@ pub struct Services {
     pub outbound: Outbound,
     /// The STUN, TURN and LiveKit servers of the node's configuration.
     pub media_servers: MediaServers,
+    /// The revocations and suspensions of recent callers.
+    pub access: crate::access::Cache,
     /// The token buckets.
     pub rates: RateLimiter,
     /// The memory of open requests.
@@ -76,6 +78,7 @@ impl Services {
             screener: Screener::new(host, outbound.clone(), max_body_bytes, counters.checks.clone()),
             outbound,
             media_servers,
+            access: Default::default(),
             rates,
             memory: RequestMemory::for_node(stentor_telemetry::memory_limit()),
             draining: watch::Sender::new(false),

@@ -383,6 +383,12 @@ row_kinds! {
     0x4a Suspended: Suspended(SuspendedRow),                       5 Id        Lifted    Never   Manifest Refused;
     /// An app's consumer groups, webhooks, push credentials and filters. Sub key: app.
     0x4b Integrations: Integrations(Integrations, Box),            5 Id        NoName    Never   Manifest Refused;
+    /// The latest changes of `UserAccess` rows, by which nodes keep their caches current.
+    0x5d AccessJournal: AccessJournal(AccessJournalRow),           6 Empty     NoName    Never   Local    Refused;
+    /// Revocations, sign-outs or the suspension of one user. An erasure leaves a hash. Sub key: see `meta::access`.
+    0x5e UserAccess: UserAccess(UserAccessRow, Box),               6 Id        Stays     Never   Manifest Refused;
+    /// The time at which a `UserAccess` row ends. It is removed with that row.
+    0x5f AccessExpiry: AccessExpiry(AccessExpiryRow),              6 Time      Stays     Never   Local    Refused;
     /// How far a replica has applied its log.
     0x61 Applied: Applied(AppliedRow, Box),                        1 Empty     NoName    Never   Local    Refused;
     /// Keys of erased data that a replica's files may still hold. Removed once they are rewritten.

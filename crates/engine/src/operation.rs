@@ -207,7 +207,7 @@ operations! {
     ChangePayment
     EnableEncryption CommitGroup Annotate ConfirmWelcome NoteKeyChange
     ReadThread Forget ForgetUser PutRetention
-    PutAppConfig PutIntegrations PutSafeguards Suspend
+    PutAppConfig PutIntegrations PutSafeguards Suspend MaintainAccess
     PutSignInCode UseSignInCode PutDevicePassword RevokeDevicePasswords
     ChangePush ChangeKeys
     ChangeBotInbox

@@ -128,7 +128,7 @@ impl Courier {
             let stored = settings.borrow_and_update().clone();
             let bot = stored.bot.clone().unwrap_or_default();
             let is_active = webhook_of(&stored).is_some();
-            let wait = if is_active && self.is_barred(&bot) {
+            let wait = if is_active && self.is_barred(&bot).await {
                 self.confirm(&bot).await;
                 // Otherwise each tick would confirm again, and wake the shard.
                 self.delivery.begin_round();
@@ -141,7 +141,7 @@ impl Courier {
                 };
                 self.busy = busy.upgrade().filter(|_| !read.as_ref().is_ok_and(Vec::is_empty));
                 match read {
-                    Ok(_) if self.is_barred(&bot) => Duration::ZERO,
+                    Ok(_) if self.is_barred(&bot).await => Duration::ZERO,
                     Ok(updates) => self.deliver(&stored, &bot, &updates).await?,
                     Err(refusal) => {
                         let (app, bot, reason) = (self.lease.app.as_str(), bot.user.as_str(), refusal.reason.as_str());
@@ -164,9 +164,9 @@ impl Courier {
         Ok(())
     }
 
-    /// Whether the bot's token is refused now. A suspension is no part of its settings. It reads only this node's memory.
-    fn is_barred(&self, bot: &Bot) -> bool {
-        self.lease.handlers.bot_caller(&self.lease.app, &bot.user).is_err()
+    /// Whether the bot's token is refused now. A suspension is no part of its settings.
+    async fn is_barred(&self, bot: &Bot) -> bool {
+        self.lease.handlers.bot_caller(&self.lease.app, &bot.user).await.is_err()
     }
 
     /// Confirms what was delivered, and returns the next updates with their present content.

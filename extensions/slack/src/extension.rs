@@ -94,7 +94,7 @@ async fn post(core: &Arc<Core>, request: Request<RequestBody>) -> Result<(), Fai
         return Err(Reason::Unavailable.refusal().into());
     }
     let (handlers, address) = (Handlers::new(core.clone()), Prefix::Slack.rest(head.uri.path()));
-    let (caller, _) = handlers.open_slack_address(address)?;
+    let (caller, _) = handlers.open_slack_address(address).await?;
     let declared_bytes =
         head.headers.get(header::CONTENT_LENGTH).and_then(|it| it.to_str().ok()?.parse::<usize>().ok());
     handlers.admit_conversion(&caller, declared_bytes, MAX_REQUEST_BYTES)?;
@@ -103,7 +103,7 @@ async fn post(core: &Arc<Core>, request: Request<RequestBody>) -> Result<(), Fai
     let (queue, owner) = (&core.services().queues.conversions, queue_owner(&caller));
     let message = queue.run_sized(&owner, body.len(), move || payload::message(&body, max_bytes)).await??;
     // The address can have been revoked while the body arrived.
-    let (caller, conversation) = handlers.open_slack_address(address)?;
+    let (caller, conversation) = handlers.open_slack_address(address).await?;
     let mut send = Send { conversation, ..message };
     let sent = match Box::pin(handlers.call::<messages::Send>(&caller, send.clone())).await {
         // The alert matters more than its `<!channel>`.

@@ -27,9 +27,9 @@ use stentor_transport::token::{self, Caller};
 use crate::{Error, Params, markup, methods, objects::Scene};
 
 /// The caller of a bot's token. Other tokens are not accepted in a path.
-pub(crate) fn authenticate(handlers: &Handlers, token: &str) -> Result<Caller, Error> {
+pub(crate) async fn authenticate(handlers: &Handlers, token: &str) -> Result<Caller, Error> {
     token::bot::number_of(token).ok_or_else(Error::unauthorized)?;
-    Ok(handlers.cluster().caller(token)?)
+    Ok(handlers.cluster().caller(token).await?)
 }
 
 /// Runs the method that a webhook's response names, if it names one.
@@ -52,7 +52,7 @@ pub async fn call_from_webhook(
     if method.is_empty() || method.to_ascii_lowercase().starts_with("get") {
         return Ok(());
     }
-    let caller = handlers.bot_caller(app, &bot.user)?;
+    let caller = handlers.bot_caller(app, &bot.user).await?;
     Call::new(handlers, &caller, None, params)?.run(&method).await.map(drop)
 }
 

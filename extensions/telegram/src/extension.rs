@@ -89,7 +89,7 @@ impl Route {
     }
 
     async fn call(&self, files: &BotFiles<'_>, method: &str, head: &Parts, body: RequestBody) -> Result<Bytes, Error> {
-        let caller = authenticate(&self.handlers, files.token)?;
+        let caller = authenticate(&self.handlers, files.token).await?;
         if head.method != Method::GET && head.method != Method::POST {
             return Err(Reason::Malformed.with("a method is called by GET or POST").into());
         }
@@ -148,7 +148,7 @@ impl Route {
     }
 
     async fn download(&self, files: &BotFiles<'_>, path: &str, head: Parts) -> Result<Response, Error> {
-        authenticate(&self.handlers, files.token)?;
+        authenticate(&self.handlers, files.token).await?;
         let path = native_file_path(path).filter(|_| head.method == Method::GET || head.method == Method::HEAD);
         files.download(head, &path.ok_or_else(|| Error::not_found(""))?).await.map_err(|refusal| {
             if refusal.reason == Reason::UnknownFile.code() { Error::not_found("") } else { refusal.into() }

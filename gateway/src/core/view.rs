@@ -126,6 +126,8 @@ impl Core {
             self.view.store(next.clone());
         }
         self.gossip.hear_keys(&view.gossip_keys);
+        // Before the keys, whose lists lose what a migration has moved into rows.
+        view.access.iter().for_each(|journal| self.services.access.advance(journal));
         self.take_keys(&snapshot.settings);
         // After the keys: with an instance, sweeps remove the data of the apps that the keys lack.
         if next.instance != view.instance {

@@ -98,7 +98,7 @@ impl BotFiles<'_> {
     /// Stores a file as the bot, and returns it complete.
     pub async fn upload(&self, conversation: &str, mut file: File, content: Upload) -> Result<File, Refusal> {
         let context = self.context(Request::new(()).into_parts().0)?;
-        let claims = context.admit(tus::write_cost())?;
+        let claims = context.admit(tus::write_cost()).await?;
         let bytes = match content {
             Upload::Bytes(bytes) => bytes,
             Upload::Url(url, max_bytes) => {

@@ -58,7 +58,7 @@ fn parameter<'a>(context: &'a Context, name: &str) -> Option<&'a str> {
 async fn authorize(context: &Context, target: &Target) -> Result<(User, Record), Refusal> {
     let Target { conversation, id, .. } = target;
     let Some(grant) = parameter(context, "grant") else {
-        let claims = context.admit(Cost::of(Meter::Calls, 1))?;
+        let claims = context.admit(Cost::of(Meter::Calls, 1)).await?;
         let row = context.handlers.open_file(&claims, conversation, id).await?;
         return Ok(((&claims).into(), Record::new(&claims, conversation, &row)?));
     };

@@ -61,8 +61,8 @@ impl Context {
     }
 
     /// Verifies the bearer token, and charges the request to its user's rates.
-    pub(super) fn admit(&self, cost: Cost) -> Result<Claims, Refusal> {
-        let caller = stentor_api::caller(&*self.core, &MetadataMap::from_headers(self.head.headers.clone()));
+    pub(super) async fn admit(&self, cost: Cost) -> Result<Claims, Refusal> {
+        let caller = stentor_api::caller(&*self.core, &MetadataMap::from_headers(self.head.headers.clone())).await;
         let caller = caller.map_err(|status| to_refusal(&status).unwrap_or_else(|| Reason::Internal.refusal()))?;
         if let Some(bot) = &caller.bot {
             stentor_engine::bot::scope::require(bot, stentor_proto::v1::BotScope::Files)?;

@@ -76,7 +76,7 @@ fn progress(status: StatusCode, record: &Record, offset: u64) -> Response {
 /// `POST /files`.
 pub(super) async fn create(context: &Context, body: RequestBody) -> Result<Response, Refusal> {
     let Context { files, handlers, head, .. } = context;
-    let claims = context.admit(write_cost())?;
+    let claims = context.admit(write_cost()).await?;
     context.charge(&claims, &body);
     let size = number(context, "Upload-Length")?;
     files.check_size("Upload-Length", size)?;
@@ -139,7 +139,7 @@ async fn settle(context: &Context, claims: &Claims, record: &Record, chain: Opti
 
 /// `HEAD`. It completes a file whose last request ended before that.
 pub(super) async fn status(context: &Context, target: &Target) -> Result<Response, Refusal> {
-    let claims = context.admit(read_cost())?;
+    let claims = context.admit(read_cost()).await?;
     let record = context.own_upload(&claims, target).await?;
     let offset = settle(context, &claims, &record, chain(context, &record).await?).await?;
     Ok(progress(StatusCode::OK, &record, offset)
@@ -149,7 +149,7 @@ pub(super) async fn status(context: &Context, target: &Target) -> Result<Respons
 
 /// `PATCH`.
 pub(super) async fn append(context: &Context, target: &Target, body: RequestBody) -> Result<Response, Refusal> {
-    let claims = context.admit(read_cost())?;
+    let claims = context.admit(read_cost()).await?;
     context.charge(&claims, &body);
     if !has_content(context) {
         let refusal = Reason::BadContentType.with(format!("`Content-Type` must be {CONTENT_TYPE}"));
@@ -172,7 +172,7 @@ pub(super) async fn append(context: &Context, target: &Target, body: RequestBody
 
 /// `DELETE`.
 pub(super) async fn terminate(context: &Context, target: &Target) -> Result<Response, Refusal> {
-    let claims = context.admit(write_cost())?;
+    let claims = context.admit(write_cost()).await?;
     match context.own_upload(&claims, target).await {
         Ok(record) => context.files.remove(&context.handlers, &claims, &record).await?,
         Err(refusal) if refusal.retryable || is(&refusal, Reason::UnknownFile) => return Err(refusal),
@@ -184,7 +184,7 @@ pub(super) async fn terminate(context: &Context, target: &Target) -> Result<Resp
 
 /// `PUT …/thumbnail`.
 pub(super) async fn set_poster(context: &Context, target: &Target, mut body: RequestBody) -> Result<Response, Refusal> {
-    let (files, claims) = (&context.files, context.admit(write_cost())?);
+    let (files, claims) = (&context.files, context.admit(write_cost()).await?);
     context.charge(&claims, &body);
     let record = context.own_upload(&claims, target).await?;
     if !record.is_complete {

@@ -44,6 +44,7 @@ impl Session {
         let (place, token_ends_s) = (core.places.enter(&inbox), inbox.caller().map_or(0, |caller| caller.expires_s));
         // What was revoked since its token was looked at did not find it.
         core.judge(&inbox);
+        core.recheck_new(&inbox);
         Box::new(Self {
             core: core.clone(),
             place,
@@ -102,7 +103,10 @@ pub(super) async fn greet(
     if timeout(PLACEMENT_TIMEOUT, core.placement_known()).await.is_err() {
         return Err(Reason::Unavailable.with("no broker has told this gateway the cluster's placement"));
     }
-    let mut caller = verified.map_or_else(|| core.verify(&hello.token), |caller| Ok(*caller))?;
+    let mut caller = match verified {
+        Some(caller) => *caller,
+        None => Box::pin(core.authenticate(&hello.token)).await?,
+    };
     if caller.bot.is_some() {
         return Err(Reason::MissingScope.with("a bot's token opens no device session; use gRPC or HTTP"));
     }

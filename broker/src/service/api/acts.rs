@@ -7,7 +7,7 @@
 use std::sync::LazyLock;
 
 use prost_reflect::{DescriptorPool, DynamicMessage, Kind, ReflectMessage, Value};
-use stentor_api::{Act, Recording, Repeats, caller};
+use stentor_api::{Act, Cluster, Recording, Repeats, bearer};
 use stentor_engine::ledger::audit::pseudonym;
 use stentor_proto::{Bytes, DESCRIPTORS, Message, method::Retry, reason::Reason, v1::RestoreRequest};
 use tonic::{Status, metadata::MetadataMap};
@@ -171,7 +171,8 @@ impl Api {
     }
 
     fn act(&self, metadata: &MetadataMap, level: Level, method: &str, described: Description) -> Option<Act> {
-        let (caller, Description { repeats, mut target, mut user, detail }) = (caller(self, metadata).ok()?, described);
+        let caller = self.verify_token(bearer(metadata)?).ok()?;
+        let Description { repeats, mut target, mut user, detail } = described;
         let mut act = Act::new(&caller.claims, &caller.owner().claims, &format!("Admin/{method}"), repeats);
         if method == "EraseUser" {
             target = pseudonym(act.app.as_str(), &std::mem::take(&mut user));

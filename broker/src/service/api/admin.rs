@@ -231,8 +231,8 @@ impl ServerStreamingService<ReadShardRequest> for ReadShard {
     fn call(&mut self, request: Request<ReadShardRequest>) -> Self::Future {
         let api = self.0.clone();
         Box::pin(async move {
-            api.admin(request.metadata(), Level::Operator, "ReadShard")?;
-            let mut caller = caller(&api, request.metadata())?;
+            api.admin(request.metadata(), Level::Operator, "ReadShard").await?;
+            let mut caller = caller(&api, request.metadata()).await?;
             // A large shard may take longer than a token lasts. Only a revocation ends it.
             caller.claims.expires_s = u64::MAX;
             let rows = backup::read(&api.node, request.get_ref()).await.map_err(refused)?;
@@ -252,7 +252,7 @@ impl Api {
     ) -> Result<Bytes, Status> {
         let entry = entry(path).ok_or_else(|| Status::unimplemented(""))?;
         let method = entry.path.rsplit('/').next().unwrap_or_default();
-        let admin = self.admin(&metadata, entry.level, method)?;
+        let admin = self.admin(&metadata, entry.level, method).await?;
         if self.node.environment.absent_methods.contains(&entry.path) {
             return Err(refused(Reason::NotBuilt.with("this broker was built without the extensions")));
         }

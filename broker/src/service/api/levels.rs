@@ -27,8 +27,8 @@ pub(super) fn operator_only(what: &str) -> Refusal {
 
 impl Api {
     /// The claims of an admin who may call a method of this level.
-    pub(super) fn admin(&self, metadata: &MetadataMap, level: Level, method: &str) -> Result<Claims, Status> {
-        let claims = caller(self, metadata)?.claims;
+    pub(super) async fn admin(&self, metadata: &MetadataMap, level: Level, method: &str) -> Result<Claims, Status> {
+        let claims = caller(self, metadata).await?.claims;
         if !claims.admin {
             return Err(because(Reason::AdminOnly));
         }
@@ -38,10 +38,10 @@ impl Api {
         Ok(claims)
     }
 
-    /// Whether the token is the operator's, whichever app the call acts on.
+    /// Whether an authenticated call's token is the operator's, whichever app the call acts on.
     pub(super) fn is_operator(&self, metadata: &MetadataMap) -> bool {
         let token = bearer(metadata).and_then(|bearer| ForApp::split(bearer).ok());
-        token.and_then(|(token, _)| Cluster::caller(self, token).ok()).is_some_and(|own| {
+        token.and_then(|(token, _)| self.verify_token(token).ok()).is_some_and(|own| {
             let has_operator_key = self.node.operator_keys.lock().iter().any(|key| own.is_signed_by(key));
             has_operator_key && own.admin && own.app.as_str() == OPERATOR_APP
         })

@@ -56,7 +56,9 @@ pub(super) async fn page(api: &Api, admin: &Claims, request: ListUsersRequest) -
             Err(refusal) => return Err(refusal),
         };
         for mut listed in found.users {
-            listed.suspension = view.suspension(admin.app.as_str(), &listed.user, api.node.wall_ms()).cloned();
+            listed.suspension =
+                crate::node::user_access::suspension(&api.node, admin.app.as_str(), &listed.user, api.node.wall_ms())
+                    .await?;
             page.users.push(listed);
         }
         after = found.next;

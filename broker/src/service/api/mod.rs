@@ -43,7 +43,7 @@ use stentor_gossip::Gossip;
 use stentor_proto::{
     Bytes,
     ids::{AppId, ApplyLevel, ShardId},
-    internal::{Heads, Lookup, Read, lookup_done},
+    internal::{Heads, Lookup, Read, UserAccessRow, lookup_done},
     reason::Reason,
     v1::{ConversationState, HistoryResponse, Refusal, Safeguards, SubscribeRequest},
 };
@@ -107,7 +107,7 @@ impl Cluster for Api {
         self.node.meta.view().map(|view| view.keys.clone()).unwrap_or_default()
     }
 
-    fn caller(&self, bearer: &str) -> Result<Caller, Refusal> {
+    fn verify_token(&self, bearer: &str) -> Result<Caller, Refusal> {
         let view = self.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
         let (token, target) = ForApp::split(bearer)?;
         let mut caller = self.node.unknown_keys.verify(&view.keys, token, self.node.host.wall_ms())?;
@@ -120,6 +120,10 @@ impl Cluster for Api {
             view.keys.check(&caller, self.node.host.wall_ms() / 1_000)?;
         }
         Ok(caller)
+    }
+
+    async fn read_access(&self, keys: Vec<Bytes>, min_head: u64) -> Result<Vec<UserAccessRow>, Refusal> {
+        crate::node::user_access::rows(&self.node, &keys, min_head).await
     }
 
     async fn commit_meta(&self, change: MetaChange) -> Result<MetaChanged, Refusal> {
@@ -141,7 +145,7 @@ impl Cluster for Api {
     async fn disowned(&self, caller: &Caller) -> Refusal {
         let judge =
             |caller: &Caller, now_s| self.node.meta.view().map_or(Ok(()), |view| view.keys.check(caller, now_s));
-        until_disowned(self.node.meta.watch(), (self.host(), caller), judge).await
+        until_disowned(self.node.meta.watch(), (self as &dyn Cluster, caller), judge).await
     }
 
     fn shard_of(&self, app: &AppId, id: &str) -> Result<ShardId, Reason> {

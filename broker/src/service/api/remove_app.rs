@@ -24,7 +24,7 @@ use stentor_transport::token::Claims;
 use tokio::time::Instant;
 
 use super::Api;
-use crate::node::{Node, redirect, router};
+use crate::node::{Node, redirect, router, user_access};
 
 /// A call begins no further page after this time.
 const WORK: Duration = Duration::from_secs(1);
@@ -80,6 +80,13 @@ pub(super) async fn run(
     if !place.found {
         handlers.each_shard(slots::ALL, |shard, slots| remove_feed(api, admin, shard, slots)).await?;
         propose(node, META_SHARD, command::encode(&command::remove_app(&admin.app))).await?;
+        // Its revocations and suspensions go in the background. The next app of that name should not meet them.
+        let deadline = Instant::now() + WORK;
+        while Instant::now() < deadline
+            && user_access::page(node, Some(admin.app.as_str()), &[]).await.is_ok_and(|page| !page.keys.is_empty())
+        {
+            tokio::time::sleep(WORK / 20).await;
+        }
     }
     Ok(RemoveAppResponse { removed: !place.found, ..response })
 }

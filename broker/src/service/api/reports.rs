@@ -215,7 +215,7 @@ async fn take_measures(
     report: &Report,
     (decision, key): (&Resolution, &str),
 ) -> Result<(), Refusal> {
-    let caller = stentor_api::caller(api, metadata).map_err(refusal_of)?;
+    let caller = stentor_api::caller(api, metadata).await.map_err(refusal_of)?;
     let (handlers, for_ms) = (api.handlers().for_caller(&caller), decision.for_ms);
     if decision.remove_message && report.state() == ReportedState::Unspecified {
         return Err(Reason::Unavailable.with("the reported message cannot be read right now"));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use stentor_engine::{command, rules::LEVEL_5};
+use stentor_engine::{command, meta::access::FOREVER_MS, rules::LEVEL_5};
 use stentor_proto::{
     Bytes,
     ids::{DeviceId, META_SHARD, SIGNED_OUT, UserId},
@@ -17,8 +17,6 @@ use stentor_transport::{
 
 use crate::node::{Node, router};
 
-/// The end of a revocation whose tokens can have any lifetime: the last second of the year 9999.
-const FOREVER_MS: u64 = 253_402_300_799_000;
 /// The shortest life of an erased user's revocation, by which a restore knows of the erasure.
 const ERASURE_KEPT_MS: u64 = 31 * 24 * 3_600 * 1_000;
 

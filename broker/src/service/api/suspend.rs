@@ -2,7 +2,7 @@
 
 use stentor_engine::{
     command,
-    meta::{is_in_force, suspended_key},
+    meta::{access, is_in_force, suspended_key},
     rows::Row,
     rules::LEVEL_5,
 };
@@ -17,7 +17,7 @@ use stentor_transport::{for_app::OPERATOR_APP, token::Claims};
 use tonic::metadata::MetadataMap;
 
 use super::{Api, meta};
-use crate::node::Node;
+use crate::node::{Node, user_access};
 
 /// 100 years.
 pub(super) const MAX_FOR_MS: u64 = 100 * 366 * 24 * 3_600 * 1_000;
@@ -63,22 +63,33 @@ pub(super) async fn list(
     if !request.user.is_empty() {
         UserId::check_field("user", request.user.as_bytes())?;
     }
-    let Some(Row::Suspended(row)) = meta::read(node, suspended_key(app.as_str())).await? else {
-        return Ok(ListSuspensionsResponse::default());
+    let (found, is_cut) = match meta::read(node, suspended_key(app.as_str())).await? {
+        Some(Row::Suspended(row)) => (row.suspensions, false),
+        _ if request.user.is_empty() => {
+            let [prefix, after] = ["", &request.after].map(|user| access::of_suspension(app.as_str(), user));
+            let page = user_access::page_under(node, &prefix, &after).await?;
+            (page.suspensions.into_iter().map(|(_, suspension)| suspension).collect(), !page.next.is_empty())
+        }
+        _ => (
+            Vec::from_iter(
+                user_access::row(node, &access::of_suspension(app.as_str(), &request.user)).await?.suspension,
+            ),
+            false,
+        ),
     };
+    let cut_after = found.last().filter(|_| is_cut).map(|last| last.user.clone());
     let (limit, now_ms) = (if request.limit == 0 { PAGE } else { request.limit.min(PAGE) }, node.wall_ms());
     let is_wanted = |it: &Suspension| it.user > request.after && (request.user.is_empty() || it.user == request.user);
-    let mut wanted = row.suspensions.into_iter().filter(|it| is_wanted(it) && is_in_force(it, now_ms));
+    let mut wanted = found.into_iter().filter(|it| is_wanted(it) && is_in_force(it, now_ms));
     let suspensions: Vec<_> = wanted.by_ref().take(limit as usize).collect();
-    let next = wanted.next().and(suspensions.last()).map(|last| last.user.clone()).unwrap_or_default();
+    let next = wanted.next().and(suspensions.last()).map(|last| last.user.clone()).or(cut_after).unwrap_or_default();
     Ok(ListSuspensionsResponse { suspensions, next })
 }
 
 /// Removes the suspension of an erased user. Without one nothing is proposed, so that the name enters no log.
 pub(super) async fn forget(node: &Node, app: &AppId, user: &UserId) -> Result<(), Refusal> {
-    let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     // At the time 0, a suspension that has ended is found too.
-    if view.suspension(app.as_str(), user.as_str(), 0).is_none() {
+    if user_access::suspension(node, app.as_str(), user.as_str(), 0).await?.is_none() {
         return Ok(());
     }
     meta::write(node, command::lift_suspension(app, user)).await

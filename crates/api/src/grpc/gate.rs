@@ -40,38 +40,16 @@ const VERIFIED_FOR: Duration = Duration::from_millis(100);
 struct Verified(Caller, Instant);
 
 /// The caller of a request, which may be a guest.
-pub(super) fn caller_of<T>(handlers: &Handlers, request: &mut Request<T>) -> Result<Caller, Status> {
+pub(super) async fn caller_of<T>(handlers: &Handlers, request: &mut Request<T>) -> Result<Caller, Status> {
     match request.extensions_mut().remove() {
         Some(Verified(caller, at)) if at.elapsed() < VERIFIED_FOR => Ok(caller),
-        _ => caller_or_guest(&*handlers.cluster, request.metadata()),
+        _ => caller_or_guest(&*handlers.cluster, request.metadata()).await,
     }
 }
 
 impl Gate for Handlers {
-    fn admit(&self, head: &mut Parts) -> Result<Admitted, Status> {
-        let (path, is_of_group) = (head.uri.path(), group_token::is_in(&head.headers));
-        let header_bytes: usize = head.headers.iter().map(|(name, value)| name.as_str().len() + value.len()).sum();
-        let metadata = MetadataMap::from_headers(std::mem::take(&mut head.headers));
-        let call = &mut head.extensions;
-        let mut admitted = match path {
-            gateways::Locate::PATH | gateways::RedeemSignInCode::PATH => self.admit_public(call),
-            feed::Pull::PATH | feed::Ack::PATH if is_of_group => self.admit_consumer(path, &metadata, call)?,
-            _ if path.starts_with("/stentor.v1.Admin/") => self.admit_admin(&metadata, call)?,
-            _ if path.starts_with("/stentor.v1.") => self.admit_caller(path, &metadata, call)?,
-            _ => self.admit_public(call),
-        };
-        head.headers = metadata.into_headers();
-        if path.starts_with("/stentor.v1.Admin/") {
-            // Gateways and brokers pass these calls on with their headers.
-            request_context::propagate(&mut head.headers);
-        }
-        let fixed = if path.starts_with("/grpc.reflection.") { REFLECTION_BYTES } else { CALL_BYTES };
-        if let Err(refusal) = admitted.memory.grow(fixed + header_bytes) {
-            let own = head.extensions.get::<ConnectionMemory>().filter(|_| admitted.anonymous.is_some());
-            admitted.memory =
-                own.and_then(|own| own.reserve(fixed + header_bytes)).ok_or_else(|| from_refusal(&refusal))?;
-        }
-        Ok(admitted)
+    fn admit<'a>(&'a self, head: &'a mut Parts) -> BoxFuture<'a, Result<Admitted, Status>> {
+        Box::pin(self.admit_call(head))
     }
 
     fn charge_invalid(&self, call: &Extensions) {
@@ -88,6 +66,32 @@ impl Gate for Handlers {
 }
 
 impl Handlers {
+    async fn admit_call(&self, head: &mut Parts) -> Result<Admitted, Status> {
+        let (path, is_of_group) = (head.uri.path(), group_token::is_in(&head.headers));
+        let header_bytes: usize = head.headers.iter().map(|(name, value)| name.as_str().len() + value.len()).sum();
+        let metadata = MetadataMap::from_headers(std::mem::take(&mut head.headers));
+        let call = &mut head.extensions;
+        let mut admitted = match path {
+            gateways::Locate::PATH | gateways::RedeemSignInCode::PATH => self.admit_public(call),
+            feed::Pull::PATH | feed::Ack::PATH if is_of_group => self.admit_consumer(path, &metadata, call)?,
+            _ if path.starts_with("/stentor.v1.Admin/") => self.admit_admin(&metadata, call).await?,
+            _ if path.starts_with("/stentor.v1.") => self.admit_caller(path, &metadata, call).await?,
+            _ => self.admit_public(call),
+        };
+        head.headers = metadata.into_headers();
+        if path.starts_with("/stentor.v1.Admin/") {
+            // Gateways and brokers pass these calls on with their headers.
+            request_context::propagate(&mut head.headers);
+        }
+        let fixed = if path.starts_with("/grpc.reflection.") { REFLECTION_BYTES } else { CALL_BYTES };
+        if let Err(refusal) = admitted.memory.grow(fixed + header_bytes) {
+            let own = head.extensions.get::<ConnectionMemory>().filter(|_| admitted.anonymous.is_some());
+            admitted.memory =
+                own.and_then(|own| own.reserve(fixed + header_bytes)).ok_or_else(|| from_refusal(&refusal))?;
+        }
+        Ok(admitted)
+    }
+
     /// Only a caller with a valid token causes spans.
     fn continue_trace(&self, app: &str, user: &str) {
         if let Some(traces) = self.cluster.traces() {
@@ -95,7 +99,12 @@ impl Handlers {
         }
     }
 
-    fn admit_caller(&self, path: &str, metadata: &MetadataMap, call: &mut Extensions) -> Result<Admitted, Status> {
+    async fn admit_caller(
+        &self,
+        path: &str,
+        metadata: &MetadataMap,
+        call: &mut Extensions,
+    ) -> Result<Admitted, Status> {
         let (kind, least) = match path {
             SEND_STREAM => (CallKind::Write, Cost::of(Meter::Calls, 1)),
             SUBSCRIBE => (CallKind::Session, Cost::of(Meter::Calls, 1)),
@@ -105,7 +114,7 @@ impl Handlers {
                 (unary_kind(path), cost::least(path))
             }
         };
-        let caller = caller_or_guest(&*self.cluster, metadata)?;
+        let caller = caller_or_guest(&*self.cluster, metadata).await?;
         self.continue_trace(caller.owner().app.as_str(), caller.owner().user.as_str());
         if caller.guest && path != SUBSCRIBE && table::guest_handler(path).is_err() {
             return Err(read_only());
@@ -118,9 +127,13 @@ impl Handlers {
     }
 
     /// A broker decides about the token, since a gateway passes these calls on even while it knows no keys.
-    fn admit_admin(&self, metadata: &MetadataMap, call: &mut Extensions) -> Result<Admitted, Status> {
+    async fn admit_admin(&self, metadata: &MetadataMap, call: &mut Extensions) -> Result<Admitted, Status> {
         let bearer = bearer(metadata).ok_or_else(|| from_refusal(&Reason::Unauthenticated.refusal()))?;
-        Ok(match ForApp::split(bearer).map_err(Refusal::from).and_then(|(token, _)| self.cluster.caller(token)) {
+        let caller = match ForApp::split(bearer) {
+            Ok((token, _)) => self.cluster.caller(token).await,
+            Err(why) => Err(why.into()),
+        };
+        Ok(match caller {
             Ok(caller) if caller.admin => {
                 self.continue_trace(caller.app.as_str(), caller.user.as_str());
                 let memory = self.cluster.services().memory.of_admin(&caller);

@@ -101,7 +101,7 @@ fn route(
     }
     match request.uri().path() {
         SEND_STREAM => {
-            serve!(streaming, ProstCodec::default(), |it| ready(send_stream(&handlers, it)))
+            serve!(streaming, ProstCodec::default(), |it| send_stream(&handlers, it))
         }
         SUBSCRIBE => {
             serve!(server_streaming, ProstCodec::default(), |it| subscribe(&handlers, it))
@@ -134,7 +134,7 @@ async fn unary(
     handler: Handler,
     mut request: Request<Bytes>,
 ) -> Result<Response<Bytes>, Status> {
-    let caller = gate::caller_of(handlers, &mut request)?;
+    let caller = gate::caller_of(handlers, &mut request).await?;
     let handler = if caller.guest { table::guest_handler(path).map_err(|_| read_only())? } else { handler };
     let via = if request.extensions().get::<ReadsJson>().is_some() { Via::Json } else { Via::Grpc };
     let call = v1::request::Call::Rpc(v1::Rpc { method: String::new(), request: request.into_inner() });
@@ -156,13 +156,13 @@ async fn redeem(
     handlers.redeem_sign_in_code(request.into_inner()).await.map(Response::new).map_err(|it| from_refusal(&it))
 }
 
-fn send_stream(
+async fn send_stream(
     handlers: &Handlers,
     request: Request<Streaming<v1::Send>>,
 ) -> Result<Response<Answers<SendAnswer>>, Status> {
-    let caller = caller(&*handlers.cluster, request.metadata())?;
+    let (metadata, _, sends) = request.into_parts();
+    let caller = caller(&*handlers.cluster, &metadata).await?;
     check_scope(&caller, SEND_STREAM)?;
-    let sends = request.into_inner();
     rates::admit(handlers, &caller, Cost::of(Meter::Calls, 1))?;
     // The sends that were taken before a graceful stop still get their responses.
     let sends = end_with(rates::paced(handlers.clone(), caller.clone(), sends), handlers.cluster.services().drained());
@@ -174,7 +174,7 @@ async fn subscribe(
     handlers: &Handlers,
     request: Request<SubscribeRequest>,
 ) -> Result<Response<Answers<SubscribeResponse>>, Status> {
-    let caller = caller_or_guest(&*handlers.cluster, request.metadata())?;
+    let caller = caller_or_guest(&*handlers.cluster, request.metadata()).await?;
     rates::admit(handlers, &caller, Cost::of(Meter::Calls, 1))?;
     check_scope(&caller, SUBSCRIBE)?;
     let events = handlers.cluster.clone().subscribe(&caller, request.get_ref()).map_err(|it| from_refusal(&it))?;
@@ -185,7 +185,7 @@ async fn watch(
     handlers: &Handlers,
     request: Request<GetPresenceRequest>,
 ) -> Result<Response<Answers<GetPresenceResponse>>, Status> {
-    let caller = caller(&*handlers.cluster, request.metadata())?;
+    let caller = caller(&*handlers.cluster, request.metadata()).await?;
     check_scope(&caller, WATCH)?;
     let keep_alive = request.get_ref().keep_alive;
     rates::admit(handlers, &caller, Cost::of(Meter::Calls, cost::WIDE_READ))?;
@@ -225,8 +225,8 @@ fn end_with<T: Send + 'static>(told: Answers<T>, over: impl Future<Output = Refu
 ///
 /// # Errors
 /// The refusal, as the caller gets it.
-pub fn caller(cluster: &dyn Cluster, metadata: &MetadataMap) -> Result<Caller, Status> {
-    let caller = caller_or_guest(cluster, metadata)?;
+pub async fn caller(cluster: &dyn Cluster, metadata: &MetadataMap) -> Result<Caller, Status> {
+    let caller = caller_or_guest(cluster, metadata).await?;
     if caller.guest { Err(read_only()) } else { Ok(caller) }
 }
 
@@ -235,9 +235,9 @@ fn read_only() -> Status {
 }
 
 /// Only for methods that treat a guest as an outsider.
-fn caller_or_guest(cluster: &dyn Cluster, metadata: &MetadataMap) -> Result<Caller, Status> {
+async fn caller_or_guest(cluster: &dyn Cluster, metadata: &MetadataMap) -> Result<Caller, Status> {
     let token = bearer(metadata).ok_or_else(|| from_refusal(&Reason::Unauthenticated.refusal()))?;
-    let mut caller = cluster.caller(token).map_err(|refusal| from_refusal(&refusal))?;
+    let mut caller = cluster.caller(token).await.map_err(|refusal| from_refusal(&refusal))?;
     if let Some(device) = metadata.get(stentor_transport::token::DEVICE_HEADER) {
         caller.name_device_by_header(device.as_encoded_bytes()).map_err(|refusal| from_refusal(&refusal))?;
     }

@@ -42,10 +42,11 @@ impl Handlers {
         let key = self.begin_batch(claims, ("sends", request.sends.len()), &request.client_id)?;
         let permit = self.admit_sends(claims, request.sends.len())?;
         let (mut results, mut queues) = (Vec::new(), BTreeMap::<String, VecDeque<Pending>>::new());
-        for (index, item) in request.sends.into_iter().enumerate() {
-            let allowed =
-                |(sender, send): (Claims, Send)| self.cluster.check_suspension(&sender).map(|()| (sender, send));
-            match sender_and_send(claims, item).and_then(allowed) {
+        let items: Vec<_> = request.sends.into_iter().map(|item| sender_and_send(claims, item)).collect();
+        let senders: Vec<&str> = items.iter().map(|item| item.as_ref().map_or("", |it| it.0.user.as_str())).collect();
+        let suspensions = self.cluster.suspensions(&claims.app, &senders).await?;
+        for (index, (item, suspension)) in items.into_iter().zip(suspensions).enumerate() {
+            match suspension.map_or(item, |why| Err(why.into())) {
                 Ok((claims, send)) => {
                     let send = Send { client_id: format!("{key}/{index}"), first_try_ms: request.first_try_ms, ..send };
                     let queue = queues.entry(send.conversation.clone()).or_default();

@@ -46,12 +46,12 @@ impl Handlers {
     }
 
     /// The caller that a bot's token stands for, for requests that are authenticated in another way.
-    pub fn bot_caller(&self, app: &AppId, user: &str) -> Result<Caller, Refusal> {
+    pub async fn bot_caller(&self, app: &AppId, user: &str) -> Result<Caller, Refusal> {
         let caller = Caller::of_bot(app, &self.stored_bot(app, user)?).ok_or_else(|| scope::unknown(user))?;
         if caller.bot.as_ref().is_some_and(|bot| bot.disabled) {
             return Err(BadToken::BotDisabled.into());
         }
-        self.cluster.check_suspension(&caller).map(|()| caller)
+        self.cluster.check_suspension(&caller).await.map(|()| caller)
     }
 
     /// Calls a unary method as gRPC serves it: within the caller's rates, and for a bot within its scopes.

@@ -69,7 +69,7 @@ impl Handlers {
 
     /// The bot and the conversation of an address, which is a path without `/slack/`. Only an address with the right MAC
     /// learns that its bot is disabled or suspended.
-    pub fn open_slack_address(&self, address: &str) -> Result<(Caller, String), Refusal> {
+    pub async fn open_slack_address(&self, address: &str) -> Result<(Caller, String), Refusal> {
         let unknown = || Reason::UnknownBot.with("the address names no bot");
         let (number, conversation, mac) = parse(address).ok_or_else(unknown)?;
         let (app, user) = self.cluster.keys().bot_by_number(number).ok_or_else(unknown)?;
@@ -77,6 +77,6 @@ impl Handlers {
         if stored.signing_key.is_empty() || hmac::verify(&key(&stored), &signed(&conversation), &mac).is_err() {
             return Err(Reason::Unauthenticated.with("the address is altered, or the bot's token was replaced"));
         }
-        Ok((self.bot_caller(&app, user.as_str())?, conversation))
+        Ok((self.bot_caller(&app, user.as_str()).await?, conversation))
     }
 }

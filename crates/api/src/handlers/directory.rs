@@ -7,7 +7,6 @@ use stentor_engine::{bot::scope, rules::LEVEL_5, slots};
 use stentor_proto::{
     Message,
     directory_queries::Names,
-    ids::UserId,
     internal::{NameMatch, NamesRequest, NamesResponse},
     reason::Reason,
     v1::{Directory, FoundUser, GetProfilesRequest, Refusal, SearchUsersRequest, SearchUsersResponse},
@@ -50,10 +49,9 @@ impl Handlers {
         let handlers = self.allowing_partial(request.allow_partial);
         let NamesResponse { mut matches, incomplete } = handlers.best_matches(claims, &asked).await?;
         let mut next = matches.get(limit + SPARE - 1).map(cursor).unwrap_or_default();
-        matches.retain(|found| {
-            let user = UserId::new(&found.user).map(|user| Claims { user, ..claims.clone() });
-            user.is_ok_and(|user| self.cluster.check_suspension(&user).is_ok())
-        });
+        let ids: Vec<&str> = matches.iter().map(|found| found.user.as_str()).collect();
+        let mut suspensions = self.cluster.suspensions(&claims.app, &ids).await?.into_iter();
+        matches.retain(|_| suspensions.next() == Some(None));
         let users = handlers.found_users(claims, &matches[..limit.min(matches.len())], max_bytes).await?;
         if users.len() < matches.len() {
             next = matches[..users.len()].last().map(cursor).unwrap_or_default();

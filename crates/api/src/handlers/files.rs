@@ -179,7 +179,7 @@ impl Handlers {
             Err(refusal) if refusal.retryable => return Err(refusal),
             _ => return Err(Reason::UnknownFile.refusal()),
         };
-        self.cluster.keys().check_grant(&signed, self.cluster.host().wall_ms() / 1_000)?;
+        self.cluster.check_grant(&signed).await?;
         Ok((claims.app.clone(), row))
     }
 

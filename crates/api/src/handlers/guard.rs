@@ -131,7 +131,7 @@ impl Handlers {
         }
         let conversation = join_token::conversation(&request.token).ok_or_else(|| Reason::UnknownLink.refusal())?;
         self.check_new_users(&claims.app, &[claims.user.as_str()]).await?;
-        if self.cluster.keys().has_suspensions(&claims.app) {
+        if self.cluster.keys().has_suspensions(&claims.app) || self.cluster.services().access.head() > 0 {
             Box::pin(self.check_link_creator(claims, &conversation, &request.token)).await?;
         }
         let join = Join {
@@ -171,7 +171,7 @@ impl Handlers {
         let name = link_name(&join_token::hash(token)[..LINK_NAME_BYTES]);
         let creator = links.iter().find(|link| link.link == name).and_then(|link| user_id(&link.created_by).ok());
         let Some(user) = creator else { return Ok(()) };
-        match self.cluster.check_suspension(&Claims { user, ..claims.clone() }) {
+        match self.cluster.check_suspension(&Claims { user, ..claims.clone() }).await {
             Err(refusal) if refusal.reason == Reason::UserSuspended.code() => {}
             other => return other,
         }

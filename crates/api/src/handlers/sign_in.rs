@@ -36,7 +36,7 @@ impl Handlers {
     /// Revokes a token of the caller.
     pub(crate) async fn sign_out(&self, claims: &Claims, request: SignOutRequest) -> Result<SignOutResponse, Refusal> {
         self.check_level(LEVEL_5)?;
-        if let Some(owner) = self.own_token(claims, &request.token)? {
+        if let Some(owner) = self.own_token(claims, &request.token).await? {
             // First, since a retry with the revoked token would be refused.
             let caller = self.caller.as_deref().filter(|caller| caller.token_digest() == owner.token_digest());
             let device = caller.and(claims.device.as_ref());
@@ -77,7 +77,9 @@ impl Handlers {
         if lifetime_s > codes::MAX_LIFETIME_S {
             return Err(Reason::BadTime.invalid("lifetimeS", lifetime_s, format!("at most {}", codes::MAX_LIFETIME_S)));
         }
-        self.own_token(claims, &token)?.ok_or_else(|| Reason::Malformed.with("`token` has expired or was revoked"))?;
+        self.own_token(claims, &token)
+            .await?
+            .ok_or_else(|| Reason::Malformed.with("`token` has expired or was revoked"))?;
         let code = sign_in_code::make(&claims.app, &claims.user, &token, &self.or_fresh(client_id));
         let put = PutSignInCode {
             hash: hash(&code),
@@ -112,9 +114,9 @@ impl Handlers {
     }
 
     /// Verifies that `token` is the caller's own; `None`: it has expired or was revoked.
-    fn own_token(&self, claims: &Claims, token: &str) -> Result<Option<Caller>, Refusal> {
+    async fn own_token(&self, claims: &Claims, token: &str) -> Result<Option<Caller>, Refusal> {
         let is_own = |it: &Caller| it.app == claims.app && it.user == claims.user && it.backend.is_none() && !it.guest;
-        match self.cluster.caller(token) {
+        match self.cluster.caller(token).await {
             Ok(owner) if is_own(&owner) => Ok(Some(owner)),
             Err(refusal) if refusal.retryable => Err(refusal),
             Err(it) if it.reason == Reason::TokenExpired.code() || it.reason == Reason::TokenRevoked.code() => Ok(None),

@@ -1,6 +1,7 @@
 //! The meta shard's state: cluster, apps and their keys, brokers, and placement. The placement version only grows, an
 //! initialized shard stays initialized, and no incarnation is assigned twice.
 
+pub mod access;
 pub(crate) mod change_broker;
 pub(crate) mod fence_brokers;
 pub(crate) mod join_broker;

@@ -7,7 +7,7 @@ use stentor_proto::{
     reason::Reason,
 };
 
-use super::{app_config_key, app_key, app_revoked_key, retention_key, revoked_key, suspended_key};
+use super::{access, app_config_key, app_key, app_revoked_key, retention_key, revoked_key, suspended_key};
 use crate::{
     apply::{APP_REMOVAL, ApplyError, Txn},
     command,
@@ -33,9 +33,13 @@ impl Operation for RemoveApp {
 
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, ApplyError> {
         let app = command::text(&self.app);
+        let has_journal = txn.rows.get(&access::journal::key())?.is_some();
         if let Some(mut row) = state::read::<RevokedRow>(txn.rows, &revoked_key())?.cloned() {
             row.revoked.retain(|revoke| revoke.app != self.app);
             txn.rows.put(revoked_key(), row.into());
+        }
+        if has_journal {
+            access::remove_app(txn.rows, app)?;
         }
         txn.rows.remove(&app_revoked_key(app));
         if txn.ctx.level >= crate::rules::LEVEL_5 {

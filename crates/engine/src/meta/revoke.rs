@@ -1,5 +1,5 @@
-//! Revokes tokens. A revocation is kept until the tokens it covers have expired. From level 5, each app has its own
-//! row and its own limit, and a full app merges its oldest revocations.
+//! Revokes tokens. A revocation is kept until the tokens it covers have expired. At level 5, each app has one
+//! list with a limit, and a full app merges its oldest revocations. From level 6, each user has a row (`access`).
 
 use stentor_proto::{
     ids::{ALL_USERS, AppId, ApplyLevel, DeviceId, UserId},
@@ -7,12 +7,15 @@ use stentor_proto::{
     reason::Reason,
 };
 
-use super::{app_revoked_key, revoked_key, sign_out};
+use super::{
+    access::{self, Entry},
+    app_revoked_key, revoked_key, sign_out,
+};
 use crate::{
     apply::Txn,
     command,
     effect::Outcome,
-    key::Entity,
+    key::{Entity, RowKey},
     operation::{Operation, Scope, Stop, id},
     rows::Rows,
     rules::{LEVEL_4, LEVEL_5, Rules},
@@ -21,6 +24,8 @@ use crate::{
 
 /// Bytes of a SHA-256.
 pub(super) const DIGEST_BYTES: usize = 32;
+/// Revocations in one user's row. Frozen at level 6.
+pub(super) const PER_USER: usize = 256;
 /// The age from which a revocation may be merged. Tokens that last no longer are never affected.
 const MERGED_AFTER_MS: u64 = 31 * 24 * 3_600 * 1_000;
 
@@ -55,7 +60,14 @@ impl Operation for Revoke {
         if self.device.is_empty() { Ok(()) } else { id(DeviceId::check(&self.device)).map(drop) }
     }
 
+    fn prefetch(&self, _: &Entity, visit: &mut dyn FnMut(RowKey)) {
+        visit(access::row_key(&access::of_revocation(self)));
+    }
+
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+        if access::has_rows(txn, command::text(&self.app))? {
+            return apply_to_row(self, txn);
+        }
         if sign_out::is_one(self) {
             return sign_out::apply(self, txn);
         }
@@ -89,6 +101,26 @@ impl Operation for Revoke {
         }
         Ok(Outcome::Done)
     }
+}
+
+fn apply_to_row<R: Rows>(new: &Revoke, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
+    let (mut entry, now_ms) = (Entry::read(txn.rows, &access::of_revocation(new))?, txn.ctx.shown().0);
+    let revoked = &mut entry.row.revoked;
+    if sign_out::is_one(new) {
+        sign_out::add(revoked, new, now_ms)?;
+    } else if add(revoked, new, now_ms, usize::MAX)? && revoked.len() > PER_USER {
+        // The two oldest become one for all devices of the user, so that no token becomes valid again.
+        revoked.sort_by_key(|old| old.issued_ms);
+        let oldest = revoked.remove(0);
+        revoked[0].device.clear();
+        revoked[0].until_ms = revoked[0].until_ms.max(oldest.until_ms);
+    }
+    if let Some(erased) = UserId::check(&new.replaces_user).ok().filter(|_| new.replaces_user != new.user) {
+        Entry::read(txn.rows, &access::of_user(command::text(&new.app), erased))?.remove(txn.rows)?;
+        txn.rows.scrub(&Entity::meta());
+    }
+    entry.save(txn.rows)?;
+    Ok(Outcome::Done)
 }
 
 /// Adds a revocation, and drops those that it covers or that have ended. False: an older one covers it.
@@ -153,7 +185,7 @@ mod tests {
     }
 
     fn apply(rows: &mut MemoryRows, at_ms: u64, what: Revoke) -> Outcome {
-        apply_at(LEVEL, rows, at_ms, what)
+        apply_at(LEVEL_5, rows, at_ms, what)
     }
 
     fn apply_at(level: ApplyLevel, rows: &mut MemoryRows, at_ms: u64, what: Revoke) -> Outcome {

@@ -13,7 +13,7 @@ use stentor_proto::{
 use super::{revoke::DIGEST_BYTES, signed_out_key};
 use crate::{apply::Txn, command, effect::Outcome, operation::Stop, rows::Rows, state};
 
-/// Sign-outs of one app. Every node keeps them in memory.
+/// Sign-outs in an app's list, below level 6.
 const PER_APP: usize = 10_000;
 /// Sign-outs of one user.
 const PER_USER: usize = 100;
@@ -44,7 +44,7 @@ pub(super) fn apply<R: Rows>(new: &Revoke, txn: &mut Txn<'_, R>) -> Result<Outco
 }
 
 /// False: it is there already.
-fn add(all: &mut Vec<Revoke>, new: &Revoke, now_ms: u64) -> Result<bool, Reason> {
+pub(super) fn add(all: &mut Vec<Revoke>, new: &Revoke, now_ms: u64) -> Result<bool, Reason> {
     let is_repeat = |old: &Revoke| if new.token.is_empty() { old == new } else { old.token == new.token };
     if all.iter().any(is_repeat) {
         return Ok(false);
@@ -86,7 +86,7 @@ mod tests {
     use stentor_proto::ids::AppId;
 
     use super::*;
-    use crate::{apply::LEVEL, rows::MemoryRows, rules::LEVEL_5};
+    use crate::{rows::MemoryRows, rules::LEVEL_5};
 
     fn sign_out(user: usize, n: usize) -> Revoke {
         let (token, user) = (format!("{user:016}{n:016}").into(), format!("{SIGNED_OUT}{user}").into());
@@ -122,7 +122,7 @@ mod tests {
         assert!(command::check(&command::revoke(Revoke { token: "short".into(), ..sign_out(1, 1) })).is_err());
         let removal = command::remove_app(&AppId::new("a").unwrap());
         for (made, left) in [(made, vec![signed_out_key("a")]), (removal, vec![])] {
-            rows.applied(5, LEVEL, &made);
+            rows.applied(5, LEVEL_5, &made);
             assert_eq!(rows.rows.keys().cloned().collect::<Vec<_>>(), left);
         }
     }

@@ -1,4 +1,5 @@
-//! Suspends a user of an app, or lifts the suspension. Each change drops the app's suspensions that have ended.
+//! Suspends a user of an app, or lifts the suspension. Below level 6, each change drops the app's suspensions that
+//! have ended.
 
 use stentor_proto::{
     ids::{AppId, ApplyLevel, UserId},
@@ -7,19 +8,22 @@ use stentor_proto::{
     v1::{Refusal, Suspension},
 };
 
-use super::{app_key, suspended_key};
+use super::{
+    access::{self, Entry},
+    app_key, suspended_key,
+};
 use crate::{
     apply::Txn,
     command,
     effect::Outcome,
-    key::Entity,
+    key::{Entity, RowKey},
     operation::{Operation, Scope, Stop, id},
     rows::Rows,
     rules::{LEVEL_5, Rules},
     state,
 };
 
-/// Suspended users of one app. Every gateway gets all of them. Frozen: another value needs a new apply level.
+/// Suspended users in an app's list, below level 6.
 pub(super) const MAX_SUSPENSIONS: usize = 10_000;
 
 /// Suspends a user, replacing an earlier suspension.
@@ -66,12 +70,29 @@ impl Operation for Suspend {
         UserId::check_field("user", suspension.user.as_bytes()).map(drop)
     }
 
+    fn prefetch(&self, _: &Entity, visit: &mut dyn FnMut(RowKey)) {
+        if let Some(new) = &self.suspension {
+            visit(access::row_key(&access::of_suspension(command::text(&self.app), &new.user)));
+        }
+    }
+
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         let (app, now_ms) = (command::text(&self.app), txn.ctx.shown().0);
         let new = self.suspension.as_ref().ok_or(Reason::Malformed)?;
         // A row that outlives its app would belong to the next app of that name.
         if !self.lift && !self.restored && state::read::<AppRow>(txn.rows, &app_key(app))?.is_none() {
             return Err(Reason::WrongApp.into());
+        }
+        if access::has_rows(txn, app)? {
+            let mut entry = Entry::read(txn.rows, &access::of_suspension(app, &new.user))?;
+            let kept = entry.row.suspension.take().filter(|old| self.restored && is_in_force(old, now_ms));
+            if self.lift {
+                txn.rows.scrub(&Entity::meta());
+            } else {
+                entry.row.suspension = kept.or_else(|| Some(new.clone()));
+            }
+            entry.save(txn.rows)?;
+            return Ok(Outcome::Done);
         }
         let key = suspended_key(app);
         let mut all = state::read::<SuspendedRow>(txn.rows, &key)?.cloned().unwrap_or_default().suspensions;

@@ -9,10 +9,10 @@ use stentor_proto::{
 
 use super::{app_config_key, suspend::MAX_SUSPENSIONS, suspended_key};
 use crate::{
-    apply::LEVEL,
     command,
     effect::Outcome,
     rows::{MemoryRows, Row, Rows},
+    rules::LEVEL_5,
 };
 
 fn app(name: &str) -> AppId {
@@ -20,7 +20,7 @@ fn app(name: &str) -> AppId {
 }
 
 fn apply(rows: &mut MemoryRows, at_ms: u64, command: &Command) -> Outcome {
-    rows.outcome(at_ms, LEVEL, command)
+    rows.outcome(at_ms, LEVEL_5, command)
 }
 
 /// The apps `a` and `b`.

@@ -59,6 +59,9 @@ pub enum BadToken {
     /// It was valid, and must be verified again under its app's new rules.
     #[error("the app's token rules have changed; connect again")]
     RulesChanged,
+    /// No broker has returned its user's revocations.
+    #[error("the token's revocations cannot be read right now")]
+    Unchecked,
     /// It has the form of a bot's token, and no bot has it.
     #[error("no bot has this token; it may have been replaced")]
     UnknownBot,
@@ -113,7 +116,7 @@ impl From<BadToken> for Refusal {
             BadToken::ScopeRemoved => Reason::MissingScope,
             BadToken::WrongApp => Reason::WrongApp,
             BadToken::Suspended(until_ms) => return Reason::UserSuspended.until(until_ms),
-            BadToken::RulesChanged => Reason::Unavailable,
+            BadToken::RulesChanged | BadToken::Unchecked => Reason::Unavailable,
             _ => Reason::Unauthenticated,
         };
         reason.with(bad.to_string())

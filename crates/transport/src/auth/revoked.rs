@@ -12,7 +12,7 @@ use stentor_proto::{
 
 use crate::{
     auth::{sign_out, signed::Signed},
-    token::Caller,
+    token::{BadToken, Caller},
 };
 
 const ERASED: &str = "erased:";
@@ -39,6 +39,33 @@ pub(crate) fn twin_digest(token: &str) -> Option<[u8; 32]> {
     twin.resize(64 - negated.len(), 0);
     twin.extend(negated);
     Some(Signed::digest(&format!("{message}.{}", URL_SAFE_NO_PAD.encode(twin))))
+}
+
+impl Caller {
+    /// The values of `Revoke.user` that can apply to the caller's token.
+    pub fn revocable_names(&self) -> [String; 4] {
+        let (app, user) = (self.app.as_str(), self.user.as_str());
+        [user.to_owned(), erased_name(app, user), sign_out::user_name(self), ALL_USERS.to_owned()]
+    }
+
+    /// The values of `Revoke.token` that apply to it.
+    pub fn revocable_digests(&self) -> impl Iterator<Item = &[u8; 32]> {
+        [&self.mark.token].into_iter().chain(&self.mark.twin)
+    }
+
+    /// Refuses a token that one of these revocations covers. Returns whether it may still name a device.
+    pub fn check_revocations(&self, revocations: Vec<Revoke>, now_ms: u64) -> Result<bool, BadToken> {
+        let revoked = Revoked::new(revocations);
+        if revoked.has(self, now_ms) {
+            return Err(BadToken::Revoked);
+        }
+        Ok(self.device.is_some() || !revoked.has_any_device(self, now_ms))
+    }
+
+    /// Makes [`Self::name_device`] refuse every device.
+    pub fn forbid_devices(&mut self) {
+        self.mark.may_be_revoked_device = true;
+    }
 }
 
 /// What the cluster has revoked.

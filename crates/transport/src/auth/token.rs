@@ -84,7 +84,7 @@ pub(crate) struct Mark {
     /// The token names no device, and is an issuer's or has been used with one. Its bearer can pose as any of the user's.
     pub(crate) fits_any_device: bool,
     /// The token names no device, and one of the user's was revoked since it was issued.
-    may_be_revoked_device: bool,
+    pub(crate) may_be_revoked_device: bool,
     /// The hash of the device password that stands in for the token.
     password: Option<Arc<[u8; 32]>>,
     /// The rules under which it was verified.

@@ -236,13 +236,16 @@ impl App {
         if users.is_empty() {
             return Vec::new();
         }
+        let ids: Vec<&str> = users.iter().map(|user| user.user.as_str()).collect();
+        let suspensions =
+            self.read(USERS_TIMEOUT, || self.cluster.suspensions(&self.id, &ids)).await.unwrap_or_default();
         let names = subject.names.get_or_init(|| self.names(subject.senders.clone())).await;
         let (deadline, mut pending) = (Instant::now() + EXTRAS_TIMEOUT, Vec::new());
-        for user in users {
+        for (user, suspension) in users.into_iter().zip(suspensions) {
             let Some(reader) = readers.iter().find(|reader| reader.user == user.user) else { continue };
             let Ok(id) = UserId::new(&user.user) else { continue };
             let claims = Claims { app: self.id.clone(), user: id, device: None, admin: false, expires_s: 0 };
-            let notices = self.of_user(subject, names, (reader, &user, &claims), pass);
+            let notices = self.of_user(subject, names, (reader, &user, suspension.is_some()), pass);
             pending.push(self.with_badge(claims, notices, deadline));
         }
         stream::iter(pending).buffer_unordered(BADGES_AT_ONCE).concat().await
@@ -260,7 +263,7 @@ impl App {
         &self,
         subject: &Subject,
         names: &BTreeMap<String, String>,
-        (reader, user, claims): (&PushReader, &PushUser, &Claims),
+        (reader, user, is_suspended): (&PushReader, &PushUser, bool),
         pass: Pass,
     ) -> Vec<Notice> {
         let (kind, now_ms, integrations) = (subject.audience.kind(), self.now_ms(), self.integrations());
@@ -270,7 +273,6 @@ impl App {
             kind,
             title: &subject.audience.title,
         };
-        let is_suspended = self.cluster.check_suspension(claims).is_err();
         let judge = Judge { reader, user, is_direct: kind == ConversationKind::Direct, is_suspended, now_ms, is_quiet };
         let mut notices = Vec::new();
         for to in &user.registrations {

@@ -71,7 +71,7 @@ async fn verify(core: &Arc<Core>, login: &Login) -> Result<(Caller, DeviceId), R
     }
     let mut caller = match password::is_one(&login.password) {
         true => core.verify_password(&login.app, &login.user, &login.password).await?,
-        false => core.verify(&login.password)?,
+        false => core.authenticate(&login.password).await?,
     };
     let refuse = |why| Err(Reason::Unauthenticated.with(why));
     if caller.bot.is_some() || caller.guest || caller.backend.is_some() {

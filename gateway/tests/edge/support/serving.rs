@@ -88,6 +88,13 @@ type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 impl Service for Serving {
     type WatchPlacementStream = Answers<PlacementView>;
 
+    async fn read_access(
+        &self,
+        _: Request<stentor_proto::internal::ReadAccessRequest>,
+    ) -> Result<Response<stentor_proto::internal::ReadAccessResponse>, Status> {
+        Err(Status::unimplemented("this broker has no meta shard"))
+    }
+
     async fn record_sign_out(
         &self,
         _: Request<stentor_proto::internal::Revoke>,

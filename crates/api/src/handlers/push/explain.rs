@@ -53,8 +53,8 @@ impl Handlers {
         let user = self.push_user(&subject.app, &subject.user, id.as_str(), senders).await?;
         let attempts = self.push_attempts(&subject, id.as_str()).await?;
         let (integrations, now_ms) = (self.cluster.integrations(&subject.app), self.cluster.host().wall_ms());
-        let (is_direct, is_suspended) =
-            (audience.kind() == ConversationKind::Direct, self.cluster.check_suspension(&subject).is_err());
+        let is_direct = audience.kind() == ConversationKind::Direct;
+        let is_suspended = self.cluster.suspensions(&subject.app, &[subject.user.as_str()]).await? != [None];
         let judge = audience.readers.first().map(|reader| Judge {
             reader,
             user: &user,
@@ -130,7 +130,7 @@ impl Handlers {
             };
             return Err(Reason::UnknownDevice.with(format!("{whose} has no push token")));
         }
-        self.cluster.check_suspension(&subject)?;
+        self.cluster.check_suspension(&subject).await?;
         let tester = self.cluster.services().push_tester.get();
         let tester = tester.ok_or_else(|| Reason::NotBuilt.with("only gateways serve `Push/Test`"))?;
         let attempts: Vec<_> = devices.iter().map(|device| tester.test(self, &subject, device)).collect();

@@ -154,10 +154,10 @@ mod tests {
             (AppInfo { suspended, ..app("first", |_| {}) }, Err(BadToken::Suspended(0))),
         ] {
             let keys = keys(app);
-            assert_eq!((keys.check(&caller, 2), keys.check_grant(&signed, 2)), (expected, expected));
+            assert_eq!((keys.check(&caller, 2), keys.grant_caller(&signed, 2).map(drop)), (expected, expected));
         }
         let removed = Keys::default();
-        assert!(removed.check(&caller, 2).is_err() && removed.check_grant(&signed, 2).is_err());
+        assert!(removed.check(&caller, 2).is_err() && removed.grant_caller(&signed, 2).is_err());
     }
 
     #[test]

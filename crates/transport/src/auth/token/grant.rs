@@ -119,12 +119,12 @@ impl SignedGrant {
 }
 
 impl Keys {
-    /// As [`Self::check`], for the token from which a verified grant was made.
-    pub fn check_grant(&self, signed: &SignedGrant, now_s: u64) -> Result<(), BadToken> {
+    /// The caller from whose token a verified grant was made, if [`Self::check`] accepts it.
+    pub fn grant_caller(&self, signed: &SignedGrant, now_s: u64) -> Result<Caller, BadToken> {
         let (grant, claims) = (&signed.grant, signed.claims.clone());
-        if grant.backend.is_none() && self.bot_of(&claims).is_some() {
+        if let Some(bot) = self.bot_of(&claims).filter(|_| grant.backend.is_none()) {
             let has_scope = self.check_bot(&claims, &grant.token, now_s)?.scopes.contains(&BotScope::Files.into());
-            return if has_scope { Ok(()) } else { Err(BadToken::ScopeRemoved) };
+            return if has_scope { Ok(Caller::clone(bot)) } else { Err(BadToken::ScopeRemoved) };
         }
         let admin = |user| claims_of(user, true, grant.expires_s).ok_or(BadToken::Unverified);
         let backend = grant.backend.as_ref().map(admin).transpose()?;
@@ -145,7 +145,8 @@ impl Keys {
         };
         let caller = Caller { claims, guest: grant.guest, device_kind: None, backend: None, bot: None, mark };
         let backend = backend.map(|claims| Box::new(Caller { claims, ..caller.clone() }));
-        self.check(&Caller { backend, ..caller }, now_s)
+        let caller = Caller { backend, ..caller };
+        self.check(&caller, now_s).map(|()| caller)
     }
 }
 
@@ -216,7 +217,7 @@ mod tests {
         let as_ann = backend.act_for(ForApp { app: ann.app.clone(), user: Some(ann.user.clone()) }).unwrap();
         let check = |caller: &Caller, public: &str, revoked: Vec<Revoke>, now_s: u64| {
             let signed = SignedGrant::parse(&text(caller, NOW_S)).unwrap();
-            Keys::new(app(public), true).without(revoked).check_grant(&signed, now_s)
+            Keys::new(app(public), true).without(revoked).grant_caller(&signed, now_s).map(drop)
         };
         let of = |user: &'static str, device: &'static str| Revoke {
             app: "a".into(),

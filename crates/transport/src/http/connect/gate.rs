@@ -39,7 +39,7 @@ pub trait Gate: Send + Sync + 'static {
     ///
     /// # Errors
     /// The refusal of the call, whose body is then never read.
-    fn admit(&self, head: &mut Parts) -> Result<Admitted, Status>;
+    fn admit<'a>(&'a self, head: &'a mut Parts) -> BoxFuture<'a, Result<Admitted, Status>>;
 
     /// Charges a call whose message could not be decoded, so that it never reaches its handler.
     fn charge_invalid(&self, call: &Extensions);

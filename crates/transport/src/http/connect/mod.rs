@@ -147,7 +147,7 @@ impl Connect {
             return refused(Late::status());
         }
         let (mut head, body) = request.into_parts();
-        let Admitted { memory, kind, max_list_items, anonymous } = match self.gate.admit(&mut head) {
+        let Admitted { memory, kind, max_list_items, anonymous } = match self.gate.admit(&mut head).await {
             Ok(admitted) => admitted,
             Err(status) => return refused(status),
         };

@@ -31,11 +31,13 @@ const JSON: &[(&str, &str)] = &[("content-type", "application/json")];
 
 /// Admits every call without the header `refuse`, for one user.
 impl Gate for MemoryBudget {
-    fn admit(&self, head: &mut Parts) -> Result<Admitted, Status> {
-        if head.headers.contains_key("refuse") {
-            return Err(because(Reason::Unauthenticated.refusal()));
-        }
-        Ok(Admitted { memory: self.account(0, 0), kind: CallKind::Read, max_list_items: 10, anonymous: None })
+    fn admit<'a>(&'a self, head: &'a mut Parts) -> futures_util::future::BoxFuture<'a, Result<Admitted, Status>> {
+        Box::pin(async move {
+            if head.headers.contains_key("refuse") {
+                return Err(because(Reason::Unauthenticated.refusal()));
+            }
+            Ok(Admitted { memory: self.account(0, 0), kind: CallKind::Read, max_list_items: 10, anonymous: None })
+        })
     }
 
     fn charge_invalid(&self, _: &http::Extensions) {}

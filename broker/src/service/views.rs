@@ -1,0 +1,88 @@
+//! The streams by which gateways follow the meta shard.
+
+use std::{sync::Arc, time::Duration};
+
+use futures_util::StreamExt;
+use stentor_proto::{internal::PlacementView, reason::Reason};
+use stentor_transport::view::Encoder;
+use tonic::Status;
+
+use super::{gateway::Outgoing, revocations};
+use crate::node::{
+    Node,
+    meta_view::{self, MetaView},
+};
+
+/// Changes of leaders are told together.
+const LEADERS_SETTLE: Duration = Duration::from_millis(100);
+
+/// The view, and then its changes. A gateway that reads slowly gets several changes as one.
+pub(super) fn view_changes(node: Arc<Node>, cluster_id: String) -> Outgoing<PlacementView> {
+    let start = (node, cluster_id, Encoder::default(), 0);
+    let views = futures_util::stream::unfold(start, |(node, cluster_id, mut encoder, mut access_head)| async move {
+        let changed = |view: &MetaView| {
+            let mut snapshot = view.snapshot(meta_view::leader_hints(&node.replicas));
+            // The tags stay out of the comparison, since the next view lacks them.
+            snapshot.head.access = Some(view.access_after(view.access_head()));
+            let mut messages = encoder.encode(snapshot);
+            messages.last_mut()?.access = Some(view.access_after(access_head));
+            access_head = view.access_head();
+            Some(for_cluster(&cluster_id, &view.cluster_id, messages))
+        };
+        let messages = next_change(&node, changed).await?;
+        Some((futures_util::stream::iter(messages), (node, cluster_id, encoder, access_head)))
+    });
+    Box::pin(views.flatten())
+}
+
+/// Gateways up to 0.3.0 get the whole view after each change.
+pub(super) fn whole_views(node: Arc<Node>, cluster_id: String, revoked_by_app: bool) -> Outgoing<PlacementView> {
+    let start = (node, cluster_id, None::<PlacementView>, None::<PlacementView>);
+    let views = futures_util::stream::unfold(start, move |(node, cluster_id, last, sent)| async move {
+        let changed = |view: &MetaView| {
+            let now = view.to_proto(meta_view::leader_hints(&node.replicas));
+            (last.as_ref() != Some(&now)).then_some(now)
+        };
+        let view = next_change(&node, changed).await?;
+        let complete = match revocations::with_rows(&node, view.clone(), revoked_by_app).await {
+            Ok(complete) => complete,
+            Err(refusal) => {
+                let failure = vec![Err(crate::status::from_refusal(&refusal))];
+                return Some((futures_util::stream::iter(failure), (node, cluster_id, Some(view), sent)));
+            }
+        };
+        let messages = revocations::messages(sent.as_ref(), complete.clone(), revoked_by_app);
+        let messages = for_cluster(&cluster_id, &view.cluster_id, messages);
+        Some((futures_util::stream::iter(messages), (node, cluster_id, Some(view), Some(complete))))
+    });
+    Box::pin(views.flatten())
+}
+
+fn for_cluster(wanted: &str, own: &str, messages: Vec<PlacementView>) -> Vec<Result<PlacementView, Status>> {
+    if !wanted.is_empty() && wanted != own {
+        return vec![Err(Status::failed_precondition(Reason::WrongCluster.code()))];
+    }
+    messages.into_iter().map(Ok).collect()
+}
+
+/// Waits until `changed` finds something new in the view or the leaders; `None` when the broker stops.
+async fn next_change<T>(node: &Node, mut changed: impl FnMut(&MetaView) -> Option<T>) -> Option<T> {
+    let (mut changes, mut leaders) = (node.meta.watch(), node.leaders.subscribe());
+    loop {
+        leaders.mark_unchanged();
+        let view = changes.borrow_and_update().clone();
+        if let Some(change) = view.as_deref().and_then(&mut changed) {
+            return Some(change);
+        }
+        tokio::select! {
+            changed = changes.changed() => changed.ok()?,
+            changed = leaders.changed() => {
+                changed.ok()?;
+                // Elections come in bursts, which share a message. Requests wait for the placement that follows
+                // the election in the child of a split, so that is not held back.
+                let _ = tokio::time::timeout(LEADERS_SETTLE, changes.changed()).await;
+            }
+            () = node.stop.cancelled() => return None,
+        }
+    }
+}
