@@ -1,14 +1,15 @@
 //! `stentor admin export` and `import`: conversations as JSON lines (docs/features/cli.md, "Export and import"). Import
-//! uses the restore path of backups, so each conversation appears completely or not at all.
+//! uses the restore path of backups, so a new conversation appears completely or not at all.
 
 mod activity;
+mod additions;
 mod archive;
 mod args;
 mod completeness;
 mod conversation;
 mod convert;
+mod delta;
 mod event_line;
-mod existing;
 mod export;
 mod export_files;
 mod file_entry;
@@ -19,6 +20,7 @@ mod line;
 mod listing;
 mod media;
 mod parts;
+mod people;
 mod plausibility;
 mod read_cursors;
 mod related;
@@ -27,6 +29,7 @@ mod source;
 mod survey;
 #[cfg(test)]
 mod tests;
+mod update;
 mod warnings;
 
 pub(crate) use self::{args::ImportArgs, export::run as export, import::run as import};

@@ -1,6 +1,7 @@
 //! Tests that conversations exported from one cluster and imported into another are identical.
 
 mod checks;
+mod repeats;
 
 use std::{
     collections::BTreeMap,

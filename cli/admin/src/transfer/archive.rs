@@ -21,8 +21,8 @@ const MAX_EXPANSION: u64 = 100;
 const ALLOWANCE_BYTES: u64 = 64 * 1024 * 1024;
 /// Bounds the memory of the list of files.
 const MAX_NAME_BYTES: usize = 256 * 1024 * 1024;
-/// Slack's deepest path is `teams/WORKSPACE/CHANNEL/DAY.json`.
-const MAX_DEPTH: usize = 4;
+/// Slack's deepest path is `teams/WORKSPACE/CHANNEL/attachments/FILE`.
+const MAX_DEPTH: usize = 5;
 
 enum Location {
     Path(PathBuf),
@@ -130,6 +130,18 @@ impl Archive {
         let prefix: String = prefix.nfc().collect();
         let from = self.files.range(prefix.clone()..).map(|(name, _)| name.as_str());
         from.take_while(move |name| name.starts_with(&prefix))
+    }
+
+    /// The names of the files of all types. Those of a folder are spelled as on disk, which may not be NFC.
+    #[cfg(feature = "extensions")]
+    pub(super) fn paths(&self) -> impl Iterator<Item = String> {
+        self.files.iter().chain(&self.media).map(|(name, location)| match location {
+            Location::Path(path) => {
+                let outer = path.iter().count().saturating_sub(name.split('/').count());
+                path.iter().skip(outer).collect::<PathBuf>().to_string_lossy().into_owned()
+            }
+            Location::Entry { .. } => name.clone(),
+        })
     }
 
     pub(super) fn open(&self, name: &str) -> io::Result<Arc<Source>> {

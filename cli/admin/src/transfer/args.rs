@@ -26,6 +26,9 @@ pub struct ImportArgs {
     /// Put this before the ids of another product's groups and channels
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     pub(super) id_prefix: String,
+    /// Import Slack's public channels as private groups
+    #[arg(long)]
+    pub(super) private: bool,
     #[command(flatten)]
     pub(super) store: StoreArgs,
     /// Import an export although lines or files of it are missing

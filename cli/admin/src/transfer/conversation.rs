@@ -126,6 +126,12 @@ impl Conversation {
         self.named.rows(|user| self.known.contains(user))
     }
 
+    /// Its participants, and all others whom its events name.
+    pub(super) fn users(&self) -> Vec<String> {
+        let strangers = self.strangers().into_iter().map(|(_, user, _)| String::from_utf8_lossy(&user).into_owned());
+        self.known.iter().map(UserId::to_string).chain(strangers).collect()
+    }
+
     /// Its id.
     pub(super) fn name(&self) -> &str {
         self.id.as_ref().map_or("", |id| id.as_str())

@@ -1,5 +1,6 @@
-//! Converts the exports of other products into the lines of Stentor's own. The output depends on the input and the
-//! options alone, so that an interrupted import can continue. Whatever is assumed or left out becomes a warning.
+//! Converts the exports of other products into the lines of Stentor's own. The output depends on the input, the options
+//! and the users of earlier imports, so that an interrupted import can continue.
+//! Whatever is assumed or left out becomes a warning.
 
 mod dates;
 mod index;
@@ -16,4 +17,7 @@ mod text;
 mod users;
 mod writer;
 
-pub(super) use self::{users::UserMap, writer::Writer};
+pub(super) use self::{
+    users::{Person, UserMap},
+    writer::{Converted, Orphans, Writer},
+};

@@ -1,31 +1,34 @@
-//! `stentor admin import`: imports each conversation of a file atomically. Existing conversations are never changed.
+//! `stentor admin import`: creates each new conversation of a file atomically, and adds to those that exist.
 
 use std::{collections::HashMap, io, sync::Arc};
 
+use futures_util::stream::{FuturesUnordered, StreamExt};
 use stentor_backup::Part;
 use stentor_cli_core::{api::Api, failure::Failure, output::Output};
+use stentor_engine::rules::{LEVEL_4, LEVEL_5};
 use stentor_files::Store;
 use stentor_files::inspect::{Inspector, InspectorConfig};
 use stentor_proto::{
-    ids::AppId,
+    ids::{AppId, ApplyLevel},
     method::{admin, conversations},
     reason::Reason,
-    v1::{Refusal, RetentionRequest, ShowRequest},
+    v1::{GetAppConfigRequest, Refusal, RetentionRequest, ShowRequest, UpgradeRequest},
 };
 
 use super::{
     args::ImportArgs,
     completeness,
     convert::UserMap,
-    existing,
     input::{self, Input, Opened},
     line::{Given, Head, VERSION},
     media::Rules,
+    people::People,
     plausibility::Plausibility,
     read_cursors,
     report::Report,
     source::{Lines, Mark, Source},
     survey::{Parts, Survey, given, is_blank, survey},
+    update::{Added, Updater},
     warnings::{Caveat, Warnings},
 };
 use crate::{backup::cluster::Cluster, retention, scope::Scope, words};
@@ -34,12 +37,14 @@ use crate::{backup::cluster::Cluster, retention, scope::Scope, words};
 const BATCH_BYTES: usize = 512 * 1024;
 /// Conversations that go together.
 const BATCH: usize = 256;
+/// Existing conversations that are updated at the same time.
+const CONCURRENT_UPDATES: usize = 8;
 
 /// What a line needs that stands before any conversation.
 const EXPECTED: &str = "a line with the `id`, `kind` and `participants` of a conversation comes before its events";
 
 /// Imports a file, an archive, or all files of a folder.
-pub(crate) async fn run(args: ImportArgs, for_app: Option<&str>, output: Output) -> Result<(), Failure> {
+pub(crate) async fn run(mut args: ImportArgs, for_app: Option<&str>, output: Output) -> Result<(), Failure> {
     let users = args.user_map.as_deref().map(UserMap::read).transpose()?.unwrap_or_default();
     let mut warnings = Warnings::default();
     let mut inputs = input::find(&args.path, &mut warnings)?;
@@ -56,10 +61,18 @@ pub(crate) async fn run(args: ImportArgs, for_app: Option<&str>, output: Output)
         Err(Failure::Refused(refusal)) if refusal.reason == Reason::NotBuilt.code() => 0,
         response => response?.retention_ms,
     };
+    let cluster = scope.cluster("import, with --for-app").await?;
+    let level = ApplyLevel(cluster.api().call::<admin::Upgrade>(UpgradeRequest::default()).await?.active_level);
+    // Lower levels have no public conversations, and a guest could read a workspace's whole history.
+    args.private |= level < LEVEL_5 || accepts_guests(&scope.api).await?;
     let mut import = Import {
         args: &args,
-        cluster: scope.cluster("import, with --for-app").await?,
+        cluster,
+        level,
         reader: scope.reader().await?,
+        admin: scope.api,
+        people: People::new(users),
+        existing: Vec::new(),
         app: scope.app,
         retention_ms,
         store,
@@ -70,8 +83,13 @@ pub(crate) async fn run(args: ImportArgs, for_app: Option<&str>, output: Output)
         previewed: HashMap::new(),
     };
     import.report.warn(&args.path.display().to_string(), warnings);
-    let outcome = Box::pin(import.inputs(&inputs, &users)).await;
+    let outcome = Box::pin(import.inputs(&inputs)).await;
     import.report.finish(&import.app, outcome)
+}
+
+async fn accepts_guests(api: &Api) -> Result<bool, Failure> {
+    let config = api.call::<admin::GetAppConfig>(GetAppConfigRequest::default()).await?;
+    Ok(config.policy.is_some_and(|policy| policy.guests))
 }
 
 /// A store that fails is an error only for an input that needs it.
@@ -98,6 +116,12 @@ struct Import<'a> {
     cluster: Cluster,
     /// Reads the app's existing conversations.
     reader: Api,
+    /// Calls `Admin` for the app.
+    admin: Api,
+    level: ApplyLevel,
+    people: People,
+    /// Conversations that exist, and wait for their update.
+    existing: Vec<Survey>,
     app: AppId,
     retention_ms: u64,
     store: Option<Store>,
@@ -116,11 +140,12 @@ fn unreadable(file: &Source, error: &io::Error) -> Failure {
 }
 
 impl Import<'_> {
-    async fn inputs(&mut self, inputs: &[Input], users: &UserMap) -> Result<(), Failure> {
+    async fn inputs(&mut self, inputs: &[Input]) -> Result<(), Failure> {
         let mut found = false;
         for input in inputs {
             self.report.working_on(&input.path.display().to_string());
-            let Opened { name, files, warnings, errors } = input::open(input, self.args, users)?;
+            let Opened { name, files, warnings, errors, people, .. } = Box::pin(self.open(input)).await?;
+            self.people.assign(people);
             found |= !files.is_empty() || !errors.is_empty();
             self.report.warn(&name, warnings);
             self.report.refused += errors.len() as u64;
@@ -130,8 +155,21 @@ impl Import<'_> {
             }
         }
         self.flush().await?;
+        Box::pin(self.update_existing()).await?;
         let nothing = || Failure::misuse(format_args!("{} has no {}", self.args.path.display(), input::EXPECTED));
         if found { Ok(()) } else { Err(nothing()) }
+    }
+
+    /// Opens an input. It is converted again if the cluster has other ids for its people or conversations.
+    async fn open(&mut self, input: &Input) -> Result<Opened, Failure> {
+        let opened = input::open(input, self.args, &self.people.map)?;
+        if self.level < LEVEL_4 || opened.files.iter().all(|file| file.orphans.get().is_none()) {
+            return Ok(opened);
+        }
+        let has_erased = self.level >= LEVEL_5 && self.people.read_erasures(self.cluster.api(), &self.app).await?;
+        let apis = (&self.admin, &self.reader);
+        let has_other_ids = self.people.look_up(apis, &opened, &self.args.id_prefix).await?;
+        if has_erased || has_other_ids { input::open(input, self.args, &self.people.map) } else { Ok(opened) }
     }
 
     async fn file(&mut self, file: &Arc<Source>) -> Result<(), Failure> {
@@ -187,7 +225,7 @@ impl Import<'_> {
             lines = rest;
             told?;
             match found {
-                Some(found) => self.conversation(found, &mut checks.warnings).await?,
+                Some(found) => Box::pin(self.conversation(found, &mut checks.warnings)).await?,
                 None => self.report.refused += 1,
             }
         }
@@ -203,14 +241,21 @@ impl Import<'_> {
             warnings.add_general(Caveat::Retention, &warning);
         }
         if self.args.dry_run {
-            return self.preview(&survey).await;
+            return Box::pin(self.preview(survey)).await;
+        }
+        let users = survey.conversation.users();
+        if self.people.has_pending(&users) && !self.exists(&survey).await? {
+            self.people.register(&self.reader, &users, warnings).await?;
         }
         Box::pin(self.store_files(&mut survey)).await?;
         let mut parts = survey.parts().map_err(changed)?;
         let first = std::iter::from_fn(|| parts.next().transpose()).take(3).collect::<io::Result<Vec<Part>>>();
         let [content, end] = match <[Part; 2]>::try_from(first.map_err(changed)?) {
             Ok(both) => both,
-            Err(first) => return Box::pin(self.long(&survey, first, parts)).await,
+            Err(first) => {
+                let outcome = Box::pin(self.long(&survey, first, parts)).await?;
+                return self.finish(survey, outcome).await;
+            }
         };
         let is_waiting = self.waiting.iter().any(|short| short.content.id == content.id);
         if is_waiting || self.waiting.len() >= BATCH || self.bytes >= BATCH_BYTES {
@@ -246,14 +291,14 @@ impl Import<'_> {
     }
 
     /// Finds out what the cluster would answer, by reading only.
-    async fn preview(&mut self, survey: &Survey) -> Result<(), Failure> {
-        if self.exists(survey).await? {
-            return self.goes_on(survey, Ok(false)).await.map(drop);
+    async fn preview(&mut self, survey: Survey) -> Result<(), Failure> {
+        if self.exists(&survey).await? {
+            return self.finish(survey, Ok(false)).await;
         }
         match self.previewed.get(survey.name()) {
             None => {
                 self.previewed.insert(survey.name().to_owned(), survey.source);
-                self.report.imported(survey)
+                self.report.imported(&survey)
             }
             Some(&source) if source == survey.source => {
                 self.report.unchanged += 1;
@@ -263,21 +308,25 @@ impl Import<'_> {
         }
     }
 
-    /// Restores a conversation part by part.
-    async fn long(&mut self, survey: &Survey, first: Vec<Part>, mut parts: Parts<'_>) -> Result<(), Failure> {
+    /// Restores a conversation part by part. Returns the outcome of the last part that was sent.
+    async fn long(
+        &mut self,
+        survey: &Survey,
+        first: Vec<Part>,
+        mut parts: Parts<'_>,
+    ) -> Result<Result<bool, Refusal>, Failure> {
         // It may wait there too.
         self.flush().await?;
         let (mut first, mut is_begun) = (first.into_iter(), false);
         while let Some(part) = first.next().map_or_else(|| parts.next().map_err(changed), |part| Ok(Some(part)))? {
-            let Some(told) = self.put(vec![part]).await?.pop() else { return Ok(()) };
-            if !self.goes_on(survey, told).await? {
-                return Ok(());
+            if let Some(outcome) = self.put(vec![part]).await?.pop().filter(|outcome| *outcome != Ok(true)) {
+                return Ok(outcome);
             }
             if !std::mem::replace(&mut is_begun, true) {
                 read_cursors::write(&self.cluster, &self.app, &[survey]).await.map_err(broken_off)?;
             }
         }
-        self.report.imported(survey)
+        Ok(Ok(true))
     }
 
     /// Sends what waits. Who has the content already has the conversation, so that its end is kept back until that is known.
@@ -287,40 +336,66 @@ impl Import<'_> {
         let begun = self.put(waiting.iter().map(|short| short.content.clone()).collect()).await?;
         let mut ends = Vec::with_capacity(waiting.len());
         for (short, begun) in waiting.into_iter().zip(begun) {
-            if self.goes_on(&short.survey, begun).await? {
-                ends.push(short);
+            match begun {
+                Ok(true) => ends.push(short),
+                outcome => self.finish(short.survey, outcome).await?,
             }
         }
         let surveys: Vec<&Survey> = ends.iter().map(|short| &short.survey).collect();
         read_cursors::write(&self.cluster, &self.app, &surveys).await.map_err(broken_off)?;
         let ended = self.put(ends.iter().map(|short| short.end.clone()).collect()).await?;
-        for (short, ended) in ends.iter().zip(ended) {
-            if self.goes_on(&short.survey, ended).await? {
-                self.report.imported(&short.survey)?;
-            }
+        for (short, ended) in ends.into_iter().zip(ended) {
+            self.finish(short.survey, ended).await?;
         }
         Ok(())
     }
 
-    /// Whether a part was taken. If not, it is told why the conversation is not imported, unless it is there as it should be.
-    async fn goes_on(&mut self, survey: &Survey, told: Result<bool, Refusal>) -> Result<bool, Failure> {
-        let refusal = match told {
-            Ok(true) => return Ok(true),
-            Ok(false) => match existing::differs(&self.reader, survey).await? {
-                None => {
-                    self.report.unchanged += 1;
-                    return Ok(false);
+    /// Adds to the conversations that turned out to exist.
+    async fn update_existing(&mut self) -> Result<(), Failure> {
+        let updater = &Updater {
+            admin: &self.admin,
+            reader: &self.reader,
+            people: &self.people,
+            files: self.store.as_ref().map(|store| (store, &self.inspector)),
+            level: self.level,
+            dry_run: self.args.dry_run,
+        };
+        let (mut waiting, mut running) = (std::mem::take(&mut self.existing).into_iter(), FuturesUnordered::new());
+        loop {
+            for survey in waiting.by_ref().take(CONCURRENT_UPDATES - running.len()) {
+                running.push(async move {
+                    let mut added = Added::default();
+                    let result = Box::pin(updater.update(&survey, &mut added)).await;
+                    (survey, added, result)
+                });
+            }
+            let Some((survey, added, result)) = running.next().await else { return Ok(()) };
+            self.report.unchanged += u64::from(result.is_ok() && added.events == 0);
+            self.report.updated(&survey, added)?;
+            match result {
+                Err(Failure::Refused(refusal)) => self.report.refuse(survey.name(), &refusal)?,
+                result => result.map_err(broken_off)?,
+            }
+        }
+    }
+
+    /// Reports a conversation that was created or refused, and queues one that exists.
+    async fn finish(&mut self, survey: Survey, outcome: Result<bool, Refusal>) -> Result<(), Failure> {
+        let refusal = match outcome {
+            Ok(true) => return self.report.imported(&survey),
+            Ok(false) => {
+                if self.existing.len() >= BATCH || self.existing.iter().any(|it| it.name() == survey.name()) {
+                    Box::pin(self.update_existing()).await?;
                 }
-                Some(seq) => {
-                    Reason::AlreadyExists.with(format!("it exists already, and event {seq} is another one there"))
-                }
-            },
+                self.existing.push(survey);
+                return Ok(());
+            }
             Err(refusal) if refusal.reason == Reason::WrongVersion.code() => {
                 Reason::WrongVersion.with("an import of other content under this id broke off: repeat that one first")
             }
             Err(refusal) => refusal,
         };
-        self.report.refuse(survey.name(), &refusal).map(|()| false)
+        self.report.refuse(survey.name(), &refusal)
     }
 
     /// Restores parts of different conversations. For each: whether it was taken, or why it can never be.
@@ -360,7 +435,7 @@ fn broken_off(failure: Failure) -> Failure {
     }
 }
 
-fn changed(why: impl std::fmt::Display) -> Failure {
+pub(super) fn changed(why: impl std::fmt::Display) -> Failure {
     Failure::failed(format_args!("the file cannot be read again: {why}"))
 }
 

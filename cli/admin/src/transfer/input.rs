@@ -4,7 +4,7 @@ use std::{
     fs,
     io::{self, Read},
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, OnceLock},
 };
 
 use chrono::{DateTime, Local, NaiveDate};
@@ -14,7 +14,7 @@ use stentor_demo as demo;
 use super::{
     archive::{self, Archive},
     args::ImportArgs,
-    convert::{UserMap, Writer, logs, telegram},
+    convert::{Converted, Person, UserMap, Writer, logs, telegram},
     file_entry::FOLDER_SUFFIX,
     line::Given,
     media::{Media, Root, Rules},
@@ -32,13 +32,25 @@ const MEDIA: &str = "jpg jpeg png gif webp mp4 mov 3gp opus ogg m4a mp3 aac pdf 
 const PROBE_BYTES: u64 = 64 * 1024;
 
 /// A file, or a folder that is one export.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Input {
     /// The id of its conversation, if it is a chat log. Empty for a stream.
     id: String,
     pub(super) path: PathBuf,
     /// What becomes of its files.
     pub(super) rules: Rules,
+    /// The copy of a stream, which may be converted twice.
+    spooled: OnceLock<fs::File>,
+}
+
+impl Input {
+    fn open_file(&self) -> io::Result<fs::File> {
+        if let Some(file) = self.spooled.get() {
+            return file.try_clone();
+        }
+        let file = source::open_file(&self.path)?;
+        if self.id.is_empty() { self.spooled.get_or_init(|| file).try_clone() } else { Ok(file) }
+    }
 }
 
 /// An input as the lines of an export.
@@ -49,6 +61,9 @@ pub(super) struct Opened {
     pub(super) warnings: Warnings,
     /// Each stands for at least one conversation that is not in the files.
     pub(super) errors: Vec<String>,
+    /// Those who have an id in another product.
+    pub(super) people: Vec<Person>,
+    pub(super) converted: Vec<Converted>,
 }
 
 /// The inputs at a path.
@@ -57,7 +72,7 @@ pub(super) fn find(path: &Path, warnings: &mut Warnings) -> Result<Vec<Input>, F
     let is_list =
         |name: &&str| Source::open(&path.join(name)).and_then(|list| list.first_byte()).ok() == Some(Some(b'['));
     if is_stream || path.is_dir() && SLACK_LISTS.iter().any(is_list) {
-        return Ok(vec![Input { id: String::new(), path: path.to_owned(), rules: Rules::default() }]);
+        return Ok(vec![Input { path: path.to_owned(), ..Input::default() }]);
     }
     for entry in fs::read_dir(path).into_iter().flatten().flatten().filter(|entry| entry.path().is_dir()) {
         let name = entry.file_name().to_string_lossy().into_owned();
@@ -66,7 +81,7 @@ pub(super) fn find(path: &Path, warnings: &mut Warnings) -> Result<Vec<Input>, F
         warnings.add(reason, &format!("the subfolder {name} is left out"));
     }
     let mut inputs: Vec<_> =
-        demo::files(path)?.into_iter().map(|(id, path)| Input { id, path, rules: Rules::default() }).collect();
+        demo::files(path)?.into_iter().map(|(id, path)| Input { id, path, ..Input::default() }).collect();
     let is_media =
         |file: &Path| file.extension().is_some_and(|it| MEDIA.split(' ').any(|known| it.eq_ignore_ascii_case(known)));
     for _ in inputs.extract_if(.., |input| path.is_dir() && is_media(&input.path)) {
@@ -85,14 +100,17 @@ fn is_chat(path: &str) -> bool {
 pub(super) fn open(input: &Input, args: &ImportArgs, users: &UserMap) -> Result<Opened, Failure> {
     let path = &input.path;
     let unreadable = |error: io::Error| Failure::misuse(format_args!("cannot read {}: {error}", path.display()));
-    let file = if path.is_dir() { None } else { Some(source::open_file(path).map_err(unreadable)?) };
+    let file = if path.is_dir() { None } else { Some(input.open_file().map_err(unreadable)?) };
     let name = source::name_of(path);
     let modified = fs::metadata(path).and_then(|file| file.modified()).map_or_else(|_| Local::now(), DateTime::from);
     let writer = Writer::new(users, &args.id_prefix).map_err(Failure::failed)?;
     let mut reader =
         Reader { input, args, modified: modified.date_naive(), writer, root: Root::None, exports: Vec::new() };
     let read = match file {
-        None => Archive::of_folder(path).and_then(|folder| reader.archive(&folder)),
+        None => {
+            reader.finds_files_in(Root::Folder(path.clone()));
+            Archive::of_folder(path).and_then(|folder| reader.archive(&folder))
+        }
         Some(file) if archive::is_zip(&file).map_err(unreadable)? => {
             Archive::of_zip(file).map(Arc::new).and_then(|zip| {
                 reader.finds_files_in(Root::Archive(zip.clone()));
@@ -111,18 +129,9 @@ pub(super) fn open(input: &Input, args: &ImportArgs, users: &UserMap) -> Result<
             reader.file(file, &input.id)
         }
     };
-    let Reader { writer, exports: mut files, .. } = reader;
-    let media = writer.media.clone();
-    match read.and_then(|()| writer.close()) {
-        Ok((converted, warnings, errors)) => {
-            let converted = converted.map(|file| Source::of(format!("{name} (converted)"), file));
-            let converted = converted.transpose().map_err(Failure::failed)?;
-            if let (Some(file), Some(media)) = (&converted, media) {
-                file.media.get_or_init(|| media);
-            }
-            files.extend(converted);
-            Ok(Opened { name, files, warnings, errors })
-        }
+    let Reader { writer, exports, .. } = reader;
+    match read.and_then(|()| writer.close(&name, exports)) {
+        Ok(opened) => Ok(opened),
         Err(error) => {
             Ok(Opened { name, errors: vec![format!("{error}; nothing of it is imported")], ..Opened::default() })
         }
@@ -184,10 +193,10 @@ impl Reader<'_> {
 
     fn archive(&mut self, archive: &Archive) -> io::Result<()> {
         // A message then warns of its own file.
-        let takes_files = self.input.rules.salt.is_some() && !is_slack(archive);
+        let takes_files = self.input.rules.salt.is_some();
         if is_slack(archive) {
             #[cfg(feature = "extensions")]
-            super::convert::slack::convert(archive, &mut self.writer)?;
+            self.slack(archive)?;
             #[cfg(not(feature = "extensions"))]
             return Err(io::Error::other("an export of Slack needs a binary with the feature `extensions`"));
         } else {
@@ -211,6 +220,19 @@ impl Reader<'_> {
             self.writer.warnings.add_general(Caveat::Attachment, &message);
         }
         Ok(())
+    }
+
+    #[cfg(feature = "extensions")]
+    fn slack(&mut self, archive: &Archive) -> io::Result<()> {
+        use super::convert::slack;
+        let mut uploads = slack::uploads(archive.paths());
+        let beside = fs::canonicalize(&self.input.path).ok().and_then(|path| Some(path.parent()?.to_owned()));
+        if let Some(beside) = beside.filter(|folder| uploads.is_empty() && folder.join(slack::UPLOADS).is_dir()) {
+            let folder = Archive::of_folder(&beside.join(slack::UPLOADS))?;
+            uploads = slack::uploads(folder.paths().map(|path| format!("{}/{path}", slack::UPLOADS)));
+            self.finds_files_in(Root::Folder(beside));
+        }
+        slack::convert(archive, &uploads, self.args.private, &mut self.writer)
     }
 
     fn file(&mut self, file: Arc<Source>, id: &str) -> io::Result<()> {

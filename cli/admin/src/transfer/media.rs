@@ -94,9 +94,9 @@ impl Media {
         matches!(self.root, Root::Archive(_))
     }
 
-    /// Whether the file at this path can be imported.
-    pub(super) fn offers(&self, path: &str) -> bool {
-        self.rules.salt.is_some() && self.content(path).is_ok()
+    /// The size of the file at this path, if it can be imported.
+    pub(super) fn size(&self, path: &str) -> Option<u64> {
+        self.rules.salt.as_ref().and_then(|_| self.content(path).ok()).map(|(size, _)| size)
     }
 
     fn open(&self, path: &str) -> io::Result<File> {
@@ -151,7 +151,9 @@ impl Media {
                 continue;
             };
             let derive = |purpose: &str| {
-                let at = format!("{purpose}\n{}\n{}\n{}\n{}\n", place.0, place.1, line.seq, planned.len());
+                // The export of a later period uses the same seqs again.
+                let (seq, time_ms) = (line.seq, line.time_ms.max(line.stamp_ms));
+                let at = format!("{purpose}\n{}\n{}\n{seq}\n{time_ms}\n{}\n", place.0, place.1, planned.len());
                 hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, salt), &[at.as_bytes(), hash.as_ref()].concat())
             };
             let key = Bytes::copy_from_slice(derive("key").as_ref());

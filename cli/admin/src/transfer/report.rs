@@ -13,6 +13,7 @@ use stentor_proto::{ids::AppId, reason::Reason, v1::Refusal};
 
 use super::{
     survey::Survey,
+    update::Added,
     warnings::{Warning, Warnings},
 };
 use crate::words::count;
@@ -38,6 +39,8 @@ pub(super) struct Report {
     conversations: u64,
     events: u64,
     files: u64,
+    /// They existed, and got new events.
+    updated: u64,
     /// They were there already, with the same events.
     pub(super) unchanged: u64,
     pub(super) refused: u64,
@@ -46,7 +49,18 @@ pub(super) struct Report {
 impl Report {
     pub(super) fn new(output: Output, dry_run: bool) -> Self {
         let (progress, warnings) = (output.spinner(""), Vec::new());
-        Self { output, dry_run, progress, warnings, conversations: 0, events: 0, files: 0, unchanged: 0, refused: 0 }
+        Self {
+            output,
+            dry_run,
+            progress,
+            warnings,
+            conversations: 0,
+            events: 0,
+            files: 0,
+            updated: 0,
+            unchanged: 0,
+            refused: 0,
+        }
     }
 
     /// Shows what is being worked on.
@@ -80,6 +94,21 @@ impl Report {
             users.join(", "),
             if participants > users.len() { ", …" } else { "" },
         );
+        self.progress.suspend(|| self.output.result(&value, &text))
+    }
+
+    /// Counts what was added to an existing conversation. A dry run also lists it.
+    pub(super) fn updated(&mut self, survey: &Survey, added: Added) -> Result<(), Failure> {
+        let Added { events, files, warnings } = added;
+        self.warn(&survey.file.name, warnings);
+        self.updated += u64::from(events > 0);
+        self.events += events;
+        self.files += files;
+        if !self.dry_run || events == 0 {
+            return Ok(());
+        }
+        let value = json!({ "conversation": survey.name(), "exists": true, "events": events });
+        let text = format!("{}: exists, {}", survey.name(), count(events, "new event"));
         self.progress.suspend(|| self.output.result(&value, &text))
     }
 
@@ -126,16 +155,20 @@ impl Report {
     pub(super) fn finish(self, app: &AppId, outcome: Result<(), Failure>) -> Result<(), Failure> {
         self.progress.finish_and_clear();
         outcome?;
-        let Self { output, dry_run, warnings, conversations, events, files, unchanged, refused, .. } = self;
+        let Self { output, dry_run, warnings, conversations, events, files, updated, unchanged, refused, .. } = self;
         if output.json() {
             output.value(&json!({
                 "app": app.as_str(), "conversations": conversations, "events": events, "unchanged": unchanged,
-                "refused": refused, "dry_run": dry_run, "warnings": warnings, "files": files,
+                "refused": refused, "dry_run": dry_run, "warnings": warnings, "files": files, "updated": updated,
             }))?;
         } else {
             let imported = if dry_run { "would be imported" } else { "imported" };
             let files = if files > 0 { format!(", {}", count(files, "file")) } else { String::new() };
             output.text(&format!("{conversations} conversations {imported}, {events} events{files}"))?;
+            if updated > 0 {
+                let verb = if dry_run { "would get" } else { "got" };
+                output.text(&format!("{updated} existing conversations {verb} new events"))?;
+            }
             if unchanged > 0 {
                 output.text(&format!("{unchanged} conversations were there already and have not changed"))?;
             }

@@ -8,7 +8,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use super::media::Media;
+use super::{convert::Orphans, media::Media};
 
 /// No line of an export is longer: the longest body, with every character written by its number.
 const LINE_BYTES: u64 = 8 * 1024 * 1024;
@@ -22,6 +22,8 @@ pub(super) struct Source {
     file: File,
     /// The files that its lines name.
     pub(super) media: OnceLock<Arc<Media>>,
+    /// Set if it was converted from another product's export.
+    pub(super) orphans: OnceLock<Orphans>,
 }
 
 /// An error in the content of an input.
@@ -58,7 +60,7 @@ impl Source {
             _ => file,
         };
         let file = if ends_lines_with_cr(&file)? { with_line_feeds(file)? } else { file };
-        Ok(Arc::new(Self { name, file, media: OnceLock::new() }))
+        Ok(Arc::new(Self { name, file, media: OnceLock::new(), orphans: OnceLock::new() }))
     }
 
     /// Reads it from the start, without a byte order mark.

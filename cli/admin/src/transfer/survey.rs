@@ -67,7 +67,7 @@ impl Reading {
 /// A conversation whose lines are all good.
 #[derive(Debug)]
 pub(super) struct Survey {
-    file: Arc<Source>,
+    pub(super) file: Arc<Source>,
     /// Its own line.
     from: Mark,
     pub(super) conversation: Conversation,
@@ -153,6 +153,11 @@ impl Survey {
     /// Its id.
     pub(super) fn name(&self) -> &str {
         self.conversation.name()
+    }
+
+    /// Whether it comes from another product.
+    pub(super) fn is_converted(&self) -> bool {
+        self.file.orphans.get().is_some()
     }
 
     /// Begins to read it again.

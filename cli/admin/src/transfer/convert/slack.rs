@@ -28,18 +28,46 @@ const USER_LISTS: [&str; 2] = ["users.json", "org_users.json"];
 /// A day's messages are sorted by time in runs of this size.
 const SORTED_BYTES: usize = 32 * 1024 * 1024;
 
+/// The folder in which download tools put the files of an export.
+pub(in crate::transfer) const UPLOADS: &str = "__uploads";
+
+/// The id of the file at `__uploads/ID/NAME` or `CHANNEL/attachments/ID-NAME`.
+fn upload_id(path: &str) -> Option<&str> {
+    let mut parts = path.rsplit('/');
+    match (parts.next()?, parts.next()?, parts.next()) {
+        (_, id, Some(UPLOADS)) => Some(id),
+        (name, "attachments", _) if name.starts_with('F') => name.split_once('-').map(|(id, _)| id),
+        _ => None,
+    }
+}
+
+/// The paths of downloaded files, by their ids. Tools change a file's name to suit the file system.
+pub(in crate::transfer) fn uploads(paths: impl Iterator<Item = String>) -> HashMap<String, String> {
+    paths.filter_map(|path| Some((upload_id(&path)?.to_owned(), path))).collect()
+}
+
 /// Lists may be in any folder: an archive may have been packed again, and Enterprise Grid has one per workspace.
-pub(in crate::transfer) fn convert(archive: &Archive, writer: &mut Writer<'_>) -> io::Result<()> {
+pub(in crate::transfer) fn convert(
+    archive: &Archive,
+    uploads: &HashMap<String, String>,
+    all_private: bool,
+    writer: &mut Writer<'_>,
+) -> io::Result<()> {
+    writer.users.product = "slack:";
+    // A user can upload a file that is named like a list.
+    let own_files = || archive.names("").filter(|name| upload_id(name).is_none());
     let mut export = Export {
         archive,
         writer,
-        unread: archive.names("").collect(),
+        uploads,
+        all_private,
+        unread: own_files().collect(),
         folders: BTreeSet::new(),
         names: HashMap::new(),
     };
-    let lists = |names: &'static [&str]| archive.names("").filter(move |name| names.contains(&file_name(name)));
+    let lists = |names: &'static [&str]| own_files().filter(move |name| names.contains(&file_name(name)));
     for list in lists(&USER_LISTS) {
-        export.each(list, |export, user| export.writer.user(Some(field(user, "id")), field(user, "name")).map(drop))?;
+        export.each(list, |export, user| listed_user(export.writer, user))?;
     }
     for list in lists(&LISTS) {
         export.each(list, |export, channel| {
@@ -63,6 +91,19 @@ pub(in crate::transfer) fn convert(archive: &Archive, writer: &mut Writer<'_>) -
 
 fn is_day(file: &str) -> bool {
     NaiveDate::parse_from_str(file, "%Y-%m-%d.json").is_ok()
+}
+
+fn listed_user(writer: &mut Writer<'_>, listed: &Value) -> io::Result<()> {
+    let user = writer.user(Some(field(listed, "id")), field(listed, "name"))?;
+    if let Some(name) = display_name(&listed["profile"]).or(display_name(listed)) {
+        writer.users.set_display_name(&user, name);
+    }
+    Ok(())
+}
+
+/// Slack shows the full name of a user who has chosen no display name.
+fn display_name(profile: &Value) -> Option<&str> {
+    first_field(profile, &["display_name", "real_name"])
 }
 
 /// The user with this id of Slack. Guests of other workspaces are not in the list of users.
@@ -94,6 +135,8 @@ struct Timed {
 struct Export<'a, 'w> {
     archive: &'a Archive,
     writer: &'a mut Writer<'w>,
+    uploads: &'a HashMap<String, String>,
+    all_private: bool,
     unread: BTreeSet<&'a str>,
     /// Those that a conversation has claimed. Each is read once, however often the lists name it.
     folders: BTreeSet<String>,
@@ -146,7 +189,7 @@ impl Export<'_, '_> {
             self.writer.warn(Caveat::Incomplete, &format!("the export has no messages of `{name}`"));
         }
         self.writer.begin()?;
-        let mut channel = Channel::new(about, &self.names);
+        let mut channel = Channel::new(about, &self.names, self.uploads);
         for day in days {
             day.clone_into(&mut self.writer.warnings.part);
             if let Err(error) = read_day(archive, day, &mut channel, self.writer) {
@@ -160,7 +203,17 @@ impl Export<'_, '_> {
         let description: Vec<_> =
             about_texts.into_iter().filter(|text| !text.is_empty()).map(markup::unescaped).collect();
         let created_ms = micros(&about["created"]).map(|micros| micros as u64 / 1_000);
+        // Other tools than Slack's own export put private conversations into the same list.
+        let is_private = ["is_private", "is_group", "is_mpim", "is_im"].iter().any(|key| about[*key] == true);
+        let is_public = file_name(list) == "channels.json" && !is_private;
+        if is_public && self.all_private {
+            let warning = "a public channel becomes private: with --private, in an app with guests, or below level 5";
+            self.writer.warnings.add_general(Caveat::Changed, warning);
+        }
+        let stable_id = (!id.is_empty()).then(|| self.writer.users.source_id(id));
         self.writer.finish(Chat {
+            stable_id,
+            is_public: is_public && !self.all_private,
             name: name.to_owned(),
             source_id: id.to_owned(),
             kind: if is_direct { ConversationKind::Direct } else { ConversationKind::Group },

@@ -34,6 +34,7 @@ pub(in crate::transfer) const FOLDERS: [&str; 7] =
     ["chats", "files", "photos", "round_video_messages", "stickers", "video_files", "voice_messages"];
 
 pub(in crate::transfer) fn convert(file: &Arc<Source>, writer: &mut Writer<'_>) -> io::Result<()> {
+    writer.users.product = "telegram:";
     let mut export = Export { json: Json::new(file)?, writer, account: None };
     export.object(true)?;
     export.json.end()
@@ -53,6 +54,8 @@ struct History {
     /// The speakers' names, by which service messages refer to them.
     names: HashMap<UserId, String>,
     left: HashSet<String>,
+    /// Its times depend on `TZ`.
+    has_local_times: bool,
 }
 
 impl Export<'_, '_> {
@@ -136,7 +139,22 @@ impl Export<'_, '_> {
         };
         let source_id = number(&about["id"]).map(|id| id.to_string()).unwrap_or_default();
         let id = if name.is_empty() { format!("telegram-{source_id}") } else { name.to_owned() };
-        self.writer.finish(Chat { name: id, source_id, kind, members, title: name.to_owned(), ..Chat::default() })
+        // A personal chat has the other person's id, which differs between its two users and repeats in other accounts.
+        let stable_id = match kind {
+            _ if history.has_local_times || source_id.is_empty() => None,
+            ConversationKind::Direct => Some("direct"),
+            _ => (!is_personal).then_some(source_id.as_str()),
+        };
+        let stable_id = stable_id.map(|id| self.writer.users.source_id(id));
+        self.writer.finish(Chat {
+            name: id,
+            source_id,
+            stable_id,
+            kind,
+            members,
+            title: name.to_owned(),
+            ..Chat::default()
+        })
     }
 }
 
@@ -201,6 +219,7 @@ impl History {
         if parent.is_some() && reply_to.is_none() {
             writer.warn(Caveat::Changed, "a reply to a message that is not in the export becomes an ordinary message");
         }
+        self.has_local_times |= number(&source["date_unixtime"]).is_none();
         let message = Message {
             time_ms: time_ms(writer, source)?,
             body: text.body.into(),
@@ -209,6 +228,7 @@ impl History {
             is_edited: !is_service && is_edited(source),
             is_deleted: false,
             reply_to,
+            missing_parent_ms: None,
             reactions: reactions(writer, source)?,
         };
         match (id, writer.message(&sender, message)?) {

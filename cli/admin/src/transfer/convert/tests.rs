@@ -152,6 +152,7 @@ fn slack_keeps_threads_reactions_pins_edits_and_mentions() {
         "11 ann (bot) message: Build 7\npassed",
         "12 ann message: late",
         r#"13 ann details: {"title":"general","description":"Tea & cake"}"#,
+        "14 ann permissions:",
         "direct/ann/bob (direct) bob=writer ann=writer",
         "2 bob message: hi ann",
         "büro (group) bob=owner",
@@ -217,7 +218,7 @@ fn a_zip_is_read_as_its_folder_and_damage_is_an_error() {
     files.iter_mut().find(|(name, _)| name.ends_with("2023-11-15.json")).unwrap().1.truncate(400);
     let partial = convert_bytes("a.zip", zip(&files), &args);
     assert!(partial.errors[0].contains("truncated") && partial.errors[0].contains("`general` is not imported"));
-    assert_eq!(partial.lines, convert(&fixture("slack")).lines[13..]);
+    assert_eq!(partial.lines, convert(&fixture("slack")).lines[14..]);
 }
 
 #[test]

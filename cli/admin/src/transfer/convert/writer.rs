@@ -11,21 +11,24 @@ use std::{
 
 use serde::Serialize;
 use stentor_cli_core::event_line::short;
-use stentor_engine::{apply::LEVEL, entities, rules::Rules, text::end_of};
+use stentor_engine::{
+    apply::LEVEL, conversation::files::PER_MESSAGE, entities, fields::SOURCE_ID, rules::Rules, text::end_of,
+};
 use stentor_proto::{
     Bytes, Message as _,
     ids::{ConversationId, DIRECT_PREFIX, MAX_CONVERSATION_BYTES, UserId},
     record::{Event, MAX_BODY_BYTES},
-    v1::{ConversationKind, Details, EventHeader, EventKind, Relation, Role, TextEntity},
+    v1::{AccessChange, ConversationKind, Details, EventHeader, EventKind, Permissions, Relation, Role, TextEntity},
 };
 
 use super::users::{UserMap, Users, shortened};
 use crate::transfer::{
     event_line::EventLine,
     file_entry::FileEntry,
+    input::Opened,
     line::{About, MEMBERS, Member, Members},
     media::Media,
-    source::invalid,
+    source::{Source, invalid},
     warnings::{Caveat, Warnings},
 };
 
@@ -41,6 +44,20 @@ pub(super) const MAX_TITLE_BYTES: usize = 256;
 const MAX_DESCRIPTION_BYTES: usize = 4 * 1024;
 /// Threads whose replies are counted; beyond it, short ones are forgotten.
 const COUNTED_THREADS: usize = 100_000;
+/// The length of [`Converted::members`].
+const SAMPLED_MEMBERS: usize = 5;
+
+/// By conversation and seq, the replies whose parent is not in the input, with the parent's time.
+pub(in crate::transfer) type Orphans = HashMap<String, HashMap<u64, u64>>;
+
+/// A conversation that has an id in another product.
+#[derive(Debug)]
+pub(in crate::transfer) struct Converted {
+    pub(in crate::transfer) id: String,
+    pub(in crate::transfer) source_id: String,
+    /// The first few, in whose lists it can be found under an older name.
+    pub(in crate::transfer) members: Vec<UserId>,
+}
 
 /// A message, and what has happened to it.
 #[derive(Debug, Default)]
@@ -53,6 +70,8 @@ pub(super) struct Message {
     /// Only its place in a thread is left.
     pub(super) is_deleted: bool,
     pub(super) reply_to: Option<u64>,
+    /// The time of a parent that an earlier import may have brought.
+    pub(super) missing_parent_ms: Option<u64>,
     /// The users of a reaction share its name, which can have any length.
     pub(super) reactions: Vec<(Rc<str>, UserId)>,
 }
@@ -64,6 +83,9 @@ pub(super) struct Chat {
     pub(super) name: String,
     /// Its id in the other product, which tells two of the same name apart.
     pub(super) source_id: String,
+    /// The id by which a repeated import recognizes it, such as `slack:C1`. Without one, the messages must overlap.
+    pub(super) stable_id: Option<String>,
+    pub(super) is_public: bool,
     pub(super) kind: ConversationKind,
     pub(super) members: Vec<UserId>,
     /// Default: the first speaker and the time of the first message.
@@ -83,6 +105,7 @@ struct Current {
     has_spoken: HashSet<UserId>,
     pins: VecDeque<u64>,
     replies: HashMap<u64, u32>,
+    orphans: HashMap<u64, u64>,
     /// The files of the next message.
     files: Vec<FileEntry>,
 }
@@ -93,7 +116,9 @@ pub(in crate::transfer) struct Writer<'a> {
     current: Current,
     id_prefix: &'a str,
     ids: HashSet<String>,
-    users: Users<'a>,
+    pub(super) users: Users<'a>,
+    orphans: Orphans,
+    converted: Vec<Converted>,
     pub(in crate::transfer) warnings: Warnings,
     /// The files beside the input.
     pub(in crate::transfer) media: Option<Arc<Media>>,
@@ -110,16 +135,27 @@ impl<'a> Writer<'a> {
             id_prefix,
             ids: HashSet::new(),
             users: Users::new(map),
+            orphans: Orphans::new(),
+            converted: Vec::new(),
             warnings: Warnings::default(),
             media: None,
             errors: Vec::new(),
         })
     }
 
-    /// The lines, if there are any conversations; the warnings; the errors.
-    pub(in crate::transfer) fn close(self) -> io::Result<(Option<File>, Warnings, Vec<String>)> {
-        let file = self.out.into_inner().map_err(io::IntoInnerError::into_error)?;
-        Ok(((!self.ids.is_empty()).then_some(file), self.warnings, self.errors))
+    /// Adds the converted lines, if there are any, to the files of the input with this name.
+    pub(in crate::transfer) fn close(self, name: &str, mut files: Vec<Arc<Source>>) -> io::Result<Opened> {
+        let Self { out, ids, users, orphans, converted, warnings, media, errors, .. } = self;
+        let file = out.into_inner().map_err(io::IntoInnerError::into_error)?;
+        if !ids.is_empty() {
+            let file = Source::of(format!("{name} (converted)"), file)?;
+            file.orphans.get_or_init(|| orphans);
+            if let Some(media) = media {
+                file.media.get_or_init(|| media);
+            }
+            files.push(file);
+        }
+        Ok(Opened { name: name.to_owned(), files, warnings, errors, people: users.people, converted })
     }
 
     pub(super) fn warn(&mut self, reason: Caveat, message: &str) {
@@ -134,14 +170,19 @@ impl<'a> Writer<'a> {
 
     /// Gives the next message a file, whose paths count from the file that is being read. False if it cannot be imported.
     pub(super) fn attach(&mut self, mut entry: FileEntry) -> bool {
-        let name = if entry.name.is_empty() { entry.path.rsplit('/').next().unwrap_or_default() } else { &entry.name };
-        entry.name = shortened(&name.replace(char::is_control, " "), MAX_FILE_NAME_BYTES).to_owned();
         for path in [&mut entry.path, &mut entry.poster_path].into_iter().filter(|path| !path.is_empty()) {
             path.insert_str(0, self.folder());
         }
-        let is_offered = self.media.as_ref().is_some_and(|media| media.offers(&entry.path));
-        self.current.files.extend(is_offered.then_some(entry));
-        is_offered
+        self.attach_from_root(entry).is_some()
+    }
+
+    /// As [`Self::attach`], for paths that count from the root of the input. Returns the file's size.
+    pub(super) fn attach_from_root(&mut self, mut entry: FileEntry) -> Option<u64> {
+        let name = if entry.name.is_empty() { entry.path.rsplit('/').next().unwrap_or_default() } else { &entry.name };
+        entry.name = shortened(&name.replace(char::is_control, " "), MAX_FILE_NAME_BYTES).to_owned();
+        let size = self.media.as_ref().filter(|_| self.current.files.len() < PER_MESSAGE)?.size(&entry.path)?;
+        self.current.files.push(entry);
+        Some(size)
     }
 
     /// See [`Users::resolve`].
@@ -151,6 +192,18 @@ impl<'a> Writer<'a> {
 
     pub(super) fn known_user(&self, id: &str) -> Option<UserId> {
         self.users.known(id)
+    }
+
+    /// Whether the app has erased the user. Such a user is left out, with a warning.
+    fn is_erased(&mut self, user: &UserId) -> bool {
+        let is_erased = self.users.map.is_erased(user);
+        if is_erased {
+            self.warn(
+                Caveat::Users,
+                &format!("`{user}` was erased, and is left out with their messages and direct chats"),
+            );
+        }
+        is_erased
     }
 
     /// The senders of the current conversation, in the order of their first messages.
@@ -184,8 +237,14 @@ impl<'a> Writer<'a> {
         if self.current.events == 0 {
             self.current.first_ms = self.current.last_ms;
         }
+        if self.is_erased(sender) {
+            return Ok(None);
+        }
+        message.reactions.retain(|(_, user)| !self.is_erased(user));
         self.fit_entities(&mut message);
-        let Message { body, entities, is_action, is_edited, is_deleted, reply_to, reactions, .. } = message;
+        let Message {
+            body, entities, is_action, is_edited, is_deleted, reply_to, missing_parent_ms, reactions, ..
+        } = message;
         let kind = if is_action { EventKind::Action } else { EventKind::Message };
         let header = match reply_to.filter(|&parent| self.takes_reply(parent)) {
             Some(parent) => self.about(sender, Relation::Reply, parent),
@@ -193,6 +252,7 @@ impl<'a> Writer<'a> {
         };
         let header = EventHeader { kind: kind.into(), entities: entities.clone(), erased: is_deleted, ..header };
         let seq = self.event_with(header, body.clone(), files)?;
+        self.current.orphans.extend(missing_parent_ms.map(|time_ms| (seq, time_ms)));
         if is_edited && !is_deleted {
             self.warn(Caveat::Changed, "an edited message has only its last text");
             self.event(EventHeader { entities, ..self.about(sender, Relation::Edit, seq) }, body)?;
@@ -255,7 +315,7 @@ impl<'a> Writer<'a> {
 
     /// Pins a message; the oldest pin gives way at the limit.
     pub(super) fn pin(&mut self, user: &UserId, seq: u64) -> io::Result<()> {
-        if self.current.pins.contains(&seq) {
+        if self.current.pins.contains(&seq) || self.is_erased(user) {
             return Ok(());
         }
         if self.current.pins.len() == MAX_PINS
@@ -288,18 +348,33 @@ impl<'a> Writer<'a> {
         write_line(&mut self.events, &EventLine { files, ..line }).map(|()| seq)
     }
 
-    /// Ends the conversation. All members see all of it.
-    pub(super) fn finish(&mut self, mut chat: Chat) -> io::Result<()> {
+    /// Removes repeated and erased members. Returns the creator and the time of creation, unless the chat is left out.
+    fn prepare(&mut self, chat: &mut Chat) -> Option<(UserId, u64)> {
         let first = self.current.speakers.first().map(|user| (user.clone(), self.current.first_ms));
         let Some((creator, created_ms)) = chat.created.take().or(first) else {
             self.warnings.add_general(Caveat::LeftOut, "a conversation without messages is left out");
-            return Ok(());
+            return None;
         };
         let mut listed = HashSet::new();
-        chat.members.retain(|user| listed.insert(user.clone()));
+        chat.members.retain(|user| listed.insert(user.clone()) && !self.is_erased(user));
+        if chat.kind == ConversationKind::Direct && chat.members.len() < listed.len() {
+            return None;
+        }
+        let mut creators = [&creator].into_iter().chain(&chat.members).chain(&self.current.speakers);
+        creators.find(|user| !self.users.map.is_erased(user)).map(|user| (user.clone(), created_ms))
+    }
+
+    /// Ends the conversation. All members see all of it.
+    pub(super) fn finish(&mut self, mut chat: Chat) -> io::Result<()> {
+        let Some((creator, created_ms)) = self.prepare(&mut chat) else { return Ok(()) };
         let (id, kind) = self.identity(&chat)?;
+        let members = chat.members.iter().take(SAMPLED_MEMBERS).cloned().collect();
+        self.converted.extend(chat.stable_id.clone().map(|source_id| Converted { id: id.clone(), source_id, members }));
         if chat.members.is_empty() {
             self.warnings.add_general(Caveat::Users, &format!("`{id}` has no participants"));
+        }
+        if !self.current.orphans.is_empty() {
+            self.orphans.insert(id.clone(), std::mem::take(&mut self.current.orphans));
         }
         let is_direct = kind == ConversationKind::Direct;
         let owner = chat.members.iter().find(|user| **user == creator).or(chat.members.first()).filter(|_| !is_direct);
@@ -318,6 +393,7 @@ impl<'a> Writer<'a> {
             role: if is_direct { Role::Writer } else { Role::Owner }.into(),
             conversation_kind: kind.into(),
             stamp_ms: created_ms.max(1),
+            fields: chat.stable_id.iter().map(|id| (SOURCE_ID.to_owned(), id.clone())).collect(),
             ..self.header(&creator)
         };
         self.current.last_ms = self.current.last_ms.max(created.stamp_ms);
@@ -331,6 +407,11 @@ impl<'a> Writer<'a> {
             let header = EventHeader { version: 2, ..self.about(&creator, Relation::Details, 0) };
             self.event(header, details.encode_to_vec().into())?;
         }
+        if !is_direct && chat.is_public {
+            let permissions = Some(Permissions { public: Some(true), ..Permissions::default() });
+            let header = EventHeader { version: 3, ..self.about(&creator, Relation::Permissions, 0) };
+            self.event(header, AccessChange { permissions, ..AccessChange::default() }.encode_to_vec().into())?;
+        }
         self.events.rewind()?;
         io::copy(self.events.get_mut(), &mut self.out).map(drop)
     }
@@ -341,9 +422,13 @@ impl<'a> Writer<'a> {
             self.ids.insert(id.clone());
             return Ok((id, ConversationKind::Direct));
         }
-        let wanted = format!("{}{}", self.id_prefix, chat.name);
-        let is_free =
-            |id: &str| ConversationId::new(id).is_ok() && !id.starts_with(DIRECT_PREFIX) && !self.ids.contains(id);
+        let imported = &self.users.map.conversations;
+        let earlier = chat.stable_id.as_ref().and_then(|source_id| imported.get(source_id));
+        let wanted = earlier.cloned().unwrap_or_else(|| format!("{}{}", self.id_prefix, chat.name));
+        // An earlier import may have given the name to another conversation.
+        let is_new = chat.stable_id.is_some() && earlier.is_none();
+        let is_taken = |id: &str| self.ids.contains(id) || is_new && imported.values().any(|other| other == id);
+        let is_free = |id: &str| ConversationId::new(id).is_ok() && !id.starts_with(DIRECT_PREFIX) && !is_taken(id);
         let mut id = wanted.clone();
         if !is_free(&id) {
             let name = format!("{}{}", self.id_prefix, chat.name.replace(|c: char| c.is_control() || c == '/', "-"));

@@ -15,21 +15,28 @@ use crate::transfer::{
         text::{Text, field, first_field, items, nested_texts},
         writer::{Message, Writer},
     },
+    file_entry::FileEntry,
     warnings::Caveat,
 };
 
 /// The conversation that is being read.
 pub(super) struct Channel<'a> {
     names: &'a HashMap<String, String>,
+    /// The paths of files, by id.
+    uploads: &'a HashMap<String, String>,
     index: Index,
     /// Who pinned which message, as the list of channels has it.
     pins: HashMap<i64, &'a str>,
 }
 
 impl<'a> Channel<'a> {
-    pub(super) fn new(about: &'a Value, names: &'a HashMap<String, String>) -> Self {
+    pub(super) fn new(
+        about: &'a Value,
+        names: &'a HashMap<String, String>,
+        uploads: &'a HashMap<String, String>,
+    ) -> Self {
         let pins = items(&about["pins"]).iter().filter_map(|pin| Some((micros(&pin["id"])?, field(pin, "user"))));
-        Self { names, index: Index::default(), pins: pins.collect() }
+        Self { names, uploads, index: Index::default(), pins: pins.collect() }
     }
 
     pub(super) fn report_missing_pins(&self, writer: &mut Writer<'_>) {
@@ -56,7 +63,10 @@ impl<'a> Channel<'a> {
         let parent = micros(&source["thread_ts"]).filter(|&parent| parent != ts);
         let reply_to = parent.map(|parent| self.index.get(parent)).transpose()?;
         if reply_to == Some(None) {
-            writer.warn(Caveat::Changed, "a reply to a message that is not in the export becomes an ordinary message");
+            writer.warn(
+                Caveat::Changed,
+                "a reply to a message that is not in this or an earlier import leaves its thread",
+            );
         }
         let message = Message {
             time_ms: ts as u64 / 1_000,
@@ -66,6 +76,7 @@ impl<'a> Channel<'a> {
             is_edited: source["edited"].is_object(),
             is_deleted,
             reply_to: reply_to.flatten(),
+            missing_parent_ms: parent.filter(|_| reply_to == Some(None)).map(|micros| micros as u64 / 1_000),
             reactions: if is_deleted { Vec::new() } else { reactions(writer, source)? },
         };
         let Some(seq) = writer.message(&sender, message)? else { return Ok(()) };
@@ -110,7 +121,20 @@ impl<'a> Channel<'a> {
         parts.into_iter().try_for_each(|part| markup.push_line(part))?;
         let Markup { writer, mut text, .. } = markup;
         for file in items(&source["files"]).iter().chain(Some(&source["file"]).filter(|file| file.is_object())) {
-            writer.warn(Caveat::Attachment, "a file is not imported; its message names it and links to Slack");
+            let name = field(file, "name").to_owned();
+            let entry = self.uploads.get(field(file, "id")).map(|path| FileEntry {
+                name,
+                path: path.clone(),
+                ..FileEntry::default()
+            });
+            let warning = match entry.and_then(|entry| writer.attach_from_root(entry)) {
+                Some(size) if file["size"].as_u64().is_none_or(|expected| expected == size) => continue,
+                Some(_) => {
+                    "a file has another size than in Slack, as after a failed download; its message keeps the link"
+                }
+                None => "a file is not imported; its message names it and links to Slack",
+            };
+            writer.warn(Caveat::Attachment, warning);
             let label = format!("[file: {}]", first_field(file, &["name", "title", "id"]).unwrap_or("deleted"));
             text.push_line("");
             // The query of a download address has the export's access token.
