@@ -264,10 +264,10 @@ pub enum AdminVerb {
     /// Recover shards that have lost their majority for good. Without confirmation or --dry-run, it only says what may
     /// be lost, with exit code 1
     Rescue(RescueArgs),
-    /// Back up a cluster and manage its backups
+    /// Back up a cluster, or the app of --for-app, and manage the backups
     #[command(subcommand)]
     Backup(BackupVerb),
-    /// Bring a backup back into a cluster of any size, or one conversation beside the living one
+    /// Restore a backup into a cluster of any size, or only the app of --for-app, or a copy of one conversation
     Restore(RestoreArgs),
     /// Write conversations as JSON lines: all of the app, those of --conversation, or what --user may read
     #[command(mut_arg("user", |arg| arg.help("Only what this user may read now")))]

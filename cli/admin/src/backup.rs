@@ -1,19 +1,22 @@
 //! `stentor admin backup` and `restore`: runs `stentor-backup` against a cluster and prints the results.
 
+mod access;
 pub(crate) mod args;
 mod clock;
 pub(super) mod cluster;
 mod create;
 mod erase;
 mod files;
+mod plan;
 mod restore;
+mod restore_state;
 mod state;
 
 use serde_json::json;
 use stentor_backup::{BackupError, Key, Manifest, Place};
 use stentor_cli_core::{VerbFuture, cluster_file::ClusterFile, context, failure::Failure, files::size, output::Output};
 use stentor_engine::health::in_short;
-use stentor_proto::ids::ShardId;
+use stentor_proto::ids::{AppId, ShardId};
 use stentor_transport::tls;
 
 pub(super) use self::restore::restore;
@@ -21,24 +24,39 @@ use crate::backup::args::{BackupVerb, KeyArgs, PlaceArgs};
 use cluster::Cluster;
 
 /// Calls the verb.
-pub(super) async fn run(verb: BackupVerb, drill: RunDrill, output: Output) -> Result<(), Failure> {
+pub(super) async fn run(
+    verb: BackupVerb,
+    for_app: Option<&str>,
+    drill: RunDrill,
+    output: Output,
+) -> Result<(), Failure> {
+    let only = only_app(for_app)?;
     match verb {
-        BackupVerb::Create(args) => Box::pin(create::run(&args, output)).await,
+        BackupVerb::Create(args) => Box::pin(create::run(&args, only, output)).await,
         BackupVerb::List(place) => list(&place, output).await,
         BackupVerb::Verify { place, backup } => verify(&place, backup.as_deref(), output).await,
         BackupVerb::Drill { place, backup } => {
             let place = open(&place.url, &place.key)?;
-            let manifest = choose(&place, backup.as_deref(), output).await?;
+            let (place, manifest) = choose(place, backup.as_deref(), only, output).await?;
             files::drill(&place, &manifest, output).await?;
             drill(Drill { place, manifest }, output).await
         }
-        BackupVerb::Erase { place, app, conversation, user, dry_run } => {
+        BackupVerb::Erase { place, app, conversation, user, whole_app, dry_run } => {
             let is_user = user.is_some();
-            let id = conversation.or(user).unwrap_or_default();
+            let id = (!whole_app).then(|| conversation.or(user).unwrap_or_default());
             Box::pin(erase::subject(&place, (app, id, is_user), dry_run, output)).await
         }
         BackupVerb::Remove { place, backup, dry_run } => erase::backup(&place, &backup, dry_run, output).await,
     }
+}
+
+/// The app of the flag `--for-app`. STENTOR_FOR_APP may be set for other commands, and must not narrow a backup.
+fn only_app(for_app: Option<&str>) -> Result<Option<&str>, Failure> {
+    if !std::env::args_os().any(|word| word.as_encoded_bytes().starts_with(b"--for-app")) {
+        return Ok(None);
+    }
+    AppId::new(for_app.unwrap_or_default())?;
+    Ok(for_app)
 }
 
 fn open(url: &str, key: &KeyArgs) -> Result<Place, Failure> {
@@ -48,16 +66,39 @@ fn open(url: &str, key: &KeyArgs) -> Result<Place, Failure> {
 }
 
 /// Reads a backup's manifest, and says which apps it has and whether it is partial.
-async fn choose(place: &Place, id: Option<&str>, output: Output) -> Result<Manifest, Failure> {
-    let manifest = place.manifest(id).await.map_err(failed)?;
+async fn choose(
+    place: Place,
+    id: Option<&str>,
+    only: Option<&str>,
+    output: Output,
+) -> Result<(Place, Manifest), Failure> {
+    let app = match only {
+        Some(app) => Some(app.to_owned()),
+        None => place.any_manifest(id).await.map_err(failed)?.app,
+    };
+    let (place, manifest) = match app {
+        Some(app) => Box::pin(stentor_backup::one_app(&place, id, &app)).await.map_err(failed)?,
+        None => (place.clone(), place.manifest(id).await.map_err(failed)?),
+    };
     announce(&manifest, output);
-    Ok(manifest)
+    Ok((place, manifest))
 }
 
 fn announce(manifest: &Manifest, output: Output) {
-    output.news(&format!("apps: {}", apps(manifest).join(", ")));
+    output.news(&app_list(&apps(manifest)));
+    for app in &manifest.unfinished_apps {
+        output.notice(&format!("backup {} has only a part of the app `{app}`, which was being restored", manifest.id));
+    }
     if manifest.is_partial() {
         output.notice(&format!("backup {} is {}", manifest.id, partial(&manifest.missing)));
+    }
+}
+
+fn app_list(apps: &[&str]) -> String {
+    const NAMED: usize = 20;
+    match apps.split_at_checked(NAMED).filter(|(_, rest)| !rest.is_empty()) {
+        Some((named, rest)) => format!("apps: {} and {} more", named.join(", "), rest.len()),
+        None => format!("apps: {}", apps.join(", ")),
     }
 }
 
@@ -83,7 +124,7 @@ fn about(manifest: &Manifest) -> serde_json::Value {
         "done_ms": manifest.done_ms, "conversations": totals.conversations, "users": totals.users,
         "events": totals.events, "bytes": totals.bytes, "apps": apps(manifest), "encrypted": manifest.encrypted,
         "partial": manifest.is_partial(), "missing_shards": manifest.missing, "files": totals.files,
-        "has_files": manifest.has_files, "missing_files": manifest.missing_files.len(),
+        "has_files": manifest.has_files, "missing_files": manifest.missing_files.len(), "only_app": manifest.app,
     })
 }
 
@@ -114,14 +155,15 @@ async fn list(args: &PlaceArgs, output: Output) -> Result<(), Failure> {
         }
     }
     if !names.is_empty() {
-        output.news(&format!("apps: {}", Vec::from_iter(names).join(", ")));
+        output.news(&app_list(&names.iter().map(String::as_str).collect::<Vec<_>>()));
     }
     bad
 }
 
 async fn verify(args: &PlaceArgs, backup: Option<&str>, output: Output) -> Result<(), Failure> {
     let place = open(&args.url, &args.key)?;
-    let manifest = choose(&place, backup, output).await?;
+    let manifest = place.manifest(backup).await.map_err(failed)?;
+    announce(&manifest, output);
     files::warn_of_gaps(&manifest, output);
     let verified = stentor_backup::verify(&place, &manifest).await.map_err(failed)?;
     let (ok, findings) = (verified.findings.is_empty(), &verified.findings);
@@ -155,7 +197,8 @@ impl Drill {
     /// Restores the backup into this cluster and compares the two.
     pub fn restore<'a>(&'a self, file: &'a ClusterFile, output: Output) -> VerbFuture<'a> {
         Box::pin(async move {
-            let cluster = Cluster::connect(&context::admin_of(file, output)?).await?;
+            let cluster =
+                Cluster::connect(&context::admin_of(file, output)?).await?.only(self.manifest.app.as_deref()).await?;
             Box::pin(restore::all(&self.place, &self.manifest, &cluster, restore::Mode::default(), None, output)).await
         })
     }

@@ -129,7 +129,7 @@ async fn execute(AdminArgs { for_app, verb }: AdminArgs, drill: RunDrill, output
             erase::user(&context, for_app, erased, dry_run, output).await
         }
         AdminVerb::Held { at, save_files } => Box::pin(hold::held(at, save_files.as_deref(), for_app, output)).await,
-        AdminVerb::Backup(verb) => Box::pin(backup::run(verb, drill, output)).await,
+        AdminVerb::Backup(verb) => Box::pin(backup::run(verb, for_app, drill, output)).await,
         AdminVerb::Restore(args) => Box::pin(backup::restore(args, for_app, output)).await,
         AdminVerb::Export { context, conversations, without_files, file } => {
             Box::pin(transfer::export(context, for_app, conversations, (file.as_deref(), without_files), output)).await

@@ -8,6 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use bytes::Bytes;
 use futures_util::{
     StreamExt, TryStreamExt,
     stream::{self, BoxStream},
@@ -26,13 +27,14 @@ use crate::{
     manifest::{App, Cursor, Hex, Manifest, Piece, Shard, Totals, What},
     place::{BackupError, Place},
     run::{Store, Writer, entity_of, is_staged, parts_of},
+    settings::{self, AccessSource},
 };
 
 /// Shards that are read at a time.
 const SHARDS_AT_ONCE: usize = 4;
 /// How often a shard is tried: its leader may change.
-const ATTEMPTS: u32 = 5;
-const RETRY_DELAY: Duration = Duration::from_secs(1);
+pub(crate) const ATTEMPTS: u32 = 5;
+pub(crate) const RETRY_DELAY: Duration = Duration::from_secs(1);
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 /// A full read puts the events of each finished period into a run of their own, so that the next one finds it unchanged.
 const PERIOD_MS: u64 = 32 * DAY_MS;
@@ -47,6 +49,10 @@ pub trait Leaders: Sync {
     /// Reads a shard, with everything that was acknowledged before the call. If it was split below `end_slot`, the result has
     /// all rows of the shards that now have its slots, in key order and without a position.
     fn read(&self, request: ReadShardRequest) -> impl Future<Output = Result<Pages<'static>, BackupError>> + Send;
+
+    /// Reads a page of revocations and suspensions from a broker, each as an app of its own, and the next page's `after`.
+    fn access(&self, broker: &str, after: Bytes)
+    -> impl Future<Output = Result<(Vec<App>, Bytes), BackupError>> + Send;
 }
 
 /// What a manifest says about the cluster.
@@ -60,6 +66,12 @@ pub struct About {
     pub backup_ms: u64,
     /// Its apps.
     pub apps: Vec<App>,
+    /// The app to which `apps` and the [`Leaders`] are limited.
+    pub app: Option<String>,
+    /// The apps whose restore is unfinished.
+    pub unfinished_apps: Vec<String>,
+    /// Where the revocations and suspensions are that `apps` lacks.
+    pub access: AccessSource,
     /// The names of its safeguards that are on.
     pub safeguards: Vec<String>,
     /// Its data shards.
@@ -114,6 +126,23 @@ fn readable(manifest: Result<Manifest, BackupError>) -> Result<Option<Manifest>,
     if matches!(manifest, Err(BackupError::Damaged { .. })) { Ok(None) } else { manifest.map(Some) }
 }
 
+/// Refuses to mix backups of different scope in a place, since each would prune the other.
+///
+/// # Errors
+/// [`BackupError::Place`].
+pub async fn check_scope(place: &Place, app: Option<&str>) -> Result<(), BackupError> {
+    let scope = |app: Option<&str>| app.map_or("a whole cluster".to_owned(), |app| format!("the app `{app}`"));
+    for (_, at) in place.manifests().await?.iter().rev() {
+        let Some(newest) = readable(place.manifest_at(at).await)? else { continue };
+        if newest.app.as_deref() == app {
+            break;
+        }
+        let (found, wanted) = (scope(newest.app.as_deref()), scope(app));
+        return Err(BackupError::Place(format!("this place has backups of {found}: back up {wanted} to another one")));
+    }
+    Ok(())
+}
+
 /// The backup to build on, and a backup with conversations that is another cluster's if there is none.
 async fn previous(place: &Place, lineage: Lineage) -> Result<(Option<Manifest>, Option<String>), BackupError> {
     let (mut partial, mut foreign) = (None, None);
@@ -146,13 +175,15 @@ pub async fn create<S: Leaders>(
     let mut base = base.filter(|base| base.encrypted == place.key.is_some()).unwrap_or_default();
     if options.full || !lineage.made(&base) {
         base.cursors.clear();
+        base.access_version = Hex::default();
     }
     // A shard that was split since is read whole.
     let unchanged: HashSet<u32> =
         base.shards.iter().filter(|shard| about.shards.contains(shard)).map(|shard| shard.shard).collect();
     base.cursors.retain(|cursor| unchanged.contains(&cursor.shard) && (cursor.has_push_tokens || !cursor.users));
     let there = place.chunks().await?;
-    let known = base.pieces.iter().map(|piece| piece.chunk.clone()).filter(|chunk| there.contains_key(chunk)).collect();
+    let known = base.chunks().filter(|chunk| there.contains_key(*chunk)).cloned().collect();
+    drop(there);
     let (stored_bytes, read_bytes) = (AtomicU64::new(0), AtomicU64::new(0));
     let store = Store { place, known: &known, stored_bytes: &stored_bytes };
     let reading = Reading { source, store, base: &base, read_bytes: &read_bytes, now_ms };
@@ -160,7 +191,10 @@ pub async fn create<S: Leaders>(
     let mut manifest = Manifest::new(about.cluster_id, now_ms);
     manifest.safeguards = about.safeguards;
     (manifest.apps, manifest.shards, manifest.lineage) = (about.apps, about.shards, Some(lineage));
+    (manifest.app, manifest.unfinished_apps) = (about.app, about.unfinished_apps);
     manifest.encrypted = place.key.is_some();
+    Box::pin(settings::back_up_access(store, (source, &about.access), &base, &mut manifest)).await?;
+    settings::store(store, &mut manifest).await?;
     reading.shards(&mut manifest, options.partial.then_some(about.leaderless)).await?;
     manifest.totals = Totals::of(&manifest.pieces);
     if let Some(foreign) = foreign.filter(|_| manifest.totals.conversations == 0 && !manifest.is_partial()) {
@@ -181,11 +215,11 @@ pub async fn create<S: Leaders>(
     manifest.done_ms = now_ms.saturating_add(began.elapsed().as_millis() as u64);
     // Content may have been erased from the backups meanwhile.
     let there = place.chunks().await?;
-    if let Some(gone) = manifest.pieces.iter().find(|piece| !there.contains_key(&piece.chunk)) {
+    if let Some(gone) = manifest.chunks().find(|chunk| !there.contains_key(*chunk)) {
         let what = "it was removed while the backup was made: make another one".into();
-        return Err(BackupError::Damaged { object: place.chunk(&gone.chunk).to_string(), what });
+        return Err(BackupError::Damaged { object: place.chunk(gone).to_string(), what });
     }
-    place.put_manifest(&manifest).await?;
+    settings::put_manifest(place, &mut manifest).await?;
     Ok(Created { manifest, stored_bytes: stored_bytes.into_inner(), read_bytes: read_bytes.into_inner(), files })
 }
 
@@ -234,7 +268,7 @@ impl<S: Leaders> Reading<'_, S> {
         }
         manifest.pieces.retain(|piece| !missing.contains(&piece.shard));
         manifest.cursors.retain(|cursor| !missing.contains(&cursor.shard));
-        manifest.set_missing(missing.into_iter().collect());
+        manifest.missing = missing.into_iter().collect();
         Ok(())
     }
 

@@ -1,4 +1,4 @@
-//! Removes a conversation or a user from all backups by rewriting the chunks that hold anything of it. Backups share most
+//! Removes an app, a conversation or a user from all backups by rewriting the chunks that hold it. Backups share most
 //! chunks, so each is scanned once. A chunk is deleted only after no manifest names it.
 
 use std::{
@@ -29,6 +29,7 @@ use crate::{
     place::{BackupError, Place},
     restore::read,
     run::{Patcher, Store, Writer, damaged, entity_of, parts_of, summary},
+    settings,
 };
 
 /// What is to be erased.
@@ -36,7 +37,7 @@ use crate::{
 pub struct Subject {
     /// The app.
     pub app: String,
-    /// The conversation or the user.
+    /// The conversation or the user; empty for the whole app.
     pub id: String,
     /// Whether it is a user.
     pub is_user: bool,
@@ -70,23 +71,34 @@ pub struct Erased {
 pub async fn erase(place: &Place, subject: &Subject) -> Result<Erased, BackupError> {
     let mut erasure = Erasure { subject, scans: HashMap::new(), rewritten: HashMap::new(), done: Erased::default() };
     let (mut seen, mut needed, stored_bytes) = (HashSet::new(), HashSet::new(), AtomicU64::new(0));
+    let mut access = HashMap::new();
     // A backup may be completed meanwhile.
     while let Some((_, at)) = place.manifests().await?.into_iter().find(|(_, at)| !seen.contains(at)) {
         let mut manifest = place.manifest_at(&at).await?;
+        if subject.is_app() && manifest.app.as_ref() == Some(&subject.app) {
+            place.delete(&at).await?;
+            erasure.done.backups += 1;
+            seen.insert(at);
+            continue;
+        }
         let place = place.like(&manifest);
+        settings::load(&place, &mut manifest).await?;
         let store = Store { place: &place, known: &needed, stored_bytes: &stored_bytes };
-        let had_rows = erasure.backup(store, &mut manifest).await?;
+        let had_rows = erasure.backup(store, &mut manifest).await? | subject.remove_app(&mut manifest);
+        let is_removed = |entry: &App| subject.owns_access(entry);
+        let had_access = settings::remove_access(store, &mut manifest, &is_removed, &mut access).await?;
         // A backup from before the user's first message must not accept their tokens either.
         let is_revoked_now = subject.revoke(&mut manifest, had_rows);
         let was_suspended = subject.lift_suspension(&mut manifest);
         let was_bot = subject.remove_bot(&mut manifest);
-        if had_rows || is_revoked_now || was_suspended || was_bot {
-            seen.insert(place.put_manifest(&manifest).await?);
+        if had_rows || is_revoked_now || was_suspended || was_bot || had_access {
+            settings::store(store, &mut manifest).await?;
+            seen.insert(settings::put_manifest(&place, &mut manifest).await?);
             place.delete(&at).await?;
         }
         erasure.done.backups += u64::from(had_rows);
         erasure.done.revoking += u64::from(is_revoked_now);
-        needed.extend(manifest.pieces.into_iter().map(|piece| piece.chunk));
+        needed.extend(manifest.chunks().cloned());
         seen.insert(at);
     }
     for (_, (at, _)) in place.chunks().await?.into_iter().filter(|(name, _)| !needed.contains(name)) {
@@ -97,6 +109,26 @@ pub async fn erase(place: &Place, subject: &Subject) -> Result<Erased, BackupErr
 }
 
 impl Subject {
+    fn is_app(&self) -> bool {
+        self.id.is_empty()
+    }
+
+    /// Takes an erased app's settings out of a manifest. Returns whether it had any.
+    fn remove_app(&self, manifest: &mut Manifest) -> bool {
+        let count = manifest.apps.len() + manifest.unfinished_apps.len();
+        if self.is_app() {
+            manifest.apps.retain(|known| known.app != self.app);
+            manifest.unfinished_apps.retain(|known| *known != self.app);
+        }
+        manifest.apps.len() + manifest.unfinished_apps.len() < count
+    }
+
+    /// Whether a revocation or a suspension is erased.
+    fn owns_access(&self, entry: &App) -> bool {
+        let is_suspension = self.is_user && entry.suspensions.iter().any(|it| it.user == self.id);
+        entry.app == self.app && (self.is_app() || is_suspension)
+    }
+
     /// Takes a user's suspension out of a manifest. Returns whether it had one.
     fn lift_suspension(&self, manifest: &mut Manifest) -> bool {
         let Some(app) = manifest.apps.iter_mut().find(|known| self.is_user && known.app == self.app) else {
@@ -164,6 +196,7 @@ impl Subject {
     fn owns(&self, parts: &Parts<'_>) -> bool {
         let (id, of_user) = (self.id.as_bytes(), parts.kind.class() == Some(Class::User));
         let is_about = match parts.kind {
+            _ if self.is_app() => true,
             kind if kind.class() == Some(Class::Ledger) => false,
             _ if of_user == self.is_user => parts.id == id,
             _ if self.is_user => false,
@@ -245,7 +278,9 @@ impl Erasure<'_> {
     async fn backup(&mut self, store: Store<'_>, manifest: &mut Manifest) -> Result<bool, BackupError> {
         let (subject, mut is_changed) = (self.subject, false);
         let home = manifest.shard_of(Slot::of(&subject.app, &subject.id).0);
-        let is_concerned = |piece: &Piece| subject.is_user || piece.what == What::Users || Some(piece.shard) == home;
+        let is_concerned = |piece: &Piece| {
+            subject.is_user || subject.is_app() || piece.what == What::Users || Some(piece.shard) == home
+        };
         let (concerned, mut pieces): (Vec<_>, Vec<_>) =
             std::mem::take(&mut manifest.pieces).into_iter().partition(is_concerned);
         let mut shards = BTreeMap::<u32, Vec<Piece>>::new();

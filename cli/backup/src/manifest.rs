@@ -1,5 +1,7 @@
 //! The manifest, which lists the chunks of one backup. Every later release must be able to read it.
 
+use std::collections::HashMap;
+
 use chrono::DateTime;
 use serde::{Deserialize, Serialize};
 
@@ -9,6 +11,8 @@ use crate::{chunk::hex, lineage::Lineage};
 const FORMAT: u32 = 1;
 /// A partial backup, which 0.2.0 must not take for a complete one.
 const PARTIAL_FORMAT: u32 = 2;
+/// A backup of one app, or one with settings in chunks. 0.3.0 would restore it wrongly, and prune those chunks.
+const APPS_FORMAT: u32 = 3;
 
 /// One backup.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,6 +28,21 @@ pub struct Manifest {
     pub done_ms: u64,
     /// The apps and their settings.
     pub apps: Vec<App>,
+    /// The only app of the backup; `None` if it has the whole cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<String>,
+    /// The apps whose restore was unfinished, so that the backup has only a part of them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unfinished_apps: Vec<String>,
+    /// The chunks that have `apps`. If there are any, the stored manifest has only the names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) settings: Vec<String>,
+    /// The chunks of further revocations and suspensions, for [`crate::read_access`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub access: Vec<String>,
+    /// The cluster's version of `access`.
+    #[serde(default)]
+    pub(crate) access_version: Hex,
     /// The names of the safeguards that were on. A restore does not change those of its target.
     #[serde(default)]
     pub safeguards: Vec<String>,
@@ -112,6 +131,13 @@ pub struct App {
     pub integrations: Hex,
 }
 
+impl App {
+    /// An app without settings.
+    pub fn named(app: &str) -> Self {
+        Self { app: app.to_owned(), ..Self::default() }
+    }
+}
+
 /// A suspended user.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Suspension {
@@ -158,6 +184,13 @@ pub struct Shard {
     pub first_slot: u32,
     /// The slot behind its last one.
     pub end_slot: u32,
+}
+
+impl Shard {
+    /// The bounds of its keys.
+    pub(crate) fn keys(&self) -> [[u8; 2]; 2] {
+        [self.first_slot, self.end_slot].map(|slot| (slot as u16).to_be_bytes())
+    }
 }
 
 /// What a backup has.
@@ -243,9 +276,40 @@ impl Manifest {
         !self.missing.is_empty()
     }
 
-    pub(crate) fn set_missing(&mut self, missing: Vec<u32>) {
-        self.format = if missing.is_empty() { FORMAT } else { PARTIAL_FORMAT };
-        self.missing = missing;
+    /// Whether the app can be restored from it.
+    pub fn has_app(&self, app: &str) -> bool {
+        self.apps.iter().any(|known| known.app == app) && self.unfinished_apps.iter().all(|known| known != app)
+    }
+
+    /// Chooses the oldest format that can hold it.
+    pub(crate) fn set_format(&mut self) {
+        self.format = match self.app.is_some() || !self.settings.is_empty() || !self.access.is_empty() {
+            true => APPS_FORMAT,
+            false if self.is_partial() => PARTIAL_FORMAT,
+            false => FORMAT,
+        };
+    }
+
+    /// The names of all its chunks.
+    pub(crate) fn chunks(&self) -> impl Iterator<Item = &String> {
+        self.pieces.iter().map(|piece| &piece.chunk).chain(&self.settings).chain(&self.access)
+    }
+
+    /// The chunks for whose key range `[first, end)` the test holds. A range can be wider than the chunk's keys.
+    pub(crate) fn pieces_in(&self, test: impl Fn(&[u8], &[u8]) -> bool) -> Vec<&Piece> {
+        let shards: HashMap<u32, _> = self.shards.iter().map(|shard| (shard.shard, shard.keys())).collect();
+        let run = |piece: &Piece| (piece.what, piece.shard, piece.run);
+        let mut found = Vec::new();
+        for (at, piece) in self.pieces.iter().enumerate() {
+            let [first, end] = shards.get(&piece.shard).copied().unwrap_or([[0; 2], [0xff; 2]]);
+            // A backup of 0.2.0 does not say where its runs end.
+            let next = self.pieces.get(at + 1).filter(|next| self.lineage.is_some() && run(next) == run(piece));
+            let end = next.map_or(end.as_slice(), |next| next.first.0.as_slice());
+            if test(first.as_slice().max(piece.first.0.as_slice()), end) {
+                found.push(piece);
+            }
+        }
+        found
     }
 
     pub(crate) fn to_json(&self) -> Vec<u8> {
@@ -255,7 +319,7 @@ impl Manifest {
 
     pub(crate) fn from_json(text: &[u8]) -> Result<Self, String> {
         let manifest: Self = serde_json::from_slice(text).map_err(|error| format!("it is no manifest: {error}"))?;
-        if manifest.format > PARTIAL_FORMAT {
+        if manifest.format > APPS_FORMAT {
             return Err(format!("it has the format {}, which a later release has written", manifest.format));
         }
         Ok(manifest)
@@ -294,7 +358,7 @@ mod tests {
     fn a_manifest_of_a_later_release_is_refused() {
         let manifest = Manifest::new("c".into(), 5);
         assert_eq!(Manifest::from_json(&manifest.to_json()), Ok(manifest.clone()));
-        let later = Manifest { format: 3, ..manifest };
+        let later = Manifest { format: APPS_FORMAT + 1, ..manifest };
         assert!(Manifest::from_json(&later.to_json()).unwrap_err().contains("later release"));
         assert!(Manifest::from_json(b"{}").is_err());
     }

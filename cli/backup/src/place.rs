@@ -55,6 +55,8 @@ pub struct Place {
     prefix: Path,
     pub(crate) key: Option<Arc<Key>>,
     pub(crate) is_dry_run: bool,
+    /// Chunks yield only the rows of this app.
+    pub(crate) app: Option<String>,
     /// The copies of files.
     pub(crate) copies: stentor_files::Store,
 }
@@ -71,7 +73,7 @@ impl Place {
             location.map_err(|error| BackupError::Place(error.to_string()))?;
         let copies = stentor_files::Store::open(at).map_err(|error| BackupError::Place(error.to_string()))?;
         let copies = copies.within(FILE_COPIES).with_timeout(FILE_TIMEOUT);
-        Ok(Self { store, prefix, key: None, is_dry_run: false, copies })
+        Ok(Self { store, prefix, key: None, is_dry_run: false, app: None, copies })
     }
 
     /// False for a folder in which no backup has ever copied a file.
@@ -89,6 +91,11 @@ impl Place {
     #[must_use]
     pub fn dry_run(self, is_dry_run: bool) -> Self {
         Self { is_dry_run, ..self }
+    }
+
+    /// The same place for reading one app.
+    pub(crate) fn only(&self, app: &str) -> Self {
+        Self { app: Some(app.to_owned()), is_dry_run: true, ..self.clone() }
     }
 
     /// The place that rewrites a backup as it is: encrypted or not.
@@ -181,17 +188,19 @@ impl Place {
     }
 
     /// As [`Self::any_manifest`], but with a key only an encrypted one: anybody who can write to the store can plant another.
+    /// It also reads the settings that lie in chunks.
     ///
     /// # Errors
     /// The same, and [`BackupError::Place`] for a backup that is not encrypted.
     pub async fn manifest(&self, id: Option<&str>) -> Result<Manifest, BackupError> {
-        let manifest = self.any_manifest(id).await?;
+        let mut manifest = self.any_manifest(id).await?;
         if self.key.is_some() && !manifest.encrypted {
             let id = &manifest.id;
             return Err(BackupError::Place(format!(
                 "backup {id} is not encrypted: to trust it, give no encryption key"
             )));
         }
+        crate::settings::load(self, &mut manifest).await?;
         Ok(manifest)
     }
 
@@ -225,7 +234,7 @@ impl Place {
     pub async fn all(&self) -> Result<Vec<Result<Manifest, BackupError>>, BackupError> {
         let read = |(_, at): (String, Path)| async move {
             let mut manifest = self.manifest_at(&at).await?;
-            manifest.pieces = Vec::new();
+            (manifest.pieces, manifest.cursors) = (Vec::new(), Vec::new());
             Ok(manifest)
         };
         Ok(stream::iter(self.manifests().await?).map(read).buffered(MANIFESTS_AT_ONCE).collect().await)

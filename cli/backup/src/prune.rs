@@ -64,7 +64,7 @@ pub async fn prune(
             pruned.removed.push(id);
         }
         // Also those of a removed backup: one that has begun before may build on them. They go the next time.
-        needed.extend(manifest.pieces.into_iter().map(|piece| piece.chunk));
+        needed.extend(manifest.chunks().cloned());
     }
     for at in old.iter().rev() {
         place.delete(at).await?;

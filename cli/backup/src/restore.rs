@@ -17,6 +17,7 @@ use twox_hash::XxHash3_64;
 
 use crate::{
     chunk,
+    compare::MAX_NAMED,
     manifest::{Manifest, Piece, What},
     place::{BackupError, Place},
 };
@@ -97,6 +98,8 @@ pub struct Restored {
     /// Conversations that came back.
     pub conversations: u64,
     /// Those that were there already, have gone on since, and have stayed as they were.
+    pub kept_count: u64,
+    /// The ids of the first 10,000 of those.
     pub kept: Vec<String>,
     /// Users.
     pub users: u64,
@@ -116,6 +119,8 @@ pub async fn restore<T: Target>(place: &Place, manifest: &Manifest, target: &T) 
         all.users += one.users;
         all.events += one.events;
         all.kept.append(&mut one.kept);
+        all.kept.truncate(MAX_NAMED);
+        all.kept_count += one.kept_count;
         Ok(all)
     };
     restored.try_fold(Restored::default(), sum).await
@@ -157,9 +162,18 @@ async fn shard_of<T: Target>(
 
 /// The rows of a chunk.
 pub(crate) async fn read(place: &Place, piece: &Piece) -> Result<Vec<u8>, BackupError> {
-    let at = place.chunk(&piece.chunk);
+    let rows = read_chunk(place, &piece.chunk).await?;
+    match &place.app {
+        Some(app) => crate::one_app::filter(&rows, app).map_err(crate::run::damaged),
+        None => Ok(rows),
+    }
+}
+
+/// All rows of a chunk, also in a place that is limited to one app.
+pub(crate) async fn read_chunk(place: &Place, name: &str) -> Result<Vec<u8>, BackupError> {
+    let at = place.chunk(name);
     let stored = place.get(&at).await?;
-    chunk::open(place.key.as_deref(), &piece.chunk, &stored)
+    chunk::open(place.key.as_deref(), name, &stored)
         .map_err(|what| BackupError::Damaged { object: at.to_string(), what })
 }
 
@@ -268,9 +282,10 @@ impl<T: Target> Batch<'_, T> {
         let ends: Vec<Option<String>> = ends.collect();
         let taken = self.target.put(parts).await?;
         for (id, taken) in ends.into_iter().zip(taken).filter_map(|(id, taken)| Some((id?, taken))) {
-            match taken {
-                true => self.done.conversations += 1,
-                false => self.done.kept.push(id),
+            self.done.conversations += u64::from(taken);
+            self.done.kept_count += u64::from(!taken);
+            if !taken && self.done.kept.len() < MAX_NAMED {
+                self.done.kept.push(id);
             }
         }
         Ok(())

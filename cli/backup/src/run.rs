@@ -68,20 +68,27 @@ pub(crate) struct Store<'a> {
 
 impl Store<'_> {
     async fn put(&self, (what, shard, run): (What, u32, u64), rows: Rows) -> Result<Piece, BackupError> {
-        let (bytes, key) = (rows.bytes.len() as u64, self.place.key.clone());
-        let named = blocking(move || {
+        let bytes = rows.bytes.len() as u64;
+        let counted = blocking(move || {
             let summary = summary(&rows.bytes).map_err(std::io::Error::other)?;
             let files = crate::files::count(&rows.bytes).map_err(std::io::Error::other)?;
-            Ok((chunk::name(key.as_deref(), &rows.bytes), summary, files, rows))
+            Ok((summary, files, rows))
         });
-        let (name, (first, count), files, rows) = named.await?;
+        let ((first, count), files, rows) = counted.await?;
+        Ok(Piece { what, shard, chunk: self.put_chunk(rows).await?, bytes, run, first, count, files })
+    }
+
+    /// Stores rows unless they are known, and returns the chunk's name.
+    pub(crate) async fn put_chunk(&self, rows: Rows) -> Result<String, BackupError> {
+        let key = self.place.key.clone();
+        let (name, rows) = blocking(move || Ok((chunk::name(key.as_deref(), &rows.bytes), rows))).await?;
         if !self.known.contains(&name) {
             let (key, named) = (self.place.key.clone(), name.clone());
             let sealed = blocking(move || chunk::seal(key.as_deref(), &named, &rows)).await?;
             self.stored_bytes.fetch_add(sealed.len() as u64, Relaxed);
             self.place.put(&self.place.chunk(&name), sealed).await?;
         }
-        Ok(Piece { what, shard, chunk: name, bytes, run, first, count, files })
+        Ok(name)
     }
 
     /// The rows of a chunk.

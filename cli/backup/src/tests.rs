@@ -12,6 +12,7 @@ use proptest::prelude::*;
 use stentor_engine::{
     key::{Class, Entity, Kind, Parts, RowKey},
     kinds::Backup,
+    ledger::Ledger,
     rows::{Row, row_crc},
 };
 use stentor_proto::{
@@ -24,6 +25,8 @@ use stentor_raft_store::snapshot::put_row;
 
 use super::*;
 
+mod apps;
+
 /// Shard 1 has the conversations, and shard 2 is empty.
 #[derive(Default)]
 struct Model {
@@ -34,6 +37,8 @@ struct Model {
     changed: Mutex<BTreeSet<String>>,
     /// Events of a block, which differs between replicas.
     block: usize,
+    /// Revocations and suspensions.
+    access: Vec<App>,
 }
 
 impl Model {
@@ -89,8 +94,8 @@ impl Model {
             prefixes.extend(changed.iter().map(|id| Entity::conversation("app", id).as_bytes().to_vec()));
         }
         let mut rows = Vec::new();
-        for (key, value) in self.all().iter().filter(|_| request.shard == 1) {
-            let is_user = Parts::of(key).unwrap().kind.class() == Some(Class::User);
+        for (key, value) in self.all().iter().filter(|(key, _)| request.shard == 1 && key[..] > request.after[..]) {
+            let is_user = Parts::of(key).unwrap().kind.class() != Some(Class::Conversation);
             if is_user == request.users && (!incremental || prefixes.iter().any(|prefix| key.starts_with(prefix))) {
                 put_row(key, value, &mut rows);
             }
@@ -101,9 +106,13 @@ impl Model {
     }
 
     async fn differences(&self, place: &Place, manifest: &Manifest) -> Differences {
-        let backup = Inventory::of_backup(place, manifest).await.unwrap();
-        let found = Inventory::of_cluster(self, &about(OWN).shards[..1], false).await.unwrap();
-        backup.compare(manifest, (&Inventory::default(), &found), Strictness::Paused)
+        let comparison = Comparison { place, manifest, cluster: self, shards: &manifest.shards };
+        comparison.differences(&Existing::default(), Strictness::Paused).await.unwrap()
+    }
+
+    async fn survey(&self, place: &Place, manifest: &Manifest) -> Survey {
+        let comparison = Comparison { place, manifest, cluster: self, shards: &manifest.shards };
+        comparison.survey(true, &|_, _| false).await.unwrap()
     }
 }
 
@@ -111,13 +120,10 @@ impl Leaders for Model {
     async fn read(&self, request: ReadShardRequest) -> Result<Pages<'static>, BackupError> {
         Ok(stream::iter([Ok(self.page(&request))]).boxed())
     }
-}
 
-impl Source for Model {
-    type Rows = stream::Iter<std::array::IntoIter<Result<Bytes, BackupError>, 1>>;
-
-    async fn rows(&self, Shard { shard, .. }: Shard, users: bool) -> Result<Self::Rows, BackupError> {
-        Ok(stream::iter([Ok(self.page(&ReadShardRequest { shard, users, ..Default::default() }).rows)]))
+    async fn access(&self, _: &str, after: Bytes) -> Result<(Vec<App>, Bytes), BackupError> {
+        let page = self.access.chunks(700).nth(after.len()).unwrap_or_default();
+        Ok((page.to_vec(), vec![0; if page.is_empty() { 0 } else { after.len() + 1 }].into()))
     }
 }
 
@@ -239,11 +245,10 @@ async fn a_backup_is_pruned_only_for_a_complete_one_of_its_own_cluster() {
 async fn a_new_event_is_a_sign_of_use_and_a_missing_conversation_is_not() {
     let (_folder, place) = place();
     let manifest = back_up(&place, &Model::of(&["coffee", "tea"]), 1).await.manifest;
-    let backup = Inventory::of_backup(&place, &manifest).await.unwrap();
     let mut model = Model::of(&["tea"]);
-    assert!(!Inventory::of_cluster(&model, &about(OWN).shards[..1], false).await.unwrap().is_used_since(&backup));
+    assert!(!model.survey(&place, &manifest).await.is_used);
     model.send("tea", 1);
-    assert!(Inventory::of_cluster(&model, &about(OWN).shards[..1], false).await.unwrap().is_used_since(&backup));
+    assert!(model.survey(&place, &manifest).await.is_used);
 }
 
 #[tokio::test]
@@ -251,6 +256,7 @@ async fn a_difference_in_any_kind_of_row_is_found() {
     let kinds = Kind::ALL.iter().filter(|kind| kind.policy().backup == Backup::Rows && **kind != Kind::Conversation);
     let key = |kind: Kind| match kind.class() {
         Some(Class::User) => Entity::user("app", "ann").key(kind, &[]),
+        Some(Class::Ledger) => Ledger::OF_APP[0].entity("app").key(kind, &[]),
         _ => Entity::conversation("app", "tea").key(kind, &[]),
     };
     let ((_folder, place), mut model) = (place(), Model::of(&["tea"]));

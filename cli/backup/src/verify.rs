@@ -49,6 +49,14 @@ pub async fn verify(place: &Place, manifest: &Manifest) -> Result<Verified, Back
             Err(error) => return Err(error),
         }
     }
+    for chunk in manifest.settings.iter().chain(&manifest.access) {
+        verified.chunks += 1;
+        match crate::settings::read(place, chunk).await {
+            Ok(_) => {}
+            Err(BackupError::Damaged { object, what }) => verified.findings.push(Finding { object, what }),
+            Err(error) => return Err(error),
+        }
+    }
     // The keys of files are in the chunks.
     if manifest.has_files && verified.findings.is_empty() {
         Box::pin(crate::files::verify(place, manifest, &mut verified)).await?;

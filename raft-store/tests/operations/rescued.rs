@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use stentor_engine::{command, effect::Outcome};
+use stentor_engine::{command, effect::Outcome, rescue::floor::raise_app_floor};
 use stentor_proto::internal::{Command, command::Op};
 
 use super::{
@@ -75,8 +75,12 @@ async fn play(seed: u64) {
         entries += 1;
         if entries == 1 + seed % 10 || entries == 20 {
             let floor = entries << 32;
-            let raised = replicas.apply(&[command::raise_seq_floor(floor)], naive.now, Then::Nothing).await;
-            assert_eq!(raised, [Outcome::Done]);
+            // The app's own floor acts like the shard's, and another app's has no effect.
+            let [own, other] = ["app", "other"].map(|app| stentor_proto::ids::AppId::new(app).unwrap());
+            let is_own = (seed + entries).is_multiple_of(3);
+            let raise = if is_own { raise_app_floor(&own, floor) } else { command::raise_seq_floor(floor) };
+            let raised = replicas.apply(&[raise, raise_app_floor(&other, 2 * floor)], naive.now, Then::Nothing).await;
+            assert_eq!(raised, [Outcome::Done, Outcome::Done]);
             CONVERSATIONS
                 .iter()
                 .for_each(|(id, _)| numbering.0.entry((*id).into()).or_default().push((naive.head(id), floor)));

@@ -412,6 +412,7 @@ fn meta() -> Vec<Op> {
         op!(FenceBrokers { fences: vec![Fence { broker: 1, incarnation: 1 }], holders: vec![Holder { shard: 1, replica: 2 << 32 | 2 }], ends_lineage: true }),
         op!(NoteBackup { begun_ms: 1 }),
         op!(SetRestoreState { source: 1 }),
+        op!(SetRestoreState { source: 1, app: "app".into() }),
         op!(PutAppConfig { app: "a".into(), config: Some(Box::default()) }),
         op!(PutAppConfig { app: "b".into(), config: Some(Box::default()), restored: true }),
         op!(PutIntegrations { app: "a".into(), integrations: Some(Box::new(message!(Integrations { version: 1 }))) }),

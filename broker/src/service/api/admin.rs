@@ -107,8 +107,9 @@ admin_table! { |api, node, admin, metadata, request|
     Preview for Operator => Ok(api.preview_at_leader(metadata, request).await?),
     Restore for Operator => backup::restore(node, request.parts).await.map(|taken| v1::RestoreResponse { taken }),
     NoteBackup for Operator => backup::note(node, request).await.map(|()| v1::NoteBackupResponse {}),
-    GetBackupState for Operator => backup::state::get(node),
-    SetRestoreState for Operator => backup::state::set_restore(api, &admin, request).await,
+    GetBackupState for Operator => Box::pin(backup::pages::get(node, request)).await,
+    SetRestoreState for Operator =>
+        Box::pin(backup::state::set_restore(api, &admin, &metadata, request)).await,
     RestoreSettings for Operator at meta_leader =>
         backup::state::restore_settings(api, &admin, &metadata, request.settings.unwrap_or_default()).await,
     AppendImported for Operator => super::import::append(node, &admin.app, request).await,

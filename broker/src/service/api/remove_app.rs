@@ -80,6 +80,9 @@ pub(super) async fn run(
     if !place.found {
         handlers.each_shard(slots::ALL, |shard, slots| remove_feed(api, admin, shard, slots)).await?;
         propose(node, META_SHARD, command::encode(&command::remove_app(&admin.app))).await?;
+        if view.restoring_apps.contains_key(admin.app.as_str()) {
+            propose(node, META_SHARD, command::encode(&command::set_app_restore_state(&admin.app, 0))).await?;
+        }
         // Its revocations and suspensions go in the background. The next app of that name should not meet them.
         let deadline = Instant::now() + WORK;
         while Instant::now() < deadline

@@ -75,7 +75,7 @@ pub enum BackupVerb {
         #[arg(long, value_name = "ID")]
         backup: Option<String>,
     },
-    /// Remove a conversation, or a user and everything they wrote, from all backups
+    /// Remove an app, a conversation, or a user and everything they wrote, from all backups
     Erase {
         #[command(flatten)]
         place: PlaceArgs,
@@ -83,11 +83,14 @@ pub enum BackupVerb {
         #[arg(long)]
         app: String,
         /// The conversation
-        #[arg(long, value_name = "ID", conflicts_with = "user", required_unless_present = "user")]
+        #[arg(long, value_name = "ID", conflicts_with = "user", required_unless_present_any = ["user", "whole_app"])]
         conversation: Option<String>,
         /// The user
         #[arg(long)]
         user: Option<String>,
+        /// The app itself, with all its data and settings
+        #[arg(long, conflicts_with_all = ["conversation", "user"])]
+        whole_app: bool,
         /// Only say what would be removed
         #[arg(long)]
         dry_run: bool,

@@ -9,7 +9,7 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, TryStreamExt, stream};
-use stentor_backup::{BackupError, Leaders, Pages, Part, Shard, Source, Target};
+use stentor_backup::{App, BackupError, Leaders, Pages, Part, Shard, Source, Target};
 use stentor_cli_core::{
     api::{Api, refusal},
     context::ApiContext,
@@ -51,6 +51,8 @@ pub(crate) struct Cluster {
     api: Api,
     /// The app of the caller's credential, if that names one.
     pub(super) own_app: Option<AppId>,
+    /// Reads and restores concern only this app; empty: all.
+    pub(super) app: String,
     pub(super) brokers: BTreeMap<String, Channel>,
     /// The last known leader of each shard.
     leaders: Arc<Mutex<BTreeMap<u32, String>>>,
@@ -66,7 +68,7 @@ impl Cluster {
                 brokers.insert(node.name, grpc::channel(at, &tls).map_err(Failure::failed)?);
             }
         }
-        Ok(Self { api, own_app: context.credential.app().ok(), brokers, leaders: Arc::default() })
+        Ok(Self { api, own_app: context.credential.app().ok(), app: String::new(), brokers, leaders: Arc::default() })
     }
 
     /// The way to any of its brokers.
@@ -166,10 +168,15 @@ impl Source for Cluster {
 
 impl Leaders for Cluster {
     async fn read(&self, request: ReadShardRequest) -> Result<Pages<'static>, BackupError> {
+        let request = ReadShardRequest { app: self.app.clone(), ..request };
         match self.open(request.clone(), false).await? {
             Opened::Pages(pages) => Ok(pages),
             Opened::Split(parts) => Ok(self.read_parts(request, parts)),
         }
+    }
+
+    async fn access(&self, broker: &str, after: Bytes) -> Result<(Vec<App>, Bytes), BackupError> {
+        self.access_page(broker, after).await.map_err(|failure| broken(failure.message()))
     }
 }
 

@@ -4,19 +4,28 @@ use serde_json::json;
 use stentor_backup::{About, Options, Place, Pruned};
 use stentor_cli_core::{context, failure::Failure, output::Output, unix_time};
 
-use super::{about, announce, args::CreateArgs, clock, cluster::Cluster, failed, files, open, partial, sentence, size};
+use super::{
+    about, announce, app_list, args::CreateArgs, clock, cluster::Cluster, failed, files, open, partial, sentence, size,
+};
 
-pub(super) async fn run(args: &CreateArgs, output: Output) -> Result<(), Failure> {
+pub(super) async fn run(args: &CreateArgs, only: Option<&str>, output: Output) -> Result<(), Failure> {
     let place = open(&args.url, &args.key)?.dry_run(args.dry_run);
-    let cluster = Cluster::connect(&context::admin(&args.context)?).await?;
+    let cluster = Cluster::connect(&context::admin(&args.context)?).await?.only(only).await?;
+    stentor_backup::check_scope(&place, only).await.map_err(failed)?;
     let status = crate::ask(cluster.api()).await?;
     // Before the settings are read: a backup has everything that was acknowledged by this time.
     let clock::Time { now_ms, is_confirmed } = clock::check(unix_time().as_millis() as u64, &status);
-    let keep = args.keep.filter(|_| is_confirmed);
+    let mut keep = args.keep.filter(|_| is_confirmed);
     if keep != args.keep {
         output.notice("this machine's clock is more than 5 minutes from the brokers': pruning waits until they agree");
     }
-    let known = About { file_store: args.store.open(&args.context)?, ..cluster.about(output).await? };
+    let known = About { file_store: args.store.open(&args.context)?, ..Box::pin(cluster.about(output)).await? };
+    // An older backup may be the only one that has the whole app.
+    if let Some(app) = known.unfinished_apps.first()
+        && keep.take().is_some()
+    {
+        output.notice(&format!("pruning waits until the restore of the app `{app}` has ended"));
+    }
     if args.dry_run {
         return preview(&place, &known, (args.partial, keep), output).await;
     }
@@ -30,7 +39,7 @@ pub(super) async fn run(args: &CreateArgs, output: Output) -> Result<(), Failure
     announce(manifest, output);
     if !manifest.is_partial() {
         cluster.note(manifest).await?;
-        if !has_lineage && !cluster.note_exactly(manifest).await? {
+        if !has_lineage && only.is_none() && !cluster.note_exactly(manifest).await? {
             output.notice(
                 "this machine's clock is ahead of the brokers': below apply level 5, later backups will not prune this one",
             );
@@ -39,7 +48,7 @@ pub(super) async fn run(args: &CreateArgs, output: Output) -> Result<(), Failure
     files::report_backup(&created, args.store.without_files, output)?;
     let mut pruned = Pruned::default();
     if let (Some(keep), Some(lineage)) = (keep, manifest.lineage) {
-        let current = cluster.state(&crate::ask(cluster.api()).await?).await?.lineage;
+        let current = cluster.lineage().await?;
         if has_lineage && current != Some(lineage) {
             return Err(Failure::failed(
                 "the cluster was rescued during the backup, so nothing was pruned: make another one",
@@ -67,7 +76,7 @@ async fn preview(
     output: Output,
 ) -> Result<(), Failure> {
     let apps: Vec<_> = known.apps.iter().map(|app| app.app.as_str()).collect();
-    output.news(&format!("apps: {}", apps.join(", ")));
+    output.news(&app_list(&apps));
     let missing = if is_partial { &known.leaderless[..] } else { &[] };
     let mut pruned = Pruned::default();
     if let Some(keep) = keep {

@@ -11,19 +11,20 @@ use super::{about, announce, args::PlaceArgs, failed, open, sentence};
 /// When an erased user's revocation ends: in the year 9999, since a backup's tokens can have any lifetime.
 const REVOKED_UNTIL_MS: u64 = 253_402_300_799_000;
 
-/// Removes a conversation or a user from all backups.
+/// Removes a conversation or a user from all backups, or without an id the whole app.
 pub(super) async fn subject(
     args: &PlaceArgs,
-    (app, id, is_user): (String, String, bool),
+    (app, id, is_user): (String, Option<String>, bool),
     dry_run: bool,
     output: Output,
 ) -> Result<(), Failure> {
     AppId::new(&app)?;
-    if is_user {
-        UserId::new(&id).map(drop)?
-    } else {
-        ConversationId::new(&id).map(drop)?
+    match &id {
+        Some(id) if is_user => UserId::new(id).map(drop)?,
+        Some(id) => ConversationId::new(id).map(drop)?,
+        None => {}
     }
+    let id = id.unwrap_or_default();
     let (issued_ms, until_ms) = (unix_time().as_millis() as u64, REVOKED_UNTIL_MS);
     let revocation =
         is_user.then(|| Revocation { user: erased_name(&app, &id), issued_ms, until_ms, ..Default::default() });
@@ -34,10 +35,12 @@ pub(super) async fn subject(
     let erased = Box::pin(stentor_backup::erase(&place, &subject)).await.map_err(failed)?;
     let what = match is_user {
         true => format!("the user `{id}` with their messages, reactions, memberships, devices and settings"),
+        false if id.is_empty() => "all conversations, files, users and settings".to_owned(),
         false => format!("the conversation `{id}` with its messages, and its users' cursors and drafts"),
     };
     if erased.backups == 0 && erased.held.is_empty() {
-        output.notice(&format!("no backup has anything of `{id}` in the app `{app}`"));
+        let of = if id.is_empty() { String::new() } else { format!("`{id}` in ") };
+        output.notice(&format!("no backup has anything of {of}the app `{app}`"));
     } else if !dry_run {
         output.news(&format!("removed {what}"));
     }
@@ -57,6 +60,7 @@ pub(super) async fn subject(
     });
     let text = match dry_run {
         true => format!("would remove {what} from {backups} backups of the app `{app}` ({rows} rows)"),
+        false if id.is_empty() => format!("the app `{app}` was taken out of {backups} backups"),
         false => format!("{rows} rows were taken out of {backups} backups"),
     };
     output.result(&value, &text)

@@ -1,54 +1,62 @@
 //! Reads and restores what a backup has of the meta shard: settings, revocations and the cluster's lineage. Brokers of
 //! 0.2.0 know only the apps' keys.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
-use stentor_backup::{About, App, AppKey, Hex, Lineage, Manifest, Revocation, Suspension};
+use bytes::Bytes;
+use stentor_backup::{About, AccessSource, App, AppKey, Hex, Lineage, Manifest, Revocation, Suspension};
 use stentor_cli_core::{api::refusal, failure::Failure, output::Output, unix_time};
-use stentor_engine::command::LINEAGES;
 use stentor_proto::{
     Message,
     ids::META_SHARD,
     method::admin,
     reason::Reason,
     v1::{
-        self, AppConfig, AppSettings, BackupLineage, GetBackupStateRequest, GetBackupStateResponse, ListAppsRequest,
-        NoteBackupRequest, PutAppRequest, RestoreSettingsRequest, SetRestoreStateRequest, SigningKey, StatusResponse,
-        UpgradeRequest,
+        self, AppConfig, AppSettings, BackupLineage, BackupStatePart, GetBackupStateRequest, GetBackupStateResponse,
+        ListAppsRequest, NoteBackupRequest, PutAppRequest, RestoreSettingsRequest, SigningKey, StatusResponse,
     },
 };
 use tokio::time::{Instant, sleep, timeout};
 
-use super::cluster::{Cluster, data_shards};
+use super::{
+    access::Access,
+    cluster::{Cluster, data_shards},
+};
 use crate::ask;
 
 /// How long one broker may take to report its state.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a change of the meta shard may take to reach the brokers.
-const SPREAD_TIMEOUT: Duration = Duration::from_secs(30);
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+pub(super) const SPREAD_TIMEOUT: Duration = Duration::from_secs(30);
 const NOTE_INTERVAL: Duration = Duration::from_millis(500);
 /// Revocations of one call, which is the most that a broker accepts.
 const REVOCATIONS: usize = 256;
+/// Calls about settings that are under way at a time.
+pub(super) const AT_ONCE: usize = 8;
 
 /// What a cluster's meta shard has.
+#[derive(Default)]
 pub(super) struct State {
     /// The apps have all their keys here, including development keys.
-    apps: Vec<AppSettings>,
+    pub(super) apps: BTreeMap<String, AppSettings>,
+    pub(super) access: AccessSource,
     pub(super) lineage: Option<Lineage>,
     /// The source of an unfinished restore; 0: none.
     pub(super) restoring: u64,
+    /// Whether a restore of the whole cluster is unfinished.
+    pub(super) is_restoring_all: bool,
+    pub(super) restoring_apps: Vec<String>,
     /// False if no broker reports retention and revocations.
     pub(super) is_complete: bool,
     /// The names of the safeguards that are on.
     pub(super) safeguards: Vec<String>,
     /// The time by which a backup's revocations and suspensions have expired.
-    now_ms: u64,
+    pub(super) now_ms: u64,
 }
 
 impl State {
     fn app(&self, name: &str) -> Option<&AppSettings> {
-        self.apps.iter().find(|app| app.app == name)
+        self.apps.get(name)
     }
 
     /// Whether the app exists with at least one signing key.
@@ -57,25 +65,29 @@ impl State {
     }
 
     /// The settings of a backup that the cluster lacks.
-    pub(super) fn lacks(&self, backup: &Manifest) -> Vec<App> {
-        let (now_ms, none) = (self.now_ms, AppSettings::default());
+    pub(super) fn lacks(&self, backup: &Manifest, access: &Access) -> Vec<App> {
+        let none = AppSettings::default();
         let lacking = backup.apps.iter().map(|app| {
             let (known, mut app) = (self.app(&app.app).unwrap_or(&none), app.clone());
             app.keys.retain(|key| !known.keys.iter().any(|known| is_same_key(known, key)));
-            app.revocations
-                .retain(|it| it.until_ms > now_ms && !known.revocations.iter().any(|known| covers(known, it)));
+            access.remove_known(&mut app);
             app.retention_ms = if app.retention_ms == known.retention_ms { 0 } else { app.retention_ms };
             app.config = missing_sections(&app.config, known.config.as_ref());
             if !known.integrations.is_empty() {
                 app.integrations = Hex::default();
             }
-            app.suspensions.retain(|it| {
-                (it.until_ms == 0 || it.until_ms > now_ms)
-                    && known.suspensions.iter().all(|known| known.user != it.user)
-            });
             app
         });
         lacking.filter(has_settings).collect()
+    }
+
+    /// The keys of a backup that the cluster lacks, as app and key id.
+    pub(super) fn missing_keys<'a>(&'a self, backup: &'a Manifest) -> impl Iterator<Item = (&'a str, &'a str)> {
+        backup.apps.iter().flat_map(move |app| {
+            let known = self.app(&app.app).map(|known| known.keys.as_slice()).unwrap_or_default();
+            let keys = app.keys.iter().filter(move |key| !known.iter().any(|known| is_same_key(known, key)));
+            keys.map(move |key| (app.app.as_str(), key.kid.as_str()))
+        })
     }
 
     /// The keys of a backup's apps that the cluster accepts and the backup does not have, as app and key id.
@@ -95,17 +107,6 @@ impl State {
                 && known.is_some_and(|known| known.integrations[..] != app.integrations.0[..])
         };
         backup.apps.iter().filter(|&app| differs(app)).map(|app| app.app.as_str()).collect()
-    }
-
-    /// Whether the cluster has erased a user since a backup, as far as its revocations remember.
-    pub(super) fn has_erased_since(&self, backup: &Manifest, app: &str, user: &str) -> bool {
-        self.app(app).filter(|known| !known.revocations.is_empty()).is_some_and(|known| {
-            let name = stentor_transport::erased_name(app, user);
-            known
-                .revocations
-                .iter()
-                .any(|revocation| revocation.issued_ms >= backup.begun_ms && revocation.user == name)
-        })
     }
 }
 
@@ -130,17 +131,11 @@ fn is_same_key(known: &SigningKey, other: &AppKey) -> bool {
     known.kid == other.kid && known.public_key_pem.trim() == other.public_key_pem.trim()
 }
 
-fn covers(known: &v1::Revocation, other: &Revocation) -> bool {
-    let is_same = known.token == other.token.0 && known.user == other.user;
-    let has_device = known.device.is_empty() || known.device == other.device;
-    is_same && has_device && known.issued_ms >= other.issued_ms && known.until_ms >= other.until_ms
-}
-
-fn has_reason(failure: &Failure, reason: Reason) -> bool {
+pub(super) fn has_reason(failure: &Failure, reason: Reason) -> bool {
     failure.refusal().is_some_and(|refusal| refusal.reason == reason.code())
 }
 
-fn sent(Lineage { id, series, inherited_ms }: Lineage) -> BackupLineage {
+pub(super) fn sent(Lineage { id, series, inherited_ms }: Lineage) -> BackupLineage {
     BackupLineage { id, series, inherited_ms }
 }
 
@@ -167,8 +162,8 @@ fn rules(app: &App) -> Result<Vec<AppSettings>, Failure> {
     Ok(all)
 }
 
-fn backed_up(settings: &AppSettings) -> App {
-    let AppSettings { app, keys, retention_ms, revocations, config, suspensions, integrations } = settings.clone();
+pub(super) fn backed_up(settings: AppSettings) -> App {
+    let AppSettings { app, keys, retention_ms, revocations, config, suspensions, integrations } = settings;
     // The private halves of development keys lie on developers' machines.
     let keys = keys.into_iter().filter(|key| !key.development);
     let keys = keys.map(|SigningKey { kid, algorithm, public_key_pem, .. }| AppKey { kid, algorithm, public_key_pem });
@@ -183,11 +178,17 @@ fn backed_up(settings: &AppSettings) -> App {
 }
 
 impl Cluster {
-    /// One broker's state; `None` from a broker of 0.2.0.
-    async fn state_of(&self, broker: &str) -> Result<Option<GetBackupStateResponse>, Failure> {
+    /// A page of one broker's state. A broker of 0.3.0 sends all of it, and one of 0.2.0 `None`.
+    pub(super) async fn page(
+        &self,
+        broker: &str,
+        part: BackupStatePart,
+        after: Bytes,
+    ) -> Result<Option<GetBackupStateResponse>, Failure> {
+        let request = GetBackupStateRequest { part: part.into(), app: self.app.clone(), after };
         let silent = || Failure::failed(format_args!("{broker} does not answer"));
         let channel = self.brokers.get(broker).ok_or_else(silent)?.clone();
-        let call = self.api().attempt::<admin::GetBackupState>(channel, GetBackupStateRequest::default());
+        let call = self.api().attempt::<admin::GetBackupState>(channel, request);
         match timeout(REQUEST_TIMEOUT, call).await.map_err(|_| silent())? {
             Ok(response) => Ok(Some(response.into_inner())),
             Err(status) if status.code() == tonic::Code::Unimplemented => Ok(None),
@@ -195,36 +196,75 @@ impl Cluster {
         }
     }
 
-    /// The state at the broker with the newest copy of the meta shard that reports one.
+    /// All pages of one broker.
+    async fn state_of(&self, broker: &str, part: BackupStatePart) -> Result<Option<State>, Failure> {
+        let (mut apps, mut after) = (BTreeMap::new(), Bytes::new());
+        while let Some(mut page) = self.page(broker, part, after).await? {
+            apps.extend(page.apps.drain(..).map(|app| (app.app.clone(), app)));
+            if !page.next.is_empty() {
+                after = page.next;
+                continue;
+            }
+            return Ok(Some(State {
+                apps,
+                access: AccessSource { broker: broker.to_owned(), version: Hex(page.access_version.to_vec()) },
+                lineage: page.lineage.map(|BackupLineage { id, series, inherited_ms }| Lineage {
+                    id,
+                    series,
+                    inherited_ms,
+                }),
+                restoring: self.restoring(&page),
+                is_restoring_all: page.restoring != 0,
+                restoring_apps: page.restoring_apps.into_iter().map(|it| it.app).collect(),
+                is_complete: true,
+                safeguards: crate::safeguards::names(page.safeguards.unwrap_or_default(), true),
+                now_ms: 0,
+            }));
+        }
+        Ok(None)
+    }
+
+    /// The cluster's lineage.
+    pub(super) async fn lineage(&self) -> Result<Option<Lineage>, Failure> {
+        Ok(Box::pin(self.newest_state(&ask(self.api()).await?, BackupStatePart::Cluster)).await?.lineage)
+    }
+
+    /// The cluster's state with the settings of its apps.
     pub(super) async fn state(&self, status: &StatusResponse) -> Result<State, Failure> {
+        Box::pin(self.newest_state(status, BackupStatePart::Settings)).await
+    }
+
+    /// The state at the broker with the newest copy of the meta shard that reports one.
+    async fn newest_state(&self, status: &StatusResponse, part: BackupStatePart) -> Result<State, Failure> {
         let meta = status.shards.iter().filter(|shard| shard.shard == META_SHARD.0);
         let mut replicas: Vec<_> = meta.flat_map(|shard| &shard.replicas).collect();
         replicas.sort_by_key(|replica| std::cmp::Reverse(replica.applied_index));
         let (mut failure, now_ms) = (None, super::clock::check(unix_time().as_millis() as u64, status).now_ms);
         for replica in replicas {
-            match self.state_of(&replica.broker).await {
-                Ok(Some(GetBackupStateResponse { apps, lineage, restoring, safeguards, .. })) => {
-                    let safeguards = crate::safeguards::names(safeguards.unwrap_or_default(), true);
-                    let lineage =
-                        lineage.map(|BackupLineage { id, series, inherited_ms }| Lineage { id, series, inherited_ms });
-                    return Ok(State { apps, lineage, restoring, is_complete: true, safeguards, now_ms });
-                }
+            match self.state_of(&replica.broker, part).await {
+                Ok(Some(state)) => return Ok(State { now_ms, ..state }),
                 Ok(None) => {}
                 Err(error) => failure = Some(error),
             }
         }
         failure.map_or(Ok(()), Err)?;
         let apps = self.api().call::<admin::ListApps>(ListAppsRequest::default()).await?.apps.into_iter();
-        let apps = apps.map(|v1::App { app, keys }| AppSettings { app, keys, ..AppSettings::default() }).collect();
-        Ok(State { apps, lineage: None, restoring: 0, is_complete: false, safeguards: Vec::new(), now_ms })
+        let apps = apps
+            .map(|v1::App { app, keys }| (app.clone(), AppSettings { app, keys, ..AppSettings::default() }))
+            .collect();
+        Ok(State { apps, now_ms, ..State::default() })
     }
 
     /// What a manifest says about the cluster.
     pub(super) async fn about(&self, output: Output) -> Result<About, Failure> {
         let status = ask(self.api()).await?;
         let state = self.state(&status).await?;
-        if state.restoring != 0 {
+        if state.restoring != 0 || state.is_restoring_all {
             return Err(Failure::failed("a restore into this cluster is unfinished: let it finish, or run it again"));
+        }
+        let app = Some(self.app.clone()).filter(|app| !app.is_empty());
+        if app.is_some() && state.apps.is_empty() {
+            return Err(Failure::Refused(Reason::WrongApp.with(format!("`admin apps` lists no app `{}`", self.app))));
         }
         if !state.is_complete {
             output.notice("these brokers do not report retention and revocations, so the backup lacks them");
@@ -233,7 +273,10 @@ impl Cluster {
             cluster_id: status.cluster_id.clone(),
             lineage: state.lineage,
             backup_ms: status.backup_ms,
-            apps: state.apps.iter().map(backed_up).collect(),
+            apps: state.apps.into_values().map(backed_up).collect(),
+            unfinished_apps: if app.is_some() { Vec::new() } else { state.restoring_apps },
+            app,
+            access: state.access,
             safeguards: state.safeguards,
             shards: data_shards(&status),
             file_store: None,
@@ -241,9 +284,10 @@ impl Cluster {
         })
     }
 
-    /// Records a complete backup.
+    /// Records a complete backup. That of one app only gives the cluster its lineage.
     pub(super) async fn note(&self, backup: &Manifest) -> Result<(), Failure> {
-        let request = NoteBackupRequest { begun_ms: backup.begun_ms, lineage: backup.lineage.map(sent) };
+        let begun_ms = if backup.app.is_some() { 0 } else { backup.begun_ms };
+        let request = NoteBackupRequest { begun_ms, lineage: backup.lineage.map(sent) };
         self.api().call::<admin::NoteBackup>(request).await.map(drop)
     }
 
@@ -261,58 +305,6 @@ impl Cluster {
         Ok(true)
     }
 
-    /// Makes all shards skip the seqs that devices may have seen. Unless `source` is 0, it also pauses background work and
-    /// waits until all brokers know. False if the cluster is below apply level 5 and can do neither.
-    pub(super) async fn begin_restore(&self, source: u64) -> Result<bool, Failure> {
-        let request = SetRestoreStateRequest { source, lineage: None, skip_seqs: true, ..Default::default() };
-        let deadline = Instant::now() + SPREAD_TIMEOUT;
-        while let Err(failure) = self.api().call::<admin::SetRestoreState>(request.clone()).await {
-            if !has_reason(&failure, Reason::NotBuilt) {
-                return Err(failure);
-            }
-            // A new cluster raises its level a moment after it is ready, once all brokers have answered.
-            let levels = self.api().call::<admin::Upgrade>(UpgradeRequest::default()).await?;
-            if levels.held || levels.nodes.iter().any(|node| (1..LINEAGES.0).contains(&node.level)) {
-                return Ok(false);
-            }
-            if Instant::now() >= deadline {
-                return Err(Failure::failed(format_args!(
-                    "the cluster is not ready for a restore: {}",
-                    levels.waits_for
-                )));
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-        let deadline = Instant::now() + SPREAD_TIMEOUT;
-        // A broker that has just failed counts as up for some seconds.
-        while source != 0
-            && let Some(broker) = self.unaware_of(source).await?
-        {
-            if Instant::now() >= deadline {
-                return Err(Failure::failed(format_args!("{broker} has not confirmed the start of the restore")));
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-        Ok(true)
-    }
-
-    /// A broker that is up, and does not answer or does not know of this restore.
-    async fn unaware_of(&self, source: u64) -> Result<Option<String>, Failure> {
-        let nodes = ask(self.api()).await?.nodes.into_iter();
-        for node in nodes.filter(|node| node.role == "broker" && node.state == "up") {
-            if !self.state_of(&node.name).await.is_ok_and(|state| state.is_none_or(|it| it.restoring == source)) {
-                return Ok(Some(node.name));
-            }
-        }
-        Ok(None)
-    }
-
-    /// Resumes background work.
-    pub(super) async fn end_restore(&self, lineage: Option<Lineage>) -> Result<(), Failure> {
-        let request = SetRestoreStateRequest { source: 0, lineage: lineage.map(sent), ..Default::default() };
-        self.api().call::<admin::SetRestoreState>(request).await.map(drop)
-    }
-
     /// Adds an app's settings. False if the cluster did not take all of them.
     pub(super) async fn put_settings(&self, app: &App, state: &State) -> Result<bool, Failure> {
         let revocations =
@@ -325,7 +317,8 @@ impl Cluster {
         let rest =
             revocations.chunks(REVOCATIONS).map(|some| AppSettings { revocations: some.to_vec(), ..named.clone() });
         // The keys come last: they create the app, which may then refuse another app's admin.
-        let (all, mut is_taken): (Vec<_>, _) = (rest.chain(rules(app)?).chain([last]).collect(), true);
+        let (all, mut is_taken): (Vec<_>, _) =
+            (rest.chain(rules(app)?).chain(Some(last).filter(|last| *last != named)).collect(), true);
         for settings in all {
             match self.api().call::<admin::RestoreSettings>(RestoreSettingsRequest { settings: Some(settings) }).await {
                 Err(failure) if has_reason(&failure, Reason::NotBuilt) => {

@@ -7,6 +7,7 @@ mod isolation;
 mod outsiders;
 mod removal;
 mod reports;
+mod restore;
 mod settings;
 mod suspension;
 

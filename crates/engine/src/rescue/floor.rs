@@ -71,7 +71,12 @@ impl Operation for RaiseSeqFloor {
     fn apply<R: Rows>(&self, txn: &mut Txn<'_, R>) -> Result<Outcome, Stop> {
         match self.app.as_str() {
             "" => txn.rows.raise_seq_floor(self.floor),
-            app => txn.rows.raise_app_floor(app, self.floor),
+            app => {
+                // Rescues can put the floor ahead of the clock, and the app has used seqs above it.
+                let known = txn.rows.seq_floor().max(txn.rows.app_floor(app));
+                let floor = if self.floor < known { (known + (1 << 24)).min(HIGHEST) } else { self.floor };
+                txn.rows.raise_app_floor(app, floor);
+            }
         }
         Ok(Outcome::Done)
     }

@@ -305,3 +305,12 @@ fn fenced_brokers_leave_the_placement_once_and_return_with_a_later_directory() {
     assert_eq!(apply(&mut rows, &fence), Outcome::Done);
     assert!(rows == before && state(&rows) == BrokerState::Unspecified);
 }
+
+#[test]
+fn an_apps_floor_rises_also_above_a_floor_that_is_ahead_of_the_clock() {
+    let (mut rows, raise) = (MemoryRows::default(), super::floor::raise_app_floor(&crate::samples::app(), FLOOR));
+    assert_eq!(apply_at(ApplyLevel(5), &mut rows, &raise), Outcome::refused(Reason::Malformed));
+    apply(&mut rows, &command::raise_seq_floor(2 * FLOOR));
+    assert_eq!(apply_at(command::APP_RESTORES, &mut rows, &raise), Outcome::Done);
+    assert_eq!((rows.seq_floor, rows.app_floors["app"]), (2 * FLOOR, 2 * FLOOR + (1 << 24)));
+}

@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, future::try_join_all, stream};
 use stentor_engine::{
-    command, consumer_groups, ledger::DEFAULT_RETENTION_MS, meta::is_in_force, push, rescue::floor, rules::LEVEL_5,
-    webhook,
+    command, consumer_groups, ledger::DEFAULT_RETENTION_MS, push, rescue::floor, rules::LEVEL_5, webhook,
 };
 use stentor_proto::{
     Bytes, Message,
@@ -15,16 +14,15 @@ use stentor_proto::{
     internal::{Command, Integrations, Lineage, Revoke, SigningKey},
     reason::Reason,
     v1::{
-        AppConfig, AppSettings, BackupLineage, FindConversationsRequest, GetBackupStateResponse, Refusal,
-        RestoreSettingsResponse, Revocation, SetRestoreStateRequest, SetRestoreStateResponse,
+        AppConfig, AppSettings, BackupLineage, FindConversationsRequest, Refusal, RestoreSettingsResponse, Revocation,
+        SetRestoreStateRequest, SetRestoreStateResponse,
     },
 };
 use stentor_transport::{for_app::OPERATOR_APP, token::Claims};
 use tonic::metadata::MetadataMap;
 
 use crate::{
-    base::text,
-    node::{Node, meta_view::MetaView, router},
+    node::{meta_view::MetaView, router},
     service::api::{Api, apps, inspect, token_rules},
 };
 
@@ -32,51 +30,26 @@ use crate::{
 const MAX_REVOCATIONS: usize = 256;
 /// Consumers that the end of a restore opens together.
 const CONSUMERS_AT_ONCE: usize = 16;
+/// Apps with an unfinished restore.
+const MAX_RESTORING_APPS: usize = 256;
 
 pub(super) fn stored(BackupLineage { id, series, inherited_ms }: BackupLineage) -> Lineage {
     Lineage { id, series, inherited_ms }
-}
-
-/// The state as this broker's copy of the meta shard has it.
-pub(crate) fn get(node: &Node) -> Result<GetBackupStateResponse, Refusal> {
-    let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
-    let lineage = view.lineage.map(|Lineage { id, series, inherited_ms }| BackupLineage { id, series, inherited_ms });
-    let apps = view.settings.names().into_iter().map(|app| settings(&view, app.to_owned(), node.wall_ms())).collect();
-    Ok(GetBackupStateResponse {
-        apps,
-        lineage,
-        restoring: view.restoring,
-        safeguards: Some(view.safeguards),
-        ..Default::default()
-    })
-}
-
-fn settings(view: &MetaView, app: String, now_ms: u64) -> AppSettings {
-    let keys = apps::told(&view.settings, &app).unwrap_or_default().keys;
-    let revocations = view.settings.revoked(&app).into_iter().filter(|revoke| revoke.until_ms > now_ms);
-    let revocations = revocations.map(|revoke| Revocation {
-        token: revoke.token.clone(),
-        user: text(&revoke.user),
-        device: text(&revoke.device),
-        issued_ms: revoke.issued_ms,
-        until_ms: revoke.until_ms,
-    });
-    let (revocations, retention_ms) = (revocations.collect(), view.retention_ms(app.as_bytes()));
-    let suspensions = view.suspensions.get(app.as_str()).into_iter().flat_map(|all| all.iter());
-    let suspensions = suspensions.filter(|it| is_in_force(it, now_ms)).cloned().collect();
-    let config = view.settings.config(&app);
-    let integrations = view.settings.integrations(&app).as_ref().map(Message::encode_to_vec).unwrap_or_default().into();
-    AppSettings { app, keys, retention_ms, revocations, config, suspensions, integrations }
 }
 
 /// Starts or ends a restore. A start is refused in a cluster that is in use, whose timers must not stop.
 pub(crate) async fn set_restore(
     api: &Api,
     admin: &Claims,
+    metadata: &MetadataMap,
     request: SetRestoreStateRequest,
 ) -> Result<SetRestoreStateResponse, Refusal> {
     api.handlers().check_level(command::LINEAGES)?;
     let view = api.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+    if let Some(app) = super::app_filter(&request.app)? {
+        Box::pin(set_app_restore(api, (admin, metadata), (&view, &app), request)).await?;
+        return Ok(SetRestoreStateResponse {});
+    }
     if request.source != 0 && request.source != view.restoring {
         for app in view.keys.apps() {
             if has_conversations(api, admin, &app).await? {
@@ -85,38 +58,85 @@ pub(crate) async fn set_restore(
         }
     }
     if request.skip_seqs {
-        Box::pin(skip_seqs(api)).await?;
+        Box::pin(skip_seqs(api, None)).await?;
     }
-    if request.source == 0 && view.restoring != 0 {
-        Box::pin(open_consumers(api, &view)).await?;
+    if request.source == 0 && view.restoring != 0 && !request.skip_consumers {
+        let mut wanted = Vec::new();
+        for app in view.settings.names() {
+            wanted.extend(consumers(
+                &AppId::from_field("app", app)?,
+                &view.settings.integrations(app).unwrap_or_default(),
+            ));
+        }
+        Box::pin(open_consumers(api, wanted)).await?;
     }
     router::commit(&api.node, META_SHARD, &command::set_restore_state(request.source, request.lineage.map(stored)))
         .await?;
     Ok(SetRestoreStateResponse {})
 }
 
+/// Starts or ends the restore of one app. During the restore of a cluster, an end only opens the app's consumers.
+async fn set_app_restore(
+    api: &Api,
+    (admin, metadata): (&Claims, &MetadataMap),
+    (view, app): (&MetaView, &AppId),
+    request: SetRestoreStateRequest,
+) -> Result<(), Refusal> {
+    api.handlers().check_level(command::APP_RESTORES)?;
+    let (source, known) = (request.source, view.restoring_apps.get(app.as_str()).copied());
+    if view.restoring != 0 {
+        if source != 0 || request.skip_seqs {
+            return Err(Reason::WrongVersion.with("the restore of the whole cluster is unfinished"));
+        }
+        return open_consumers(api, consumers(app, &view.settings.integrations(app.as_str()).unwrap_or_default()))
+            .await;
+    }
+    // The app's quota and retention do not apply during its restore.
+    if !api.may_set_limits(metadata) {
+        return Err(Reason::OperatorOnly.with("this cluster has an operator, who alone restores single apps"));
+    }
+    let begins = (source != 0 || request.skip_seqs) && known != Some(source);
+    if begins && view.keys.has_app(app) && *app != admin.app && !api.is_operator(metadata) {
+        return Err(Reason::WrongApp.with(format!("the app `{app}` exists, so only its own admin may restore it")));
+    }
+    if begins && source != 0 {
+        if has_conversations(api, admin, app).await? {
+            return Err(Reason::AlreadyExists.with(format!("the app `{app}` has conversations")));
+        }
+        if known.is_none() && view.restoring_apps.len() >= MAX_RESTORING_APPS {
+            return Err(Reason::WrongVersion.with(format!("the restores of {MAX_RESTORING_APPS} apps are unfinished")));
+        }
+    }
+    if request.skip_seqs {
+        Box::pin(skip_seqs(api, Some(app))).await?;
+    }
+    router::commit(&api.node, META_SHARD, &command::set_app_restore_state(app, source)).await
+}
+
+/// The feed's consumers that an app's settings name.
+fn consumers(app: &AppId, settings: &Integrations) -> Vec<(AppId, String)> {
+    let mut names: Vec<String> = settings.groups.iter().map(|it| consumer_groups::consumer(&it.name)).collect();
+    names.extend(settings.webhooks.iter().map(|it| webhook::consumer_name(&it.id)));
+    names.extend(settings.kafka.is_some().then(|| webhook::kafka::CONSUMER.to_owned()));
+    names.extend(push::is_active(settings).then(|| push::CONSUMER.to_owned()));
+    names.extend((!settings.bots.is_empty()).then(|| stentor_engine::bot::audience::CONSUMER.to_owned()));
+    names.into_iter().map(|name| (app.clone(), name)).collect()
+}
+
 /// Opens the feed's consumers that the restored settings name. Workers would open them only seconds after the first timers
 /// and devices have added events. The search index needs none of those entries: it is rebuilt from history.
-async fn open_consumers(api: &Api, view: &MetaView) -> Result<(), Refusal> {
-    let (handlers, mut wanted) = (api.handlers(), Vec::new());
-    for app in view.settings.names() {
-        let Some(settings) = &view.settings.integrations(app) else { continue };
-        let app = AppId::from_field("app", app)?;
-        let mut names: Vec<String> = settings.groups.iter().map(|it| consumer_groups::consumer(&it.name)).collect();
-        names.extend(settings.webhooks.iter().map(|it| webhook::consumer_name(&it.id)));
-        names.extend(settings.kafka.is_some().then(|| webhook::kafka::CONSUMER.to_owned()));
-        names.extend(push::is_active(settings).then(|| push::CONSUMER.to_owned()));
-        names.extend((!settings.bots.is_empty()).then(|| stentor_engine::bot::audience::CONSUMER.to_owned()));
-        wanted.extend(names.into_iter().map(|name| (app.clone(), name)));
-    }
+async fn open_consumers(api: &Api, wanted: Vec<(AppId, String)>) -> Result<(), Refusal> {
+    let handlers = api.handlers();
     let opened: Vec<_> = wanted.iter().map(|(app, name)| handlers.open_consumer(app, name)).collect();
     stream::iter(opened).buffer_unordered(CONSUMERS_AT_ONCE).try_collect::<()>().await
 }
 
-/// Raises the seq floor of all shards. It returns in a later second, so that the next restore has a higher floor.
-async fn skip_seqs(api: &Api) -> Result<(), Refusal> {
+/// Raises a seq floor in all shards. It returns in a later second, so that the next restore has a higher floor.
+async fn skip_seqs(api: &Api, app: Option<&AppId>) -> Result<(), Refusal> {
     let (node, now_ms) = (&api.node, api.node.wall_ms());
-    let command = &command::encode(&command::raise_seq_floor(floor::for_restore(now_ms)));
+    let seq = floor::for_restore(now_ms);
+    let command = app.map_or_else(|| command::raise_seq_floor(seq), |app| floor::raise_app_floor(app, seq));
+    let command = &command::encode(&command);
     let raise =
         |shard: ShardId| async move { router::propose(node, shard, command.clone()).await?.into_result().map(drop) };
     api.handlers().in_all_shards(raise).await?;
@@ -142,12 +162,17 @@ pub(crate) async fn restore_settings(
     let (of_caller, suspensions): (Vec<_>, Vec<_>) =
         settings.suspensions.into_iter().partition(|it| app == admin.app && it.user == admin.user.as_str());
     let mut skipped = (!api.may_set_limits(metadata) && config.limits.take().is_some()) || !of_caller.is_empty();
-    let in_use = has_conversations(api, admin, &app).await?;
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     let exists = view.keys.has_app(&app);
     if exists && app != admin.app && !is_operator && view.restoring == 0 {
         return Err(Reason::WrongApp.with("outside a restore, only an admin of the app itself may change its settings"));
     }
+    // The restore of one app brings its settings after its conversations.
+    let is_restoring = view.restoring_apps.contains_key(app.as_str());
+    if is_restoring && !api.may_set_limits(metadata) {
+        return Err(Reason::OperatorOnly.with("the operator is restoring this app"));
+    }
+    let in_use = !is_restoring && (exists || !is_operator) && has_conversations(api, admin, &app).await?;
     let mut commands = Vec::new();
     if !in_use && settings.retention_ms > 0 {
         commands.push(command::put_retention(&app, settings.retention_ms));
@@ -175,6 +200,9 @@ pub(crate) async fn restore_settings(
             // An app's admin could otherwise remove the record of their own acts.
             if !api.may_set_limits(metadata) && (1..DEFAULT_RETENTION_MS).contains(&integrations.audit_retention_ms) {
                 (integrations.audit_retention_ms, skipped) = (0, true);
+            }
+            if is_restoring && view.settings.integrations(app.as_str()).is_none() {
+                Box::pin(open_consumers(api, consumers(&app, &integrations))).await?;
             }
             commands.push(command::restore_integrations(&app, integrations));
         }
