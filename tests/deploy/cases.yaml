@@ -105,6 +105,15 @@ good:
       http: { parentRefs: [{ name: edge, sectionName: https }] }
       tls: { parentRefs: [{ name: edge, sectionName: passthrough }] }
       udp: { parentRefs: [{ name: edge, sectionName: quic }] }
+  an Ingress, addresses and a log volume: &edge
+    broker: { logPersistence: { enabled: true, storageClass: nvme } }
+    gateway:
+      hostnames: ["*.chat.example", chat.example, "2001:db8::1"]
+      hostPort: 7443
+      address: $(POD_NAME).chat.example:7443
+      settings: { origins: ["https://app.example", "https://chat.example"] }
+    ingress: { enabled: true }
+    xmpp: { enabled: true, domains: { chat.example: my-app } }
   GitOps:
     gitOps: true
   GitOps with cert-manager, after the first sync:
@@ -198,8 +207,43 @@ upgrades:
   the volume of files outlives the release:
     values: { files: { enabled: true, backup: false }, backup: { enabled: true, url: s3://a/b } }
     cluster: []
-    has: ["helm.sh/resource-policy: keep", "accessModes: [ReadWriteMany]"]
+    has: ["helm.sh/resource-policy: keep", "accessModes: [ReadWriteMany]", "asks the default storage class for ReadWriteMany"]
     lacks: [STENTOR_FILES]
+  a default class of disks cannot hold shared files:
+    values: { files: { enabled: true } }
+    cluster:
+      - &disks
+        kind: StorageClass
+        metadata: { name: gp3, annotations: { storageclass.kubernetes.io/is-default-class: "true" } }
+        provisioner: ebs.csi.aws.com
+      - { kind: StorageClass, metadata: { name: nfs }, provisioner: nfs.csi.k8s.io }
+    says: "gp3 (ebs.csi.aws.com) offers no ReadWriteMany"
+  an existing claim of files stays, whatever the default class is:
+    values: { files: { enabled: true } }
+    cluster: [*disks, { kind: PersistentVolumeClaim, metadata: { name: demo-stentor-files } }]
+    has: ["accessModes: [ReadWriteMany]"]
+  proxies, origins and the log's folder follow from other values:
+    values: *edge
+    cluster: []
+    has:
+      - 'trusted_proxies = ["10.0.0.0/8",'
+      - 'origins = ["https://app.example","https://chat.example","https://chat.example:7443","https://[2001:db8::1]",'
+      - 'xmpp.files_url = "https://chat.example"'
+      - 'log_dir = "/var/lib/stentor-log"'
+      - "storageClassName: nvme"
+  no network is trusted through which outside TCP passes:
+    values: { ingress: { enabled: true }, gateway: { hostnames: [chat.example], service: { type: LoadBalancer } } }
+    cluster: []
+    has: ["Name the proxy's network"]
+    lacks: ["trusted_proxies =", "origins =", log_dir]
+  an empty list trusts no proxy:
+    values: { ingress: { enabled: true }, gateway: { hostnames: [chat.example], settings: { trusted_proxies: [] } } }
+    cluster: []
+    has: ["trusted_proxies = []"]
+  running brokers get no log volume:
+    values: *edge
+    cluster: [{ kind: ConfigMap, metadata: { name: demo-stentor-broker }, data: { broker.toml: 'data_dir = "/var/lib/stentor"' } }]
+    says: "fixed at the first install"
   gateways with a role of the cloud still read their zone:
     values: { files: { enabled: true, url: gs://a/b, serviceAccount: cloud }, zone: { fromNode: true } }
     cluster: []

@@ -31,6 +31,7 @@ MADE_BY_CHART = (
         "name",
         "broker",
         "data_dir",
+        "log_dir",
         "peer_listen",
         "api_listen",
         "http_listen",

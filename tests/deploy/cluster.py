@@ -19,6 +19,7 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
+import everything
 import scenarios
 import xmpp
 from kube import Client, Failed, Release, Step, namespace
@@ -137,7 +138,7 @@ def load(release: Release) -> Iterator[Step]:
         yield name, loaded
 
 
-SCENARIOS = {"load": load, **scenarios.ALL, "xmpp": xmpp.scenario}
+SCENARIOS = {"load": load, **scenarios.ALL, "xmpp": xmpp.scenario, "everything": everything.scenario}
 
 
 def play(scenario: str, args: argparse.Namespace) -> bool:

@@ -16,7 +16,7 @@ OLDEST_KUBERNETES = "1.30"
 NAMESPACE = "chat"
 # The kinds that the chart looks up, by the path of their API group.
 KINDS = {
-    "/api/v1": ["ConfigMap", "Pod", "Service"],
+    "/api/v1": ["ConfigMap", "PersistentVolumeClaim", "Pod", "Service"],
     "/apis/apps/v1": ["Deployment", "StatefulSet"],
     "/apis/autoscaling/v2": ["HorizontalPodAutoscaler"],
 }
@@ -51,6 +51,11 @@ def pages(objects: list[Object]) -> dict[str, Object]:
         for item in (item for item in objects if item["kind"] in kinds):
             path = f"{group}/namespaces/{NAMESPACE}/{item['kind'].lower()}s/{item['metadata']['name']}"
             found[path] = {"apiVersion": version} | item
+    version = "storage.k8s.io/v1"
+    resources = [{"name": "storageclasses", "kind": "StorageClass", "namespaced": False}]
+    classes = [{"apiVersion": version} | item for item in objects if item["kind"] == "StorageClass"]
+    found[f"/apis/{version}"] = {"kind": "APIResourceList", "groupVersion": version, "resources": resources}
+    found[f"/apis/{version}/storageclasses"] = {"apiVersion": version, "kind": "StorageClassList", "items": classes}
     return found
 
 

@@ -263,35 +263,42 @@ def operate(release: Release) -> Iterator[Step]:
     yield "a day as a bench Job", partial(bench, release, "day --users 100")
 
 
-def restore(release: Release) -> Iterator[Step]:
-    """An encrypted backup, its drill, and the manual's restore after the loss of all volumes."""
+def run_job(release: Release, name: str, cron_job: str, *args: str, flags: tuple[str, ...] = ()) -> None:
+    source = f"--from=cronjob/{NAME}-{cron_job}"
+    job = json.loads(release.kubectl("create", "job", name, source, "--dry-run=client", "--output=json"))
+    container = job["spec"]["template"]["spec"]["containers"][0]
+    container["args"] = [*(args or container["args"]), *flags]
+    release.kubectl("create", "--filename", "-", text=json.dumps(job))
+    finish(release, name)
 
-    def run_job(name: str, cron_job: str, *args: str, flags: tuple[str, ...] = ()) -> None:
-        source = f"--from=cronjob/{NAME}-{cron_job}"
-        job = json.loads(release.kubectl("create", "job", name, source, "--dry-run=client", "--output=json"))
-        container = job["spec"]["template"]["spec"]["containers"][0]
-        container["args"] = [*(args or container["args"]), *flags]
-        release.kubectl("create", "--filename", "-", text=json.dumps(job))
-        finish(release, name)
 
-    def bring_back() -> None:
-        found_empty(release)
-        run_job("restore", "backup", "admin", "restore", "/backup", "--server", f"{NAME}-broker.{release.space}:7410")
-        release.upgrade({"gateway.replicas": 1, "cluster.founded": None})
-        eventually(lambda: expect("kept", "before the loss" in client.call("history", "kept", "--user", "ann"), True))
-
+def create_backup_volume(release: Release) -> None:
+    """Creates the claim `backups`, and the Secret `key` for their encryption."""
     spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
     claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups"}, "spec": spec}
     release.kubectl("create", "--filename", "-", text=json.dumps(claim))
     release.kubectl("create", "secret", "generic", "key", f"--from-literal=backup.key={secrets.token_hex()}")
+
+
+def restore(release: Release) -> Iterator[Step]:
+    """An encrypted backup, its drill, and the manual's restore after the loss of all volumes."""
+
+    def bring_back() -> None:
+        found_empty(release)
+        server = f"{NAME}-broker.{release.space}:7410"
+        run_job(release, "restore", "backup", "admin", "restore", "/backup", "--server", server)
+        release.upgrade({"gateway.replicas": 1, "cluster.founded": None})
+        eventually(lambda: expect("kept", "before the loss" in client.call("history", "kept", "--user", "ann"), True))
+
+    create_backup_volume(release)
     backup = {"enabled": True, "url": "/backup", "claim": "backups", "encryptionSecret": "key"}
     yield "install", lambda: release.install(SMALL | {"broker.replicas": 3, "backup": backup})
     client = release.client()
     eventually(lambda: client.call("conversation", "create", "--id", "kept", "--user", "ann"))
     client.call("send", "kept", "before the loss", "--user", "ann")
-    yield "an encrypted backup", partial(run_job, "backup", "backup")
-    yield "a backup of the healthy shards", partial(run_job, "partial", "backup", flags=("--partial",))
-    yield "its drill", partial(run_job, "drill", "drill")
+    yield "an encrypted backup", partial(run_job, release, "backup", "backup")
+    yield "a backup of the healthy shards", partial(run_job, release, "partial", "backup", flags=("--partial",))
+    yield "its drill", partial(run_job, release, "drill", "drill")
     yield "the brokers lose all volumes, and wait", partial(lose_and_wait, release)
     yield "restore", bring_back
 

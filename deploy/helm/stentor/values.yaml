@@ -74,6 +74,11 @@ broker:
     size: 20Gi
     storageClass: "" # the cluster's default
     annotations: {}
+  logPersistence: # a second, fast volume for the Raft log, so that history can be on a cheaper one
+    enabled: false # fixed at the first install; needs an image later than 0.3.0
+    size: 16Gi
+    storageClass: "" # the cluster's default
+    annotations: {}
   resources:
     requests: { cpu: 200m, memory: 1Gi }
     limits: { memory: 2Gi }
@@ -111,6 +116,7 @@ gateway:
     annotations: {}
   hostPort: null # this port of each gateway's node leads to it; Pod Security `baseline` and `restricted` forbid it
   # Where devices reach one gateway by itself, if they can. $(POD_NAME), $(POD_IP) and $(HOST_IP) are replaced.
+  # With it, the pages at `hostnames` are added to settings.origins.
   address: ""
   autoscaling:
     enabled: false
@@ -177,7 +183,7 @@ files:
     claim: "" # an existing PersistentVolumeClaim; without it the chart makes one, which stays after `helm uninstall`
     accessMode: ReadWriteMany # ReadWriteOnce needs gateway.replicas: 1
     size: 50Gi
-    storageClass: "" # the cluster's default
+    storageClass: "" # the cluster's default, which in most clouds does not offer ReadWriteMany
     annotations: {}
   backup: true # backups copy the files
 
@@ -226,6 +232,7 @@ calls:
     secret: "" # a Secret whose key `secret` is the secret of that API key
 
 # The API, WebSocket and web pages behind an ingress controller, for gateway.hostnames. It carries no QUIC.
+# Name the controller's network in gateway.settings.trusted_proxies; the manual has the default.
 ingress:
   enabled: false
   className: ""

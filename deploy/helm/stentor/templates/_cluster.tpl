@@ -87,6 +87,9 @@ app-{{ sha256sum . | trunc 10 }}
 {{- $name := printf "%s-broker" (include "stentor.fullname" .) -}}
 {{- $domain := include "stentor.brokerDomain" . -}}
 data_dir = "/var/lib/stentor"
+{{- if (.Values.broker.logPersistence | default dict).enabled }}
+log_dir = "/var/lib/stentor-log"
+{{- end }}
 http_listen = "[::]:7490"
 {{- include "stentor.zoneKeys" . }}
 {{- include "stentor.toml" (dict "prefix" "" "values" .Values.broker.settings) }}
@@ -130,7 +133,7 @@ api_addr = "{{ $name }}-{{ . }}.{{ $domain }}:7410"
 quic_listen = "[::]:7443"
 http_listen = "[::]:7490"
 {{- include "stentor.zoneKeys" . }}
-{{- include "stentor.toml" (dict "prefix" "" "values" .Values.gateway.settings) }}
+{{- include "stentor.toml" (dict "prefix" "" "values" (include "stentor.gatewaySettings" . | fromJson)) }}
 {{- include "stentor.outboundKeys" . }}
 {{- include "stentor.callKeys" . }}
 {{- $ownWorker := dig "worker" dict (.Values.gateway.settings | default dict) }}

@@ -9,6 +9,7 @@
 {{- $_ := set $found "store" "/var/lib/stentor-files/store" -}}
 {{- $_ := set $found "claim" ($volume.claim | default (printf "%s-files" (include "stentor.fullname" .))) -}}
 {{- $_ := set $found "isSingle" (eq ($volume.accessMode | default "ReadWriteMany") "ReadWriteOnce") -}}
+{{- $_ := set $found "sharesDefaultClass" (not (or $found.isSingle $volume.claim $volume.storageClass)) -}}
 {{- end -}}
 {{- toJson $found -}}
 {{- else -}}{}{{- end -}}

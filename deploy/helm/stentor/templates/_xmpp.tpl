@@ -17,15 +17,16 @@
 {{- else -}}{}{{- end -}}
 {{- end }}
 
-{{/* Where clients reach the gateways by HTTPS: the first DNS name of gateway.hostnames, or else the Service's name. */}}
+{{/* Where clients reach the gateways by HTTPS: the first DNS name of gateway.hostnames that is no wildcard, or else the Service's name. */}}
 {{- define "stentor.gatewayUrl" -}}
 {{- $gateway := .Values.gateway -}}
-{{- $host := include "stentor.routeHosts" . | fromJsonArray | first -}}
+{{- $host := "" -}}
+{{- range include "stentor.routeHosts" . | fromJsonArray -}}{{- if not (or $host (contains "*" .)) -}}{{- $host = . -}}{{- end -}}{{- end -}}
 {{- $api := .Values.gatewayApi | default dict -}}
 {{- $port := $gateway.service.port -}}
 {{- if not $host -}}
 {{- $host = include "stentor.gatewayDomain" . -}}
-{{- else if or (.Values.ingress | default dict).enabled (dig "http" "parentRefs" list $api) (dig "tls" "parentRefs" list $api) -}}
+{{- else if or (include "stentor.hasProxy" .) (dig "tls" "parentRefs" list $api) -}}
 {{- $port = 443 -}}
 {{- else if ne $gateway.service.type "LoadBalancer" -}}
 {{- $port = $gateway.hostPort | default (and (eq $gateway.service.type "NodePort") $gateway.service.nodePort) | default $port -}}

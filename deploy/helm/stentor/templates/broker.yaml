@@ -7,6 +7,13 @@
 {{- $pod := dict "root" . "values" .Values.broker "component" "broker" }}
 {{- $guarded := include "stentor.guarded" . }}
 {{- $hasInit := or $guarded .Values.zone.fromNode }}
+{{- $log := .Values.broker.logPersistence | default dict }}
+{{- /* The ConfigMap outlives the StatefulSet while the volumes are enlarged. */}}
+{{- with dig "data" "broker.toml" "" (lookup "v1" "ConfigMap" .Release.Namespace $name | default dict) }}
+{{- if ne (contains "\nlog_dir = " .) (not (empty $log.enabled)) }}
+{{- fail "broker.logPersistence.enabled is fixed at the first install: to change it, restore a backup into a new release" }}
+{{- end }}
+{{- end }}
 {{- include "stentor.requireReady" . }}
 {{- if and .Values.zone.required (not .Values.zone.fromNode) (gt (int .Values.broker.replicas) (.Values.zone.count | default 3 | int)) }}
 {{- fail "zone.required needs zone.fromNode with more brokers than zones: a shard could have its majority in one zone" }}
@@ -132,6 +139,9 @@ spec:
             {{- toYaml .Values.broker.resources | nindent 12 }}
           volumeMounts:
             - { name: data, mountPath: /var/lib/stentor }
+            {{- if $log.enabled }}
+            - { name: log, mountPath: /var/lib/stentor-log }
+            {{- end }}
             - { name: config, mountPath: /etc/stentor/config, readOnly: true }
             - { name: tls, mountPath: /etc/stentor/tls, readOnly: true }
             - { name: operator, mountPath: /etc/stentor/operator, readOnly: true }
@@ -168,20 +178,24 @@ spec:
         {{- include "stentor.callVolumes" . | nindent 8 }}
         {{- include "stentor.extraVolumes" $pod | nindent 8 }}
   volumeClaimTemplates:
+    {{- $claims := dict "data" .Values.broker.persistence }}
+    {{- if $log.enabled }}{{ $_ := set $claims "log" (merge dict $log (dict "size" "16Gi")) }}{{ end }}
+    {{- range $claim, $volume := $claims }}
     - metadata:
-        name: data
+        name: {{ $claim }}
         labels:
-          {{- include "stentor.selector" . | nindent 10 }}
-        {{- with .Values.broker.persistence.annotations }}
+          {{- include "stentor.selector" $ | nindent 10 }}
+        {{- with $volume.annotations }}
         annotations: {{ toJson . }}
         {{- end }}
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.broker.persistence.storageClass }}
+        {{- with $volume.storageClass }}
         storageClassName: {{ . }}
         {{- end }}
         resources:
-          requests: { storage: {{ .Values.broker.persistence.size }} }
+          requests: { storage: {{ $volume.size }} }
+    {{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
