@@ -174,7 +174,7 @@ reasons! {
     NoSearchIndex = 253, "NO_SEARCH_INDEX", false, "the cluster has no search index: no gateway or worker has a `[search]` section";
     SearchOff = 254, "SEARCH_OFF", false, "the app has switched search off";
     SearchUnavailable = 255, "SEARCH_UNAVAILABLE", true, "the node with the search index, or OpenSearch, cannot be reached";
-    TooManyReports = 258, "TOO_MANY_REPORTS", false, "a user can make 20 reports in 10 minutes and have 100 open, and an app can have 10,000 open";
+    TooManyReports = 258, "TOO_MANY_REPORTS", false, "a user can make 20 reports in 10 minutes and have 100 open";
     UnknownReport = 259, "UNKNOWN_REPORT", false, "the app has no such report";
     ReportResolved = 260, "REPORT_RESOLVED", false, "a reviewer has already made another decision about this report";
     WordBlocked = 265, "WORD_BLOCKED", false, "the text contains a word that the app does not allow";

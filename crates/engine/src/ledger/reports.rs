@@ -20,13 +20,14 @@ use crate::{
     operation::{Operation, Scope, Stop, id},
     rights::Denied,
     rows::Rows,
-    rules::{LEVEL_5, Rules},
+    rules::{LEVEL_5, LEVEL_6, Rules},
 };
 
 // These are frozen: another value needs a new apply level.
 pub(super) const MAX_COMMENT_BYTES: usize = 1_024;
 /// Complaints of one report. Further ones are accepted and dropped, since the target is in the queue already.
 pub(super) const MAX_COMPLAINTS: usize = 50;
+/// Only below level 6.
 pub(super) const MAX_OPEN_PER_APP: u32 = 10_000;
 pub(super) const MAX_OPEN_PER_REPORTER: u32 = 100;
 pub(super) const MAX_PER_WINDOW: u32 = 20;
@@ -209,7 +210,8 @@ fn charge<R: Rows>(staged: &mut Staged<'_, R>, reporter: &str) -> Result<(), Sto
     let key = reporter_key(&staged.entity, reporter);
     let mut row = staged.get::<ReporterRow>(&key).unwrap_or_default();
     // A full queue also refuses complaints about targets in it, so that the result does not reveal those.
-    if row.open >= MAX_OPEN_PER_REPORTER || staged.head().open >= MAX_OPEN_PER_APP {
+    let is_queue_full = staged.level < LEVEL_6 && staged.head().open >= MAX_OPEN_PER_APP;
+    if row.open >= MAX_OPEN_PER_REPORTER || is_queue_full {
         return Err(Reason::TooManyReports.into());
     }
     let until_ms = row.window_ms.saturating_add(WINDOW_MS);

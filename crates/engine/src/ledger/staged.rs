@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use stentor_proto::ids::ApplyLevel;
+
 use super::Ledger;
 use crate::{
     apply::{ApplyError, Txn},
@@ -19,6 +21,7 @@ pub(super) struct Staged<'t, R> {
     pub(super) entity: Entity,
     /// The entry's display time.
     pub(super) now_ms: u64,
+    pub(super) level: ApplyLevel,
     rows: &'t mut R,
     writes: BTreeMap<RowKey, Option<Row>>,
     /// The first read that failed.
@@ -33,7 +36,7 @@ pub(super) fn run<R: Rows>(
 ) -> Result<Outcome, Stop> {
     let ledger = Ledger::of(txn.command)?;
     let (entity, now_ms) = (ledger.entity(txn.app()), txn.ctx.shown().0);
-    let mut staged = Staged { ledger, entity, now_ms, rows: &mut *txn.rows, writes: BTreeMap::new(), failed: None };
+    let mut staged = Staged { ledger, entity, now_ms, level: txn.ctx.level, rows: &mut *txn.rows, writes: BTreeMap::new(), failed: None };
     let result = change(&mut staged);
     if let Some(error) = staged.failed {
         return Err(error.into());

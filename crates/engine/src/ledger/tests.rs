@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::BytesMut;
 use proptest::prelude::*;
 use stentor_proto::{
-    ids::{Seq, StampMs, UserId},
+    ids::{ApplyLevel, Seq, StampMs, UserId},
     internal::{AuditEntry, FileReport, ReporterRow, RestoredRow, review_report::Step},
     v1::{AuditRecord, Complaint, Report, ReportCategory, ReportTarget, Resolution},
 };
@@ -16,7 +16,7 @@ use crate::{
     effect::{Applied, Outcome},
     kinds::Backup,
     rows::{MemoryRows, NotLoaded, Row},
-    rules::LEVEL_4,
+    rules::{LEVEL_4, LEVEL_5},
     samples::app,
 };
 
@@ -58,10 +58,14 @@ impl Rows for World {
 
 impl World {
     fn apply(&mut self, command: &Command) -> Outcome {
+        self.apply_at(LEVEL, command)
+    }
+
+    fn apply_at(&mut self, level: ApplyLevel, command: &Command) -> Outcome {
         self.now_ms += 1;
         self.loaded.clear();
         let (ctx, encoded) =
-            (Context { stamp: StampMs(self.now_ms), level: LEVEL, time_ms: 0 }, command::encode(command));
+            (Context { stamp: StampMs(self.now_ms), level, time_ms: 0 }, command::encode(command));
         for _ in 0..8 {
             let mut out = Applied::default();
             match apply_command(self, &ctx, &encoded, &mut BytesMut::new(), &mut out) {
@@ -177,7 +181,7 @@ fn complaints_about_one_target_are_one_report_until_its_review() {
 }
 
 #[test]
-fn reporters_reports_and_apps_are_bounded() {
+fn reporters_and_reports_are_bounded_and_apps_only_at_level_5() {
     let (mut world, full) = (World::default(), Outcome::refused(Reason::TooManyReports));
     for seq in 1..=u64::from(MAX_OPEN_PER_REPORTER) {
         let command = file(&app(), about_message("ann", seq));
@@ -200,7 +204,9 @@ fn reporters_reports_and_apps_are_bounded() {
     let head = LedgerRow { last_id: first_id(world.now_ms), open: MAX_OPEN_PER_APP };
     world.rows.put(head_key(&Ledger::Reports.entity("app")), head.into());
     for seq in [3, 1_000] {
-        assert_eq!(world.apply(&file(&app(), about_message("bob", seq))), full);
+        let command = file(&app(), about_message("bob", seq));
+        assert_eq!(world.apply_at(LEVEL_5, &command), full);
+        world.done(&command);
     }
     let mut long = about_message("bob", 3);
     long.complaint.as_mut().unwrap().comment = "x".repeat(MAX_COMMENT_BYTES + 1);
