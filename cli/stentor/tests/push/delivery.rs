@@ -95,6 +95,31 @@ pub(super) async fn bad_requests_are_refused(world: &World) {
     assert!(users.contains("work") && !users.contains("push-owners"), "{users}");
 }
 
+pub(super) async fn a_full_bucket_forgets_no_owner(world: &World) {
+    // In the app `demo`, the digests of these tokens begin with the same two bytes.
+    const TOKENS: [u32; 66] = [
+        77_354, 126_938, 127_472, 177_257, 199_984, 214_916, 220_113, 237_991, 264_617, 337_701, 353_065, 356_365,
+        435_258, 440_887, 487_806, 488_544, 504_749, 576_229, 578_176, 601_770, 664_677, 684_583, 698_754, 747_937,
+        872_745, 887_064, 920_097, 936_224, 960_909, 972_601, 1_044_585, 1_090_447, 1_103_726, 1_108_532, 1_112_601,
+        1_118_376, 1_143_020, 1_145_405, 1_152_765, 1_210_604, 1_270_055, 1_411_773, 1_481_933, 1_527_316, 1_539_991,
+        1_549_549, 1_550_105, 1_611_287, 1_654_705, 1_757_876, 1_786_543, 1_791_613, 1_806_182, 1_826_071, 1_876_975,
+        1_965_015, 2_021_375, 2_041_007, 2_087_815, 2_097_690, 2_100_666, 2_143_243, 2_186_678, 2_251_123, 2_263_001,
+        2_269_849,
+    ];
+    let user = |token: u32| format!("owner-{token}");
+    for token in TOKENS {
+        let mut request = registration(&token.to_string());
+        request["user"] = user(token).into();
+        request["device"] = "phone".into();
+        world.admin.ok("Push/Register", request).await;
+    }
+    for token in [TOKENS[0], TOKENS[65]] {
+        world.register("next-owner", &token.to_string()).await;
+        let settings = world.call(&user(token), "Push/GetSettings", json!({})).await;
+        assert!(settings["devices"][0].is_null(), "{settings}");
+    }
+}
+
 pub(super) async fn failures_stay_with_their_device(world: &World) {
     let slow: Vec<String> = (0..6).map(|n| format!("slow-{n}")).collect();
     for user in &slow {

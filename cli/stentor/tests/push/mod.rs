@@ -157,5 +157,6 @@ async fn unread_messages_notify_the_right_devices() {
     decisions::what_happens_before_the_decision_counts(&world).await;
     delivery::failures_stay_with_their_device(&world).await;
     delivery::commands_set_explain_and_test(&world).await;
+    delivery::a_full_bucket_forgets_no_owner(&world).await;
     delivery::a_restored_cluster_notifies_absent_devices(&world).await;
 }

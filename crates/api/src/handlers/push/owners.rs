@@ -1,9 +1,9 @@
 //! Takes a push token from the user who had it before, so that a phone's next user does not get the previous user's messages.
 //!
 //! The index from token to user has 65,536 buckets per app, each stored as a user. It holds the user's id encrypted with the
-//! token, so it names nobody once the user's rows are erased.
+//! token, so it names nobody once the user's rows are erased. A full bucket overflows into 256 further ones.
 
-use stentor_engine::user::push::is_same_target;
+use stentor_engine::{rules::LEVEL_6, user::push::is_same_target};
 use stentor_proto::{
     Bytes,
     ids::UserId,
@@ -15,14 +15,29 @@ use stentor_transport::{sign_in_code, token::Claims};
 
 use crate::Handlers;
 
+/// A bucket with this many owners takes no new token. `apply` evicts above 64, which leaves room for concurrent registrations.
+/// Buckets never shrink, so a token that has overflowed is found again.
+const OVERFLOW_AT: usize = 56;
+
 impl Handlers {
+    /// The bucket of the tokens whose digests begin with `prefix`, and its entries.
+    async fn owner_bucket(&self, claims: &Claims, prefix: &[u8]) -> Result<(UserId, Vec<PushOwner>), Refusal> {
+        let id = prefix.iter().fold("push-owners-".to_owned(), |id, byte| format!("{id}{byte:02x}"));
+        let as_bucket = Claims { user: UserId::from_field("token", id)?, ..claims.clone() };
+        let row = self.query::<Owners>(&as_bucket, as_bucket.user.as_str(), &PushOwnersRequest {}).await?;
+        Ok((as_bucket.user, row.owners))
+    }
+
     pub(super) async fn claim_push_token(&self, claims: &Claims, token: &PushToken) -> Result<(), Refusal> {
         let secret = format!("{} {} {}", claims.app, token.provider, token.token);
         let digest = sign_in_code::hash(&format!("push {secret}"));
-        let bucket = UserId::from_field("token", format!("push-owners-{:02x}{:02x}", digest[0], digest[1]))?;
-        let (hash, as_bucket) =
-            (Bytes::copy_from_slice(&digest[2..18]), Claims { user: bucket.clone(), ..claims.clone() });
-        let owners = self.query::<Owners>(&as_bucket, bucket.as_str(), &PushOwnersRequest {}).await?.owners;
+        let hash = Bytes::copy_from_slice(&digest[2..18]);
+        let (mut bucket, mut owners) = self.owner_bucket(claims, &digest[..2]).await?;
+        let overflows = owners.len() >= OVERFLOW_AT && owners.iter().all(|owner| owner.hash != hash);
+        // Nodes of 0.3.0 read only the first bucket.
+        if overflows && self.check_level(LEVEL_6).is_ok() {
+            (bucket, owners) = self.owner_bucket(claims, &digest[..3]).await?;
+        }
         let previous = owners.iter().find(|owner| owner.hash == hash).and_then(|owner| {
             let user =
                 sign_in_code::open(&format!("{} {secret}", owner.salt), &sign_in_code::to_text(&owner.sealed_user))?;
