@@ -57,7 +57,7 @@ pub(crate) async fn rounds(node: Arc<Node>) {
             return node.fail("a thread of the store has panicked");
         }
         if round.is_multiple_of(NAMES_ROUNDS) {
-            expire_names(&node);
+            maintain_names(&node);
         }
         let (mut worst_lag, mut worst_follower) = (0, 0);
         let mut all = node.links.parking.active(&node.replicas, ACTIVE);
@@ -88,10 +88,10 @@ pub(crate) async fn rounds(node: Arc<Node>) {
     }
 }
 
-fn expire_names(node: &Node) {
+fn maintain_names(node: &Node) {
     for hosted in node.replicas.all().iter() {
         if let Ok(mut names) = hosted.names.try_lock() {
-            names.expire();
+            names.maintain(&hosted.reader);
         }
     }
 }

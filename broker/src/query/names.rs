@@ -27,11 +27,10 @@ impl Query for NamesRequest {
             found.matches.push(NameMatch { rank: Rank::ExactId as u32, key: String::new(), user: id.clone() });
         }
         if !self.exact_id_only {
-            let mut tables = cx.hosted.names.lock().await;
-            let table = tables.current(reader, app).await?;
+            let app_names = cx.hosted.names.lock().await.open(reader, app);
+            let table = app_names.current(reader, app).await?;
             let table = table.ok_or_else(|| Reason::Unavailable.with("the directory is loading; try again shortly"))?;
-            found.matches.extend(best(table, self).await);
-            found.incomplete = table.is_full;
+            found.matches.extend(best(&table, self).await);
         }
         Ok(found)
     }
@@ -45,6 +44,9 @@ async fn best(table: &Table, request: &NamesRequest) -> Vec<NameMatch> {
     for (at, (user, folded)) in table.users.iter().enumerate() {
         if (at + 1).is_multiple_of(USERS_PER_TURN) {
             tokio::task::yield_now().await;
+        }
+        if !search.may_match(folded.prefixes) {
+            continue;
         }
         let (user, id): (&str, &str) = (user, &folded.id);
         let name: &str = if request.without_names { "" } else { &folded.name };

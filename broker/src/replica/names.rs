@@ -3,20 +3,22 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::{Arc, Weak},
     time::Duration,
 };
 
-use stentor_api::search::fold;
+use stentor_api::search::{PrefixFilter, fold};
 use stentor_engine::{key::Entity, rows::Row, user};
 use stentor_proto::ids::{Slot, UserId};
 use stentor_raft_store::{ReadError, ShardReader};
-use tokio::time::Instant;
+use tokio::{
+    sync::{Mutex, MutexGuard},
+    time::Instant,
+};
 
-/// Users of one app in one shard. Further ones are found only by their exact ids.
-const MAX_USERS: usize = 250_000;
 /// Users per read.
 const BATCH: usize = 500;
-/// Reads of one search. A larger shard loads over several searches.
+/// Reads of one search. A larger shard continues to load in the background.
 const BATCHES: usize = 40;
 /// How long an app's names stay in memory without a search.
 const KEPT: Duration = Duration::from_secs(600);
@@ -26,13 +28,13 @@ pub(crate) struct Folded {
     /// Empty without a name.
     pub(crate) name: Box<str>,
     pub(crate) id: Box<str>,
+    pub(crate) prefixes: PrefixFilter,
 }
 
 /// The users of one app.
+#[derive(Default)]
 pub(crate) struct Table {
     pub(crate) users: BTreeMap<Box<str>, Folded>,
-    /// Some users had no room.
-    pub(crate) is_full: bool,
     /// Users to read. They stay here until that is done, so a cancelled search loses none.
     stale: BTreeSet<String>,
     /// The last user that the first pass has listed.
@@ -40,47 +42,97 @@ pub(crate) struct Table {
     is_listed: bool,
     /// The end of the shard's slots at the last search.
     end_slot: u16,
-    searched: Instant,
+    /// A background task is loading it.
+    has_loader: bool,
 }
 
-/// The tables by app.
+/// An app's table behind its own lock, so that a large app does not delay the searches of others.
 #[derive(Default)]
-pub(crate) struct Names(BTreeMap<String, Table>);
+pub(crate) struct AppNames {
+    table: Mutex<Table>,
+    /// Users who have changed since the last search.
+    changed: parking_lot::Mutex<BTreeSet<String>>,
+}
+
+/// The tables by app, each with the time of its last search.
+#[derive(Default)]
+pub(crate) struct Names(BTreeMap<String, (Arc<AppNames>, Instant)>);
 
 impl Names {
-    /// An app's table as of all applied entries; `None` while it is still loading.
-    pub(crate) async fn current(&mut self, reader: &ShardReader, app: &str) -> Result<Option<&Table>, ReadError> {
-        let (end_slot, changed) = (reader.slots().end, reader.take_changed_users());
-        if changed.is_none() {
-            self.0.clear();
-        }
-        for (of, user) in changed.unwrap_or_default() {
-            if let Some(table) = self.0.get_mut(&of) {
-                table.stale.insert(user);
-            }
-        }
-        self.0.iter_mut().for_each(|(app, table)| table.keep_below(app, end_slot));
-        let table = self.0.entry(app.to_owned()).or_insert_with(Table::new);
-        table.searched = Instant::now();
-        for _ in 0..BATCHES {
-            if table.is_current() {
-                break;
-            }
-            table.load(reader, app).await?;
-        }
-        Ok(Some(&*table).filter(|table| table.is_current()))
+    /// An app's names, for one search.
+    pub(crate) fn open(&mut self, reader: &ShardReader, app: &str) -> Arc<AppNames> {
+        self.collect_changes(reader);
+        let (names, searched) = self.0.entry(app.to_owned()).or_insert_with(|| (Arc::default(), Instant::now()));
+        *searched = Instant::now();
+        names.clone()
     }
 
-    /// Drops the tables that nobody has searched for a while.
-    pub(crate) fn expire(&mut self) {
-        self.0.retain(|_, table| table.searched.elapsed() < KEPT);
+    /// Drops the tables that nobody has searched for a while, and keeps the store's list of changes from overflowing.
+    pub(crate) fn maintain(&mut self, reader: &ShardReader) {
+        self.0.retain(|_, (_, searched)| searched.elapsed() < KEPT);
+        if !self.0.is_empty() {
+            self.collect_changes(reader);
+        }
+    }
+
+    fn collect_changes(&mut self, reader: &ShardReader) {
+        let Some(changed) = reader.take_changed_users() else {
+            self.0.clear();
+            return;
+        };
+        for (app, user) in changed {
+            if let Some((names, _)) = self.0.get(&app) {
+                names.changed.lock().insert(user);
+            }
+        }
+    }
+}
+
+impl AppNames {
+    /// The table with all entries that were applied before [`Names::open`]; `None` while it is still loading.
+    pub(crate) async fn current<'a>(
+        self: &'a Arc<Self>,
+        reader: &ShardReader,
+        app: &str,
+    ) -> Result<Option<MutexGuard<'a, Table>>, ReadError> {
+        let mut table = self.table.lock().await;
+        if table.has_loader {
+            return Ok(None);
+        }
+        let changed = std::mem::take(&mut *self.changed.lock());
+        let slots = reader.slots();
+        table.stale.extend(changed.into_iter().filter(|user| slots.contains(&Slot::of(app, user).0)));
+        if table.refresh(reader, app, BATCHES).await? {
+            return Ok(Some(table));
+        }
+        table.has_loader = true;
+        tokio::spawn(load_remaining(Arc::downgrade(self), reader.clone(), app.to_owned()));
+        Ok(None)
+    }
+}
+
+/// Loads a table until it is complete or dropped. After an error, the next search retries the read and reports it.
+async fn load_remaining(weak: Weak<AppNames>, reader: ShardReader, app: String) {
+    while let Some(names) = weak.upgrade() {
+        let mut table = names.table.lock().await;
+        if table.refresh(&reader, &app, 1).await.unwrap_or(true) {
+            table.has_loader = false;
+            return;
+        }
     }
 }
 
 impl Table {
-    fn new() -> Self {
-        let (users, stale) = (BTreeMap::new(), BTreeSet::new());
-        Self { users, stale, is_full: false, listed_to: None, is_listed: false, end_slot: 0, searched: Instant::now() }
+    /// Reads up to `batches` batches, and returns whether the table is current.
+    async fn refresh(&mut self, reader: &ShardReader, app: &str, batches: usize) -> Result<bool, ReadError> {
+        self.keep_below(app, reader.slots().end);
+        for _ in 0..batches {
+            if self.is_current() {
+                break;
+            }
+            self.load(reader, app).await?;
+        }
+        Ok(self.is_current())
     }
 
     /// Forgets the users that a split has given to another shard.
@@ -100,7 +152,7 @@ impl Table {
         if self.stale.is_empty() {
             let ids = reader.users(app, self.listed_to.as_ref(), BATCH).await?;
             self.listed_to = ids.get(BATCH - 1).and_then(|id| UserId::new(id).ok());
-            self.is_listed = self.listed_to.is_none() || self.is_full;
+            self.is_listed = self.listed_to.is_none();
             self.stale.extend(ids);
         }
         let ids: Vec<String> = self.stale.iter().take(BATCH).cloned().collect();
@@ -109,11 +161,9 @@ impl Table {
             self.stale.remove(&id);
             self.users.remove(id.as_str());
             let Some(name) = name else { continue };
-            if self.users.len() < MAX_USERS {
-                self.users.insert(id.as_str().into(), Folded { name: fold(&name).into(), id: fold(&id).into() });
-            } else {
-                self.is_full = true;
-            }
+            let (name, folded_id) = (fold(&name), fold(&id));
+            let prefixes = PrefixFilter::new(&name, &folded_id);
+            self.users.insert(id.into(), Folded { name: name.into(), id: folded_id.into(), prefixes });
         }
         Ok(())
     }

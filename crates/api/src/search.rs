@@ -13,6 +13,8 @@ const MAX_CHARS: usize = 256;
 const MAX_WORDS: usize = 8;
 /// A shorter query matches an id only at its beginning: many ids are UUIDs, whose parts would match by chance.
 const ID_WORD_BYTES: usize = 3;
+/// Bytes of each word that a [`PrefixFilter`] covers.
+const PREFIX_BYTES: usize = 4;
 
 /// How well something matches, the best first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -67,13 +69,41 @@ fn is_unspaced(c: char) -> bool {
     matches!(c, '\u{e00}'..='\u{109f}' | '\u{1100}'..='\u{11ff}' | '\u{1780}'..='\u{17ff}' | '\u{2190}'..)
 }
 
+/// Whether a word begins with the character `first`, which follows the text `before`.
+fn begins_word(before: &str, first: char) -> bool {
+    is_unspaced(first) || before.chars().next_back().is_none_or(|c| c == ' ' || is_unspaced(c))
+}
+
+/// A Bloom filter of the first bytes of words. It lets a scan skip most texts without reading them.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct PrefixFilter(u128);
+
+impl PrefixFilter {
+    /// The filter of a folded name and a folded id.
+    pub fn new(name: &str, id: &str) -> Self {
+        let words = [name, id].into_iter().flat_map(|text| {
+            let starts = text.char_indices().filter(move |&(at, c)| begins_word(&text[..at], c));
+            starts.map(move |(at, _)| &text[at..])
+        });
+        words.fold(Self::default(), Self::with_word)
+    }
+
+    fn with_word(mut self, word: &str) -> Self {
+        let mut hash = 0_u32;
+        for byte in word.bytes().filter(|&byte| byte != b' ').take(PREFIX_BYTES) {
+            hash = (hash ^ u32::from(byte)).wrapping_mul(0x9e37_79b1);
+            self.0 |= 1_u128 << (hash >> 25);
+        }
+        self
+    }
+}
+
 /// Whether a word of `text` begins with `word`. The match may run on into the next words, as `obrien` does in `o brien`.
 fn has_word(text: &str, word: &str) -> bool {
     let Some(first) = word.chars().next() else { return true };
     text.match_indices(first).any(|(at, _)| {
-        let begins = is_unspaced(first) || text[..at].chars().next_back().is_none_or(|c| c == ' ' || is_unspaced(c));
         let mut rest = text[at..].bytes().filter(|&byte| byte != b' ');
-        begins && word.bytes().all(|byte| rest.next() == Some(byte))
+        begins_word(&text[..at], first) && word.bytes().all(|byte| rest.next() == Some(byte))
     })
 }
 
@@ -81,6 +111,7 @@ fn has_word(text: &str, word: &str) -> bool {
 #[derive(Debug, Clone)]
 pub struct Search {
     folded: String,
+    prefixes: PrefixFilter,
     /// The query has only punctuation.
     matches_nothing: bool,
 }
@@ -89,7 +120,14 @@ impl Search {
     /// An empty query matches everything.
     pub fn new(query: &str) -> Self {
         let folded = fold(query);
-        Self { matches_nothing: folded.is_empty() && !query.trim().is_empty(), folded }
+        let prefixes = folded.split(' ').take(MAX_WORDS).fold(PrefixFilter::default(), PrefixFilter::with_word);
+        Self { matches_nothing: folded.is_empty() && !query.trim().is_empty(), folded, prefixes }
+    }
+
+    /// `false` if [`Self::rank`] cannot match the name and id of this filter.
+    #[inline]
+    pub fn may_match(&self, filter: PrefixFilter) -> bool {
+        (self.prefixes.0 & !filter.0) == 0
     }
 
     /// Matches a folded name, which may be empty, and a folded id.
@@ -114,6 +152,18 @@ mod tests {
 
     fn rank(query: &str, name: &str, id: &str) -> Option<Rank> {
         Search::new(query).rank(&fold(name), &fold(id))
+    }
+
+    #[test]
+    fn the_prefix_filter_passes_every_match_and_skips_other_queries() {
+        let (name, id) = (fold("Seán O'Brien 王小明x Łoś"), fold("u-7f3a_b@example.org"));
+        let (filter, text) = (PrefixFilter::new(&name, &id), format!("{name} {id} obrien sean"));
+        let chars: Vec<char> = text.chars().collect();
+        for part in (1..=chars.len()).flat_map(|length| chars.windows(length)) {
+            let search = Search::new(&String::from_iter(part));
+            assert!(search.may_match(filter) || search.rank(&name, &id).is_none(), "{search:?}");
+        }
+        assert!(!Search::new("nora needle").may_match(filter));
     }
 
     #[test]

@@ -36,7 +36,15 @@ pub(super) fn run<R: Rows>(
 ) -> Result<Outcome, Stop> {
     let ledger = Ledger::of(txn.command)?;
     let (entity, now_ms) = (ledger.entity(txn.app()), txn.ctx.shown().0);
-    let mut staged = Staged { ledger, entity, now_ms, level: txn.ctx.level, rows: &mut *txn.rows, writes: BTreeMap::new(), failed: None };
+    let mut staged = Staged {
+        ledger,
+        entity,
+        now_ms,
+        level: txn.ctx.level,
+        rows: &mut *txn.rows,
+        writes: BTreeMap::new(),
+        failed: None,
+    };
     let result = change(&mut staged);
     if let Some(error) = staged.failed {
         return Err(error.into());

@@ -64,8 +64,7 @@ impl World {
     fn apply_at(&mut self, level: ApplyLevel, command: &Command) -> Outcome {
         self.now_ms += 1;
         self.loaded.clear();
-        let (ctx, encoded) =
-            (Context { stamp: StampMs(self.now_ms), level, time_ms: 0 }, command::encode(command));
+        let (ctx, encoded) = (Context { stamp: StampMs(self.now_ms), level, time_ms: 0 }, command::encode(command));
         for _ in 0..8 {
             let mut out = Applied::default();
             match apply_command(self, &ctx, &encoded, &mut BytesMut::new(), &mut out) {
