@@ -77,12 +77,17 @@ pub(crate) async fn page(node: &Node, app: Option<&str>, after: &[u8]) -> Result
 
 /// The next rows whose keys have this prefix.
 pub(crate) async fn page_under(node: &Node, prefix: &[u8], after: &[u8]) -> Result<AccessPage, Refusal> {
+    let view = node.meta.view().ok_or(Reason::Unavailable)?;
     let (mut page, mut bytes) = (AccessPage::default(), 0);
     for (key, row) in scan(node, &access::row_key(prefix), Some(&access::row_key(after)), PAGE_ROWS).await? {
         let (key, Row::UserAccess(row)) = (key.name().sub, row) else { continue };
         bytes += row.encoded_len();
-        page.revoked.extend(row.revoked);
-        page.suspensions.extend(row.suspension.map(|it| (text(access::app_of(&key)), it)));
+        // A removed app's rows are about to go, so neither a backup nor a restore may count on them.
+        let app = text(access::app_of(&key));
+        if !view.access.removed.iter().any(|removed| removed.app == app && row.change <= removed.upto_change) {
+            page.revoked.extend(row.revoked);
+            page.suspensions.extend(row.suspension.map(|it| (app, it)));
+        }
         page.keys.push(key.clone());
         if bytes >= PAGE_BYTES || page.keys.len() == PAGE_ROWS {
             return Ok(AccessPage { next: key, ..page });

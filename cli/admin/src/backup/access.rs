@@ -27,8 +27,7 @@ impl Access {
     pub(super) async fn read(cluster: &Cluster, state: &State) -> Result<Self, Failure> {
         let mut access = Self { now_ms: state.now_ms, ..Self::default() };
         state.apps.values().for_each(|app| access.add(&backed_up(app.clone())));
-        // The rows of a removed app go in the background, so a restore must not count on them.
-        let mut next = (!state.access.version.0.is_empty() && !state.apps.is_empty()).then(Bytes::new);
+        let mut next = (!state.access.version.0.is_empty()).then(Bytes::new);
         while let Some(after) = next {
             let (entries, after) = cluster.access_page(&state.access.broker, after).await?;
             entries.iter().for_each(|entry| access.add(entry));
