@@ -40,8 +40,8 @@ def options() -> argparse.Namespace:
     add("--seconds", type=positive, default=20, metavar="S", help="the length of the idle measurement")
     add("--dir", type=Path, default=tempfile.gettempdir(), help="where the temporary cluster goes")
     args = parser.parse_args()
-    if not 3 * WAKES <= args.apps[0] < args.apps[1]:
-        parser.error(f"--apps must ascend from at least {3 * WAKES}")
+    if not 4 * WAKES <= args.apps[0] < args.apps[1]:
+        parser.error(f"--apps must ascend from at least {4 * WAKES}")
     return args
 
 
@@ -170,6 +170,12 @@ class Tenants:
         os.kill(self.cluster.node(BROKERS[-1])["pid"], signal.SIGKILL)
         return max(self.wake_ms() for _ in range(WAKES))
 
+    def wake_after_restart_ms(self) -> float:
+        self.cluster.run("cluster", "stop", BROKERS[1])
+        self.cluster.run("cluster", "stop", BROKERS[0])
+        self.cluster.up()
+        return max(self.wake_ms() for _ in range(WAKES))
+
 
 def main() -> int:
     args = options()
@@ -189,6 +195,7 @@ def main() -> int:
             rows = [
                 Row("gateway memory per app, kB", app_kb, most=20),
                 Row("first deliveries after a broker's crash, ms", tenants.wake_after_failover_ms(), most=10_000),
+                Row("first deliveries after all brokers' restart, ms", tenants.wake_after_restart_ms(), most=5_000),
             ]
             results.table(f"{many} apps", rows)
 

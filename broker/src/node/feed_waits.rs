@@ -15,16 +15,18 @@ pub(crate) async fn moved(node: &Node, (app, inbox): (&AppId, &str), shard: Shar
 
 async fn register(node: &Node, app: &AppId, wait: FeedWait) {
     let (shard, hints) = (ShardId(wait.shard), &node.links.feed_hints);
+    let mut is_local = node.replicas.get(shard).is_some();
     if let Some(view) = node.meta.view() {
+        is_local |= view.slots.replicas(shard).iter().any(|replica| replica.broker == node.broker);
         let others = view.slots.replicas(shard).iter().filter(|replica| replica.broker != node.broker);
         for forwarder in others.filter_map(|replica| node.links.forwarder(replica.broker)) {
             forwarder.send(Frame::FeedWait(wait.clone()));
         }
     }
-    if let Some(hosted) = node.replicas.get(shard) {
-        hosted.effects.feeds.wait((app, &wait.inbox), Waiter::Local(hints.clone()));
-        if let Some(moved) = feed::moved(&hosted, (app, &wait.inbox), wait.after).await {
-            hints.moved(moved);
-        }
+    if is_local
+        && let Some(hosted) = node.replicas.wait_for_feed(shard, (app, &wait.inbox), Waiter::Local(hints.clone()))
+        && let Some(moved) = feed::moved(&hosted, (app, &wait.inbox), wait.after).await
+    {
+        hints.moved(moved);
     }
 }

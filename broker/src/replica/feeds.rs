@@ -121,6 +121,17 @@ impl ShardFeeds {
         }
     }
 
+    /// Takes over the waits that arrived before the replica was open.
+    pub(crate) fn take_waiters(&self, early: Self) {
+        let (early, mut state) = (early.state.into_inner(), self.state.lock());
+        for (app, waiters) in early.waiters {
+            state.waiters.entry(app).or_default().extend(waiters);
+        }
+        for (inbox, waiters) in early.inboxes {
+            state.inboxes.entry(inbox).or_default().extend(waiters);
+        }
+    }
+
     /// A stream has ended.
     pub(crate) fn forget(&self, stream: &Attached) {
         let state = &mut *self.state.lock();

@@ -202,10 +202,7 @@ async fn serve(node: Arc<Node>, line: Line) {
         }
     }
     stream.queue.close();
-    for hosted in node.replicas.all().iter() {
-        hosted.effects.interest.forget(&stream);
-        hosted.effects.feeds.forget(&stream);
-    }
+    node.replicas.forget(&stream);
     tracing::debug!(caller = stream.name, "a stream ended");
     node.metrics.gateways.dec();
     reading.shutdown().await;
@@ -364,11 +361,10 @@ impl GatewayStream {
 
     /// Registers the wait first and compares the head afterwards, so that no entry passes without a hint.
     fn wait_for_feed(&self, wait: &FeedWait, work: &mut FuturesUnordered<Work>) {
-        let (Some(hosted), Ok(app)) = (self.node.replicas.get(ShardId(wait.shard)), AppId::new(&wait.app)) else {
-            return;
-        };
-        hosted.effects.feeds.wait((&app, &wait.inbox), Waiter::Remote(self.stream.clone()));
-        if hosted.ready() {
+        let Ok(app) = AppId::new(&wait.app) else { return };
+        let waiter = Waiter::Remote(self.stream.clone());
+        let hosted = self.node.replicas.wait_for_feed(ShardId(wait.shard), (&app, &wait.inbox), waiter);
+        if let Some(hosted) = hosted.filter(|hosted| hosted.ready()) {
             let (inbox, after) = (wait.inbox.clone(), wait.after);
             work.push(Box::pin(async move { feed::moved(&hosted, (&app, &inbox), after).await.map(Out::FeedMoved) }));
         }
