@@ -7,7 +7,11 @@ use parking_lot::Mutex;
 use stentor_engine::limits;
 use stentor_proto::ids::{AppId, ShardId};
 
-use super::{feeds::{ShardFeeds, Waiter}, interest::Attached, shard::HostedShard};
+use super::{
+    feeds::{ShardFeeds, Waiter},
+    interest::Attached,
+    shard::HostedShard,
+};
 
 /// All replicas, ascending by shard.
 pub(crate) type All = Arc<[Arc<HostedShard>]>;
@@ -63,7 +67,12 @@ impl Replicas {
     }
 
     /// Registers a wait for a feed or an inbox. Returns the replica if it is open.
-    pub(crate) fn wait_for_feed(&self, shard: ShardId, topic: (&AppId, &str), waiter: Waiter) -> Option<Arc<HostedShard>> {
+    pub(crate) fn wait_for_feed(
+        &self,
+        shard: ShardId,
+        topic: (&AppId, &str),
+        waiter: Waiter,
+    ) -> Option<Arc<HostedShard>> {
         let mut early = self.early_waits.lock();
         let Some(hosted) = self.get(shard) else {
             if early.len() < limits::MAX_SHARDS as usize || early.contains_key(&shard) {

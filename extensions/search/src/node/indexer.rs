@@ -12,7 +12,7 @@ use stentor_api::Handlers;
 use stentor_proto::{
     Bytes, Message,
     ids::{ConversationId, ShardId},
-    internal::{FeedItem, SearchRange, SearchShard},
+    internal::{FeedItem, FeedNote, SearchRange, SearchShard},
     reason::Reason,
     v1::{FeedEntryKind, Refusal},
 };
@@ -100,15 +100,13 @@ async fn read(feed: &mut ShardFeed, batches: mpsc::Sender<Batch>) -> Refusal {
 }
 
 /// Tells this feed from that of an app that was removed and made again, whose positions may look the same.
-async fn token(feed: &ShardFeed) -> Result<Bytes, Refusal> {
-    if let Some(note) = feed.notes(TOKEN_NOTE).await?.pop() {
-        return Ok(note.value);
+fn token(feed: &ShardFeed, notes: &[FeedNote]) -> Bytes {
+    if let Some(note) = notes.iter().find(|note| note.key == TOKEN_NOTE) {
+        return note.value.clone();
     }
     let token = Bytes::copy_from_slice(&feed.cluster().host().random::<u64>().to_be_bytes());
-    let progress = feed.progress();
-    progress.put_note(TOKEN_NOTE, token.clone());
-    progress.flush().await?;
-    Ok(token)
+    feed.progress().put_note(TOKEN_NOTE, token.clone());
+    token
 }
 
 struct Indexer<'a> {
@@ -132,8 +130,9 @@ impl<'a> Indexer<'a> {
     /// Continues from the stored state. If that does not fit the feed, removals are lost, and the whole app starts over.
     async fn open(node: &'a SearchNode, index: &'a Index, feed: &mut ShardFeed) -> Result<Self, Refusal> {
         let (cluster, app, shard) = (feed.cluster().clone(), feed.app().clone(), feed.shard());
-        let token = token(feed).await?;
-        let lineage = splits::lineage(feed).await?;
+        let notes = feed.notes(b"").await?;
+        let (token, lineage) = (token(feed, &notes), splits::lineage(feed, &notes));
+        feed.progress().flush().await?;
         let positions = feed.positions().await?;
         let mut mark = node.mark(index, &*cluster, &app, None).await.map_err(unavailable)?;
         let mut before = splits::find(index, mark.epoch, &app, &lineage).await.map_err(unavailable)?;

@@ -146,7 +146,7 @@ impl SearchNode {
             Ok(_) => {}
         }
         // Below apply level 5, during a restore, and until the node has heard of the apps.
-        if cluster.instance() != 0 && cluster.keys().all_integrations().next().is_some() {
+        if cluster.instance() != 0 {
             apps.follow(self, &index, cluster).await?;
         }
         let stats = index.stats().await?;

@@ -11,8 +11,7 @@ use stentor_engine::feed::split::is_own;
 use stentor_proto::{
     Message,
     ids::{AppId, ShardId},
-    internal::{SearchLineage, SearchOwner, SearchShard},
-    v1::Refusal,
+    internal::{FeedNote, SearchLineage, SearchOwner, SearchShard},
 };
 
 use super::builds::{shard_key, stored};
@@ -26,18 +25,16 @@ fn kept_key(shard: u32, end_slot: u32) -> String {
     format!("{}/{end_slot}", shard_key(ShardId(shard)))
 }
 
-/// The owners of this shard's slots, the oldest first and itself last. The note is saved before any state of the last.
-pub(super) async fn lineage(feed: &ShardFeed) -> Result<Vec<SearchOwner>, Refusal> {
-    let note = feed.notes(LINEAGE_NOTE).await?.pop();
+/// The owners of this shard's slots, the oldest first and itself last. The note must be saved before any state of the last.
+pub(super) fn lineage(feed: &ShardFeed, notes: &[FeedNote]) -> Vec<SearchOwner> {
+    let note = notes.iter().find(|note| note.key == LINEAGE_NOTE).cloned();
     let mut lineage = note.and_then(|note| SearchLineage::decode(note.value).ok()).unwrap_or_default();
     let own = SearchOwner { shard: feed.shard().0, end_slot: feed.slots().end.into() };
     if lineage.owners.last() != Some(&own) {
         lineage.owners.push(own);
-        let progress = feed.progress();
-        progress.put_note(LINEAGE_NOTE, lineage.encode_to_vec());
-        progress.flush().await?;
+        feed.progress().put_note(LINEAGE_NOTE, lineage.encode_to_vec());
     }
-    Ok(lineage.owners)
+    lineage.owners
 }
 
 /// The latest state that covers the slots of the last owner, which may then overwrite its own.
