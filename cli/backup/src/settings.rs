@@ -26,7 +26,7 @@ const INLINE_ENTRIES: usize = 1_000;
 pub struct AccessSource {
     /// The broker that has reported the settings.
     pub broker: String,
-    /// Changes with the pages; empty if the broker has none.
+    /// Changes with the pages; empty below apply level 6, which has none.
     pub version: Hex,
 }
 

@@ -147,6 +147,7 @@ fn about(lineage: Lineage) -> About {
         lineage: Some(lineage),
         shards: shards.into(),
         leaderless: vec![2],
+        access: AccessSource { broker: String::new(), version: manifest::Hex(vec![0]) },
         ..About::default()
     }
 }
@@ -239,6 +240,17 @@ async fn a_backup_is_pruned_only_for_a_complete_one_of_its_own_cluster() {
     let unrecorded = |backup_ms| About { lineage: None, backup_ms, ..about(OWN) };
     assert_eq!(lineage(&place, &unrecorded(8)).await.unwrap(), OWN);
     assert_ne!(lineage(&place, &unrecorded(0)).await.unwrap(), OWN);
+}
+
+#[tokio::test]
+async fn push_tokens_are_backed_up_only_once_no_rollback_is_possible() {
+    let ((_folder, place), mut model) = (place(), Model::of(&["tea"]));
+    let tokens = stentor_proto::internal::PushTokensRow::default();
+    model.put(&Entity::user("app", "ann").key(Kind::PushTokens, &[]), tokens.into());
+    let has_users = |made: Created| made.manifest.pieces.iter().any(|piece| piece.what == manifest::What::Users);
+    let held = About { access: AccessSource::default(), ..about(OWN) };
+    assert!(!has_users(create(&place, &model, held, (Options::default(), 1)).await.unwrap()));
+    assert!(has_users(back_up(&place, &model, 2).await));
 }
 
 #[tokio::test]

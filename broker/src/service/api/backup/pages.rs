@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use stentor_engine::meta::is_in_force;
+use stentor_engine::{meta::is_in_force, rules::LEVEL_6};
 use stentor_proto::{
     Bytes, Message,
     ids::AppId,
@@ -47,7 +47,7 @@ pub(crate) async fn get(node: &Node, request: GetBackupStateRequest) -> Result<G
         restoring: view.restoring,
         safeguards: Some(view.safeguards),
         next,
-        access_version: version.concat().into(),
+        access_version: if view.level >= LEVEL_6 { version.concat().into() } else { Bytes::new() },
         restoring_apps: restoring_apps.collect(),
     })
 }
