@@ -191,6 +191,9 @@ stentor.v1"
 _"
 _"
 _"
+_"
+_"
+_"
 _"²
 File\b
 id(	
@@ -599,6 +602,7 @@ changed_ms\b(\r
 RETRY_READ
 RETRY_IDEMPOTENT
 \vRETRY_KEYED*
+_*
 _*
 _*
 _*

@@ -298,6 +298,9 @@ stentor.v1"
 _"
 _"
 _"
+_"
+_"
+_"
 _"î
 	CallState
 
@@ -476,6 +479,7 @@ joined_seq(
 RETRY_READ
 RETRY_IDEMPOTENT
 \vRETRY_KEYED*
+_*
 _*
 _*
 _*

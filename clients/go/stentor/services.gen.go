@@ -719,6 +719,16 @@ func (s AdminService) ListApps(ctx context.Context, request *stentorv1.ListAppsR
 	return call(ctx, s.client, "/stentor.v1.Admin/ListApps", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListAppsResponse))
 }
 
+// ListAppsPages yields each response of ListApps, up to the last page.
+func (s AdminService) ListAppsPages(ctx context.Context, request *stentorv1.ListAppsRequest) iter.Seq2[*stentorv1.ListAppsResponse, error] {
+	return pages(ctx, s.ListApps, request)
+}
+
+// ListAppsAll yields the `apps` of all pages of ListApps.
+func (s AdminService) ListAppsAll(ctx context.Context, request *stentorv1.ListAppsRequest) iter.Seq2[*stentorv1.App, error] {
+	return items(s.ListAppsPages(ctx, request), (*stentorv1.ListAppsResponse).GetApps)
+}
+
 // PutApp calls Admin/PutApp. Creates an app, or replaces the keys of the caller's app. Tokens signed by an omitted key
 // become invalid.
 func (s AdminService) PutApp(ctx context.Context, request *stentorv1.PutAppRequest) (*stentorv1.PutAppResponse, error) {
@@ -790,6 +800,13 @@ func (s AdminService) Rescue(ctx context.Context, request *stentorv1.RescueReque
 	return call(ctx, s.client, "/stentor.v1.Admin/Rescue", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.RescueResponse))
 }
 
+// AppendImported calls Admin/AppendImported. Adds one event of a repeated import to a conversation. Refused with
+// WRONG_VERSION if an import has added one since the caller read the history, as on a retry. Needs apply level 6
+// (NOT_BUILT).
+func (s AdminService) AppendImported(ctx context.Context, request *stentorv1.AppendImportedRequest) (*stentorv1.AppendImportedResponse, error) {
+	return call(ctx, s.client, "/stentor.v1.Admin/AppendImported", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.AppendImportedResponse))
+}
+
 // Restore calls Admin/Restore. Restores parts of a backup. Each part of a request must belong to a different
 // conversation or user.
 func (s AdminService) Restore(ctx context.Context, request *stentorv1.RestoreRequest) (*stentorv1.RestoreResponse, error) {
@@ -802,13 +819,23 @@ func (s AdminService) NoteBackup(ctx context.Context, request *stentorv1.NoteBac
 }
 
 // GetBackupState calls Admin/GetBackupState. Returns the settings of all apps and the cluster's lineage from the
-// responding broker. Works without a leader.
+// responding broker. Works without a leader. Brokers of 0.3.0 ignore all fields.
 func (s AdminService) GetBackupState(ctx context.Context, request *stentorv1.GetBackupStateRequest) (*stentorv1.GetBackupStateResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/GetBackupState", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetBackupStateResponse))
 }
 
-// SetRestoreState calls Admin/SetRestoreState. Starts or ends the restore of a whole cluster. Timers, list updates and
-// retention wait in between. Refused with NOT_BUILT below apply level 5, and with ALREADY_EXISTS for a start in a
+// GetBackupStatePages yields each response of GetBackupState, up to the last page.
+func (s AdminService) GetBackupStatePages(ctx context.Context, request *stentorv1.GetBackupStateRequest) iter.Seq2[*stentorv1.GetBackupStateResponse, error] {
+	return pages(ctx, s.GetBackupState, request)
+}
+
+// GetBackupStateAll yields the `restoring_apps` of all pages of GetBackupState.
+func (s AdminService) GetBackupStateAll(ctx context.Context, request *stentorv1.GetBackupStateRequest) iter.Seq2[*stentorv1.RestoringApp, error] {
+	return items(s.GetBackupStatePages(ctx, request), (*stentorv1.GetBackupStateResponse).GetRestoringApps)
+}
+
+// SetRestoreState calls Admin/SetRestoreState. Starts or ends the restore of a cluster or an app. Timers, list updates
+// and retention wait in between. Refused with NOT_BUILT below apply level 5, and with ALREADY_EXISTS for a start in a
 // cluster that has conversations.
 func (s AdminService) SetRestoreState(ctx context.Context, request *stentorv1.SetRestoreStateRequest) (*stentorv1.SetRestoreStateResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/SetRestoreState", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SetRestoreStateResponse))

@@ -117,6 +117,58 @@ func (Retry) EnumDescriptor() ([]byte, []int) {
 	return file_stentor_v1_api_proto_rawDescGZIP(), []int{0}
 }
 
+type BackupStatePart int32
+
+const (
+	BackupStatePart_BACKUP_STATE_PART_UNSPECIFIED BackupStatePart = 0 // everything; refused with UNSUPPORTED_VERSION if it is too large for one response
+	BackupStatePart_BACKUP_STATE_PART_CLUSTER     BackupStatePart = 1 // no `apps`
+	BackupStatePart_BACKUP_STATE_PART_SETTINGS    BackupStatePart = 2 // a page of apps, with the revocations and suspensions from before apply level 6
+	BackupStatePart_BACKUP_STATE_PART_ACCESS      BackupStatePart = 3 // a page of the other revocations and suspensions; read it after the settings
+)
+
+// Enum value maps for BackupStatePart.
+var (
+	BackupStatePart_name = map[int32]string{
+		0: "BACKUP_STATE_PART_UNSPECIFIED",
+		1: "BACKUP_STATE_PART_CLUSTER",
+		2: "BACKUP_STATE_PART_SETTINGS",
+		3: "BACKUP_STATE_PART_ACCESS",
+	}
+	BackupStatePart_value = map[string]int32{
+		"BACKUP_STATE_PART_UNSPECIFIED": 0,
+		"BACKUP_STATE_PART_CLUSTER":     1,
+		"BACKUP_STATE_PART_SETTINGS":    2,
+		"BACKUP_STATE_PART_ACCESS":      3,
+	}
+)
+
+func (x BackupStatePart) Enum() *BackupStatePart {
+	p := new(BackupStatePart)
+	*p = x
+	return p
+}
+
+func (x BackupStatePart) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (BackupStatePart) Descriptor() protoreflect.EnumDescriptor {
+	return file_stentor_v1_api_proto_enumTypes[1].Descriptor()
+}
+
+func (BackupStatePart) Type() protoreflect.EnumType {
+	return &file_stentor_v1_api_proto_enumTypes[1]
+}
+
+func (x BackupStatePart) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use BackupStatePart.Descriptor instead.
+func (BackupStatePart) EnumDescriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{1}
+}
+
 type BrokerAction int32
 
 const (
@@ -153,11 +205,11 @@ func (x BrokerAction) String() string {
 }
 
 func (BrokerAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[1].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[2].Descriptor()
 }
 
 func (BrokerAction) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[1]
+	return &file_stentor_v1_api_proto_enumTypes[2]
 }
 
 func (x BrokerAction) Number() protoreflect.EnumNumber {
@@ -166,7 +218,7 @@ func (x BrokerAction) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BrokerAction.Descriptor instead.
 func (BrokerAction) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{1}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{2}
 }
 
 type UpgradeAction int32
@@ -202,11 +254,11 @@ func (x UpgradeAction) String() string {
 }
 
 func (UpgradeAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[2].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[3].Descriptor()
 }
 
 func (UpgradeAction) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[2]
+	return &file_stentor_v1_api_proto_enumTypes[3]
 }
 
 func (x UpgradeAction) Number() protoreflect.EnumNumber {
@@ -215,7 +267,7 @@ func (x UpgradeAction) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use UpgradeAction.Descriptor instead.
 func (UpgradeAction) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{2}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{3}
 }
 
 type Reach int32
@@ -254,11 +306,11 @@ func (x Reach) String() string {
 }
 
 func (Reach) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[3].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[4].Descriptor()
 }
 
 func (Reach) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[3]
+	return &file_stentor_v1_api_proto_enumTypes[4]
 }
 
 func (x Reach) Number() protoreflect.EnumNumber {
@@ -267,7 +319,7 @@ func (x Reach) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Reach.Descriptor instead.
 func (Reach) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{3}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{4}
 }
 
 type RatePreset int32
@@ -303,11 +355,11 @@ func (x RatePreset) String() string {
 }
 
 func (RatePreset) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[4].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[5].Descriptor()
 }
 
 func (RatePreset) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[4]
+	return &file_stentor_v1_api_proto_enumTypes[5]
 }
 
 func (x RatePreset) Number() protoreflect.EnumNumber {
@@ -316,7 +368,7 @@ func (x RatePreset) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RatePreset.Descriptor instead.
 func (RatePreset) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{4}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{5}
 }
 
 type ContactState int32
@@ -355,11 +407,11 @@ func (x ContactState) String() string {
 }
 
 func (ContactState) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[5].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[6].Descriptor()
 }
 
 func (ContactState) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[5]
+	return &file_stentor_v1_api_proto_enumTypes[6]
 }
 
 func (x ContactState) Number() protoreflect.EnumNumber {
@@ -368,7 +420,7 @@ func (x ContactState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ContactState.Descriptor instead.
 func (ContactState) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{5}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{6}
 }
 
 type ParticipantAction int32
@@ -407,11 +459,11 @@ func (x ParticipantAction) String() string {
 }
 
 func (ParticipantAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[6].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[7].Descriptor()
 }
 
 func (ParticipantAction) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[6]
+	return &file_stentor_v1_api_proto_enumTypes[7]
 }
 
 func (x ParticipantAction) Number() protoreflect.EnumNumber {
@@ -420,7 +472,7 @@ func (x ParticipantAction) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ParticipantAction.Descriptor instead.
 func (ParticipantAction) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{6}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{7}
 }
 
 // Whom the users of an app can find.
@@ -460,11 +512,11 @@ func (x Directory) String() string {
 }
 
 func (Directory) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[7].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[8].Descriptor()
 }
 
 func (Directory) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[7]
+	return &file_stentor_v1_api_proto_enumTypes[8]
 }
 
 func (x Directory) Number() protoreflect.EnumNumber {
@@ -473,7 +525,7 @@ func (x Directory) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Directory.Descriptor instead.
 func (Directory) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{7}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{8}
 }
 
 type FeedEntryKind int32
@@ -516,11 +568,11 @@ func (x FeedEntryKind) String() string {
 }
 
 func (FeedEntryKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[8].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[9].Descriptor()
 }
 
 func (FeedEntryKind) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[8]
+	return &file_stentor_v1_api_proto_enumTypes[9]
 }
 
 func (x FeedEntryKind) Number() protoreflect.EnumNumber {
@@ -529,7 +581,7 @@ func (x FeedEntryKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FeedEntryKind.Descriptor instead.
 func (FeedEntryKind) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{8}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{9}
 }
 
 type FeedStart int32
@@ -565,11 +617,11 @@ func (x FeedStart) String() string {
 }
 
 func (FeedStart) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[9].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[10].Descriptor()
 }
 
 func (FeedStart) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[9]
+	return &file_stentor_v1_api_proto_enumTypes[10]
 }
 
 func (x FeedStart) Number() protoreflect.EnumNumber {
@@ -578,7 +630,7 @@ func (x FeedStart) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FeedStart.Descriptor instead.
 func (FeedStart) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{9}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{10}
 }
 
 type WebhookState int32
@@ -617,11 +669,11 @@ func (x WebhookState) String() string {
 }
 
 func (WebhookState) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[10].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[11].Descriptor()
 }
 
 func (WebhookState) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[10]
+	return &file_stentor_v1_api_proto_enumTypes[11]
 }
 
 func (x WebhookState) Number() protoreflect.EnumNumber {
@@ -630,7 +682,7 @@ func (x WebhookState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WebhookState.Descriptor instead.
 func (WebhookState) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{10}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{11}
 }
 
 type DeadLetterAction int32
@@ -666,11 +718,11 @@ func (x DeadLetterAction) String() string {
 }
 
 func (DeadLetterAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[11].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[12].Descriptor()
 }
 
 func (DeadLetterAction) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[11]
+	return &file_stentor_v1_api_proto_enumTypes[12]
 }
 
 func (x DeadLetterAction) Number() protoreflect.EnumNumber {
@@ -679,7 +731,7 @@ func (x DeadLetterAction) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DeadLetterAction.Descriptor instead.
 func (DeadLetterAction) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{11}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{12}
 }
 
 type SaslMechanism int32
@@ -718,11 +770,11 @@ func (x SaslMechanism) String() string {
 }
 
 func (SaslMechanism) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[12].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[13].Descriptor()
 }
 
 func (SaslMechanism) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[12]
+	return &file_stentor_v1_api_proto_enumTypes[13]
 }
 
 func (x SaslMechanism) Number() protoreflect.EnumNumber {
@@ -731,7 +783,7 @@ func (x SaslMechanism) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SaslMechanism.Descriptor instead.
 func (SaslMechanism) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{12}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{13}
 }
 
 type PushProvider int32
@@ -773,11 +825,11 @@ func (x PushProvider) String() string {
 }
 
 func (PushProvider) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[13].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[14].Descriptor()
 }
 
 func (PushProvider) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[13]
+	return &file_stentor_v1_api_proto_enumTypes[14]
 }
 
 func (x PushProvider) Number() protoreflect.EnumNumber {
@@ -786,7 +838,7 @@ func (x PushProvider) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PushProvider.Descriptor instead.
 func (PushProvider) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{13}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{14}
 }
 
 type FilterAction int32
@@ -822,11 +874,11 @@ func (x FilterAction) String() string {
 }
 
 func (FilterAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[14].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[15].Descriptor()
 }
 
 func (FilterAction) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[14]
+	return &file_stentor_v1_api_proto_enumTypes[15]
 }
 
 func (x FilterAction) Number() protoreflect.EnumNumber {
@@ -835,7 +887,7 @@ func (x FilterAction) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FilterAction.Descriptor instead.
 func (FilterAction) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{14}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{15}
 }
 
 // What happens to a message when the hook gives no valid response in time.
@@ -872,11 +924,11 @@ func (x HookFailure) String() string {
 }
 
 func (HookFailure) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[15].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[16].Descriptor()
 }
 
 func (HookFailure) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[15]
+	return &file_stentor_v1_api_proto_enumTypes[16]
 }
 
 func (x HookFailure) Number() protoreflect.EnumNumber {
@@ -885,7 +937,7 @@ func (x HookFailure) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use HookFailure.Descriptor instead.
 func (HookFailure) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{15}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{16}
 }
 
 type ReportCategory int32
@@ -936,11 +988,11 @@ func (x ReportCategory) String() string {
 }
 
 func (ReportCategory) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[16].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[17].Descriptor()
 }
 
 func (ReportCategory) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[16]
+	return &file_stentor_v1_api_proto_enumTypes[17]
 }
 
 func (x ReportCategory) Number() protoreflect.EnumNumber {
@@ -949,7 +1001,7 @@ func (x ReportCategory) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ReportCategory.Descriptor instead.
 func (ReportCategory) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{16}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{17}
 }
 
 type ReportTarget int32
@@ -988,11 +1040,11 @@ func (x ReportTarget) String() string {
 }
 
 func (ReportTarget) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[17].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[18].Descriptor()
 }
 
 func (ReportTarget) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[17]
+	return &file_stentor_v1_api_proto_enumTypes[18]
 }
 
 func (x ReportTarget) Number() protoreflect.EnumNumber {
@@ -1001,7 +1053,7 @@ func (x ReportTarget) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ReportTarget.Descriptor instead.
 func (ReportTarget) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{17}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{18}
 }
 
 // What has become of a reported message since the first complaint.
@@ -1041,11 +1093,11 @@ func (x ReportedState) String() string {
 }
 
 func (ReportedState) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[18].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[19].Descriptor()
 }
 
 func (ReportedState) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[18]
+	return &file_stentor_v1_api_proto_enumTypes[19]
 }
 
 func (x ReportedState) Number() protoreflect.EnumNumber {
@@ -1054,7 +1106,7 @@ func (x ReportedState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ReportedState.Descriptor instead.
 func (ReportedState) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{18}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{19}
 }
 
 type CallMode int32
@@ -1090,11 +1142,11 @@ func (x CallMode) String() string {
 }
 
 func (CallMode) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[19].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[20].Descriptor()
 }
 
 func (CallMode) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[19]
+	return &file_stentor_v1_api_proto_enumTypes[20]
 }
 
 func (x CallMode) Number() protoreflect.EnumNumber {
@@ -1103,7 +1155,7 @@ func (x CallMode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CallMode.Descriptor instead.
 func (CallMode) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{19}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{20}
 }
 
 type BotScope int32
@@ -1151,11 +1203,11 @@ func (x BotScope) String() string {
 }
 
 func (BotScope) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[20].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[21].Descriptor()
 }
 
 func (BotScope) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[20]
+	return &file_stentor_v1_api_proto_enumTypes[21]
 }
 
 func (x BotScope) Number() protoreflect.EnumNumber {
@@ -1164,7 +1216,7 @@ func (x BotScope) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BotScope.Descriptor instead.
 func (BotScope) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{20}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{21}
 }
 
 type BotUpdateKind int32
@@ -1221,11 +1273,11 @@ func (x BotUpdateKind) String() string {
 }
 
 func (BotUpdateKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[21].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[22].Descriptor()
 }
 
 func (BotUpdateKind) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[21]
+	return &file_stentor_v1_api_proto_enumTypes[22]
 }
 
 func (x BotUpdateKind) Number() protoreflect.EnumNumber {
@@ -1234,7 +1286,7 @@ func (x BotUpdateKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BotUpdateKind.Descriptor instead.
 func (BotUpdateKind) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{21}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{22}
 }
 
 type SendAnswer struct {
@@ -3322,6 +3374,8 @@ type ReadShardRequest struct {
 	// The end of the shard's slots as the caller knows it. Another end is refused with WRONG_SHARD. Without it, a shard that
 	// has been split is refused with UNSUPPORTED_VERSION.
 	EndSlot       uint32 `protobuf:"varint,460,opt,name=end_slot,json=endSlot,proto3" json:"end_slot,omitempty"`
+	App           string `protobuf:"bytes,640,opt,name=app,proto3" json:"app,omitempty"`     // only this app's rows; brokers of 0.3.0 ignore it
+	After         []byte `protobuf:"bytes,641,opt,name=after,proto3" json:"after,omitempty"` // without `since`: only the rows after this key; brokers of 0.3.0 ignore it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3396,6 +3450,20 @@ func (x *ReadShardRequest) GetEndSlot() uint32 {
 		return x.EndSlot
 	}
 	return 0
+}
+
+func (x *ReadShardRequest) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *ReadShardRequest) GetAfter() []byte {
+	if x != nil {
+		return x.After
+	}
+	return nil
 }
 
 type ReadShardResponse struct {
@@ -3767,6 +3835,102 @@ func (x *RestoreResponse) GetTaken() []bool {
 	return nil
 }
 
+type AppendImportedRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
+	Command       []byte                 `protobuf:"bytes,2,opt,name=command,proto3" json:"command,omitempty"` // the event in an internal format, as `stentor admin import` encodes it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppendImportedRequest) Reset() {
+	*x = AppendImportedRequest{}
+	mi := &file_stentor_v1_api_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppendImportedRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppendImportedRequest) ProtoMessage() {}
+
+func (x *AppendImportedRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppendImportedRequest.ProtoReflect.Descriptor instead.
+func (*AppendImportedRequest) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *AppendImportedRequest) GetConversation() string {
+	if x != nil {
+		return x.Conversation
+	}
+	return ""
+}
+
+func (x *AppendImportedRequest) GetCommand() []byte {
+	if x != nil {
+		return x.Command
+	}
+	return nil
+}
+
+type AppendImportedResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppendImportedResponse) Reset() {
+	*x = AppendImportedResponse{}
+	mi := &file_stentor_v1_api_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppendImportedResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppendImportedResponse) ProtoMessage() {}
+
+func (x *AppendImportedResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppendImportedResponse.ProtoReflect.Descriptor instead.
+func (*AppendImportedResponse) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *AppendImportedResponse) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
 type NoteBackupRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	BegunMs       uint64                 `protobuf:"varint,1,opt,name=begun_ms,json=begunMs,proto3" json:"begun_ms,omitempty"`
@@ -3777,7 +3941,7 @@ type NoteBackupRequest struct {
 
 func (x *NoteBackupRequest) Reset() {
 	*x = NoteBackupRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[41]
+	mi := &file_stentor_v1_api_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3789,7 +3953,7 @@ func (x *NoteBackupRequest) String() string {
 func (*NoteBackupRequest) ProtoMessage() {}
 
 func (x *NoteBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[41]
+	mi := &file_stentor_v1_api_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3802,7 +3966,7 @@ func (x *NoteBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteBackupRequest.ProtoReflect.Descriptor instead.
 func (*NoteBackupRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{41}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *NoteBackupRequest) GetBegunMs() uint64 {
@@ -3827,7 +3991,7 @@ type NoteBackupResponse struct {
 
 func (x *NoteBackupResponse) Reset() {
 	*x = NoteBackupResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[42]
+	mi := &file_stentor_v1_api_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3839,7 +4003,7 @@ func (x *NoteBackupResponse) String() string {
 func (*NoteBackupResponse) ProtoMessage() {}
 
 func (x *NoteBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[42]
+	mi := &file_stentor_v1_api_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3852,7 +4016,7 @@ func (x *NoteBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteBackupResponse.ProtoReflect.Descriptor instead.
 func (*NoteBackupResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{42}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{44}
 }
 
 // Identifies a cluster in its backups. The cluster id cannot: an empty cluster with the same configuration has it too.
@@ -3867,7 +4031,7 @@ type BackupLineage struct {
 
 func (x *BackupLineage) Reset() {
 	*x = BackupLineage{}
-	mi := &file_stentor_v1_api_proto_msgTypes[43]
+	mi := &file_stentor_v1_api_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3879,7 +4043,7 @@ func (x *BackupLineage) String() string {
 func (*BackupLineage) ProtoMessage() {}
 
 func (x *BackupLineage) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[43]
+	mi := &file_stentor_v1_api_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3892,7 +4056,7 @@ func (x *BackupLineage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupLineage.ProtoReflect.Descriptor instead.
 func (*BackupLineage) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{43}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *BackupLineage) GetId() uint64 {
@@ -3916,15 +4080,19 @@ func (x *BackupLineage) GetInheritedMs() uint64 {
 	return 0
 }
 
+// Brokers of 0.3.0 ignore all fields.
 type GetBackupStateRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Part          BackupStatePart        `protobuf:"varint,1,opt,name=part,proto3,enum=stentor.v1.BackupStatePart" json:"part,omitempty"`
+	App           string                 `protobuf:"bytes,2,opt,name=app,proto3" json:"app,omitempty"`     // only this app
+	After         []byte                 `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"` // `next` of the previous page of the same part
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetBackupStateRequest) Reset() {
 	*x = GetBackupStateRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[44]
+	mi := &file_stentor_v1_api_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3936,7 +4104,7 @@ func (x *GetBackupStateRequest) String() string {
 func (*GetBackupStateRequest) ProtoMessage() {}
 
 func (x *GetBackupStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[44]
+	mi := &file_stentor_v1_api_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3949,7 +4117,28 @@ func (x *GetBackupStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackupStateRequest.ProtoReflect.Descriptor instead.
 func (*GetBackupStateRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{44}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *GetBackupStateRequest) GetPart() BackupStatePart {
+	if x != nil {
+		return x.Part
+	}
+	return BackupStatePart_BACKUP_STATE_PART_UNSPECIFIED
+}
+
+func (x *GetBackupStateRequest) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *GetBackupStateRequest) GetAfter() []byte {
+	if x != nil {
+		return x.After
+	}
+	return nil
 }
 
 type GetBackupStateResponse struct {
@@ -3958,13 +4147,16 @@ type GetBackupStateResponse struct {
 	Lineage       *BackupLineage         `protobuf:"bytes,2,opt,name=lineage,proto3" json:"lineage,omitempty"`       // unset before the first backup or restore at apply level 5
 	Restoring     uint64                 `protobuf:"fixed64,3,opt,name=restoring,proto3" json:"restoring,omitempty"` // the `source` of an unfinished restore; 0: none
 	Safeguards    *Safeguards            `protobuf:"bytes,110,opt,name=safeguards,proto3" json:"safeguards,omitempty"`
+	Next          []byte                 `protobuf:"bytes,640,opt,name=next,proto3" json:"next,omitempty"`                                        // empty: this is the last page
+	AccessVersion []byte                 `protobuf:"bytes,641,opt,name=access_version,json=accessVersion,proto3" json:"access_version,omitempty"` // opaque; changes with the pages of revocations and suspensions
+	RestoringApps []*RestoringApp        `protobuf:"bytes,642,rep,name=restoring_apps,json=restoringApps,proto3" json:"restoring_apps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetBackupStateResponse) Reset() {
 	*x = GetBackupStateResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[45]
+	mi := &file_stentor_v1_api_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3976,7 +4168,7 @@ func (x *GetBackupStateResponse) String() string {
 func (*GetBackupStateResponse) ProtoMessage() {}
 
 func (x *GetBackupStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[45]
+	mi := &file_stentor_v1_api_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3989,7 +4181,7 @@ func (x *GetBackupStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackupStateResponse.ProtoReflect.Descriptor instead.
 func (*GetBackupStateResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{45}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *GetBackupStateResponse) GetApps() []*AppSettings {
@@ -4020,6 +4212,80 @@ func (x *GetBackupStateResponse) GetSafeguards() *Safeguards {
 	return nil
 }
 
+func (x *GetBackupStateResponse) GetNext() []byte {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+func (x *GetBackupStateResponse) GetAccessVersion() []byte {
+	if x != nil {
+		return x.AccessVersion
+	}
+	return nil
+}
+
+func (x *GetBackupStateResponse) GetRestoringApps() []*RestoringApp {
+	if x != nil {
+		return x.RestoringApps
+	}
+	return nil
+}
+
+// An app whose restore is unfinished.
+type RestoringApp struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	App           string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	Source        uint64                 `protobuf:"fixed64,2,opt,name=source,proto3" json:"source,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoringApp) Reset() {
+	*x = RestoringApp{}
+	mi := &file_stentor_v1_api_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoringApp) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoringApp) ProtoMessage() {}
+
+func (x *RestoringApp) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoringApp.ProtoReflect.Descriptor instead.
+func (*RestoringApp) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *RestoringApp) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *RestoringApp) GetSource() uint64 {
+	if x != nil {
+		return x.Source
+	}
+	return 0
+}
+
 type AppSettings struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	App           string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
@@ -4035,7 +4301,7 @@ type AppSettings struct {
 
 func (x *AppSettings) Reset() {
 	*x = AppSettings{}
-	mi := &file_stentor_v1_api_proto_msgTypes[46]
+	mi := &file_stentor_v1_api_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4047,7 +4313,7 @@ func (x *AppSettings) String() string {
 func (*AppSettings) ProtoMessage() {}
 
 func (x *AppSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[46]
+	mi := &file_stentor_v1_api_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4060,7 +4326,7 @@ func (x *AppSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppSettings.ProtoReflect.Descriptor instead.
 func (*AppSettings) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{46}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *AppSettings) GetApp() string {
@@ -4125,7 +4391,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_stentor_v1_api_proto_msgTypes[47]
+	mi := &file_stentor_v1_api_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4137,7 +4403,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[47]
+	mi := &file_stentor_v1_api_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4150,7 +4416,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{47}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Revocation) GetToken() []byte {
@@ -4190,17 +4456,20 @@ func (x *Revocation) GetUntilMs() uint64 {
 
 // Refused with NOT_BUILT below apply level 5, and with ALREADY_EXISTS for a start in a cluster that has conversations.
 type SetRestoreStateRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Source        uint64                 `protobuf:"fixed64,1,opt,name=source,proto3" json:"source,omitempty"`                    // identifies the backup; 0 ends the restore
-	Lineage       *BackupLineage         `protobuf:"bytes,2,opt,name=lineage,proto3" json:"lineage,omitempty"`                    // if set, replaces the cluster's
-	SkipSeqs      bool                   `protobuf:"varint,3,opt,name=skip_seqs,json=skipSeqs,proto3" json:"skip_seqs,omitempty"` // all shards first skip the seqs that any cluster can have assigned by now
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Source   uint64                 `protobuf:"fixed64,1,opt,name=source,proto3" json:"source,omitempty"`                    // identifies the backup; 0 ends the restore
+	Lineage  *BackupLineage         `protobuf:"bytes,2,opt,name=lineage,proto3" json:"lineage,omitempty"`                    // if set, replaces the cluster's
+	SkipSeqs bool                   `protobuf:"varint,3,opt,name=skip_seqs,json=skipSeqs,proto3" json:"skip_seqs,omitempty"` // all shards first skip the seqs that any cluster can have assigned by now
+	// The call concerns only this app, and `lineage` is ignored. Check for apply level 6 first: brokers of 0.3.0 ignore it.
+	App           string `protobuf:"bytes,640,opt,name=app,proto3" json:"app,omitempty"`
+	SkipConsumers bool   `protobuf:"varint,641,opt,name=skip_consumers,json=skipConsumers,proto3" json:"skip_consumers,omitempty"` // the end opens no feed consumers, since an end for each app has opened them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetRestoreStateRequest) Reset() {
 	*x = SetRestoreStateRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[48]
+	mi := &file_stentor_v1_api_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4212,7 +4481,7 @@ func (x *SetRestoreStateRequest) String() string {
 func (*SetRestoreStateRequest) ProtoMessage() {}
 
 func (x *SetRestoreStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[48]
+	mi := &file_stentor_v1_api_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4225,7 +4494,7 @@ func (x *SetRestoreStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRestoreStateRequest.ProtoReflect.Descriptor instead.
 func (*SetRestoreStateRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{48}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SetRestoreStateRequest) GetSource() uint64 {
@@ -4249,6 +4518,20 @@ func (x *SetRestoreStateRequest) GetSkipSeqs() bool {
 	return false
 }
 
+func (x *SetRestoreStateRequest) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *SetRestoreStateRequest) GetSkipConsumers() bool {
+	if x != nil {
+		return x.SkipConsumers
+	}
+	return false
+}
+
 type SetRestoreStateResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -4257,7 +4540,7 @@ type SetRestoreStateResponse struct {
 
 func (x *SetRestoreStateResponse) Reset() {
 	*x = SetRestoreStateResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[49]
+	mi := &file_stentor_v1_api_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4269,7 +4552,7 @@ func (x *SetRestoreStateResponse) String() string {
 func (*SetRestoreStateResponse) ProtoMessage() {}
 
 func (x *SetRestoreStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[49]
+	mi := &file_stentor_v1_api_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4282,7 +4565,7 @@ func (x *SetRestoreStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRestoreStateResponse.ProtoReflect.Descriptor instead.
 func (*SetRestoreStateResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{49}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{52}
 }
 
 // Refused with MALFORMED (more than 256 revocations or suspensions, or a bad key), BAD_ID, BAD_TIME,
@@ -4296,7 +4579,7 @@ type RestoreSettingsRequest struct {
 
 func (x *RestoreSettingsRequest) Reset() {
 	*x = RestoreSettingsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[50]
+	mi := &file_stentor_v1_api_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4308,7 +4591,7 @@ func (x *RestoreSettingsRequest) String() string {
 func (*RestoreSettingsRequest) ProtoMessage() {}
 
 func (x *RestoreSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[50]
+	mi := &file_stentor_v1_api_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4321,7 +4604,7 @@ func (x *RestoreSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSettingsRequest.ProtoReflect.Descriptor instead.
 func (*RestoreSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{50}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RestoreSettingsRequest) GetSettings() *AppSettings {
@@ -4343,7 +4626,7 @@ type RestoreSettingsResponse struct {
 
 func (x *RestoreSettingsResponse) Reset() {
 	*x = RestoreSettingsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[51]
+	mi := &file_stentor_v1_api_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4355,7 +4638,7 @@ func (x *RestoreSettingsResponse) String() string {
 func (*RestoreSettingsResponse) ProtoMessage() {}
 
 func (x *RestoreSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[51]
+	mi := &file_stentor_v1_api_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4368,7 +4651,7 @@ func (x *RestoreSettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreSettingsResponse.ProtoReflect.Descriptor instead.
 func (*RestoreSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{51}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *RestoreSettingsResponse) GetInUse() bool {
@@ -4394,7 +4677,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[52]
+	mi := &file_stentor_v1_api_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4406,7 +4689,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[52]
+	mi := &file_stentor_v1_api_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4419,7 +4702,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{52}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RebalanceRequest) GetDryRun() bool {
@@ -4440,7 +4723,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[53]
+	mi := &file_stentor_v1_api_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4452,7 +4735,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[53]
+	mi := &file_stentor_v1_api_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4465,7 +4748,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{53}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RebalanceResponse) GetMoves() []*Move {
@@ -4501,7 +4784,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_stentor_v1_api_proto_msgTypes[54]
+	mi := &file_stentor_v1_api_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4513,7 +4796,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[54]
+	mi := &file_stentor_v1_api_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4526,7 +4809,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{54}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Move) GetShard() uint32 {
@@ -4568,7 +4851,7 @@ type MoveReplicaRequest struct {
 
 func (x *MoveReplicaRequest) Reset() {
 	*x = MoveReplicaRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[55]
+	mi := &file_stentor_v1_api_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4580,7 +4863,7 @@ func (x *MoveReplicaRequest) String() string {
 func (*MoveReplicaRequest) ProtoMessage() {}
 
 func (x *MoveReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[55]
+	mi := &file_stentor_v1_api_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4593,7 +4876,7 @@ func (x *MoveReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveReplicaRequest.ProtoReflect.Descriptor instead.
 func (*MoveReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{55}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *MoveReplicaRequest) GetShard() uint32 {
@@ -4625,7 +4908,7 @@ type MoveReplicaResponse struct {
 
 func (x *MoveReplicaResponse) Reset() {
 	*x = MoveReplicaResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[56]
+	mi := &file_stentor_v1_api_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4637,7 +4920,7 @@ func (x *MoveReplicaResponse) String() string {
 func (*MoveReplicaResponse) ProtoMessage() {}
 
 func (x *MoveReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[56]
+	mi := &file_stentor_v1_api_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4650,7 +4933,7 @@ func (x *MoveReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveReplicaResponse.ProtoReflect.Descriptor instead.
 func (*MoveReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{56}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{59}
 }
 
 // Refused with UNKNOWN_SHARD, CANNOT_SPLIT, MOVE_UNDER_WAY (the shard is moving or has no leader), WRONG_VERSION
@@ -4666,7 +4949,7 @@ type SplitShardRequest struct {
 
 func (x *SplitShardRequest) Reset() {
 	*x = SplitShardRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[57]
+	mi := &file_stentor_v1_api_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4678,7 +4961,7 @@ func (x *SplitShardRequest) String() string {
 func (*SplitShardRequest) ProtoMessage() {}
 
 func (x *SplitShardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[57]
+	mi := &file_stentor_v1_api_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4691,7 +4974,7 @@ func (x *SplitShardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitShardRequest.ProtoReflect.Descriptor instead.
 func (*SplitShardRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{57}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SplitShardRequest) GetShard() uint32 {
@@ -4727,7 +5010,7 @@ type SplitShardResponse struct {
 
 func (x *SplitShardResponse) Reset() {
 	*x = SplitShardResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[58]
+	mi := &file_stentor_v1_api_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4739,7 +5022,7 @@ func (x *SplitShardResponse) String() string {
 func (*SplitShardResponse) ProtoMessage() {}
 
 func (x *SplitShardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[58]
+	mi := &file_stentor_v1_api_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4752,7 +5035,7 @@ func (x *SplitShardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitShardResponse.ProtoReflect.Descriptor instead.
 func (*SplitShardResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{58}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SplitShardResponse) GetParent() *ShardHalf {
@@ -4788,7 +5071,7 @@ type ShardHalf struct {
 
 func (x *ShardHalf) Reset() {
 	*x = ShardHalf{}
-	mi := &file_stentor_v1_api_proto_msgTypes[59]
+	mi := &file_stentor_v1_api_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4800,7 +5083,7 @@ func (x *ShardHalf) String() string {
 func (*ShardHalf) ProtoMessage() {}
 
 func (x *ShardHalf) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[59]
+	mi := &file_stentor_v1_api_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4813,7 +5096,7 @@ func (x *ShardHalf) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardHalf.ProtoReflect.Descriptor instead.
 func (*ShardHalf) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{59}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ShardHalf) GetShard() uint32 {
@@ -4859,7 +5142,7 @@ type AutoSplit struct {
 
 func (x *AutoSplit) Reset() {
 	*x = AutoSplit{}
-	mi := &file_stentor_v1_api_proto_msgTypes[60]
+	mi := &file_stentor_v1_api_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4871,7 +5154,7 @@ func (x *AutoSplit) String() string {
 func (*AutoSplit) ProtoMessage() {}
 
 func (x *AutoSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[60]
+	mi := &file_stentor_v1_api_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4884,7 +5167,7 @@ func (x *AutoSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutoSplit.ProtoReflect.Descriptor instead.
 func (*AutoSplit) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{60}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *AutoSplit) GetEnabled() bool {
@@ -4937,7 +5220,7 @@ type GetAutoSplitRequest struct {
 
 func (x *GetAutoSplitRequest) Reset() {
 	*x = GetAutoSplitRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[61]
+	mi := &file_stentor_v1_api_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4949,7 +5232,7 @@ func (x *GetAutoSplitRequest) String() string {
 func (*GetAutoSplitRequest) ProtoMessage() {}
 
 func (x *GetAutoSplitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[61]
+	mi := &file_stentor_v1_api_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4962,7 +5245,7 @@ func (x *GetAutoSplitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAutoSplitRequest.ProtoReflect.Descriptor instead.
 func (*GetAutoSplitRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{61}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{64}
 }
 
 // An unset field stays as it is. Refused with NOT_BUILT below apply level 5.
@@ -4979,7 +5262,7 @@ type SetAutoSplitRequest struct {
 
 func (x *SetAutoSplitRequest) Reset() {
 	*x = SetAutoSplitRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[62]
+	mi := &file_stentor_v1_api_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4991,7 +5274,7 @@ func (x *SetAutoSplitRequest) String() string {
 func (*SetAutoSplitRequest) ProtoMessage() {}
 
 func (x *SetAutoSplitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[62]
+	mi := &file_stentor_v1_api_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5004,7 +5287,7 @@ func (x *SetAutoSplitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAutoSplitRequest.ProtoReflect.Descriptor instead.
 func (*SetAutoSplitRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{62}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SetAutoSplitRequest) GetEnabled() bool {
@@ -5052,7 +5335,7 @@ type ChangeBrokerRequest struct {
 
 func (x *ChangeBrokerRequest) Reset() {
 	*x = ChangeBrokerRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[63]
+	mi := &file_stentor_v1_api_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5064,7 +5347,7 @@ func (x *ChangeBrokerRequest) String() string {
 func (*ChangeBrokerRequest) ProtoMessage() {}
 
 func (x *ChangeBrokerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[63]
+	mi := &file_stentor_v1_api_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5077,7 +5360,7 @@ func (x *ChangeBrokerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeBrokerRequest.ProtoReflect.Descriptor instead.
 func (*ChangeBrokerRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{63}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ChangeBrokerRequest) GetBroker() string {
@@ -5104,7 +5387,7 @@ type ChangeBrokerResponse struct {
 
 func (x *ChangeBrokerResponse) Reset() {
 	*x = ChangeBrokerResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[64]
+	mi := &file_stentor_v1_api_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5116,7 +5399,7 @@ func (x *ChangeBrokerResponse) String() string {
 func (*ChangeBrokerResponse) ProtoMessage() {}
 
 func (x *ChangeBrokerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[64]
+	mi := &file_stentor_v1_api_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5129,7 +5412,7 @@ func (x *ChangeBrokerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeBrokerResponse.ProtoReflect.Descriptor instead.
 func (*ChangeBrokerResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{64}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ChangeBrokerResponse) GetState() string {
@@ -5158,7 +5441,7 @@ type RescueRequest struct {
 
 func (x *RescueRequest) Reset() {
 	*x = RescueRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[65]
+	mi := &file_stentor_v1_api_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5170,7 +5453,7 @@ func (x *RescueRequest) String() string {
 func (*RescueRequest) ProtoMessage() {}
 
 func (x *RescueRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[65]
+	mi := &file_stentor_v1_api_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5183,7 +5466,7 @@ func (x *RescueRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RescueRequest.ProtoReflect.Descriptor instead.
 func (*RescueRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{65}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RescueRequest) GetConfirmLost() []string {
@@ -5212,7 +5495,7 @@ type RescueResponse struct {
 
 func (x *RescueResponse) Reset() {
 	*x = RescueResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[66]
+	mi := &file_stentor_v1_api_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5224,7 +5507,7 @@ func (x *RescueResponse) String() string {
 func (*RescueResponse) ProtoMessage() {}
 
 func (x *RescueResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[66]
+	mi := &file_stentor_v1_api_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5237,7 +5520,7 @@ func (x *RescueResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RescueResponse.ProtoReflect.Descriptor instead.
 func (*RescueResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{66}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RescueResponse) GetLost() []string {
@@ -5281,7 +5564,7 @@ type RescuedShard struct {
 
 func (x *RescuedShard) Reset() {
 	*x = RescuedShard{}
-	mi := &file_stentor_v1_api_proto_msgTypes[67]
+	mi := &file_stentor_v1_api_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5293,7 +5576,7 @@ func (x *RescuedShard) String() string {
 func (*RescuedShard) ProtoMessage() {}
 
 func (x *RescuedShard) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[67]
+	mi := &file_stentor_v1_api_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5306,7 +5589,7 @@ func (x *RescuedShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RescuedShard.ProtoReflect.Descriptor instead.
 func (*RescuedShard) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{67}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RescuedShard) GetShard() uint32 {
@@ -5353,7 +5636,7 @@ type RotateGossipKeyRequest struct {
 
 func (x *RotateGossipKeyRequest) Reset() {
 	*x = RotateGossipKeyRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[68]
+	mi := &file_stentor_v1_api_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5365,7 +5648,7 @@ func (x *RotateGossipKeyRequest) String() string {
 func (*RotateGossipKeyRequest) ProtoMessage() {}
 
 func (x *RotateGossipKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[68]
+	mi := &file_stentor_v1_api_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5378,7 +5661,7 @@ func (x *RotateGossipKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateGossipKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateGossipKeyRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{68}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RotateGossipKeyRequest) GetClientId() string {
@@ -5396,7 +5679,7 @@ type RotateGossipKeyResponse struct {
 
 func (x *RotateGossipKeyResponse) Reset() {
 	*x = RotateGossipKeyResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[69]
+	mi := &file_stentor_v1_api_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5408,7 +5691,7 @@ func (x *RotateGossipKeyResponse) String() string {
 func (*RotateGossipKeyResponse) ProtoMessage() {}
 
 func (x *RotateGossipKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[69]
+	mi := &file_stentor_v1_api_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5421,7 +5704,7 @@ func (x *RotateGossipKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateGossipKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateGossipKeyResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{69}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{72}
 }
 
 type UpgradeRequest struct {
@@ -5433,7 +5716,7 @@ type UpgradeRequest struct {
 
 func (x *UpgradeRequest) Reset() {
 	*x = UpgradeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[70]
+	mi := &file_stentor_v1_api_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5445,7 +5728,7 @@ func (x *UpgradeRequest) String() string {
 func (*UpgradeRequest) ProtoMessage() {}
 
 func (x *UpgradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[70]
+	mi := &file_stentor_v1_api_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5458,7 +5741,7 @@ func (x *UpgradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeRequest.ProtoReflect.Descriptor instead.
 func (*UpgradeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{70}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *UpgradeRequest) GetAction() UpgradeAction {
@@ -5481,7 +5764,7 @@ type UpgradeResponse struct {
 
 func (x *UpgradeResponse) Reset() {
 	*x = UpgradeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[71]
+	mi := &file_stentor_v1_api_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5493,7 +5776,7 @@ func (x *UpgradeResponse) String() string {
 func (*UpgradeResponse) ProtoMessage() {}
 
 func (x *UpgradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[71]
+	mi := &file_stentor_v1_api_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5506,7 +5789,7 @@ func (x *UpgradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeResponse.ProtoReflect.Descriptor instead.
 func (*UpgradeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{71}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *UpgradeResponse) GetActiveLevel() uint32 {
@@ -5557,7 +5840,7 @@ type UpgradeNode struct {
 
 func (x *UpgradeNode) Reset() {
 	*x = UpgradeNode{}
-	mi := &file_stentor_v1_api_proto_msgTypes[72]
+	mi := &file_stentor_v1_api_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5569,7 +5852,7 @@ func (x *UpgradeNode) String() string {
 func (*UpgradeNode) ProtoMessage() {}
 
 func (x *UpgradeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[72]
+	mi := &file_stentor_v1_api_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5582,7 +5865,7 @@ func (x *UpgradeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeNode.ProtoReflect.Descriptor instead.
 func (*UpgradeNode) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{72}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *UpgradeNode) GetName() string {
@@ -5622,13 +5905,15 @@ func (x *UpgradeNode) GetHeld() bool {
 
 type ListAppsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	After         string                 `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`  // `next` of the previous page
+	Limit         uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"` // apps of one page; 0 means all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListAppsRequest) Reset() {
 	*x = ListAppsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[73]
+	mi := &file_stentor_v1_api_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5640,7 +5925,7 @@ func (x *ListAppsRequest) String() string {
 func (*ListAppsRequest) ProtoMessage() {}
 
 func (x *ListAppsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[73]
+	mi := &file_stentor_v1_api_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5653,19 +5938,34 @@ func (x *ListAppsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAppsRequest.ProtoReflect.Descriptor instead.
 func (*ListAppsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{73}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{76}
+}
+
+func (x *ListAppsRequest) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+func (x *ListAppsRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
 }
 
 type ListAppsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Apps          []*App                 `protobuf:"bytes,1,rep,name=apps,proto3" json:"apps,omitempty"`
+	Apps          []*App                 `protobuf:"bytes,1,rep,name=apps,proto3" json:"apps,omitempty"` // ordered by name
+	Next          string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"` // empty on the last page
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListAppsResponse) Reset() {
 	*x = ListAppsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[74]
+	mi := &file_stentor_v1_api_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5677,7 +5977,7 @@ func (x *ListAppsResponse) String() string {
 func (*ListAppsResponse) ProtoMessage() {}
 
 func (x *ListAppsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[74]
+	mi := &file_stentor_v1_api_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5690,7 +5990,7 @@ func (x *ListAppsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAppsResponse.ProtoReflect.Descriptor instead.
 func (*ListAppsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{74}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ListAppsResponse) GetApps() []*App {
@@ -5698,6 +5998,13 @@ func (x *ListAppsResponse) GetApps() []*App {
 		return x.Apps
 	}
 	return nil
+}
+
+func (x *ListAppsResponse) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
 }
 
 type PutAppRequest struct {
@@ -5709,7 +6016,7 @@ type PutAppRequest struct {
 
 func (x *PutAppRequest) Reset() {
 	*x = PutAppRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[75]
+	mi := &file_stentor_v1_api_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5721,7 +6028,7 @@ func (x *PutAppRequest) String() string {
 func (*PutAppRequest) ProtoMessage() {}
 
 func (x *PutAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[75]
+	mi := &file_stentor_v1_api_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5734,7 +6041,7 @@ func (x *PutAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAppRequest.ProtoReflect.Descriptor instead.
 func (*PutAppRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{75}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *PutAppRequest) GetApp() *App {
@@ -5752,7 +6059,7 @@ type PutAppResponse struct {
 
 func (x *PutAppResponse) Reset() {
 	*x = PutAppResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[76]
+	mi := &file_stentor_v1_api_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5764,7 +6071,7 @@ func (x *PutAppResponse) String() string {
 func (*PutAppResponse) ProtoMessage() {}
 
 func (x *PutAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[76]
+	mi := &file_stentor_v1_api_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5777,7 +6084,7 @@ func (x *PutAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAppResponse.ProtoReflect.Descriptor instead.
 func (*PutAppResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{76}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{79}
 }
 
 // Refused with WRONG_APP, PERMISSION_DENIED (the app is configured, or the only one), LEGAL_HOLD, WRONG_VERSION (a
@@ -5792,7 +6099,7 @@ type RemoveAppRequest struct {
 
 func (x *RemoveAppRequest) Reset() {
 	*x = RemoveAppRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[77]
+	mi := &file_stentor_v1_api_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5804,7 +6111,7 @@ func (x *RemoveAppRequest) String() string {
 func (*RemoveAppRequest) ProtoMessage() {}
 
 func (x *RemoveAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[77]
+	mi := &file_stentor_v1_api_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5817,7 +6124,7 @@ func (x *RemoveAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAppRequest.ProtoReflect.Descriptor instead.
 func (*RemoveAppRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{77}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RemoveAppRequest) GetApp() string {
@@ -5847,7 +6154,7 @@ type RemoveAppResponse struct {
 
 func (x *RemoveAppResponse) Reset() {
 	*x = RemoveAppResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[78]
+	mi := &file_stentor_v1_api_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5859,7 +6166,7 @@ func (x *RemoveAppResponse) String() string {
 func (*RemoveAppResponse) ProtoMessage() {}
 
 func (x *RemoveAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[78]
+	mi := &file_stentor_v1_api_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5872,7 +6179,7 @@ func (x *RemoveAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAppResponse.ProtoReflect.Descriptor instead.
 func (*RemoveAppResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{78}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RemoveAppResponse) GetNext() []byte {
@@ -5917,7 +6224,7 @@ type RevokeRequest struct {
 
 func (x *RevokeRequest) Reset() {
 	*x = RevokeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[79]
+	mi := &file_stentor_v1_api_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5929,7 +6236,7 @@ func (x *RevokeRequest) String() string {
 func (*RevokeRequest) ProtoMessage() {}
 
 func (x *RevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[79]
+	mi := &file_stentor_v1_api_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5942,7 +6249,7 @@ func (x *RevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{79}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *RevokeRequest) GetUser() string {
@@ -5982,7 +6289,7 @@ type RevokeResponse struct {
 
 func (x *RevokeResponse) Reset() {
 	*x = RevokeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[80]
+	mi := &file_stentor_v1_api_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5994,7 +6301,7 @@ func (x *RevokeResponse) String() string {
 func (*RevokeResponse) ProtoMessage() {}
 
 func (x *RevokeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[80]
+	mi := &file_stentor_v1_api_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6007,7 +6314,7 @@ func (x *RevokeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeResponse.ProtoReflect.Descriptor instead.
 func (*RevokeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{80}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RevokeResponse) GetUntilMs() uint64 {
@@ -6027,7 +6334,7 @@ type App struct {
 
 func (x *App) Reset() {
 	*x = App{}
-	mi := &file_stentor_v1_api_proto_msgTypes[81]
+	mi := &file_stentor_v1_api_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6039,7 +6346,7 @@ func (x *App) String() string {
 func (*App) ProtoMessage() {}
 
 func (x *App) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[81]
+	mi := &file_stentor_v1_api_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6052,7 +6359,7 @@ func (x *App) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use App.ProtoReflect.Descriptor instead.
 func (*App) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{81}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *App) GetApp() string {
@@ -6081,7 +6388,7 @@ type SigningKey struct {
 
 func (x *SigningKey) Reset() {
 	*x = SigningKey{}
-	mi := &file_stentor_v1_api_proto_msgTypes[82]
+	mi := &file_stentor_v1_api_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6093,7 +6400,7 @@ func (x *SigningKey) String() string {
 func (*SigningKey) ProtoMessage() {}
 
 func (x *SigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[82]
+	mi := &file_stentor_v1_api_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6106,7 +6413,7 @@ func (x *SigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningKey.ProtoReflect.Descriptor instead.
 func (*SigningKey) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{82}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *SigningKey) GetKid() string {
@@ -6145,7 +6452,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[83]
+	mi := &file_stentor_v1_api_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6157,7 +6464,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[83]
+	mi := &file_stentor_v1_api_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6170,7 +6477,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{83}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{86}
 }
 
 type NodeStatus struct {
@@ -6196,7 +6503,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[84]
+	mi := &file_stentor_v1_api_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6208,7 +6515,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[84]
+	mi := &file_stentor_v1_api_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6221,7 +6528,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{84}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -6340,7 +6647,7 @@ type DiskStatus struct {
 
 func (x *DiskStatus) Reset() {
 	*x = DiskStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[85]
+	mi := &file_stentor_v1_api_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6352,7 +6659,7 @@ func (x *DiskStatus) String() string {
 func (*DiskStatus) ProtoMessage() {}
 
 func (x *DiskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[85]
+	mi := &file_stentor_v1_api_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6365,7 +6672,7 @@ func (x *DiskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskStatus.ProtoReflect.Descriptor instead.
 func (*DiskStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{85}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *DiskStatus) GetSizeBytes() uint64 {
@@ -6417,7 +6724,7 @@ type ShardStatus struct {
 
 func (x *ShardStatus) Reset() {
 	*x = ShardStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[86]
+	mi := &file_stentor_v1_api_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6429,7 +6736,7 @@ func (x *ShardStatus) String() string {
 func (*ShardStatus) ProtoMessage() {}
 
 func (x *ShardStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[86]
+	mi := &file_stentor_v1_api_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6442,7 +6749,7 @@ func (x *ShardStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatus.ProtoReflect.Descriptor instead.
 func (*ShardStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{86}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ShardStatus) GetShard() uint32 {
@@ -6596,7 +6903,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[87]
+	mi := &file_stentor_v1_api_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6608,7 +6915,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[87]
+	mi := &file_stentor_v1_api_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6621,7 +6928,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{87}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ReplicaStatus) GetBroker() string {
@@ -6651,16 +6958,17 @@ type StatusResponse struct {
 	PlacementVersion uint64                 `protobuf:"varint,2,opt,name=placement_version,json=placementVersion,proto3" json:"placement_version,omitempty"`
 	Nodes            []*NodeStatus          `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	Shards           []*ShardStatus         `protobuf:"bytes,4,rep,name=shards,proto3" json:"shards,omitempty"`
-	BackupMs         uint64                 `protobuf:"varint,5,opt,name=backup_ms,json=backupMs,proto3" json:"backup_ms,omitempty"` // start time of the latest complete backup; 0: none
-	Restoring        bool                   `protobuf:"varint,75,opt,name=restoring,proto3" json:"restoring,omitempty"`              // a restore is unfinished, so timers, list updates and retention wait
-	TimeMs           uint64                 `protobuf:"varint,6,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`       // the responding broker's clock
+	BackupMs         uint64                 `protobuf:"varint,5,opt,name=backup_ms,json=backupMs,proto3" json:"backup_ms,omitempty"`                 // start time of the latest complete backup; 0: none
+	Restoring        bool                   `protobuf:"varint,75,opt,name=restoring,proto3" json:"restoring,omitempty"`                              // a restore is unfinished, so timers, list updates and retention wait
+	RestoringApps    []string               `protobuf:"bytes,640,rep,name=restoring_apps,json=restoringApps,proto3" json:"restoring_apps,omitempty"` // the same for single apps
+	TimeMs           uint64                 `protobuf:"varint,6,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`                       // the responding broker's clock
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[88]
+	mi := &file_stentor_v1_api_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6672,7 +6980,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[88]
+	mi := &file_stentor_v1_api_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6685,7 +6993,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{88}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *StatusResponse) GetClusterId() string {
@@ -6730,6 +7038,13 @@ func (x *StatusResponse) GetRestoring() bool {
 	return false
 }
 
+func (x *StatusResponse) GetRestoringApps() []string {
+	if x != nil {
+		return x.RestoringApps
+	}
+	return nil
+}
+
 func (x *StatusResponse) GetTimeMs() uint64 {
 	if x != nil {
 		return x.TimeMs
@@ -6750,7 +7065,7 @@ type NodeFault struct {
 
 func (x *NodeFault) Reset() {
 	*x = NodeFault{}
-	mi := &file_stentor_v1_api_proto_msgTypes[89]
+	mi := &file_stentor_v1_api_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6762,7 +7077,7 @@ func (x *NodeFault) String() string {
 func (*NodeFault) ProtoMessage() {}
 
 func (x *NodeFault) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[89]
+	mi := &file_stentor_v1_api_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6775,7 +7090,7 @@ func (x *NodeFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFault.ProtoReflect.Descriptor instead.
 func (*NodeFault) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{89}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *NodeFault) GetKind() string {
@@ -6809,7 +7124,7 @@ type CordonRequest struct {
 
 func (x *CordonRequest) Reset() {
 	*x = CordonRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[90]
+	mi := &file_stentor_v1_api_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6821,7 +7136,7 @@ func (x *CordonRequest) String() string {
 func (*CordonRequest) ProtoMessage() {}
 
 func (x *CordonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[90]
+	mi := &file_stentor_v1_api_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6834,7 +7149,7 @@ func (x *CordonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonRequest.ProtoReflect.Descriptor instead.
 func (*CordonRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{90}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *CordonRequest) GetBroker() string {
@@ -6860,7 +7175,7 @@ type CordonResponse struct {
 
 func (x *CordonResponse) Reset() {
 	*x = CordonResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[91]
+	mi := &file_stentor_v1_api_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6872,7 +7187,7 @@ func (x *CordonResponse) String() string {
 func (*CordonResponse) ProtoMessage() {}
 
 func (x *CordonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[91]
+	mi := &file_stentor_v1_api_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6885,7 +7200,7 @@ func (x *CordonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonResponse.ProtoReflect.Descriptor instead.
 func (*CordonResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{91}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *CordonResponse) GetLeaders() uint32 {
@@ -6904,7 +7219,7 @@ type ShardsRequest struct {
 
 func (x *ShardsRequest) Reset() {
 	*x = ShardsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[92]
+	mi := &file_stentor_v1_api_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6916,7 +7231,7 @@ func (x *ShardsRequest) String() string {
 func (*ShardsRequest) ProtoMessage() {}
 
 func (x *ShardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[92]
+	mi := &file_stentor_v1_api_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6929,7 +7244,7 @@ func (x *ShardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardsRequest.ProtoReflect.Descriptor instead.
 func (*ShardsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{92}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ShardsRequest) GetBroker() string {
@@ -6951,7 +7266,7 @@ type ShardsResponse struct {
 
 func (x *ShardsResponse) Reset() {
 	*x = ShardsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[93]
+	mi := &file_stentor_v1_api_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6963,7 +7278,7 @@ func (x *ShardsResponse) String() string {
 func (*ShardsResponse) ProtoMessage() {}
 
 func (x *ShardsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[93]
+	mi := &file_stentor_v1_api_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6976,7 +7291,7 @@ func (x *ShardsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardsResponse.ProtoReflect.Descriptor instead.
 func (*ShardsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{93}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ShardsResponse) GetShards() []*ShardStatus {
@@ -7017,7 +7332,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[94]
+	mi := &file_stentor_v1_api_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7029,7 +7344,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[94]
+	mi := &file_stentor_v1_api_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7042,7 +7357,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{94}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *TransferLeaderRequest) GetShard() uint32 {
@@ -7068,7 +7383,7 @@ type TransferLeaderResponse struct {
 
 func (x *TransferLeaderResponse) Reset() {
 	*x = TransferLeaderResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[95]
+	mi := &file_stentor_v1_api_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7080,7 +7395,7 @@ func (x *TransferLeaderResponse) String() string {
 func (*TransferLeaderResponse) ProtoMessage() {}
 
 func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[95]
+	mi := &file_stentor_v1_api_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7093,7 +7408,7 @@ func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{95}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *TransferLeaderResponse) GetLeader() string {
@@ -7113,7 +7428,7 @@ type VerifyLocalRequest struct {
 
 func (x *VerifyLocalRequest) Reset() {
 	*x = VerifyLocalRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[96]
+	mi := &file_stentor_v1_api_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7125,7 +7440,7 @@ func (x *VerifyLocalRequest) String() string {
 func (*VerifyLocalRequest) ProtoMessage() {}
 
 func (x *VerifyLocalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[96]
+	mi := &file_stentor_v1_api_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7138,7 +7453,7 @@ func (x *VerifyLocalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyLocalRequest.ProtoReflect.Descriptor instead.
 func (*VerifyLocalRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{96}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *VerifyLocalRequest) GetAt() []*ShardPosition {
@@ -7167,7 +7482,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[97]
+	mi := &file_stentor_v1_api_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7179,7 +7494,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[97]
+	mi := &file_stentor_v1_api_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7192,7 +7507,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{97}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ScrubRequest) GetForce() bool {
@@ -7232,7 +7547,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[98]
+	mi := &file_stentor_v1_api_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7244,7 +7559,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[98]
+	mi := &file_stentor_v1_api_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7257,7 +7572,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{98}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ScrubResponse) GetBrokers() []*ScrubBacklog {
@@ -7268,18 +7583,20 @@ func (x *ScrubResponse) GetBrokers() []*ScrubBacklog {
 }
 
 type ScrubBacklog struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`                        // "up", "lagging", "unreachable", or "outdated" for a release without this call
-	AgeMs         *uint64                `protobuf:"varint,3,opt,name=age_ms,json=ageMs,proto3,oneof" json:"age_ms,omitempty"`    // of the oldest deleted content in its files; absent: there is none
-	WithinMs      uint64                 `protobuf:"varint,4,opt,name=within_ms,json=withinMs,proto3" json:"within_ms,omitempty"` // its deadline
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Name               string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	State              string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`                                                        // "up", "lagging", "unreachable", or "outdated" for a release without this call
+	AgeMs              *uint64                `protobuf:"varint,3,opt,name=age_ms,json=ageMs,proto3,oneof" json:"age_ms,omitempty"`                                    // of the oldest deleted content in its files; absent: there is none
+	WithinMs           uint64                 `protobuf:"varint,4,opt,name=within_ms,json=withinMs,proto3" json:"within_ms,omitempty"`                                 // its deadline
+	DailyRewriteBytes  uint64                 `protobuf:"varint,5,opt,name=daily_rewrite_bytes,json=dailyRewriteBytes,proto3" json:"daily_rewrite_bytes,omitempty"`    // an estimate, for deletions that are spread over all its data
+	AffordableWithinMs uint64                 `protobuf:"varint,6,opt,name=affordable_within_ms,json=affordableWithinMs,proto3" json:"affordable_within_ms,omitempty"` // the shortest deadline that keeps its I/O budget then; 0: an older release
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ScrubBacklog) Reset() {
 	*x = ScrubBacklog{}
-	mi := &file_stentor_v1_api_proto_msgTypes[99]
+	mi := &file_stentor_v1_api_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7291,7 +7608,7 @@ func (x *ScrubBacklog) String() string {
 func (*ScrubBacklog) ProtoMessage() {}
 
 func (x *ScrubBacklog) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[99]
+	mi := &file_stentor_v1_api_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7304,7 +7621,7 @@ func (x *ScrubBacklog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubBacklog.ProtoReflect.Descriptor instead.
 func (*ScrubBacklog) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{99}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ScrubBacklog) GetName() string {
@@ -7335,6 +7652,20 @@ func (x *ScrubBacklog) GetWithinMs() uint64 {
 	return 0
 }
 
+func (x *ScrubBacklog) GetDailyRewriteBytes() uint64 {
+	if x != nil {
+		return x.DailyRewriteBytes
+	}
+	return 0
+}
+
+func (x *ScrubBacklog) GetAffordableWithinMs() uint64 {
+	if x != nil {
+		return x.AffordableWithinMs
+	}
+	return 0
+}
+
 type ShardPosition struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
@@ -7345,7 +7676,7 @@ type ShardPosition struct {
 
 func (x *ShardPosition) Reset() {
 	*x = ShardPosition{}
-	mi := &file_stentor_v1_api_proto_msgTypes[100]
+	mi := &file_stentor_v1_api_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7357,7 +7688,7 @@ func (x *ShardPosition) String() string {
 func (*ShardPosition) ProtoMessage() {}
 
 func (x *ShardPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[100]
+	mi := &file_stentor_v1_api_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7370,7 +7701,7 @@ func (x *ShardPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardPosition.ProtoReflect.Descriptor instead.
 func (*ShardPosition) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{100}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ShardPosition) GetShard() uint32 {
@@ -7401,7 +7732,7 @@ type ReplicaReport struct {
 
 func (x *ReplicaReport) Reset() {
 	*x = ReplicaReport{}
-	mi := &file_stentor_v1_api_proto_msgTypes[101]
+	mi := &file_stentor_v1_api_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7413,7 +7744,7 @@ func (x *ReplicaReport) String() string {
 func (*ReplicaReport) ProtoMessage() {}
 
 func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[101]
+	mi := &file_stentor_v1_api_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7426,7 +7757,7 @@ func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReport.ProtoReflect.Descriptor instead.
 func (*ReplicaReport) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{101}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ReplicaReport) GetShard() uint32 {
@@ -7483,7 +7814,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_stentor_v1_api_proto_msgTypes[102]
+	mi := &file_stentor_v1_api_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7495,7 +7826,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[102]
+	mi := &file_stentor_v1_api_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7508,7 +7839,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{102}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Problem) GetKind() string {
@@ -7551,7 +7882,7 @@ type VerifyLocalResponse struct {
 
 func (x *VerifyLocalResponse) Reset() {
 	*x = VerifyLocalResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[103]
+	mi := &file_stentor_v1_api_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7563,7 +7894,7 @@ func (x *VerifyLocalResponse) String() string {
 func (*VerifyLocalResponse) ProtoMessage() {}
 
 func (x *VerifyLocalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[103]
+	mi := &file_stentor_v1_api_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7576,7 +7907,7 @@ func (x *VerifyLocalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyLocalResponse.ProtoReflect.Descriptor instead.
 func (*VerifyLocalResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{103}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *VerifyLocalResponse) GetNode() string {
@@ -7615,7 +7946,7 @@ type GetAppConfigRequest struct {
 
 func (x *GetAppConfigRequest) Reset() {
 	*x = GetAppConfigRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[104]
+	mi := &file_stentor_v1_api_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7627,7 +7958,7 @@ func (x *GetAppConfigRequest) String() string {
 func (*GetAppConfigRequest) ProtoMessage() {}
 
 func (x *GetAppConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[104]
+	mi := &file_stentor_v1_api_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7640,7 +7971,7 @@ func (x *GetAppConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAppConfigRequest.ProtoReflect.Descriptor instead.
 func (*GetAppConfigRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{104}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{107}
 }
 
 // Refused with MALFORMED, with OPERATOR_ONLY for a change of `limits`, and with NOT_BUILT below apply level 5.
@@ -7653,7 +7984,7 @@ type SetAppConfigRequest struct {
 
 func (x *SetAppConfigRequest) Reset() {
 	*x = SetAppConfigRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[105]
+	mi := &file_stentor_v1_api_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7665,7 +7996,7 @@ func (x *SetAppConfigRequest) String() string {
 func (*SetAppConfigRequest) ProtoMessage() {}
 
 func (x *SetAppConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[105]
+	mi := &file_stentor_v1_api_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7678,7 +8009,7 @@ func (x *SetAppConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAppConfigRequest.ProtoReflect.Descriptor instead.
 func (*SetAppConfigRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{105}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *SetAppConfigRequest) GetConfig() *AppConfig {
@@ -7701,7 +8032,7 @@ type AppConfig struct {
 
 func (x *AppConfig) Reset() {
 	*x = AppConfig{}
-	mi := &file_stentor_v1_api_proto_msgTypes[106]
+	mi := &file_stentor_v1_api_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7713,7 +8044,7 @@ func (x *AppConfig) String() string {
 func (*AppConfig) ProtoMessage() {}
 
 func (x *AppConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[106]
+	mi := &file_stentor_v1_api_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7726,7 +8057,7 @@ func (x *AppConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppConfig.ProtoReflect.Descriptor instead.
 func (*AppConfig) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{106}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *AppConfig) GetPolicy() *Policy {
@@ -7766,7 +8097,7 @@ type EncryptionPolicy struct {
 
 func (x *EncryptionPolicy) Reset() {
 	*x = EncryptionPolicy{}
-	mi := &file_stentor_v1_api_proto_msgTypes[107]
+	mi := &file_stentor_v1_api_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7778,7 +8109,7 @@ func (x *EncryptionPolicy) String() string {
 func (*EncryptionPolicy) ProtoMessage() {}
 
 func (x *EncryptionPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[107]
+	mi := &file_stentor_v1_api_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7791,7 +8122,7 @@ func (x *EncryptionPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncryptionPolicy.ProtoReflect.Descriptor instead.
 func (*EncryptionPolicy) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{107}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *EncryptionPolicy) GetMode() EncryptionMode {
@@ -7832,7 +8163,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_stentor_v1_api_proto_msgTypes[108]
+	mi := &file_stentor_v1_api_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7844,7 +8175,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[108]
+	mi := &file_stentor_v1_api_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7857,7 +8188,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{108}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *Policy) GetBackendCreatesGroups() bool {
@@ -8010,7 +8341,7 @@ type TokenRules struct {
 
 func (x *TokenRules) Reset() {
 	*x = TokenRules{}
-	mi := &file_stentor_v1_api_proto_msgTypes[109]
+	mi := &file_stentor_v1_api_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8022,7 +8353,7 @@ func (x *TokenRules) String() string {
 func (*TokenRules) ProtoMessage() {}
 
 func (x *TokenRules) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[109]
+	mi := &file_stentor_v1_api_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8035,7 +8366,7 @@ func (x *TokenRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenRules.ProtoReflect.Descriptor instead.
 func (*TokenRules) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{109}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *TokenRules) GetIssuer() string {
@@ -8129,7 +8460,7 @@ type AppLimits struct {
 
 func (x *AppLimits) Reset() {
 	*x = AppLimits{}
-	mi := &file_stentor_v1_api_proto_msgTypes[110]
+	mi := &file_stentor_v1_api_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8141,7 +8472,7 @@ func (x *AppLimits) String() string {
 func (*AppLimits) ProtoMessage() {}
 
 func (x *AppLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[110]
+	mi := &file_stentor_v1_api_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8154,7 +8485,7 @@ func (x *AppLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppLimits.ProtoReflect.Descriptor instead.
 func (*AppLimits) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{110}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *AppLimits) GetStorageBytes() uint64 {
@@ -8203,7 +8534,7 @@ type Safeguards struct {
 
 func (x *Safeguards) Reset() {
 	*x = Safeguards{}
-	mi := &file_stentor_v1_api_proto_msgTypes[111]
+	mi := &file_stentor_v1_api_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8215,7 +8546,7 @@ func (x *Safeguards) String() string {
 func (*Safeguards) ProtoMessage() {}
 
 func (x *Safeguards) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[111]
+	mi := &file_stentor_v1_api_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8228,7 +8559,7 @@ func (x *Safeguards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safeguards.ProtoReflect.Descriptor instead.
 func (*Safeguards) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{111}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Safeguards) GetIsolateApps() bool {
@@ -8253,7 +8584,7 @@ type GetSafeguardsRequest struct {
 
 func (x *GetSafeguardsRequest) Reset() {
 	*x = GetSafeguardsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[112]
+	mi := &file_stentor_v1_api_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8265,7 +8596,7 @@ func (x *GetSafeguardsRequest) String() string {
 func (*GetSafeguardsRequest) ProtoMessage() {}
 
 func (x *GetSafeguardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[112]
+	mi := &file_stentor_v1_api_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8278,7 +8609,7 @@ func (x *GetSafeguardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSafeguardsRequest.ProtoReflect.Descriptor instead.
 func (*GetSafeguardsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{112}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{115}
 }
 
 // An unset field stays as it is. Refused with NO_OPERATOR, and with NOT_BUILT below apply level 5.
@@ -8292,7 +8623,7 @@ type SetSafeguardsRequest struct {
 
 func (x *SetSafeguardsRequest) Reset() {
 	*x = SetSafeguardsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[113]
+	mi := &file_stentor_v1_api_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8304,7 +8635,7 @@ func (x *SetSafeguardsRequest) String() string {
 func (*SetSafeguardsRequest) ProtoMessage() {}
 
 func (x *SetSafeguardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[113]
+	mi := &file_stentor_v1_api_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8317,7 +8648,7 @@ func (x *SetSafeguardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSafeguardsRequest.ProtoReflect.Descriptor instead.
 func (*SetSafeguardsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{113}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *SetSafeguardsRequest) GetIsolateApps() bool {
@@ -8347,7 +8678,7 @@ type SuspendUserRequest struct {
 
 func (x *SuspendUserRequest) Reset() {
 	*x = SuspendUserRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[114]
+	mi := &file_stentor_v1_api_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8359,7 +8690,7 @@ func (x *SuspendUserRequest) String() string {
 func (*SuspendUserRequest) ProtoMessage() {}
 
 func (x *SuspendUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[114]
+	mi := &file_stentor_v1_api_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8372,7 +8703,7 @@ func (x *SuspendUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspendUserRequest.ProtoReflect.Descriptor instead.
 func (*SuspendUserRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{114}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *SuspendUserRequest) GetUser() string {
@@ -8405,7 +8736,7 @@ type SuspendUserResponse struct {
 
 func (x *SuspendUserResponse) Reset() {
 	*x = SuspendUserResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[115]
+	mi := &file_stentor_v1_api_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8417,7 +8748,7 @@ func (x *SuspendUserResponse) String() string {
 func (*SuspendUserResponse) ProtoMessage() {}
 
 func (x *SuspendUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[115]
+	mi := &file_stentor_v1_api_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8430,7 +8761,7 @@ func (x *SuspendUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspendUserResponse.ProtoReflect.Descriptor instead.
 func (*SuspendUserResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{115}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *SuspendUserResponse) GetSuspension() *Suspension {
@@ -8451,7 +8782,7 @@ type Suspension struct {
 
 func (x *Suspension) Reset() {
 	*x = Suspension{}
-	mi := &file_stentor_v1_api_proto_msgTypes[116]
+	mi := &file_stentor_v1_api_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8463,7 +8794,7 @@ func (x *Suspension) String() string {
 func (*Suspension) ProtoMessage() {}
 
 func (x *Suspension) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[116]
+	mi := &file_stentor_v1_api_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8476,7 +8807,7 @@ func (x *Suspension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspension.ProtoReflect.Descriptor instead.
 func (*Suspension) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{116}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Suspension) GetUser() string {
@@ -8511,7 +8842,7 @@ type ListSuspensionsRequest struct {
 
 func (x *ListSuspensionsRequest) Reset() {
 	*x = ListSuspensionsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[117]
+	mi := &file_stentor_v1_api_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8523,7 +8854,7 @@ func (x *ListSuspensionsRequest) String() string {
 func (*ListSuspensionsRequest) ProtoMessage() {}
 
 func (x *ListSuspensionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[117]
+	mi := &file_stentor_v1_api_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8536,7 +8867,7 @@ func (x *ListSuspensionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSuspensionsRequest.ProtoReflect.Descriptor instead.
 func (*ListSuspensionsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{117}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ListSuspensionsRequest) GetUser() string {
@@ -8570,7 +8901,7 @@ type ListSuspensionsResponse struct {
 
 func (x *ListSuspensionsResponse) Reset() {
 	*x = ListSuspensionsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[118]
+	mi := &file_stentor_v1_api_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8582,7 +8913,7 @@ func (x *ListSuspensionsResponse) String() string {
 func (*ListSuspensionsResponse) ProtoMessage() {}
 
 func (x *ListSuspensionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[118]
+	mi := &file_stentor_v1_api_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8595,7 +8926,7 @@ func (x *ListSuspensionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSuspensionsResponse.ProtoReflect.Descriptor instead.
 func (*ListSuspensionsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{118}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ListSuspensionsResponse) GetSuspensions() []*Suspension {
@@ -8624,7 +8955,7 @@ type ListUsersRequest struct {
 
 func (x *ListUsersRequest) Reset() {
 	*x = ListUsersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[119]
+	mi := &file_stentor_v1_api_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8636,7 +8967,7 @@ func (x *ListUsersRequest) String() string {
 func (*ListUsersRequest) ProtoMessage() {}
 
 func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[119]
+	mi := &file_stentor_v1_api_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8649,7 +8980,7 @@ func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersRequest.ProtoReflect.Descriptor instead.
 func (*ListUsersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{119}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ListUsersRequest) GetPrefix() string {
@@ -8683,7 +9014,7 @@ type ListUsersResponse struct {
 
 func (x *ListUsersResponse) Reset() {
 	*x = ListUsersResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[120]
+	mi := &file_stentor_v1_api_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8695,7 +9026,7 @@ func (x *ListUsersResponse) String() string {
 func (*ListUsersResponse) ProtoMessage() {}
 
 func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[120]
+	mi := &file_stentor_v1_api_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8708,7 +9039,7 @@ func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersResponse.ProtoReflect.Descriptor instead.
 func (*ListUsersResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{120}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ListUsersResponse) GetUsers() []*ListedUser {
@@ -8736,7 +9067,7 @@ type ListedUser struct {
 
 func (x *ListedUser) Reset() {
 	*x = ListedUser{}
-	mi := &file_stentor_v1_api_proto_msgTypes[121]
+	mi := &file_stentor_v1_api_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8748,7 +9079,7 @@ func (x *ListedUser) String() string {
 func (*ListedUser) ProtoMessage() {}
 
 func (x *ListedUser) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[121]
+	mi := &file_stentor_v1_api_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8761,7 +9092,7 @@ func (x *ListedUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedUser.ProtoReflect.Descriptor instead.
 func (*ListedUser) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{121}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ListedUser) GetUser() string {
@@ -8795,7 +9126,7 @@ type GetHoldRequest struct {
 
 func (x *GetHoldRequest) Reset() {
 	*x = GetHoldRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[122]
+	mi := &file_stentor_v1_api_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8807,7 +9138,7 @@ func (x *GetHoldRequest) String() string {
 func (*GetHoldRequest) ProtoMessage() {}
 
 func (x *GetHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[122]
+	mi := &file_stentor_v1_api_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8820,7 +9151,7 @@ func (x *GetHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHoldRequest.ProtoReflect.Descriptor instead.
 func (*GetHoldRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{122}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *GetHoldRequest) GetConversation() string {
@@ -8841,7 +9172,7 @@ type GetHoldResponse struct {
 
 func (x *GetHoldResponse) Reset() {
 	*x = GetHoldResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[123]
+	mi := &file_stentor_v1_api_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8853,7 +9184,7 @@ func (x *GetHoldResponse) String() string {
 func (*GetHoldResponse) ProtoMessage() {}
 
 func (x *GetHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[123]
+	mi := &file_stentor_v1_api_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8866,7 +9197,7 @@ func (x *GetHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHoldResponse.ProtoReflect.Descriptor instead.
 func (*GetHoldResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{123}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *GetHoldResponse) GetHeld() bool {
@@ -8907,7 +9238,7 @@ type Rates struct {
 
 func (x *Rates) Reset() {
 	*x = Rates{}
-	mi := &file_stentor_v1_api_proto_msgTypes[124]
+	mi := &file_stentor_v1_api_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8919,7 +9250,7 @@ func (x *Rates) String() string {
 func (*Rates) ProtoMessage() {}
 
 func (x *Rates) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[124]
+	mi := &file_stentor_v1_api_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8932,7 +9263,7 @@ func (x *Rates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rates.ProtoReflect.Descriptor instead.
 func (*Rates) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{124}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *Rates) GetSends() *RateLimit {
@@ -9002,7 +9333,7 @@ type RateLimit struct {
 
 func (x *RateLimit) Reset() {
 	*x = RateLimit{}
-	mi := &file_stentor_v1_api_proto_msgTypes[125]
+	mi := &file_stentor_v1_api_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9014,7 +9345,7 @@ func (x *RateLimit) String() string {
 func (*RateLimit) ProtoMessage() {}
 
 func (x *RateLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[125]
+	mi := &file_stentor_v1_api_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9027,7 +9358,7 @@ func (x *RateLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RateLimit.ProtoReflect.Descriptor instead.
 func (*RateLimit) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{125}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *RateLimit) GetPerMinute() uint64 {
@@ -9053,7 +9384,7 @@ type GetAppUsageRequest struct {
 
 func (x *GetAppUsageRequest) Reset() {
 	*x = GetAppUsageRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[126]
+	mi := &file_stentor_v1_api_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9065,7 +9396,7 @@ func (x *GetAppUsageRequest) String() string {
 func (*GetAppUsageRequest) ProtoMessage() {}
 
 func (x *GetAppUsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[126]
+	mi := &file_stentor_v1_api_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9078,7 +9409,7 @@ func (x *GetAppUsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAppUsageRequest.ProtoReflect.Descriptor instead.
 func (*GetAppUsageRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{126}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{129}
 }
 
 type AppUsage struct {
@@ -9093,7 +9424,7 @@ type AppUsage struct {
 
 func (x *AppUsage) Reset() {
 	*x = AppUsage{}
-	mi := &file_stentor_v1_api_proto_msgTypes[127]
+	mi := &file_stentor_v1_api_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9105,7 +9436,7 @@ func (x *AppUsage) String() string {
 func (*AppUsage) ProtoMessage() {}
 
 func (x *AppUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[127]
+	mi := &file_stentor_v1_api_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9118,7 +9449,7 @@ func (x *AppUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppUsage.ProtoReflect.Descriptor instead.
 func (*AppUsage) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{127}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *AppUsage) GetStorageBytes() uint64 {
@@ -9162,7 +9493,7 @@ type RequestContactRequest struct {
 
 func (x *RequestContactRequest) Reset() {
 	*x = RequestContactRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[128]
+	mi := &file_stentor_v1_api_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9174,7 +9505,7 @@ func (x *RequestContactRequest) String() string {
 func (*RequestContactRequest) ProtoMessage() {}
 
 func (x *RequestContactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[128]
+	mi := &file_stentor_v1_api_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9187,7 +9518,7 @@ func (x *RequestContactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestContactRequest.ProtoReflect.Descriptor instead.
 func (*RequestContactRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{128}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *RequestContactRequest) GetUser() string {
@@ -9223,7 +9554,7 @@ type AnswerContactRequest struct {
 
 func (x *AnswerContactRequest) Reset() {
 	*x = AnswerContactRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[129]
+	mi := &file_stentor_v1_api_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9235,7 +9566,7 @@ func (x *AnswerContactRequest) String() string {
 func (*AnswerContactRequest) ProtoMessage() {}
 
 func (x *AnswerContactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[129]
+	mi := &file_stentor_v1_api_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9248,7 +9579,7 @@ func (x *AnswerContactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerContactRequest.ProtoReflect.Descriptor instead.
 func (*AnswerContactRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{129}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *AnswerContactRequest) GetUser() string {
@@ -9282,7 +9613,7 @@ type RemoveContactRequest struct {
 
 func (x *RemoveContactRequest) Reset() {
 	*x = RemoveContactRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[130]
+	mi := &file_stentor_v1_api_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9294,7 +9625,7 @@ func (x *RemoveContactRequest) String() string {
 func (*RemoveContactRequest) ProtoMessage() {}
 
 func (x *RemoveContactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[130]
+	mi := &file_stentor_v1_api_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9307,7 +9638,7 @@ func (x *RemoveContactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveContactRequest.ProtoReflect.Descriptor instead.
 func (*RemoveContactRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{130}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *RemoveContactRequest) GetUser() string {
@@ -9333,7 +9664,7 @@ type ContactResponse struct {
 
 func (x *ContactResponse) Reset() {
 	*x = ContactResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[131]
+	mi := &file_stentor_v1_api_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9345,7 +9676,7 @@ func (x *ContactResponse) String() string {
 func (*ContactResponse) ProtoMessage() {}
 
 func (x *ContactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[131]
+	mi := &file_stentor_v1_api_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9358,7 +9689,7 @@ func (x *ContactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContactResponse.ProtoReflect.Descriptor instead.
 func (*ContactResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{131}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{134}
 }
 
 type ListContactsRequest struct {
@@ -9373,7 +9704,7 @@ type ListContactsRequest struct {
 
 func (x *ListContactsRequest) Reset() {
 	*x = ListContactsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[132]
+	mi := &file_stentor_v1_api_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9385,7 +9716,7 @@ func (x *ListContactsRequest) String() string {
 func (*ListContactsRequest) ProtoMessage() {}
 
 func (x *ListContactsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[132]
+	mi := &file_stentor_v1_api_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9398,7 +9729,7 @@ func (x *ListContactsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListContactsRequest.ProtoReflect.Descriptor instead.
 func (*ListContactsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{132}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ListContactsRequest) GetOwner() string {
@@ -9439,7 +9770,7 @@ type ListContactsResponse struct {
 
 func (x *ListContactsResponse) Reset() {
 	*x = ListContactsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[133]
+	mi := &file_stentor_v1_api_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9451,7 +9782,7 @@ func (x *ListContactsResponse) String() string {
 func (*ListContactsResponse) ProtoMessage() {}
 
 func (x *ListContactsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[133]
+	mi := &file_stentor_v1_api_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9464,7 +9795,7 @@ func (x *ListContactsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListContactsResponse.ProtoReflect.Descriptor instead.
 func (*ListContactsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{133}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ListContactsResponse) GetContacts() []*Contact {
@@ -9492,7 +9823,7 @@ type Contact struct {
 
 func (x *Contact) Reset() {
 	*x = Contact{}
-	mi := &file_stentor_v1_api_proto_msgTypes[134]
+	mi := &file_stentor_v1_api_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9504,7 +9835,7 @@ func (x *Contact) String() string {
 func (*Contact) ProtoMessage() {}
 
 func (x *Contact) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[134]
+	mi := &file_stentor_v1_api_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9517,7 +9848,7 @@ func (x *Contact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contact.ProtoReflect.Descriptor instead.
 func (*Contact) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{134}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *Contact) GetUser() string {
@@ -9552,7 +9883,7 @@ type ListInvitationsRequest struct {
 
 func (x *ListInvitationsRequest) Reset() {
 	*x = ListInvitationsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[135]
+	mi := &file_stentor_v1_api_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9564,7 +9895,7 @@ func (x *ListInvitationsRequest) String() string {
 func (*ListInvitationsRequest) ProtoMessage() {}
 
 func (x *ListInvitationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[135]
+	mi := &file_stentor_v1_api_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9577,7 +9908,7 @@ func (x *ListInvitationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitationsRequest.ProtoReflect.Descriptor instead.
 func (*ListInvitationsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{135}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ListInvitationsRequest) GetAfter() string {
@@ -9612,7 +9943,7 @@ type ListInvitationsResponse struct {
 
 func (x *ListInvitationsResponse) Reset() {
 	*x = ListInvitationsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[136]
+	mi := &file_stentor_v1_api_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9624,7 +9955,7 @@ func (x *ListInvitationsResponse) String() string {
 func (*ListInvitationsResponse) ProtoMessage() {}
 
 func (x *ListInvitationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[136]
+	mi := &file_stentor_v1_api_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9637,7 +9968,7 @@ func (x *ListInvitationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitationsResponse.ProtoReflect.Descriptor instead.
 func (*ListInvitationsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{136}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ListInvitationsResponse) GetInvitations() []*ReceivedInvitation {
@@ -9673,7 +10004,7 @@ type ReceivedInvitation struct {
 
 func (x *ReceivedInvitation) Reset() {
 	*x = ReceivedInvitation{}
-	mi := &file_stentor_v1_api_proto_msgTypes[137]
+	mi := &file_stentor_v1_api_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9685,7 +10016,7 @@ func (x *ReceivedInvitation) String() string {
 func (*ReceivedInvitation) ProtoMessage() {}
 
 func (x *ReceivedInvitation) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[137]
+	mi := &file_stentor_v1_api_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9698,7 +10029,7 @@ func (x *ReceivedInvitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceivedInvitation.ProtoReflect.Descriptor instead.
 func (*ReceivedInvitation) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{137}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ReceivedInvitation) GetConversation() string {
@@ -9740,7 +10071,7 @@ type AnswerInvitationRequest struct {
 
 func (x *AnswerInvitationRequest) Reset() {
 	*x = AnswerInvitationRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[138]
+	mi := &file_stentor_v1_api_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9752,7 +10083,7 @@ func (x *AnswerInvitationRequest) String() string {
 func (*AnswerInvitationRequest) ProtoMessage() {}
 
 func (x *AnswerInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[138]
+	mi := &file_stentor_v1_api_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9765,7 +10096,7 @@ func (x *AnswerInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerInvitationRequest.ProtoReflect.Descriptor instead.
 func (*AnswerInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{138}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *AnswerInvitationRequest) GetConversation() string {
@@ -9791,7 +10122,7 @@ type AnswerInvitationResponse struct {
 
 func (x *AnswerInvitationResponse) Reset() {
 	*x = AnswerInvitationResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[139]
+	mi := &file_stentor_v1_api_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9803,7 +10134,7 @@ func (x *AnswerInvitationResponse) String() string {
 func (*AnswerInvitationResponse) ProtoMessage() {}
 
 func (x *AnswerInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[139]
+	mi := &file_stentor_v1_api_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9816,7 +10147,7 @@ func (x *AnswerInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerInvitationResponse.ProtoReflect.Descriptor instead.
 func (*AnswerInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{139}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *AnswerInvitationResponse) GetSeq() uint64 {
@@ -9837,7 +10168,7 @@ type WithdrawInvitationRequest struct {
 
 func (x *WithdrawInvitationRequest) Reset() {
 	*x = WithdrawInvitationRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[140]
+	mi := &file_stentor_v1_api_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9849,7 +10180,7 @@ func (x *WithdrawInvitationRequest) String() string {
 func (*WithdrawInvitationRequest) ProtoMessage() {}
 
 func (x *WithdrawInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[140]
+	mi := &file_stentor_v1_api_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9862,7 +10193,7 @@ func (x *WithdrawInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawInvitationRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{140}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *WithdrawInvitationRequest) GetConversation() string {
@@ -9887,7 +10218,7 @@ type WithdrawInvitationResponse struct {
 
 func (x *WithdrawInvitationResponse) Reset() {
 	*x = WithdrawInvitationResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[141]
+	mi := &file_stentor_v1_api_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9899,7 +10230,7 @@ func (x *WithdrawInvitationResponse) String() string {
 func (*WithdrawInvitationResponse) ProtoMessage() {}
 
 func (x *WithdrawInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[141]
+	mi := &file_stentor_v1_api_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9912,7 +10243,7 @@ func (x *WithdrawInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawInvitationResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{141}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{144}
 }
 
 // Needs the invite permission (PERMISSION_DENIED).
@@ -9927,7 +10258,7 @@ type ListInvitedRequest struct {
 
 func (x *ListInvitedRequest) Reset() {
 	*x = ListInvitedRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[142]
+	mi := &file_stentor_v1_api_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9939,7 +10270,7 @@ func (x *ListInvitedRequest) String() string {
 func (*ListInvitedRequest) ProtoMessage() {}
 
 func (x *ListInvitedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[142]
+	mi := &file_stentor_v1_api_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9952,7 +10283,7 @@ func (x *ListInvitedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitedRequest.ProtoReflect.Descriptor instead.
 func (*ListInvitedRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{142}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ListInvitedRequest) GetConversation() string {
@@ -9986,7 +10317,7 @@ type ListInvitedResponse struct {
 
 func (x *ListInvitedResponse) Reset() {
 	*x = ListInvitedResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[143]
+	mi := &file_stentor_v1_api_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9998,7 +10329,7 @@ func (x *ListInvitedResponse) String() string {
 func (*ListInvitedResponse) ProtoMessage() {}
 
 func (x *ListInvitedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[143]
+	mi := &file_stentor_v1_api_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10011,7 +10342,7 @@ func (x *ListInvitedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitedResponse.ProtoReflect.Descriptor instead.
 func (*ListInvitedResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{143}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ListInvitedResponse) GetUsers() []*InvitedUser {
@@ -10041,7 +10372,7 @@ type InvitedUser struct {
 
 func (x *InvitedUser) Reset() {
 	*x = InvitedUser{}
-	mi := &file_stentor_v1_api_proto_msgTypes[144]
+	mi := &file_stentor_v1_api_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10053,7 +10384,7 @@ func (x *InvitedUser) String() string {
 func (*InvitedUser) ProtoMessage() {}
 
 func (x *InvitedUser) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[144]
+	mi := &file_stentor_v1_api_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10066,7 +10397,7 @@ func (x *InvitedUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvitedUser.ProtoReflect.Descriptor instead.
 func (*InvitedUser) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{144}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *InvitedUser) GetUser() string {
@@ -10115,7 +10446,7 @@ type AnswerMessageRequestRequest struct {
 
 func (x *AnswerMessageRequestRequest) Reset() {
 	*x = AnswerMessageRequestRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[145]
+	mi := &file_stentor_v1_api_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10127,7 +10458,7 @@ func (x *AnswerMessageRequestRequest) String() string {
 func (*AnswerMessageRequestRequest) ProtoMessage() {}
 
 func (x *AnswerMessageRequestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[145]
+	mi := &file_stentor_v1_api_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10140,7 +10471,7 @@ func (x *AnswerMessageRequestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerMessageRequestRequest.ProtoReflect.Descriptor instead.
 func (*AnswerMessageRequestRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{145}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *AnswerMessageRequestRequest) GetConversation() string {
@@ -10165,7 +10496,7 @@ type AnswerMessageRequestResponse struct {
 
 func (x *AnswerMessageRequestResponse) Reset() {
 	*x = AnswerMessageRequestResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[146]
+	mi := &file_stentor_v1_api_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10177,7 +10508,7 @@ func (x *AnswerMessageRequestResponse) String() string {
 func (*AnswerMessageRequestResponse) ProtoMessage() {}
 
 func (x *AnswerMessageRequestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[146]
+	mi := &file_stentor_v1_api_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10190,7 +10521,7 @@ func (x *AnswerMessageRequestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerMessageRequestResponse.ProtoReflect.Descriptor instead.
 func (*AnswerMessageRequestResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{146}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{149}
 }
 
 // Allowed for admins, owners and both users of a direct conversation (PERMISSION_DENIED). Refused with NOT_BUILT below
@@ -10204,7 +10535,7 @@ type ListPinsRequest struct {
 
 func (x *ListPinsRequest) Reset() {
 	*x = ListPinsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[147]
+	mi := &file_stentor_v1_api_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10216,7 +10547,7 @@ func (x *ListPinsRequest) String() string {
 func (*ListPinsRequest) ProtoMessage() {}
 
 func (x *ListPinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[147]
+	mi := &file_stentor_v1_api_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10229,7 +10560,7 @@ func (x *ListPinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPinsRequest.ProtoReflect.Descriptor instead.
 func (*ListPinsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{147}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ListPinsRequest) GetConversation() string {
@@ -10248,7 +10579,7 @@ type ListPinsResponse struct {
 
 func (x *ListPinsResponse) Reset() {
 	*x = ListPinsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[148]
+	mi := &file_stentor_v1_api_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10260,7 +10591,7 @@ func (x *ListPinsResponse) String() string {
 func (*ListPinsResponse) ProtoMessage() {}
 
 func (x *ListPinsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[148]
+	mi := &file_stentor_v1_api_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10273,7 +10604,7 @@ func (x *ListPinsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPinsResponse.ProtoReflect.Descriptor instead.
 func (*ListPinsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{148}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ListPinsResponse) GetPins() []*PinnedMessage {
@@ -10293,7 +10624,7 @@ type PinnedMessage struct {
 
 func (x *PinnedMessage) Reset() {
 	*x = PinnedMessage{}
-	mi := &file_stentor_v1_api_proto_msgTypes[149]
+	mi := &file_stentor_v1_api_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10305,7 +10636,7 @@ func (x *PinnedMessage) String() string {
 func (*PinnedMessage) ProtoMessage() {}
 
 func (x *PinnedMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[149]
+	mi := &file_stentor_v1_api_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10318,7 +10649,7 @@ func (x *PinnedMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PinnedMessage.ProtoReflect.Descriptor instead.
 func (*PinnedMessage) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{149}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *PinnedMessage) GetSeq() uint64 {
@@ -10358,7 +10689,7 @@ type InboxRequest struct {
 
 func (x *InboxRequest) Reset() {
 	*x = InboxRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[150]
+	mi := &file_stentor_v1_api_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10370,7 +10701,7 @@ func (x *InboxRequest) String() string {
 func (*InboxRequest) ProtoMessage() {}
 
 func (x *InboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[150]
+	mi := &file_stentor_v1_api_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10383,7 +10714,7 @@ func (x *InboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboxRequest.ProtoReflect.Descriptor instead.
 func (*InboxRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{150}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *InboxRequest) GetRequests() bool {
@@ -10461,7 +10792,7 @@ type InboxResponse struct {
 
 func (x *InboxResponse) Reset() {
 	*x = InboxResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[151]
+	mi := &file_stentor_v1_api_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10473,7 +10804,7 @@ func (x *InboxResponse) String() string {
 func (*InboxResponse) ProtoMessage() {}
 
 func (x *InboxResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[151]
+	mi := &file_stentor_v1_api_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10486,7 +10817,7 @@ func (x *InboxResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboxResponse.ProtoReflect.Descriptor instead.
 func (*InboxResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{151}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *InboxResponse) GetEntries() []*InboxEntry {
@@ -10533,7 +10864,7 @@ type InboxEntry struct {
 
 func (x *InboxEntry) Reset() {
 	*x = InboxEntry{}
-	mi := &file_stentor_v1_api_proto_msgTypes[152]
+	mi := &file_stentor_v1_api_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10545,7 +10876,7 @@ func (x *InboxEntry) String() string {
 func (*InboxEntry) ProtoMessage() {}
 
 func (x *InboxEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[152]
+	mi := &file_stentor_v1_api_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10558,7 +10889,7 @@ func (x *InboxEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboxEntry.ProtoReflect.Descriptor instead.
 func (*InboxEntry) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{152}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *InboxEntry) GetConversation() *Conversation {
@@ -10612,7 +10943,7 @@ type CountUnreadRequest struct {
 
 func (x *CountUnreadRequest) Reset() {
 	*x = CountUnreadRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[153]
+	mi := &file_stentor_v1_api_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10624,7 +10955,7 @@ func (x *CountUnreadRequest) String() string {
 func (*CountUnreadRequest) ProtoMessage() {}
 
 func (x *CountUnreadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[153]
+	mi := &file_stentor_v1_api_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10637,7 +10968,7 @@ func (x *CountUnreadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountUnreadRequest.ProtoReflect.Descriptor instead.
 func (*CountUnreadRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{153}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *CountUnreadRequest) GetAllowPartial() bool {
@@ -10661,7 +10992,7 @@ type UnreadTotal struct {
 
 func (x *UnreadTotal) Reset() {
 	*x = UnreadTotal{}
-	mi := &file_stentor_v1_api_proto_msgTypes[154]
+	mi := &file_stentor_v1_api_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10673,7 +11004,7 @@ func (x *UnreadTotal) String() string {
 func (*UnreadTotal) ProtoMessage() {}
 
 func (x *UnreadTotal) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[154]
+	mi := &file_stentor_v1_api_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10686,7 +11017,7 @@ func (x *UnreadTotal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreadTotal.ProtoReflect.Descriptor instead.
 func (*UnreadTotal) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{154}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *UnreadTotal) GetRequests() uint32 {
@@ -10735,7 +11066,7 @@ type DeleteConversationRequest struct {
 
 func (x *DeleteConversationRequest) Reset() {
 	*x = DeleteConversationRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[155]
+	mi := &file_stentor_v1_api_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10747,7 +11078,7 @@ func (x *DeleteConversationRequest) String() string {
 func (*DeleteConversationRequest) ProtoMessage() {}
 
 func (x *DeleteConversationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[155]
+	mi := &file_stentor_v1_api_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10760,7 +11091,7 @@ func (x *DeleteConversationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteConversationRequest.ProtoReflect.Descriptor instead.
 func (*DeleteConversationRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{155}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *DeleteConversationRequest) GetConversation() string {
@@ -10788,7 +11119,7 @@ type DeleteConversationResponse struct {
 
 func (x *DeleteConversationResponse) Reset() {
 	*x = DeleteConversationResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[156]
+	mi := &file_stentor_v1_api_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10800,7 +11131,7 @@ func (x *DeleteConversationResponse) String() string {
 func (*DeleteConversationResponse) ProtoMessage() {}
 
 func (x *DeleteConversationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[156]
+	mi := &file_stentor_v1_api_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10813,7 +11144,7 @@ func (x *DeleteConversationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteConversationResponse.ProtoReflect.Descriptor instead.
 func (*DeleteConversationResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{156}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *DeleteConversationResponse) GetFinished() bool {
@@ -10836,7 +11167,7 @@ type ClearRequest struct {
 
 func (x *ClearRequest) Reset() {
 	*x = ClearRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[157]
+	mi := &file_stentor_v1_api_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10848,7 +11179,7 @@ func (x *ClearRequest) String() string {
 func (*ClearRequest) ProtoMessage() {}
 
 func (x *ClearRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[157]
+	mi := &file_stentor_v1_api_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10861,7 +11192,7 @@ func (x *ClearRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearRequest.ProtoReflect.Descriptor instead.
 func (*ClearRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{157}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ClearRequest) GetConversation() string {
@@ -10894,7 +11225,7 @@ type ClearResponse struct {
 
 func (x *ClearResponse) Reset() {
 	*x = ClearResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[158]
+	mi := &file_stentor_v1_api_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10906,7 +11237,7 @@ func (x *ClearResponse) String() string {
 func (*ClearResponse) ProtoMessage() {}
 
 func (x *ClearResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[158]
+	mi := &file_stentor_v1_api_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10919,7 +11250,7 @@ func (x *ClearResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearResponse.ProtoReflect.Descriptor instead.
 func (*ClearResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{158}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *ClearResponse) GetClearedSeq() uint64 {
@@ -10941,7 +11272,7 @@ type DeleteForMeRequest struct {
 
 func (x *DeleteForMeRequest) Reset() {
 	*x = DeleteForMeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[159]
+	mi := &file_stentor_v1_api_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10953,7 +11284,7 @@ func (x *DeleteForMeRequest) String() string {
 func (*DeleteForMeRequest) ProtoMessage() {}
 
 func (x *DeleteForMeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[159]
+	mi := &file_stentor_v1_api_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10966,7 +11297,7 @@ func (x *DeleteForMeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteForMeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteForMeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{159}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *DeleteForMeRequest) GetConversation() string {
@@ -10991,7 +11322,7 @@ type DeleteForMeResponse struct {
 
 func (x *DeleteForMeResponse) Reset() {
 	*x = DeleteForMeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[160]
+	mi := &file_stentor_v1_api_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11003,7 +11334,7 @@ func (x *DeleteForMeResponse) String() string {
 func (*DeleteForMeResponse) ProtoMessage() {}
 
 func (x *DeleteForMeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[160]
+	mi := &file_stentor_v1_api_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11016,7 +11347,7 @@ func (x *DeleteForMeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteForMeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteForMeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{160}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{163}
 }
 
 type SignalResponse struct {
@@ -11027,7 +11358,7 @@ type SignalResponse struct {
 
 func (x *SignalResponse) Reset() {
 	*x = SignalResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[161]
+	mi := &file_stentor_v1_api_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11039,7 +11370,7 @@ func (x *SignalResponse) String() string {
 func (*SignalResponse) ProtoMessage() {}
 
 func (x *SignalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[161]
+	mi := &file_stentor_v1_api_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11052,7 +11383,7 @@ func (x *SignalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalResponse.ProtoReflect.Descriptor instead.
 func (*SignalResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{161}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{164}
 }
 
 // A batch has 1 to 500 items (MALFORMED) and is not atomic. It is refused with ADMIN_ONLY for a user's token, and with
@@ -11068,7 +11399,7 @@ type SendBatchRequest struct {
 
 func (x *SendBatchRequest) Reset() {
 	*x = SendBatchRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[162]
+	mi := &file_stentor_v1_api_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11080,7 +11411,7 @@ func (x *SendBatchRequest) String() string {
 func (*SendBatchRequest) ProtoMessage() {}
 
 func (x *SendBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[162]
+	mi := &file_stentor_v1_api_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11093,7 +11424,7 @@ func (x *SendBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendBatchRequest.ProtoReflect.Descriptor instead.
 func (*SendBatchRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{162}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *SendBatchRequest) GetSends() []*BatchSend {
@@ -11127,7 +11458,7 @@ type BatchSend struct {
 
 func (x *BatchSend) Reset() {
 	*x = BatchSend{}
-	mi := &file_stentor_v1_api_proto_msgTypes[163]
+	mi := &file_stentor_v1_api_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11139,7 +11470,7 @@ func (x *BatchSend) String() string {
 func (*BatchSend) ProtoMessage() {}
 
 func (x *BatchSend) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[163]
+	mi := &file_stentor_v1_api_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11152,7 +11483,7 @@ func (x *BatchSend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchSend.ProtoReflect.Descriptor instead.
 func (*BatchSend) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{163}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *BatchSend) GetMessage() *Send {
@@ -11180,7 +11511,7 @@ type DeleteBatchRequest struct {
 
 func (x *DeleteBatchRequest) Reset() {
 	*x = DeleteBatchRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[164]
+	mi := &file_stentor_v1_api_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11192,7 +11523,7 @@ func (x *DeleteBatchRequest) String() string {
 func (*DeleteBatchRequest) ProtoMessage() {}
 
 func (x *DeleteBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[164]
+	mi := &file_stentor_v1_api_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11205,7 +11536,7 @@ func (x *DeleteBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBatchRequest.ProtoReflect.Descriptor instead.
 func (*DeleteBatchRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{164}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *DeleteBatchRequest) GetMessages() []*BatchDelete {
@@ -11232,7 +11563,7 @@ type BatchDelete struct {
 
 func (x *BatchDelete) Reset() {
 	*x = BatchDelete{}
-	mi := &file_stentor_v1_api_proto_msgTypes[165]
+	mi := &file_stentor_v1_api_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11244,7 +11575,7 @@ func (x *BatchDelete) String() string {
 func (*BatchDelete) ProtoMessage() {}
 
 func (x *BatchDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[165]
+	mi := &file_stentor_v1_api_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11257,7 +11588,7 @@ func (x *BatchDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchDelete.ProtoReflect.Descriptor instead.
 func (*BatchDelete) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{165}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *BatchDelete) GetConversation() string {
@@ -11286,7 +11617,7 @@ type ChangeParticipantsRequest struct {
 
 func (x *ChangeParticipantsRequest) Reset() {
 	*x = ChangeParticipantsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[166]
+	mi := &file_stentor_v1_api_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11298,7 +11629,7 @@ func (x *ChangeParticipantsRequest) String() string {
 func (*ChangeParticipantsRequest) ProtoMessage() {}
 
 func (x *ChangeParticipantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[166]
+	mi := &file_stentor_v1_api_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11311,7 +11642,7 @@ func (x *ChangeParticipantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeParticipantsRequest.ProtoReflect.Descriptor instead.
 func (*ChangeParticipantsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{166}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *ChangeParticipantsRequest) GetConversation() string {
@@ -11346,7 +11677,7 @@ type ParticipantChange struct {
 
 func (x *ParticipantChange) Reset() {
 	*x = ParticipantChange{}
-	mi := &file_stentor_v1_api_proto_msgTypes[167]
+	mi := &file_stentor_v1_api_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11358,7 +11689,7 @@ func (x *ParticipantChange) String() string {
 func (*ParticipantChange) ProtoMessage() {}
 
 func (x *ParticipantChange) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[167]
+	mi := &file_stentor_v1_api_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11371,7 +11702,7 @@ func (x *ParticipantChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParticipantChange.ProtoReflect.Descriptor instead.
 func (*ParticipantChange) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{167}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *ParticipantChange) GetUser() string {
@@ -11406,7 +11737,7 @@ type BatchResponse struct {
 
 func (x *BatchResponse) Reset() {
 	*x = BatchResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[168]
+	mi := &file_stentor_v1_api_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11418,7 +11749,7 @@ func (x *BatchResponse) String() string {
 func (*BatchResponse) ProtoMessage() {}
 
 func (x *BatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[168]
+	mi := &file_stentor_v1_api_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11431,7 +11762,7 @@ func (x *BatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResponse.ProtoReflect.Descriptor instead.
 func (*BatchResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{168}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *BatchResponse) GetResults() []*BatchResult {
@@ -11458,7 +11789,7 @@ type BatchResult struct {
 
 func (x *BatchResult) Reset() {
 	*x = BatchResult{}
-	mi := &file_stentor_v1_api_proto_msgTypes[169]
+	mi := &file_stentor_v1_api_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11470,7 +11801,7 @@ func (x *BatchResult) String() string {
 func (*BatchResult) ProtoMessage() {}
 
 func (x *BatchResult) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[169]
+	mi := &file_stentor_v1_api_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11483,7 +11814,7 @@ func (x *BatchResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResult.ProtoReflect.Descriptor instead.
 func (*BatchResult) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{169}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *BatchResult) GetSeq() uint64 {
@@ -11514,7 +11845,7 @@ type ListPublicRequest struct {
 
 func (x *ListPublicRequest) Reset() {
 	*x = ListPublicRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[170]
+	mi := &file_stentor_v1_api_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11526,7 +11857,7 @@ func (x *ListPublicRequest) String() string {
 func (*ListPublicRequest) ProtoMessage() {}
 
 func (x *ListPublicRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[170]
+	mi := &file_stentor_v1_api_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11539,7 +11870,7 @@ func (x *ListPublicRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPublicRequest.ProtoReflect.Descriptor instead.
 func (*ListPublicRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{170}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *ListPublicRequest) GetPrefix() string {
@@ -11588,7 +11919,7 @@ type ListPublicResponse struct {
 
 func (x *ListPublicResponse) Reset() {
 	*x = ListPublicResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[171]
+	mi := &file_stentor_v1_api_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11600,7 +11931,7 @@ func (x *ListPublicResponse) String() string {
 func (*ListPublicResponse) ProtoMessage() {}
 
 func (x *ListPublicResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[171]
+	mi := &file_stentor_v1_api_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11613,7 +11944,7 @@ func (x *ListPublicResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPublicResponse.ProtoReflect.Descriptor instead.
 func (*ListPublicResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{171}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *ListPublicResponse) GetConversations() []*PublicConversation {
@@ -11650,7 +11981,7 @@ type PublicConversation struct {
 
 func (x *PublicConversation) Reset() {
 	*x = PublicConversation{}
-	mi := &file_stentor_v1_api_proto_msgTypes[172]
+	mi := &file_stentor_v1_api_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11662,7 +11993,7 @@ func (x *PublicConversation) String() string {
 func (*PublicConversation) ProtoMessage() {}
 
 func (x *PublicConversation) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[172]
+	mi := &file_stentor_v1_api_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11675,7 +12006,7 @@ func (x *PublicConversation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublicConversation.ProtoReflect.Descriptor instead.
 func (*PublicConversation) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{172}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *PublicConversation) GetConversation() string {
@@ -11729,7 +12060,7 @@ type SearchUsersRequest struct {
 
 func (x *SearchUsersRequest) Reset() {
 	*x = SearchUsersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[173]
+	mi := &file_stentor_v1_api_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11741,7 +12072,7 @@ func (x *SearchUsersRequest) String() string {
 func (*SearchUsersRequest) ProtoMessage() {}
 
 func (x *SearchUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[173]
+	mi := &file_stentor_v1_api_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11754,7 +12085,7 @@ func (x *SearchUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchUsersRequest.ProtoReflect.Descriptor instead.
 func (*SearchUsersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{173}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *SearchUsersRequest) GetQuery() string {
@@ -11791,7 +12122,7 @@ type SearchUsersResponse struct {
 	Users         []*FoundUser `protobuf:"bytes,1,rep,name=users,proto3" json:"users,omitempty"`
 	Next          string       `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`                                     // empty on the last page; an earlier page can be short or empty
 	ExactIdOnly   bool         `protobuf:"varint,3,opt,name=exact_id_only,json=exactIdOnly,proto3" json:"exact_id_only,omitempty"` // the policy allows no search by name
-	Incomplete    bool         `protobuf:"varint,4,opt,name=incomplete,proto3" json:"incomplete,omitempty"`                        // a shard has more users than it can search; their exact ids still work
+	Incomplete    bool         `protobuf:"varint,4,opt,name=incomplete,proto3" json:"incomplete,omitempty"`                        // a broker of 0.3.0 has more users than it can search; their exact ids still work
 	Partial       bool         `protobuf:"varint,670,opt,name=partial,proto3" json:"partial,omitempty"`                            // a shard was unavailable, so what is missing may still exist
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -11799,7 +12130,7 @@ type SearchUsersResponse struct {
 
 func (x *SearchUsersResponse) Reset() {
 	*x = SearchUsersResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[174]
+	mi := &file_stentor_v1_api_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11811,7 +12142,7 @@ func (x *SearchUsersResponse) String() string {
 func (*SearchUsersResponse) ProtoMessage() {}
 
 func (x *SearchUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[174]
+	mi := &file_stentor_v1_api_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11824,7 +12155,7 @@ func (x *SearchUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchUsersResponse.ProtoReflect.Descriptor instead.
 func (*SearchUsersResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{174}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *SearchUsersResponse) GetUsers() []*FoundUser {
@@ -11874,7 +12205,7 @@ type FoundUser struct {
 
 func (x *FoundUser) Reset() {
 	*x = FoundUser{}
-	mi := &file_stentor_v1_api_proto_msgTypes[175]
+	mi := &file_stentor_v1_api_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11886,7 +12217,7 @@ func (x *FoundUser) String() string {
 func (*FoundUser) ProtoMessage() {}
 
 func (x *FoundUser) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[175]
+	mi := &file_stentor_v1_api_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11899,7 +12230,7 @@ func (x *FoundUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundUser.ProtoReflect.Descriptor instead.
 func (*FoundUser) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{175}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *FoundUser) GetUser() string {
@@ -11942,7 +12273,7 @@ type WatchProfilesRequest struct {
 
 func (x *WatchProfilesRequest) Reset() {
 	*x = WatchProfilesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[176]
+	mi := &file_stentor_v1_api_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11954,7 +12285,7 @@ func (x *WatchProfilesRequest) String() string {
 func (*WatchProfilesRequest) ProtoMessage() {}
 
 func (x *WatchProfilesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[176]
+	mi := &file_stentor_v1_api_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11967,7 +12298,7 @@ func (x *WatchProfilesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchProfilesRequest.ProtoReflect.Descriptor instead.
 func (*WatchProfilesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{176}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *WatchProfilesRequest) GetUsers() []string {
@@ -11995,7 +12326,7 @@ type WatchProfilesResponse struct {
 
 func (x *WatchProfilesResponse) Reset() {
 	*x = WatchProfilesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[177]
+	mi := &file_stentor_v1_api_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12007,7 +12338,7 @@ func (x *WatchProfilesResponse) String() string {
 func (*WatchProfilesResponse) ProtoMessage() {}
 
 func (x *WatchProfilesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[177]
+	mi := &file_stentor_v1_api_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12020,7 +12351,7 @@ func (x *WatchProfilesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchProfilesResponse.ProtoReflect.Descriptor instead.
 func (*WatchProfilesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{177}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *WatchProfilesResponse) GetProfiles() []*UserProfile {
@@ -12056,7 +12387,7 @@ type SetUserAvatarRequest struct {
 
 func (x *SetUserAvatarRequest) Reset() {
 	*x = SetUserAvatarRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[178]
+	mi := &file_stentor_v1_api_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12068,7 +12399,7 @@ func (x *SetUserAvatarRequest) String() string {
 func (*SetUserAvatarRequest) ProtoMessage() {}
 
 func (x *SetUserAvatarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[178]
+	mi := &file_stentor_v1_api_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12081,7 +12412,7 @@ func (x *SetUserAvatarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUserAvatarRequest.ProtoReflect.Descriptor instead.
 func (*SetUserAvatarRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{178}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *SetUserAvatarRequest) GetUser() string {
@@ -12110,7 +12441,7 @@ type SetConversationAvatarRequest struct {
 
 func (x *SetConversationAvatarRequest) Reset() {
 	*x = SetConversationAvatarRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[179]
+	mi := &file_stentor_v1_api_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12122,7 +12453,7 @@ func (x *SetConversationAvatarRequest) String() string {
 func (*SetConversationAvatarRequest) ProtoMessage() {}
 
 func (x *SetConversationAvatarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[179]
+	mi := &file_stentor_v1_api_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12135,7 +12466,7 @@ func (x *SetConversationAvatarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetConversationAvatarRequest.ProtoReflect.Descriptor instead.
 func (*SetConversationAvatarRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{179}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *SetConversationAvatarRequest) GetConversation() string {
@@ -12168,7 +12499,7 @@ type SetAvatarResponse struct {
 
 func (x *SetAvatarResponse) Reset() {
 	*x = SetAvatarResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[180]
+	mi := &file_stentor_v1_api_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12180,7 +12511,7 @@ func (x *SetAvatarResponse) String() string {
 func (*SetAvatarResponse) ProtoMessage() {}
 
 func (x *SetAvatarResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[180]
+	mi := &file_stentor_v1_api_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12193,7 +12524,7 @@ func (x *SetAvatarResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAvatarResponse.ProtoReflect.Descriptor instead.
 func (*SetAvatarResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{180}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *SetAvatarResponse) GetPicture() string {
@@ -12213,7 +12544,7 @@ type GetUserAvatarRequest struct {
 
 func (x *GetUserAvatarRequest) Reset() {
 	*x = GetUserAvatarRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[181]
+	mi := &file_stentor_v1_api_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12225,7 +12556,7 @@ func (x *GetUserAvatarRequest) String() string {
 func (*GetUserAvatarRequest) ProtoMessage() {}
 
 func (x *GetUserAvatarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[181]
+	mi := &file_stentor_v1_api_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12238,7 +12569,7 @@ func (x *GetUserAvatarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUserAvatarRequest.ProtoReflect.Descriptor instead.
 func (*GetUserAvatarRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{181}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *GetUserAvatarRequest) GetUser() string {
@@ -12258,7 +12589,7 @@ type GetConversationAvatarRequest struct {
 
 func (x *GetConversationAvatarRequest) Reset() {
 	*x = GetConversationAvatarRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[182]
+	mi := &file_stentor_v1_api_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12270,7 +12601,7 @@ func (x *GetConversationAvatarRequest) String() string {
 func (*GetConversationAvatarRequest) ProtoMessage() {}
 
 func (x *GetConversationAvatarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[182]
+	mi := &file_stentor_v1_api_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12283,7 +12614,7 @@ func (x *GetConversationAvatarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConversationAvatarRequest.ProtoReflect.Descriptor instead.
 func (*GetConversationAvatarRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{182}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *GetConversationAvatarRequest) GetConversation() string {
@@ -12304,7 +12635,7 @@ type Avatar struct {
 
 func (x *Avatar) Reset() {
 	*x = Avatar{}
-	mi := &file_stentor_v1_api_proto_msgTypes[183]
+	mi := &file_stentor_v1_api_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12316,7 +12647,7 @@ func (x *Avatar) String() string {
 func (*Avatar) ProtoMessage() {}
 
 func (x *Avatar) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[183]
+	mi := &file_stentor_v1_api_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12329,7 +12660,7 @@ func (x *Avatar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Avatar.ProtoReflect.Descriptor instead.
 func (*Avatar) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{183}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *Avatar) GetPicture() string {
@@ -12364,7 +12695,7 @@ type SignOutRequest struct {
 
 func (x *SignOutRequest) Reset() {
 	*x = SignOutRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[184]
+	mi := &file_stentor_v1_api_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12376,7 +12707,7 @@ func (x *SignOutRequest) String() string {
 func (*SignOutRequest) ProtoMessage() {}
 
 func (x *SignOutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[184]
+	mi := &file_stentor_v1_api_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12389,7 +12720,7 @@ func (x *SignOutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignOutRequest.ProtoReflect.Descriptor instead.
 func (*SignOutRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{184}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *SignOutRequest) GetToken() string {
@@ -12407,7 +12738,7 @@ type SignOutResponse struct {
 
 func (x *SignOutResponse) Reset() {
 	*x = SignOutResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[185]
+	mi := &file_stentor_v1_api_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12419,7 +12750,7 @@ func (x *SignOutResponse) String() string {
 func (*SignOutResponse) ProtoMessage() {}
 
 func (x *SignOutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[185]
+	mi := &file_stentor_v1_api_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12432,7 +12763,7 @@ func (x *SignOutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignOutResponse.ProtoReflect.Descriptor instead.
 func (*SignOutResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{185}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{188}
 }
 
 // Refused with MALFORMED (`token` is not a valid token of the caller), BAD_TIME or NOT_BUILT. A user has up to 16 codes;
@@ -12448,7 +12779,7 @@ type CreateSignInCodeRequest struct {
 
 func (x *CreateSignInCodeRequest) Reset() {
 	*x = CreateSignInCodeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[186]
+	mi := &file_stentor_v1_api_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12460,7 +12791,7 @@ func (x *CreateSignInCodeRequest) String() string {
 func (*CreateSignInCodeRequest) ProtoMessage() {}
 
 func (x *CreateSignInCodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[186]
+	mi := &file_stentor_v1_api_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12473,7 +12804,7 @@ func (x *CreateSignInCodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSignInCodeRequest.ProtoReflect.Descriptor instead.
 func (*CreateSignInCodeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{186}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *CreateSignInCodeRequest) GetToken() string {
@@ -12506,7 +12837,7 @@ type CreateSignInCodeResponse struct {
 
 func (x *CreateSignInCodeResponse) Reset() {
 	*x = CreateSignInCodeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[187]
+	mi := &file_stentor_v1_api_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12518,7 +12849,7 @@ func (x *CreateSignInCodeResponse) String() string {
 func (*CreateSignInCodeResponse) ProtoMessage() {}
 
 func (x *CreateSignInCodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[187]
+	mi := &file_stentor_v1_api_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12531,7 +12862,7 @@ func (x *CreateSignInCodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSignInCodeResponse.ProtoReflect.Descriptor instead.
 func (*CreateSignInCodeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{187}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *CreateSignInCodeResponse) GetCode() string {
@@ -12552,7 +12883,7 @@ type RedeemSignInCodeRequest struct {
 
 func (x *RedeemSignInCodeRequest) Reset() {
 	*x = RedeemSignInCodeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[188]
+	mi := &file_stentor_v1_api_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12564,7 +12895,7 @@ func (x *RedeemSignInCodeRequest) String() string {
 func (*RedeemSignInCodeRequest) ProtoMessage() {}
 
 func (x *RedeemSignInCodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[188]
+	mi := &file_stentor_v1_api_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12577,7 +12908,7 @@ func (x *RedeemSignInCodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedeemSignInCodeRequest.ProtoReflect.Descriptor instead.
 func (*RedeemSignInCodeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{188}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *RedeemSignInCodeRequest) GetCode() string {
@@ -12603,7 +12934,7 @@ type RedeemSignInCodeResponse struct {
 
 func (x *RedeemSignInCodeResponse) Reset() {
 	*x = RedeemSignInCodeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[189]
+	mi := &file_stentor_v1_api_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12615,7 +12946,7 @@ func (x *RedeemSignInCodeResponse) String() string {
 func (*RedeemSignInCodeResponse) ProtoMessage() {}
 
 func (x *RedeemSignInCodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[189]
+	mi := &file_stentor_v1_api_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12628,7 +12959,7 @@ func (x *RedeemSignInCodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedeemSignInCodeResponse.ProtoReflect.Descriptor instead.
 func (*RedeemSignInCodeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{189}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *RedeemSignInCodeResponse) GetToken() string {
@@ -12665,7 +12996,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_stentor_v1_api_proto_msgTypes[190]
+	mi := &file_stentor_v1_api_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12677,7 +13008,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[190]
+	mi := &file_stentor_v1_api_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12690,7 +13021,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{190}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *File) GetId() string {
@@ -12825,7 +13156,7 @@ type FileKey struct {
 
 func (x *FileKey) Reset() {
 	*x = FileKey{}
-	mi := &file_stentor_v1_api_proto_msgTypes[191]
+	mi := &file_stentor_v1_api_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12837,7 +13168,7 @@ func (x *FileKey) String() string {
 func (*FileKey) ProtoMessage() {}
 
 func (x *FileKey) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[191]
+	mi := &file_stentor_v1_api_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12850,7 +13181,7 @@ func (x *FileKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileKey.ProtoReflect.Descriptor instead.
 func (*FileKey) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{191}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *FileKey) GetSecret() []byte {
@@ -12892,7 +13223,7 @@ type GetFilesRequest struct {
 
 func (x *GetFilesRequest) Reset() {
 	*x = GetFilesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[192]
+	mi := &file_stentor_v1_api_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12904,7 +13235,7 @@ func (x *GetFilesRequest) String() string {
 func (*GetFilesRequest) ProtoMessage() {}
 
 func (x *GetFilesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[192]
+	mi := &file_stentor_v1_api_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12917,7 +13248,7 @@ func (x *GetFilesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFilesRequest.ProtoReflect.Descriptor instead.
 func (*GetFilesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{192}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *GetFilesRequest) GetConversation() string {
@@ -12950,7 +13281,7 @@ type GetFilesResponse struct {
 
 func (x *GetFilesResponse) Reset() {
 	*x = GetFilesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[193]
+	mi := &file_stentor_v1_api_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12962,7 +13293,7 @@ func (x *GetFilesResponse) String() string {
 func (*GetFilesResponse) ProtoMessage() {}
 
 func (x *GetFilesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[193]
+	mi := &file_stentor_v1_api_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12975,7 +13306,7 @@ func (x *GetFilesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFilesResponse.ProtoReflect.Descriptor instead.
 func (*GetFilesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{193}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *GetFilesResponse) GetFiles() []*File {
@@ -12997,7 +13328,7 @@ type ListFilesRequest struct {
 
 func (x *ListFilesRequest) Reset() {
 	*x = ListFilesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[194]
+	mi := &file_stentor_v1_api_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13009,7 +13340,7 @@ func (x *ListFilesRequest) String() string {
 func (*ListFilesRequest) ProtoMessage() {}
 
 func (x *ListFilesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[194]
+	mi := &file_stentor_v1_api_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13022,7 +13353,7 @@ func (x *ListFilesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFilesRequest.ProtoReflect.Descriptor instead.
 func (*ListFilesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{194}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *ListFilesRequest) GetConversation() string {
@@ -13063,7 +13394,7 @@ type ListFilesResponse struct {
 
 func (x *ListFilesResponse) Reset() {
 	*x = ListFilesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[195]
+	mi := &file_stentor_v1_api_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13075,7 +13406,7 @@ func (x *ListFilesResponse) String() string {
 func (*ListFilesResponse) ProtoMessage() {}
 
 func (x *ListFilesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[195]
+	mi := &file_stentor_v1_api_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13088,7 +13419,7 @@ func (x *ListFilesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFilesResponse.ProtoReflect.Descriptor instead.
 func (*ListFilesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{195}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *ListFilesResponse) GetFiles() []*File {
@@ -13118,7 +13449,7 @@ type CopyFileRequest struct {
 
 func (x *CopyFileRequest) Reset() {
 	*x = CopyFileRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[196]
+	mi := &file_stentor_v1_api_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13130,7 +13461,7 @@ func (x *CopyFileRequest) String() string {
 func (*CopyFileRequest) ProtoMessage() {}
 
 func (x *CopyFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[196]
+	mi := &file_stentor_v1_api_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13143,7 +13474,7 @@ func (x *CopyFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFileRequest.ProtoReflect.Descriptor instead.
 func (*CopyFileRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{196}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *CopyFileRequest) GetConversation() string {
@@ -13194,7 +13525,7 @@ type FeedEntry struct {
 
 func (x *FeedEntry) Reset() {
 	*x = FeedEntry{}
-	mi := &file_stentor_v1_api_proto_msgTypes[197]
+	mi := &file_stentor_v1_api_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13206,7 +13537,7 @@ func (x *FeedEntry) String() string {
 func (*FeedEntry) ProtoMessage() {}
 
 func (x *FeedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[197]
+	mi := &file_stentor_v1_api_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13219,7 +13550,7 @@ func (x *FeedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedEntry.ProtoReflect.Descriptor instead.
 func (*FeedEntry) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{197}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *FeedEntry) GetId() string {
@@ -13296,7 +13627,7 @@ type GroupTokenRequest struct {
 
 func (x *GroupTokenRequest) Reset() {
 	*x = GroupTokenRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[198]
+	mi := &file_stentor_v1_api_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13308,7 +13639,7 @@ func (x *GroupTokenRequest) String() string {
 func (*GroupTokenRequest) ProtoMessage() {}
 
 func (x *GroupTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[198]
+	mi := &file_stentor_v1_api_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13321,7 +13652,7 @@ func (x *GroupTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTokenRequest.ProtoReflect.Descriptor instead.
 func (*GroupTokenRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{198}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *GroupTokenRequest) GetGroup() string {
@@ -13347,7 +13678,7 @@ type GroupTokenResponse struct {
 
 func (x *GroupTokenResponse) Reset() {
 	*x = GroupTokenResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[199]
+	mi := &file_stentor_v1_api_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13359,7 +13690,7 @@ func (x *GroupTokenResponse) String() string {
 func (*GroupTokenResponse) ProtoMessage() {}
 
 func (x *GroupTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[199]
+	mi := &file_stentor_v1_api_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13372,7 +13703,7 @@ func (x *GroupTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTokenResponse.ProtoReflect.Descriptor instead.
 func (*GroupTokenResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{199}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *GroupTokenResponse) GetToken() string {
@@ -13390,7 +13721,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[200]
+	mi := &file_stentor_v1_api_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13402,7 +13733,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[200]
+	mi := &file_stentor_v1_api_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13415,7 +13746,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{200}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{203}
 }
 
 type ListGroupsResponse struct {
@@ -13430,7 +13761,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[201]
+	mi := &file_stentor_v1_api_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13442,7 +13773,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[201]
+	mi := &file_stentor_v1_api_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13455,7 +13786,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{201}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*ConsumerStatus {
@@ -13499,7 +13830,7 @@ type ConsumerStatus struct {
 
 func (x *ConsumerStatus) Reset() {
 	*x = ConsumerStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[202]
+	mi := &file_stentor_v1_api_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13511,7 +13842,7 @@ func (x *ConsumerStatus) String() string {
 func (*ConsumerStatus) ProtoMessage() {}
 
 func (x *ConsumerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[202]
+	mi := &file_stentor_v1_api_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13524,7 +13855,7 @@ func (x *ConsumerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerStatus.ProtoReflect.Descriptor instead.
 func (*ConsumerStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{202}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *ConsumerStatus) GetName() string {
@@ -13573,7 +13904,7 @@ type ResetGroupRequest struct {
 
 func (x *ResetGroupRequest) Reset() {
 	*x = ResetGroupRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[203]
+	mi := &file_stentor_v1_api_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13585,7 +13916,7 @@ func (x *ResetGroupRequest) String() string {
 func (*ResetGroupRequest) ProtoMessage() {}
 
 func (x *ResetGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[203]
+	mi := &file_stentor_v1_api_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13598,7 +13929,7 @@ func (x *ResetGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetGroupRequest.ProtoReflect.Descriptor instead.
 func (*ResetGroupRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{203}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *ResetGroupRequest) GetGroup() string {
@@ -13623,7 +13954,7 @@ type ResetGroupResponse struct {
 
 func (x *ResetGroupResponse) Reset() {
 	*x = ResetGroupResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[204]
+	mi := &file_stentor_v1_api_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13635,7 +13966,7 @@ func (x *ResetGroupResponse) String() string {
 func (*ResetGroupResponse) ProtoMessage() {}
 
 func (x *ResetGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[204]
+	mi := &file_stentor_v1_api_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13648,7 +13979,7 @@ func (x *ResetGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetGroupResponse.ProtoReflect.Descriptor instead.
 func (*ResetGroupResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{204}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{207}
 }
 
 type DeleteGroupRequest struct {
@@ -13660,7 +13991,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[205]
+	mi := &file_stentor_v1_api_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13672,7 +14003,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[205]
+	mi := &file_stentor_v1_api_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13685,7 +14016,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{205}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *DeleteGroupRequest) GetGroup() string {
@@ -13704,7 +14035,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[206]
+	mi := &file_stentor_v1_api_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13716,7 +14047,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[206]
+	mi := &file_stentor_v1_api_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13729,7 +14060,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{206}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *DeleteGroupResponse) GetExisted() bool {
@@ -13757,7 +14088,7 @@ type PullRequest struct {
 
 func (x *PullRequest) Reset() {
 	*x = PullRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[207]
+	mi := &file_stentor_v1_api_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13769,7 +14100,7 @@ func (x *PullRequest) String() string {
 func (*PullRequest) ProtoMessage() {}
 
 func (x *PullRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[207]
+	mi := &file_stentor_v1_api_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13782,7 +14113,7 @@ func (x *PullRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullRequest.ProtoReflect.Descriptor instead.
 func (*PullRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{207}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *PullRequest) GetGroup() string {
@@ -13853,7 +14184,7 @@ type PullResponse struct {
 
 func (x *PullResponse) Reset() {
 	*x = PullResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[208]
+	mi := &file_stentor_v1_api_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13865,7 +14196,7 @@ func (x *PullResponse) String() string {
 func (*PullResponse) ProtoMessage() {}
 
 func (x *PullResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[208]
+	mi := &file_stentor_v1_api_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13878,7 +14209,7 @@ func (x *PullResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullResponse.ProtoReflect.Descriptor instead.
 func (*PullResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{208}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *PullResponse) GetEntries() []*FeedEntry {
@@ -13920,7 +14251,7 @@ type AckRequest struct {
 
 func (x *AckRequest) Reset() {
 	*x = AckRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[209]
+	mi := &file_stentor_v1_api_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13932,7 +14263,7 @@ func (x *AckRequest) String() string {
 func (*AckRequest) ProtoMessage() {}
 
 func (x *AckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[209]
+	mi := &file_stentor_v1_api_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13945,7 +14276,7 @@ func (x *AckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckRequest.ProtoReflect.Descriptor instead.
 func (*AckRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{209}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *AckRequest) GetGroup() string {
@@ -13970,7 +14301,7 @@ type AckResponse struct {
 
 func (x *AckResponse) Reset() {
 	*x = AckResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[210]
+	mi := &file_stentor_v1_api_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13982,7 +14313,7 @@ func (x *AckResponse) String() string {
 func (*AckResponse) ProtoMessage() {}
 
 func (x *AckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[210]
+	mi := &file_stentor_v1_api_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13995,7 +14326,7 @@ func (x *AckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckResponse.ProtoReflect.Descriptor instead.
 func (*AckResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{210}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{213}
 }
 
 // Selects entries of the feed. An entry must pass all three conditions.
@@ -14011,7 +14342,7 @@ type DeliveryFilter struct {
 
 func (x *DeliveryFilter) Reset() {
 	*x = DeliveryFilter{}
-	mi := &file_stentor_v1_api_proto_msgTypes[211]
+	mi := &file_stentor_v1_api_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14023,7 +14354,7 @@ func (x *DeliveryFilter) String() string {
 func (*DeliveryFilter) ProtoMessage() {}
 
 func (x *DeliveryFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[211]
+	mi := &file_stentor_v1_api_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14036,7 +14367,7 @@ func (x *DeliveryFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliveryFilter.ProtoReflect.Descriptor instead.
 func (*DeliveryFilter) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{211}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *DeliveryFilter) GetTypes() []string {
@@ -14076,7 +14407,7 @@ type WebhookSettings struct {
 
 func (x *WebhookSettings) Reset() {
 	*x = WebhookSettings{}
-	mi := &file_stentor_v1_api_proto_msgTypes[212]
+	mi := &file_stentor_v1_api_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14088,7 +14419,7 @@ func (x *WebhookSettings) String() string {
 func (*WebhookSettings) ProtoMessage() {}
 
 func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[212]
+	mi := &file_stentor_v1_api_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14101,7 +14432,7 @@ func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSettings.ProtoReflect.Descriptor instead.
 func (*WebhookSettings) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{212}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *WebhookSettings) GetUrl() string {
@@ -14167,7 +14498,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_stentor_v1_api_proto_msgTypes[213]
+	mi := &file_stentor_v1_api_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14179,7 +14510,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[213]
+	mi := &file_stentor_v1_api_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14192,7 +14523,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{213}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *Webhook) GetId() string {
@@ -14256,7 +14587,7 @@ type DeliveryStatus struct {
 
 func (x *DeliveryStatus) Reset() {
 	*x = DeliveryStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[214]
+	mi := &file_stentor_v1_api_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14268,7 +14599,7 @@ func (x *DeliveryStatus) String() string {
 func (*DeliveryStatus) ProtoMessage() {}
 
 func (x *DeliveryStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[214]
+	mi := &file_stentor_v1_api_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14281,7 +14612,7 @@ func (x *DeliveryStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliveryStatus.ProtoReflect.Descriptor instead.
 func (*DeliveryStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{214}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *DeliveryStatus) GetUnreadEntries() uint64 {
@@ -14365,7 +14696,7 @@ type CreateWebhookRequest struct {
 
 func (x *CreateWebhookRequest) Reset() {
 	*x = CreateWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[215]
+	mi := &file_stentor_v1_api_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14377,7 +14708,7 @@ func (x *CreateWebhookRequest) String() string {
 func (*CreateWebhookRequest) ProtoMessage() {}
 
 func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[215]
+	mi := &file_stentor_v1_api_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14390,7 +14721,7 @@ func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*CreateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{215}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *CreateWebhookRequest) GetSettings() *WebhookSettings {
@@ -14417,7 +14748,7 @@ type WebhookWithSecret struct {
 
 func (x *WebhookWithSecret) Reset() {
 	*x = WebhookWithSecret{}
-	mi := &file_stentor_v1_api_proto_msgTypes[216]
+	mi := &file_stentor_v1_api_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14429,7 +14760,7 @@ func (x *WebhookWithSecret) String() string {
 func (*WebhookWithSecret) ProtoMessage() {}
 
 func (x *WebhookWithSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[216]
+	mi := &file_stentor_v1_api_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14442,7 +14773,7 @@ func (x *WebhookWithSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookWithSecret.ProtoReflect.Descriptor instead.
 func (*WebhookWithSecret) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{216}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *WebhookWithSecret) GetWebhook() *Webhook {
@@ -14468,7 +14799,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[217]
+	mi := &file_stentor_v1_api_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14480,7 +14811,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[217]
+	mi := &file_stentor_v1_api_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14493,7 +14824,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{217}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *ListWebhooksRequest) GetWithStatus() bool {
@@ -14512,7 +14843,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[218]
+	mi := &file_stentor_v1_api_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14524,7 +14855,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[218]
+	mi := &file_stentor_v1_api_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14537,7 +14868,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{218}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -14559,7 +14890,7 @@ type UpdateWebhookRequest struct {
 
 func (x *UpdateWebhookRequest) Reset() {
 	*x = UpdateWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[219]
+	mi := &file_stentor_v1_api_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14571,7 +14902,7 @@ func (x *UpdateWebhookRequest) String() string {
 func (*UpdateWebhookRequest) ProtoMessage() {}
 
 func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[219]
+	mi := &file_stentor_v1_api_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14584,7 +14915,7 @@ func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*UpdateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{219}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *UpdateWebhookRequest) GetWebhook() string {
@@ -14617,7 +14948,7 @@ type RemoveWebhookRequest struct {
 
 func (x *RemoveWebhookRequest) Reset() {
 	*x = RemoveWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[220]
+	mi := &file_stentor_v1_api_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14629,7 +14960,7 @@ func (x *RemoveWebhookRequest) String() string {
 func (*RemoveWebhookRequest) ProtoMessage() {}
 
 func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[220]
+	mi := &file_stentor_v1_api_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14642,7 +14973,7 @@ func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookRequest.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{220}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *RemoveWebhookRequest) GetWebhook() string {
@@ -14661,7 +14992,7 @@ type RemoveWebhookResponse struct {
 
 func (x *RemoveWebhookResponse) Reset() {
 	*x = RemoveWebhookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[221]
+	mi := &file_stentor_v1_api_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14673,7 +15004,7 @@ func (x *RemoveWebhookResponse) String() string {
 func (*RemoveWebhookResponse) ProtoMessage() {}
 
 func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[221]
+	mi := &file_stentor_v1_api_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14686,7 +15017,7 @@ func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookResponse.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{221}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *RemoveWebhookResponse) GetRemoved() bool {
@@ -14707,7 +15038,7 @@ type RotateWebhookSecretRequest struct {
 
 func (x *RotateWebhookSecretRequest) Reset() {
 	*x = RotateWebhookSecretRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[222]
+	mi := &file_stentor_v1_api_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14719,7 +15050,7 @@ func (x *RotateWebhookSecretRequest) String() string {
 func (*RotateWebhookSecretRequest) ProtoMessage() {}
 
 func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[222]
+	mi := &file_stentor_v1_api_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14732,7 +15063,7 @@ func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecretRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{222}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *RotateWebhookSecretRequest) GetWebhook() string {
@@ -14765,7 +15096,7 @@ type TestWebhookRequest struct {
 
 func (x *TestWebhookRequest) Reset() {
 	*x = TestWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[223]
+	mi := &file_stentor_v1_api_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14777,7 +15108,7 @@ func (x *TestWebhookRequest) String() string {
 func (*TestWebhookRequest) ProtoMessage() {}
 
 func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[223]
+	mi := &file_stentor_v1_api_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14790,7 +15121,7 @@ func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookRequest.ProtoReflect.Descriptor instead.
 func (*TestWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{223}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *TestWebhookRequest) GetWebhook() string {
@@ -14812,7 +15143,7 @@ type TestWebhookResponse struct {
 
 func (x *TestWebhookResponse) Reset() {
 	*x = TestWebhookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[224]
+	mi := &file_stentor_v1_api_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14824,7 +15155,7 @@ func (x *TestWebhookResponse) String() string {
 func (*TestWebhookResponse) ProtoMessage() {}
 
 func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[224]
+	mi := &file_stentor_v1_api_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14837,7 +15168,7 @@ func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookResponse.ProtoReflect.Descriptor instead.
 func (*TestWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{224}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *TestWebhookResponse) GetDelivered() bool {
@@ -14884,7 +15215,7 @@ type DeadLetter struct {
 
 func (x *DeadLetter) Reset() {
 	*x = DeadLetter{}
-	mi := &file_stentor_v1_api_proto_msgTypes[225]
+	mi := &file_stentor_v1_api_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14896,7 +15227,7 @@ func (x *DeadLetter) String() string {
 func (*DeadLetter) ProtoMessage() {}
 
 func (x *DeadLetter) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[225]
+	mi := &file_stentor_v1_api_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14909,7 +15240,7 @@ func (x *DeadLetter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeadLetter.ProtoReflect.Descriptor instead.
 func (*DeadLetter) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{225}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *DeadLetter) GetId() string {
@@ -14972,7 +15303,7 @@ type ListDeadLettersRequest struct {
 
 func (x *ListDeadLettersRequest) Reset() {
 	*x = ListDeadLettersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[226]
+	mi := &file_stentor_v1_api_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14984,7 +15315,7 @@ func (x *ListDeadLettersRequest) String() string {
 func (*ListDeadLettersRequest) ProtoMessage() {}
 
 func (x *ListDeadLettersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[226]
+	mi := &file_stentor_v1_api_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14997,7 +15328,7 @@ func (x *ListDeadLettersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadLettersRequest.ProtoReflect.Descriptor instead.
 func (*ListDeadLettersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{226}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *ListDeadLettersRequest) GetWebhook() string {
@@ -15031,7 +15362,7 @@ type ListDeadLettersResponse struct {
 
 func (x *ListDeadLettersResponse) Reset() {
 	*x = ListDeadLettersResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[227]
+	mi := &file_stentor_v1_api_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15043,7 +15374,7 @@ func (x *ListDeadLettersResponse) String() string {
 func (*ListDeadLettersResponse) ProtoMessage() {}
 
 func (x *ListDeadLettersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[227]
+	mi := &file_stentor_v1_api_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15056,7 +15387,7 @@ func (x *ListDeadLettersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadLettersResponse.ProtoReflect.Descriptor instead.
 func (*ListDeadLettersResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{227}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *ListDeadLettersResponse) GetDeadLetters() []*DeadLetter {
@@ -15084,7 +15415,7 @@ type ResolveDeadLettersRequest struct {
 
 func (x *ResolveDeadLettersRequest) Reset() {
 	*x = ResolveDeadLettersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[228]
+	mi := &file_stentor_v1_api_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15096,7 +15427,7 @@ func (x *ResolveDeadLettersRequest) String() string {
 func (*ResolveDeadLettersRequest) ProtoMessage() {}
 
 func (x *ResolveDeadLettersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[228]
+	mi := &file_stentor_v1_api_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15109,7 +15440,7 @@ func (x *ResolveDeadLettersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveDeadLettersRequest.ProtoReflect.Descriptor instead.
 func (*ResolveDeadLettersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{228}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *ResolveDeadLettersRequest) GetWebhook() string {
@@ -15142,7 +15473,7 @@ type ResolveDeadLettersResponse struct {
 
 func (x *ResolveDeadLettersResponse) Reset() {
 	*x = ResolveDeadLettersResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[229]
+	mi := &file_stentor_v1_api_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15154,7 +15485,7 @@ func (x *ResolveDeadLettersResponse) String() string {
 func (*ResolveDeadLettersResponse) ProtoMessage() {}
 
 func (x *ResolveDeadLettersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[229]
+	mi := &file_stentor_v1_api_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15167,7 +15498,7 @@ func (x *ResolveDeadLettersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveDeadLettersResponse.ProtoReflect.Descriptor instead.
 func (*ResolveDeadLettersResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{229}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *ResolveDeadLettersResponse) GetResolved() uint32 {
@@ -15194,7 +15525,7 @@ type KafkaSink struct {
 
 func (x *KafkaSink) Reset() {
 	*x = KafkaSink{}
-	mi := &file_stentor_v1_api_proto_msgTypes[230]
+	mi := &file_stentor_v1_api_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15206,7 +15537,7 @@ func (x *KafkaSink) String() string {
 func (*KafkaSink) ProtoMessage() {}
 
 func (x *KafkaSink) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[230]
+	mi := &file_stentor_v1_api_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15219,7 +15550,7 @@ func (x *KafkaSink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaSink.ProtoReflect.Descriptor instead.
 func (*KafkaSink) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{230}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *KafkaSink) GetBrokers() []string {
@@ -15294,7 +15625,7 @@ type GetKafkaSinkRequest struct {
 
 func (x *GetKafkaSinkRequest) Reset() {
 	*x = GetKafkaSinkRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[231]
+	mi := &file_stentor_v1_api_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15306,7 +15637,7 @@ func (x *GetKafkaSinkRequest) String() string {
 func (*GetKafkaSinkRequest) ProtoMessage() {}
 
 func (x *GetKafkaSinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[231]
+	mi := &file_stentor_v1_api_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15319,7 +15650,7 @@ func (x *GetKafkaSinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKafkaSinkRequest.ProtoReflect.Descriptor instead.
 func (*GetKafkaSinkRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{231}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *GetKafkaSinkRequest) GetWithStatus() bool {
@@ -15339,7 +15670,7 @@ type GetKafkaSinkResponse struct {
 
 func (x *GetKafkaSinkResponse) Reset() {
 	*x = GetKafkaSinkResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[232]
+	mi := &file_stentor_v1_api_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15351,7 +15682,7 @@ func (x *GetKafkaSinkResponse) String() string {
 func (*GetKafkaSinkResponse) ProtoMessage() {}
 
 func (x *GetKafkaSinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[232]
+	mi := &file_stentor_v1_api_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15364,7 +15695,7 @@ func (x *GetKafkaSinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKafkaSinkResponse.ProtoReflect.Descriptor instead.
 func (*GetKafkaSinkResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{232}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *GetKafkaSinkResponse) GetSink() *KafkaSink {
@@ -15391,7 +15722,7 @@ type SetKafkaSinkRequest struct {
 
 func (x *SetKafkaSinkRequest) Reset() {
 	*x = SetKafkaSinkRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[233]
+	mi := &file_stentor_v1_api_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15403,7 +15734,7 @@ func (x *SetKafkaSinkRequest) String() string {
 func (*SetKafkaSinkRequest) ProtoMessage() {}
 
 func (x *SetKafkaSinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[233]
+	mi := &file_stentor_v1_api_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15416,7 +15747,7 @@ func (x *SetKafkaSinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKafkaSinkRequest.ProtoReflect.Descriptor instead.
 func (*SetKafkaSinkRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{233}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *SetKafkaSinkRequest) GetSink() *KafkaSink {
@@ -15441,7 +15772,7 @@ type SetKafkaSinkResponse struct {
 
 func (x *SetKafkaSinkResponse) Reset() {
 	*x = SetKafkaSinkResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[234]
+	mi := &file_stentor_v1_api_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15453,7 +15784,7 @@ func (x *SetKafkaSinkResponse) String() string {
 func (*SetKafkaSinkResponse) ProtoMessage() {}
 
 func (x *SetKafkaSinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[234]
+	mi := &file_stentor_v1_api_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15466,7 +15797,7 @@ func (x *SetKafkaSinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKafkaSinkResponse.ProtoReflect.Descriptor instead.
 func (*SetKafkaSinkResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{234}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{237}
 }
 
 type PushToken struct {
@@ -15483,7 +15814,7 @@ type PushToken struct {
 
 func (x *PushToken) Reset() {
 	*x = PushToken{}
-	mi := &file_stentor_v1_api_proto_msgTypes[235]
+	mi := &file_stentor_v1_api_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15495,7 +15826,7 @@ func (x *PushToken) String() string {
 func (*PushToken) ProtoMessage() {}
 
 func (x *PushToken) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[235]
+	mi := &file_stentor_v1_api_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15508,7 +15839,7 @@ func (x *PushToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushToken.ProtoReflect.Descriptor instead.
 func (*PushToken) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{235}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *PushToken) GetProvider() PushProvider {
@@ -15566,7 +15897,7 @@ type PushPreferences struct {
 
 func (x *PushPreferences) Reset() {
 	*x = PushPreferences{}
-	mi := &file_stentor_v1_api_proto_msgTypes[236]
+	mi := &file_stentor_v1_api_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15578,7 +15909,7 @@ func (x *PushPreferences) String() string {
 func (*PushPreferences) ProtoMessage() {}
 
 func (x *PushPreferences) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[236]
+	mi := &file_stentor_v1_api_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15591,7 +15922,7 @@ func (x *PushPreferences) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushPreferences.ProtoReflect.Descriptor instead.
 func (*PushPreferences) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{236}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *PushPreferences) GetLevel() PushLevel {
@@ -15633,7 +15964,7 @@ type QuietHours struct {
 
 func (x *QuietHours) Reset() {
 	*x = QuietHours{}
-	mi := &file_stentor_v1_api_proto_msgTypes[237]
+	mi := &file_stentor_v1_api_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15645,7 +15976,7 @@ func (x *QuietHours) String() string {
 func (*QuietHours) ProtoMessage() {}
 
 func (x *QuietHours) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[237]
+	mi := &file_stentor_v1_api_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15658,7 +15989,7 @@ func (x *QuietHours) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuietHours.ProtoReflect.Descriptor instead.
 func (*QuietHours) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{237}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *QuietHours) GetStartMinute() uint32 {
@@ -15686,7 +16017,7 @@ type PushSettings struct {
 
 func (x *PushSettings) Reset() {
 	*x = PushSettings{}
-	mi := &file_stentor_v1_api_proto_msgTypes[238]
+	mi := &file_stentor_v1_api_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15698,7 +16029,7 @@ func (x *PushSettings) String() string {
 func (*PushSettings) ProtoMessage() {}
 
 func (x *PushSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[238]
+	mi := &file_stentor_v1_api_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15711,7 +16042,7 @@ func (x *PushSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushSettings.ProtoReflect.Descriptor instead.
 func (*PushSettings) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{238}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *PushSettings) GetPreferences() *PushPreferences {
@@ -15748,7 +16079,7 @@ type PushDevice struct {
 
 func (x *PushDevice) Reset() {
 	*x = PushDevice{}
-	mi := &file_stentor_v1_api_proto_msgTypes[239]
+	mi := &file_stentor_v1_api_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15760,7 +16091,7 @@ func (x *PushDevice) String() string {
 func (*PushDevice) ProtoMessage() {}
 
 func (x *PushDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[239]
+	mi := &file_stentor_v1_api_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15773,7 +16104,7 @@ func (x *PushDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushDevice.ProtoReflect.Descriptor instead.
 func (*PushDevice) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{239}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *PushDevice) GetDevice() string {
@@ -15819,7 +16150,7 @@ type GetPushKeyRequest struct {
 
 func (x *GetPushKeyRequest) Reset() {
 	*x = GetPushKeyRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[240]
+	mi := &file_stentor_v1_api_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15831,7 +16162,7 @@ func (x *GetPushKeyRequest) String() string {
 func (*GetPushKeyRequest) ProtoMessage() {}
 
 func (x *GetPushKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[240]
+	mi := &file_stentor_v1_api_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15844,7 +16175,7 @@ func (x *GetPushKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushKeyRequest.ProtoReflect.Descriptor instead.
 func (*GetPushKeyRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{240}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{243}
 }
 
 type GetPushKeyResponse struct {
@@ -15856,7 +16187,7 @@ type GetPushKeyResponse struct {
 
 func (x *GetPushKeyResponse) Reset() {
 	*x = GetPushKeyResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[241]
+	mi := &file_stentor_v1_api_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15868,7 +16199,7 @@ func (x *GetPushKeyResponse) String() string {
 func (*GetPushKeyResponse) ProtoMessage() {}
 
 func (x *GetPushKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[241]
+	mi := &file_stentor_v1_api_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15881,7 +16212,7 @@ func (x *GetPushKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushKeyResponse.ProtoReflect.Descriptor instead.
 func (*GetPushKeyResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{241}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *GetPushKeyResponse) GetVapidKey() string {
@@ -15906,7 +16237,7 @@ type RegisterPushRequest struct {
 
 func (x *RegisterPushRequest) Reset() {
 	*x = RegisterPushRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[242]
+	mi := &file_stentor_v1_api_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15918,7 +16249,7 @@ func (x *RegisterPushRequest) String() string {
 func (*RegisterPushRequest) ProtoMessage() {}
 
 func (x *RegisterPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[242]
+	mi := &file_stentor_v1_api_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15931,7 +16262,7 @@ func (x *RegisterPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterPushRequest.ProtoReflect.Descriptor instead.
 func (*RegisterPushRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{242}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *RegisterPushRequest) GetUser() string {
@@ -15979,7 +16310,7 @@ type UnregisterPushRequest struct {
 
 func (x *UnregisterPushRequest) Reset() {
 	*x = UnregisterPushRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[243]
+	mi := &file_stentor_v1_api_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15991,7 +16322,7 @@ func (x *UnregisterPushRequest) String() string {
 func (*UnregisterPushRequest) ProtoMessage() {}
 
 func (x *UnregisterPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[243]
+	mi := &file_stentor_v1_api_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16004,7 +16335,7 @@ func (x *UnregisterPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterPushRequest.ProtoReflect.Descriptor instead.
 func (*UnregisterPushRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{243}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *UnregisterPushRequest) GetUser() string {
@@ -16031,7 +16362,7 @@ type GetPushSettingsRequest struct {
 
 func (x *GetPushSettingsRequest) Reset() {
 	*x = GetPushSettingsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[244]
+	mi := &file_stentor_v1_api_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16043,7 +16374,7 @@ func (x *GetPushSettingsRequest) String() string {
 func (*GetPushSettingsRequest) ProtoMessage() {}
 
 func (x *GetPushSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[244]
+	mi := &file_stentor_v1_api_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16056,7 +16387,7 @@ func (x *GetPushSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetPushSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{244}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *GetPushSettingsRequest) GetUser() string {
@@ -16088,7 +16419,7 @@ type SetPushPreferencesRequest struct {
 
 func (x *SetPushPreferencesRequest) Reset() {
 	*x = SetPushPreferencesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[245]
+	mi := &file_stentor_v1_api_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16100,7 +16431,7 @@ func (x *SetPushPreferencesRequest) String() string {
 func (*SetPushPreferencesRequest) ProtoMessage() {}
 
 func (x *SetPushPreferencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[245]
+	mi := &file_stentor_v1_api_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16113,7 +16444,7 @@ func (x *SetPushPreferencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPushPreferencesRequest.ProtoReflect.Descriptor instead.
 func (*SetPushPreferencesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{245}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *SetPushPreferencesRequest) GetUser() string {
@@ -16163,7 +16494,7 @@ type ExplainPushRequest struct {
 
 func (x *ExplainPushRequest) Reset() {
 	*x = ExplainPushRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[246]
+	mi := &file_stentor_v1_api_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16175,7 +16506,7 @@ func (x *ExplainPushRequest) String() string {
 func (*ExplainPushRequest) ProtoMessage() {}
 
 func (x *ExplainPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[246]
+	mi := &file_stentor_v1_api_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16188,7 +16519,7 @@ func (x *ExplainPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPushRequest.ProtoReflect.Descriptor instead.
 func (*ExplainPushRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{246}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *ExplainPushRequest) GetUser() string {
@@ -16221,7 +16552,7 @@ type ExplainPushResponse struct {
 
 func (x *ExplainPushResponse) Reset() {
 	*x = ExplainPushResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[247]
+	mi := &file_stentor_v1_api_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16233,7 +16564,7 @@ func (x *ExplainPushResponse) String() string {
 func (*ExplainPushResponse) ProtoMessage() {}
 
 func (x *ExplainPushResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[247]
+	mi := &file_stentor_v1_api_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16246,7 +16577,7 @@ func (x *ExplainPushResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPushResponse.ProtoReflect.Descriptor instead.
 func (*ExplainPushResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{247}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *ExplainPushResponse) GetDevices() []*PushDecision {
@@ -16270,7 +16601,7 @@ type PushDecision struct {
 
 func (x *PushDecision) Reset() {
 	*x = PushDecision{}
-	mi := &file_stentor_v1_api_proto_msgTypes[248]
+	mi := &file_stentor_v1_api_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16282,7 +16613,7 @@ func (x *PushDecision) String() string {
 func (*PushDecision) ProtoMessage() {}
 
 func (x *PushDecision) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[248]
+	mi := &file_stentor_v1_api_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16295,7 +16626,7 @@ func (x *PushDecision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushDecision.ProtoReflect.Descriptor instead.
 func (*PushDecision) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{248}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *PushDecision) GetDevice() string {
@@ -16354,7 +16685,7 @@ type PushAttempt struct {
 
 func (x *PushAttempt) Reset() {
 	*x = PushAttempt{}
-	mi := &file_stentor_v1_api_proto_msgTypes[249]
+	mi := &file_stentor_v1_api_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16366,7 +16697,7 @@ func (x *PushAttempt) String() string {
 func (*PushAttempt) ProtoMessage() {}
 
 func (x *PushAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[249]
+	mi := &file_stentor_v1_api_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16379,7 +16710,7 @@ func (x *PushAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushAttempt.ProtoReflect.Descriptor instead.
 func (*PushAttempt) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{249}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *PushAttempt) GetDevice() string {
@@ -16428,7 +16759,7 @@ type TestPushRequest struct {
 
 func (x *TestPushRequest) Reset() {
 	*x = TestPushRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[250]
+	mi := &file_stentor_v1_api_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16440,7 +16771,7 @@ func (x *TestPushRequest) String() string {
 func (*TestPushRequest) ProtoMessage() {}
 
 func (x *TestPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[250]
+	mi := &file_stentor_v1_api_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16453,7 +16784,7 @@ func (x *TestPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestPushRequest.ProtoReflect.Descriptor instead.
 func (*TestPushRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{250}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *TestPushRequest) GetUser() string {
@@ -16479,7 +16810,7 @@ type TestPushResponse struct {
 
 func (x *TestPushResponse) Reset() {
 	*x = TestPushResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[251]
+	mi := &file_stentor_v1_api_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16491,7 +16822,7 @@ func (x *TestPushResponse) String() string {
 func (*TestPushResponse) ProtoMessage() {}
 
 func (x *TestPushResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[251]
+	mi := &file_stentor_v1_api_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16504,7 +16835,7 @@ func (x *TestPushResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestPushResponse.ProtoReflect.Descriptor instead.
 func (*TestPushResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{251}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *TestPushResponse) GetAttempts() []*PushAttempt {
@@ -16545,7 +16876,7 @@ type PushPayload struct {
 
 func (x *PushPayload) Reset() {
 	*x = PushPayload{}
-	mi := &file_stentor_v1_api_proto_msgTypes[252]
+	mi := &file_stentor_v1_api_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16557,7 +16888,7 @@ func (x *PushPayload) String() string {
 func (*PushPayload) ProtoMessage() {}
 
 func (x *PushPayload) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[252]
+	mi := &file_stentor_v1_api_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16570,7 +16901,7 @@ func (x *PushPayload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushPayload.ProtoReflect.Descriptor instead.
 func (*PushPayload) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{252}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *PushPayload) GetApp() string {
@@ -16714,7 +17045,7 @@ type GetPushDeliveryRequest struct {
 
 func (x *GetPushDeliveryRequest) Reset() {
 	*x = GetPushDeliveryRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[253]
+	mi := &file_stentor_v1_api_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16726,7 +17057,7 @@ func (x *GetPushDeliveryRequest) String() string {
 func (*GetPushDeliveryRequest) ProtoMessage() {}
 
 func (x *GetPushDeliveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[253]
+	mi := &file_stentor_v1_api_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16739,7 +17070,7 @@ func (x *GetPushDeliveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushDeliveryRequest.ProtoReflect.Descriptor instead.
 func (*GetPushDeliveryRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{253}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{256}
 }
 
 // Unset fields are unchanged. Refused with BAD_TIME, MALFORMED or ADDRESS_DENIED.
@@ -16755,7 +17086,7 @@ type SetPushDeliveryRequest struct {
 
 func (x *SetPushDeliveryRequest) Reset() {
 	*x = SetPushDeliveryRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[254]
+	mi := &file_stentor_v1_api_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16767,7 +17098,7 @@ func (x *SetPushDeliveryRequest) String() string {
 func (*SetPushDeliveryRequest) ProtoMessage() {}
 
 func (x *SetPushDeliveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[254]
+	mi := &file_stentor_v1_api_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16780,7 +17111,7 @@ func (x *SetPushDeliveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPushDeliveryRequest.ProtoReflect.Descriptor instead.
 func (*SetPushDeliveryRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{254}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *SetPushDeliveryRequest) GetDelayMs() uint32 {
@@ -16817,7 +17148,7 @@ type PushDelivery struct {
 
 func (x *PushDelivery) Reset() {
 	*x = PushDelivery{}
-	mi := &file_stentor_v1_api_proto_msgTypes[255]
+	mi := &file_stentor_v1_api_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16829,7 +17160,7 @@ func (x *PushDelivery) String() string {
 func (*PushDelivery) ProtoMessage() {}
 
 func (x *PushDelivery) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[255]
+	mi := &file_stentor_v1_api_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16842,7 +17173,7 @@ func (x *PushDelivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushDelivery.ProtoReflect.Descriptor instead.
 func (*PushDelivery) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{255}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *PushDelivery) GetActive() bool {
@@ -16888,7 +17219,7 @@ type GetPushProvidersRequest struct {
 
 func (x *GetPushProvidersRequest) Reset() {
 	*x = GetPushProvidersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[256]
+	mi := &file_stentor_v1_api_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16900,7 +17231,7 @@ func (x *GetPushProvidersRequest) String() string {
 func (*GetPushProvidersRequest) ProtoMessage() {}
 
 func (x *GetPushProvidersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[256]
+	mi := &file_stentor_v1_api_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16913,7 +17244,7 @@ func (x *GetPushProvidersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushProvidersRequest.ProtoReflect.Descriptor instead.
 func (*GetPushProvidersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{256}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{259}
 }
 
 // A section that is not set stays as it is.
@@ -16930,7 +17261,7 @@ type SetPushProvidersRequest struct {
 
 func (x *SetPushProvidersRequest) Reset() {
 	*x = SetPushProvidersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[257]
+	mi := &file_stentor_v1_api_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16942,7 +17273,7 @@ func (x *SetPushProvidersRequest) String() string {
 func (*SetPushProvidersRequest) ProtoMessage() {}
 
 func (x *SetPushProvidersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[257]
+	mi := &file_stentor_v1_api_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16955,7 +17286,7 @@ func (x *SetPushProvidersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPushProvidersRequest.ProtoReflect.Descriptor instead.
 func (*SetPushProvidersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{257}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *SetPushProvidersRequest) GetVapid() *SetVapid {
@@ -17005,7 +17336,7 @@ type SetVapid struct {
 
 func (x *SetVapid) Reset() {
 	*x = SetVapid{}
-	mi := &file_stentor_v1_api_proto_msgTypes[258]
+	mi := &file_stentor_v1_api_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17017,7 +17348,7 @@ func (x *SetVapid) String() string {
 func (*SetVapid) ProtoMessage() {}
 
 func (x *SetVapid) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[258]
+	mi := &file_stentor_v1_api_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17030,7 +17361,7 @@ func (x *SetVapid) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVapid.ProtoReflect.Descriptor instead.
 func (*SetVapid) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{258}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *SetVapid) GetSubject() string {
@@ -17068,7 +17399,7 @@ type SetApns struct {
 
 func (x *SetApns) Reset() {
 	*x = SetApns{}
-	mi := &file_stentor_v1_api_proto_msgTypes[259]
+	mi := &file_stentor_v1_api_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17080,7 +17411,7 @@ func (x *SetApns) String() string {
 func (*SetApns) ProtoMessage() {}
 
 func (x *SetApns) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[259]
+	mi := &file_stentor_v1_api_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17093,7 +17424,7 @@ func (x *SetApns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetApns.ProtoReflect.Descriptor instead.
 func (*SetApns) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{259}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *SetApns) GetTeamId() string {
@@ -17149,7 +17480,7 @@ type SetFcm struct {
 
 func (x *SetFcm) Reset() {
 	*x = SetFcm{}
-	mi := &file_stentor_v1_api_proto_msgTypes[260]
+	mi := &file_stentor_v1_api_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17161,7 +17492,7 @@ func (x *SetFcm) String() string {
 func (*SetFcm) ProtoMessage() {}
 
 func (x *SetFcm) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[260]
+	mi := &file_stentor_v1_api_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17174,7 +17505,7 @@ func (x *SetFcm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFcm.ProtoReflect.Descriptor instead.
 func (*SetFcm) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{260}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *SetFcm) GetServiceAccount() string {
@@ -17210,7 +17541,7 @@ type PushProviders struct {
 
 func (x *PushProviders) Reset() {
 	*x = PushProviders{}
-	mi := &file_stentor_v1_api_proto_msgTypes[261]
+	mi := &file_stentor_v1_api_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17222,7 +17553,7 @@ func (x *PushProviders) String() string {
 func (*PushProviders) ProtoMessage() {}
 
 func (x *PushProviders) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[261]
+	mi := &file_stentor_v1_api_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17235,7 +17566,7 @@ func (x *PushProviders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushProviders.ProtoReflect.Descriptor instead.
 func (*PushProviders) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{261}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *PushProviders) GetWebPush() *WebPushProvider {
@@ -17269,7 +17600,7 @@ type WebPushProvider struct {
 
 func (x *WebPushProvider) Reset() {
 	*x = WebPushProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[262]
+	mi := &file_stentor_v1_api_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17281,7 +17612,7 @@ func (x *WebPushProvider) String() string {
 func (*WebPushProvider) ProtoMessage() {}
 
 func (x *WebPushProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[262]
+	mi := &file_stentor_v1_api_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17294,7 +17625,7 @@ func (x *WebPushProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebPushProvider.ProtoReflect.Descriptor instead.
 func (*WebPushProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{262}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *WebPushProvider) GetPublicKey() string {
@@ -17324,7 +17655,7 @@ type ApnsProvider struct {
 
 func (x *ApnsProvider) Reset() {
 	*x = ApnsProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[263]
+	mi := &file_stentor_v1_api_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17336,7 +17667,7 @@ func (x *ApnsProvider) String() string {
 func (*ApnsProvider) ProtoMessage() {}
 
 func (x *ApnsProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[263]
+	mi := &file_stentor_v1_api_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17349,7 +17680,7 @@ func (x *ApnsProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApnsProvider.ProtoReflect.Descriptor instead.
 func (*ApnsProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{263}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *ApnsProvider) GetTeamId() string {
@@ -17400,7 +17731,7 @@ type FcmProvider struct {
 
 func (x *FcmProvider) Reset() {
 	*x = FcmProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[264]
+	mi := &file_stentor_v1_api_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17412,7 +17743,7 @@ func (x *FcmProvider) String() string {
 func (*FcmProvider) ProtoMessage() {}
 
 func (x *FcmProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[264]
+	mi := &file_stentor_v1_api_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17425,7 +17756,7 @@ func (x *FcmProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FcmProvider.ProtoReflect.Descriptor instead.
 func (*FcmProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{264}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *FcmProvider) GetProjectId() string {
@@ -17482,7 +17813,7 @@ type SearchRequest struct {
 
 func (x *SearchRequest) Reset() {
 	*x = SearchRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[265]
+	mi := &file_stentor_v1_api_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17494,7 +17825,7 @@ func (x *SearchRequest) String() string {
 func (*SearchRequest) ProtoMessage() {}
 
 func (x *SearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[265]
+	mi := &file_stentor_v1_api_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17507,7 +17838,7 @@ func (x *SearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchRequest.ProtoReflect.Descriptor instead.
 func (*SearchRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{265}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *SearchRequest) GetQuery() string {
@@ -17592,7 +17923,7 @@ type SearchResponse struct {
 
 func (x *SearchResponse) Reset() {
 	*x = SearchResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[266]
+	mi := &file_stentor_v1_api_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17604,7 +17935,7 @@ func (x *SearchResponse) String() string {
 func (*SearchResponse) ProtoMessage() {}
 
 func (x *SearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[266]
+	mi := &file_stentor_v1_api_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17617,7 +17948,7 @@ func (x *SearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResponse.ProtoReflect.Descriptor instead.
 func (*SearchResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{266}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *SearchResponse) GetHits() []*SearchHit {
@@ -17661,7 +17992,7 @@ type SearchHit struct {
 
 func (x *SearchHit) Reset() {
 	*x = SearchHit{}
-	mi := &file_stentor_v1_api_proto_msgTypes[267]
+	mi := &file_stentor_v1_api_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17673,7 +18004,7 @@ func (x *SearchHit) String() string {
 func (*SearchHit) ProtoMessage() {}
 
 func (x *SearchHit) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[267]
+	mi := &file_stentor_v1_api_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17686,7 +18017,7 @@ func (x *SearchHit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchHit.ProtoReflect.Descriptor instead.
 func (*SearchHit) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{267}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *SearchHit) GetConversation() string {
@@ -17735,7 +18066,7 @@ type Highlight struct {
 
 func (x *Highlight) Reset() {
 	*x = Highlight{}
-	mi := &file_stentor_v1_api_proto_msgTypes[268]
+	mi := &file_stentor_v1_api_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17747,7 +18078,7 @@ func (x *Highlight) String() string {
 func (*Highlight) ProtoMessage() {}
 
 func (x *Highlight) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[268]
+	mi := &file_stentor_v1_api_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17760,7 +18091,7 @@ func (x *Highlight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Highlight.ProtoReflect.Descriptor instead.
 func (*Highlight) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{268}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *Highlight) GetStart() uint32 {
@@ -17785,7 +18116,7 @@ type GetSearchStatusRequest struct {
 
 func (x *GetSearchStatusRequest) Reset() {
 	*x = GetSearchStatusRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[269]
+	mi := &file_stentor_v1_api_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17797,7 +18128,7 @@ func (x *GetSearchStatusRequest) String() string {
 func (*GetSearchStatusRequest) ProtoMessage() {}
 
 func (x *GetSearchStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[269]
+	mi := &file_stentor_v1_api_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17810,7 +18141,7 @@ func (x *GetSearchStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSearchStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetSearchStatusRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{269}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{272}
 }
 
 // While apps are isolated, an app's admin gets only `state`.
@@ -17831,7 +18162,7 @@ type SearchStatus struct {
 
 func (x *SearchStatus) Reset() {
 	*x = SearchStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[270]
+	mi := &file_stentor_v1_api_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17843,7 +18174,7 @@ func (x *SearchStatus) String() string {
 func (*SearchStatus) ProtoMessage() {}
 
 func (x *SearchStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[270]
+	mi := &file_stentor_v1_api_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17856,7 +18187,7 @@ func (x *SearchStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchStatus.ProtoReflect.Descriptor instead.
 func (*SearchStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{270}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *SearchStatus) GetState() string {
@@ -17934,7 +18265,7 @@ type ChangeSearchRequest struct {
 
 func (x *ChangeSearchRequest) Reset() {
 	*x = ChangeSearchRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[271]
+	mi := &file_stentor_v1_api_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17946,7 +18277,7 @@ func (x *ChangeSearchRequest) String() string {
 func (*ChangeSearchRequest) ProtoMessage() {}
 
 func (x *ChangeSearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[271]
+	mi := &file_stentor_v1_api_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17959,7 +18290,7 @@ func (x *ChangeSearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSearchRequest.ProtoReflect.Descriptor instead.
 func (*ChangeSearchRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{271}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *ChangeSearchRequest) GetEnabled() bool {
@@ -17991,7 +18322,7 @@ type ChangeSearchResponse struct {
 
 func (x *ChangeSearchResponse) Reset() {
 	*x = ChangeSearchResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[272]
+	mi := &file_stentor_v1_api_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18003,7 +18334,7 @@ func (x *ChangeSearchResponse) String() string {
 func (*ChangeSearchResponse) ProtoMessage() {}
 
 func (x *ChangeSearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[272]
+	mi := &file_stentor_v1_api_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18016,7 +18347,7 @@ func (x *ChangeSearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSearchResponse.ProtoReflect.Descriptor instead.
 func (*ChangeSearchResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{272}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{275}
 }
 
 type GetContentChecksRequest struct {
@@ -18027,7 +18358,7 @@ type GetContentChecksRequest struct {
 
 func (x *GetContentChecksRequest) Reset() {
 	*x = GetContentChecksRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[273]
+	mi := &file_stentor_v1_api_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18039,7 +18370,7 @@ func (x *GetContentChecksRequest) String() string {
 func (*GetContentChecksRequest) ProtoMessage() {}
 
 func (x *GetContentChecksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[273]
+	mi := &file_stentor_v1_api_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18052,7 +18383,7 @@ func (x *GetContentChecksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContentChecksRequest.ProtoReflect.Descriptor instead.
 func (*GetContentChecksRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{273}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{276}
 }
 
 // What users' messages must pass. Admin tokens are exempt.
@@ -18066,7 +18397,7 @@ type ContentChecks struct {
 
 func (x *ContentChecks) Reset() {
 	*x = ContentChecks{}
-	mi := &file_stentor_v1_api_proto_msgTypes[274]
+	mi := &file_stentor_v1_api_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18078,7 +18409,7 @@ func (x *ContentChecks) String() string {
 func (*ContentChecks) ProtoMessage() {}
 
 func (x *ContentChecks) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[274]
+	mi := &file_stentor_v1_api_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18091,7 +18422,7 @@ func (x *ContentChecks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentChecks.ProtoReflect.Descriptor instead.
 func (*ContentChecks) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{274}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *ContentChecks) GetFilters() []*WordFilter {
@@ -18120,7 +18451,7 @@ type WordFilter struct {
 
 func (x *WordFilter) Reset() {
 	*x = WordFilter{}
-	mi := &file_stentor_v1_api_proto_msgTypes[275]
+	mi := &file_stentor_v1_api_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18132,7 +18463,7 @@ func (x *WordFilter) String() string {
 func (*WordFilter) ProtoMessage() {}
 
 func (x *WordFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[275]
+	mi := &file_stentor_v1_api_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18145,7 +18476,7 @@ func (x *WordFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WordFilter.ProtoReflect.Descriptor instead.
 func (*WordFilter) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{275}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{278}
 }
 
 func (x *WordFilter) GetName() string {
@@ -18179,7 +18510,7 @@ type PutWordFilterRequest struct {
 
 func (x *PutWordFilterRequest) Reset() {
 	*x = PutWordFilterRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[276]
+	mi := &file_stentor_v1_api_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18191,7 +18522,7 @@ func (x *PutWordFilterRequest) String() string {
 func (*PutWordFilterRequest) ProtoMessage() {}
 
 func (x *PutWordFilterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[276]
+	mi := &file_stentor_v1_api_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18204,7 +18535,7 @@ func (x *PutWordFilterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWordFilterRequest.ProtoReflect.Descriptor instead.
 func (*PutWordFilterRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{276}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{279}
 }
 
 func (x *PutWordFilterRequest) GetFilter() *WordFilter {
@@ -18225,7 +18556,7 @@ type SendHook struct {
 
 func (x *SendHook) Reset() {
 	*x = SendHook{}
-	mi := &file_stentor_v1_api_proto_msgTypes[277]
+	mi := &file_stentor_v1_api_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18237,7 +18568,7 @@ func (x *SendHook) String() string {
 func (*SendHook) ProtoMessage() {}
 
 func (x *SendHook) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[277]
+	mi := &file_stentor_v1_api_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18250,7 +18581,7 @@ func (x *SendHook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendHook.ProtoReflect.Descriptor instead.
 func (*SendHook) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{277}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{280}
 }
 
 func (x *SendHook) GetUrl() string {
@@ -18286,7 +18617,7 @@ type SetSendHookRequest struct {
 
 func (x *SetSendHookRequest) Reset() {
 	*x = SetSendHookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[278]
+	mi := &file_stentor_v1_api_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18298,7 +18629,7 @@ func (x *SetSendHookRequest) String() string {
 func (*SetSendHookRequest) ProtoMessage() {}
 
 func (x *SetSendHookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[278]
+	mi := &file_stentor_v1_api_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18311,7 +18642,7 @@ func (x *SetSendHookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSendHookRequest.ProtoReflect.Descriptor instead.
 func (*SetSendHookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{278}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{281}
 }
 
 func (x *SetSendHookRequest) GetHook() *SendHook {
@@ -18344,7 +18675,7 @@ type SetSendHookResponse struct {
 
 func (x *SetSendHookResponse) Reset() {
 	*x = SetSendHookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[279]
+	mi := &file_stentor_v1_api_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18356,7 +18687,7 @@ func (x *SetSendHookResponse) String() string {
 func (*SetSendHookResponse) ProtoMessage() {}
 
 func (x *SetSendHookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[279]
+	mi := &file_stentor_v1_api_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18369,7 +18700,7 @@ func (x *SetSendHookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSendHookResponse.ProtoReflect.Descriptor instead.
 func (*SetSendHookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{279}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{282}
 }
 
 func (x *SetSendHookResponse) GetSecret() string {
@@ -18395,7 +18726,7 @@ type ReportRequest struct {
 
 func (x *ReportRequest) Reset() {
 	*x = ReportRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[280]
+	mi := &file_stentor_v1_api_proto_msgTypes[283]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18407,7 +18738,7 @@ func (x *ReportRequest) String() string {
 func (*ReportRequest) ProtoMessage() {}
 
 func (x *ReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[280]
+	mi := &file_stentor_v1_api_proto_msgTypes[283]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18420,7 +18751,7 @@ func (x *ReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
 func (*ReportRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{280}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{283}
 }
 
 func (x *ReportRequest) GetConversation() string {
@@ -18473,7 +18804,7 @@ type ReportResponse struct {
 
 func (x *ReportResponse) Reset() {
 	*x = ReportResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[281]
+	mi := &file_stentor_v1_api_proto_msgTypes[284]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18485,7 +18816,7 @@ func (x *ReportResponse) String() string {
 func (*ReportResponse) ProtoMessage() {}
 
 func (x *ReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[281]
+	mi := &file_stentor_v1_api_proto_msgTypes[284]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18498,7 +18829,7 @@ func (x *ReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportResponse.ProtoReflect.Descriptor instead.
 func (*ReportResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{281}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{284}
 }
 
 // One call of Moderation/Report.
@@ -18515,7 +18846,7 @@ type Complaint struct {
 
 func (x *Complaint) Reset() {
 	*x = Complaint{}
-	mi := &file_stentor_v1_api_proto_msgTypes[282]
+	mi := &file_stentor_v1_api_proto_msgTypes[285]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18527,7 +18858,7 @@ func (x *Complaint) String() string {
 func (*Complaint) ProtoMessage() {}
 
 func (x *Complaint) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[282]
+	mi := &file_stentor_v1_api_proto_msgTypes[285]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18540,7 +18871,7 @@ func (x *Complaint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Complaint.ProtoReflect.Descriptor instead.
 func (*Complaint) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{282}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{285}
 }
 
 func (x *Complaint) GetReporter() string {
@@ -18593,7 +18924,7 @@ type Resolution struct {
 
 func (x *Resolution) Reset() {
 	*x = Resolution{}
-	mi := &file_stentor_v1_api_proto_msgTypes[283]
+	mi := &file_stentor_v1_api_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18605,7 +18936,7 @@ func (x *Resolution) String() string {
 func (*Resolution) ProtoMessage() {}
 
 func (x *Resolution) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[283]
+	mi := &file_stentor_v1_api_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18618,7 +18949,7 @@ func (x *Resolution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resolution.ProtoReflect.Descriptor instead.
 func (*Resolution) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{283}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{286}
 }
 
 func (x *Resolution) GetRemoveMessage() bool {
@@ -18682,7 +19013,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_stentor_v1_api_proto_msgTypes[284]
+	mi := &file_stentor_v1_api_proto_msgTypes[287]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18694,7 +19025,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[284]
+	mi := &file_stentor_v1_api_proto_msgTypes[287]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18707,7 +19038,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{284}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{287}
 }
 
 func (x *Report) GetId() uint64 {
@@ -18796,7 +19127,7 @@ type ListReportsRequest struct {
 
 func (x *ListReportsRequest) Reset() {
 	*x = ListReportsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[285]
+	mi := &file_stentor_v1_api_proto_msgTypes[288]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18808,7 +19139,7 @@ func (x *ListReportsRequest) String() string {
 func (*ListReportsRequest) ProtoMessage() {}
 
 func (x *ListReportsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[285]
+	mi := &file_stentor_v1_api_proto_msgTypes[288]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18821,7 +19152,7 @@ func (x *ListReportsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReportsRequest.ProtoReflect.Descriptor instead.
 func (*ListReportsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{285}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{288}
 }
 
 func (x *ListReportsRequest) GetResolved() bool {
@@ -18884,7 +19215,7 @@ type ListReportsResponse struct {
 
 func (x *ListReportsResponse) Reset() {
 	*x = ListReportsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[286]
+	mi := &file_stentor_v1_api_proto_msgTypes[289]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18896,7 +19227,7 @@ func (x *ListReportsResponse) String() string {
 func (*ListReportsResponse) ProtoMessage() {}
 
 func (x *ListReportsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[286]
+	mi := &file_stentor_v1_api_proto_msgTypes[289]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18909,7 +19240,7 @@ func (x *ListReportsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReportsResponse.ProtoReflect.Descriptor instead.
 func (*ListReportsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{286}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{289}
 }
 
 func (x *ListReportsResponse) GetReports() []*Report {
@@ -18941,7 +19272,7 @@ type CountReportsRequest struct {
 
 func (x *CountReportsRequest) Reset() {
 	*x = CountReportsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[287]
+	mi := &file_stentor_v1_api_proto_msgTypes[290]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18953,7 +19284,7 @@ func (x *CountReportsRequest) String() string {
 func (*CountReportsRequest) ProtoMessage() {}
 
 func (x *CountReportsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[287]
+	mi := &file_stentor_v1_api_proto_msgTypes[290]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18966,7 +19297,7 @@ func (x *CountReportsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountReportsRequest.ProtoReflect.Descriptor instead.
 func (*CountReportsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{287}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{290}
 }
 
 type CountReportsResponse struct {
@@ -18978,7 +19309,7 @@ type CountReportsResponse struct {
 
 func (x *CountReportsResponse) Reset() {
 	*x = CountReportsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[288]
+	mi := &file_stentor_v1_api_proto_msgTypes[291]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18990,7 +19321,7 @@ func (x *CountReportsResponse) String() string {
 func (*CountReportsResponse) ProtoMessage() {}
 
 func (x *CountReportsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[288]
+	mi := &file_stentor_v1_api_proto_msgTypes[291]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19003,7 +19334,7 @@ func (x *CountReportsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountReportsResponse.ProtoReflect.Descriptor instead.
 func (*CountReportsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{288}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{291}
 }
 
 func (x *CountReportsResponse) GetOpen() uint32 {
@@ -19023,7 +19354,7 @@ type GetReportRequest struct {
 
 func (x *GetReportRequest) Reset() {
 	*x = GetReportRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[289]
+	mi := &file_stentor_v1_api_proto_msgTypes[292]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19035,7 +19366,7 @@ func (x *GetReportRequest) String() string {
 func (*GetReportRequest) ProtoMessage() {}
 
 func (x *GetReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[289]
+	mi := &file_stentor_v1_api_proto_msgTypes[292]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19048,7 +19379,7 @@ func (x *GetReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReportRequest.ProtoReflect.Descriptor instead.
 func (*GetReportRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{289}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{292}
 }
 
 func (x *GetReportRequest) GetId() uint64 {
@@ -19071,7 +19402,7 @@ type GetReportResponse struct {
 
 func (x *GetReportResponse) Reset() {
 	*x = GetReportResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[290]
+	mi := &file_stentor_v1_api_proto_msgTypes[293]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19083,7 +19414,7 @@ func (x *GetReportResponse) String() string {
 func (*GetReportResponse) ProtoMessage() {}
 
 func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[290]
+	mi := &file_stentor_v1_api_proto_msgTypes[293]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19096,7 +19427,7 @@ func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReportResponse.ProtoReflect.Descriptor instead.
 func (*GetReportResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{290}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{293}
 }
 
 func (x *GetReportResponse) GetReport() *Report {
@@ -19135,7 +19466,7 @@ type ResolveReportRequest struct {
 
 func (x *ResolveReportRequest) Reset() {
 	*x = ResolveReportRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[291]
+	mi := &file_stentor_v1_api_proto_msgTypes[294]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19147,7 +19478,7 @@ func (x *ResolveReportRequest) String() string {
 func (*ResolveReportRequest) ProtoMessage() {}
 
 func (x *ResolveReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[291]
+	mi := &file_stentor_v1_api_proto_msgTypes[294]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19160,7 +19491,7 @@ func (x *ResolveReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveReportRequest.ProtoReflect.Descriptor instead.
 func (*ResolveReportRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{291}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{294}
 }
 
 func (x *ResolveReportRequest) GetId() uint64 {
@@ -19227,7 +19558,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_stentor_v1_api_proto_msgTypes[292]
+	mi := &file_stentor_v1_api_proto_msgTypes[295]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19239,7 +19570,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[292]
+	mi := &file_stentor_v1_api_proto_msgTypes[295]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19252,7 +19583,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{292}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{295}
 }
 
 func (x *AuditRecord) GetId() uint64 {
@@ -19364,7 +19695,7 @@ type ListAuditRecordsRequest struct {
 
 func (x *ListAuditRecordsRequest) Reset() {
 	*x = ListAuditRecordsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[293]
+	mi := &file_stentor_v1_api_proto_msgTypes[296]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19376,7 +19707,7 @@ func (x *ListAuditRecordsRequest) String() string {
 func (*ListAuditRecordsRequest) ProtoMessage() {}
 
 func (x *ListAuditRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[293]
+	mi := &file_stentor_v1_api_proto_msgTypes[296]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19389,7 +19720,7 @@ func (x *ListAuditRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditRecordsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{293}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{296}
 }
 
 func (x *ListAuditRecordsRequest) GetCluster() bool {
@@ -19466,7 +19797,7 @@ type ListAuditRecordsResponse struct {
 
 func (x *ListAuditRecordsResponse) Reset() {
 	*x = ListAuditRecordsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[294]
+	mi := &file_stentor_v1_api_proto_msgTypes[297]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19478,7 +19809,7 @@ func (x *ListAuditRecordsResponse) String() string {
 func (*ListAuditRecordsResponse) ProtoMessage() {}
 
 func (x *ListAuditRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[294]
+	mi := &file_stentor_v1_api_proto_msgTypes[297]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19491,7 +19822,7 @@ func (x *ListAuditRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditRecordsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{294}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{297}
 }
 
 func (x *ListAuditRecordsResponse) GetRecords() []*AuditRecord {
@@ -19525,7 +19856,7 @@ type SetAuditRetentionRequest struct {
 
 func (x *SetAuditRetentionRequest) Reset() {
 	*x = SetAuditRetentionRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[295]
+	mi := &file_stentor_v1_api_proto_msgTypes[298]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19537,7 +19868,7 @@ func (x *SetAuditRetentionRequest) String() string {
 func (*SetAuditRetentionRequest) ProtoMessage() {}
 
 func (x *SetAuditRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[295]
+	mi := &file_stentor_v1_api_proto_msgTypes[298]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19550,7 +19881,7 @@ func (x *SetAuditRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuditRetentionRequest.ProtoReflect.Descriptor instead.
 func (*SetAuditRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{295}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{298}
 }
 
 func (x *SetAuditRetentionRequest) GetRetentionMs() uint64 {
@@ -19568,7 +19899,7 @@ type SetAuditRetentionResponse struct {
 
 func (x *SetAuditRetentionResponse) Reset() {
 	*x = SetAuditRetentionResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[296]
+	mi := &file_stentor_v1_api_proto_msgTypes[299]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19580,7 +19911,7 @@ func (x *SetAuditRetentionResponse) String() string {
 func (*SetAuditRetentionResponse) ProtoMessage() {}
 
 func (x *SetAuditRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[296]
+	mi := &file_stentor_v1_api_proto_msgTypes[299]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19593,7 +19924,7 @@ func (x *SetAuditRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuditRetentionResponse.ProtoReflect.Descriptor instead.
 func (*SetAuditRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{296}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{299}
 }
 
 // A running call.
@@ -19616,7 +19947,7 @@ type CallState struct {
 
 func (x *CallState) Reset() {
 	*x = CallState{}
-	mi := &file_stentor_v1_api_proto_msgTypes[297]
+	mi := &file_stentor_v1_api_proto_msgTypes[300]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19628,7 +19959,7 @@ func (x *CallState) String() string {
 func (*CallState) ProtoMessage() {}
 
 func (x *CallState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[297]
+	mi := &file_stentor_v1_api_proto_msgTypes[300]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19641,7 +19972,7 @@ func (x *CallState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallState.ProtoReflect.Descriptor instead.
 func (*CallState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{297}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{300}
 }
 
 func (x *CallState) GetCall() uint64 {
@@ -19732,7 +20063,7 @@ type CallDevice struct {
 
 func (x *CallDevice) Reset() {
 	*x = CallDevice{}
-	mi := &file_stentor_v1_api_proto_msgTypes[298]
+	mi := &file_stentor_v1_api_proto_msgTypes[301]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19744,7 +20075,7 @@ func (x *CallDevice) String() string {
 func (*CallDevice) ProtoMessage() {}
 
 func (x *CallDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[298]
+	mi := &file_stentor_v1_api_proto_msgTypes[301]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19757,7 +20088,7 @@ func (x *CallDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallDevice.ProtoReflect.Descriptor instead.
 func (*CallDevice) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{298}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{301}
 }
 
 func (x *CallDevice) GetUser() string {
@@ -19799,7 +20130,7 @@ type StartCallRequest struct {
 
 func (x *StartCallRequest) Reset() {
 	*x = StartCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[299]
+	mi := &file_stentor_v1_api_proto_msgTypes[302]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19811,7 +20142,7 @@ func (x *StartCallRequest) String() string {
 func (*StartCallRequest) ProtoMessage() {}
 
 func (x *StartCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[299]
+	mi := &file_stentor_v1_api_proto_msgTypes[302]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19824,7 +20155,7 @@ func (x *StartCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartCallRequest.ProtoReflect.Descriptor instead.
 func (*StartCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{299}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{302}
 }
 
 func (x *StartCallRequest) GetConversation() string {
@@ -19897,7 +20228,7 @@ type JoinCallRequest struct {
 
 func (x *JoinCallRequest) Reset() {
 	*x = JoinCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[300]
+	mi := &file_stentor_v1_api_proto_msgTypes[303]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19909,7 +20240,7 @@ func (x *JoinCallRequest) String() string {
 func (*JoinCallRequest) ProtoMessage() {}
 
 func (x *JoinCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[300]
+	mi := &file_stentor_v1_api_proto_msgTypes[303]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19922,7 +20253,7 @@ func (x *JoinCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinCallRequest.ProtoReflect.Descriptor instead.
 func (*JoinCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{300}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{303}
 }
 
 func (x *JoinCallRequest) GetConversation() string {
@@ -19967,7 +20298,7 @@ type JoinCallResponse struct {
 
 func (x *JoinCallResponse) Reset() {
 	*x = JoinCallResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[301]
+	mi := &file_stentor_v1_api_proto_msgTypes[304]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19979,7 +20310,7 @@ func (x *JoinCallResponse) String() string {
 func (*JoinCallResponse) ProtoMessage() {}
 
 func (x *JoinCallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[301]
+	mi := &file_stentor_v1_api_proto_msgTypes[304]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19992,7 +20323,7 @@ func (x *JoinCallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinCallResponse.ProtoReflect.Descriptor instead.
 func (*JoinCallResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{301}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{304}
 }
 
 func (x *JoinCallResponse) GetCall() *CallState {
@@ -20049,7 +20380,7 @@ type IceServer struct {
 
 func (x *IceServer) Reset() {
 	*x = IceServer{}
-	mi := &file_stentor_v1_api_proto_msgTypes[302]
+	mi := &file_stentor_v1_api_proto_msgTypes[305]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20061,7 +20392,7 @@ func (x *IceServer) String() string {
 func (*IceServer) ProtoMessage() {}
 
 func (x *IceServer) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[302]
+	mi := &file_stentor_v1_api_proto_msgTypes[305]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20074,7 +20405,7 @@ func (x *IceServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IceServer.ProtoReflect.Descriptor instead.
 func (*IceServer) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{302}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{305}
 }
 
 func (x *IceServer) GetUrls() []string {
@@ -20108,7 +20439,7 @@ type LiveKitAccess struct {
 
 func (x *LiveKitAccess) Reset() {
 	*x = LiveKitAccess{}
-	mi := &file_stentor_v1_api_proto_msgTypes[303]
+	mi := &file_stentor_v1_api_proto_msgTypes[306]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20120,7 +20451,7 @@ func (x *LiveKitAccess) String() string {
 func (*LiveKitAccess) ProtoMessage() {}
 
 func (x *LiveKitAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[303]
+	mi := &file_stentor_v1_api_proto_msgTypes[306]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20133,7 +20464,7 @@ func (x *LiveKitAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveKitAccess.ProtoReflect.Descriptor instead.
 func (*LiveKitAccess) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{303}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{306}
 }
 
 func (x *LiveKitAccess) GetUrl() string {
@@ -20162,7 +20493,7 @@ type DeclineCallRequest struct {
 
 func (x *DeclineCallRequest) Reset() {
 	*x = DeclineCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[304]
+	mi := &file_stentor_v1_api_proto_msgTypes[307]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20174,7 +20505,7 @@ func (x *DeclineCallRequest) String() string {
 func (*DeclineCallRequest) ProtoMessage() {}
 
 func (x *DeclineCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[304]
+	mi := &file_stentor_v1_api_proto_msgTypes[307]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20187,7 +20518,7 @@ func (x *DeclineCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclineCallRequest.ProtoReflect.Descriptor instead.
 func (*DeclineCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{304}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{307}
 }
 
 func (x *DeclineCallRequest) GetConversation() string {
@@ -20224,7 +20555,7 @@ type LeaveCallRequest struct {
 
 func (x *LeaveCallRequest) Reset() {
 	*x = LeaveCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[305]
+	mi := &file_stentor_v1_api_proto_msgTypes[308]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20236,7 +20567,7 @@ func (x *LeaveCallRequest) String() string {
 func (*LeaveCallRequest) ProtoMessage() {}
 
 func (x *LeaveCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[305]
+	mi := &file_stentor_v1_api_proto_msgTypes[308]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20249,7 +20580,7 @@ func (x *LeaveCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveCallRequest.ProtoReflect.Descriptor instead.
 func (*LeaveCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{305}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{308}
 }
 
 func (x *LeaveCallRequest) GetConversation() string {
@@ -20291,7 +20622,7 @@ type EndCallRequest struct {
 
 func (x *EndCallRequest) Reset() {
 	*x = EndCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[306]
+	mi := &file_stentor_v1_api_proto_msgTypes[309]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20303,7 +20634,7 @@ func (x *EndCallRequest) String() string {
 func (*EndCallRequest) ProtoMessage() {}
 
 func (x *EndCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[306]
+	mi := &file_stentor_v1_api_proto_msgTypes[309]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20316,7 +20647,7 @@ func (x *EndCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndCallRequest.ProtoReflect.Descriptor instead.
 func (*EndCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{306}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{309}
 }
 
 func (x *EndCallRequest) GetConversation() string {
@@ -20346,7 +20677,7 @@ type RenewCallRequest struct {
 
 func (x *RenewCallRequest) Reset() {
 	*x = RenewCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[307]
+	mi := &file_stentor_v1_api_proto_msgTypes[310]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20358,7 +20689,7 @@ func (x *RenewCallRequest) String() string {
 func (*RenewCallRequest) ProtoMessage() {}
 
 func (x *RenewCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[307]
+	mi := &file_stentor_v1_api_proto_msgTypes[310]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20371,7 +20702,7 @@ func (x *RenewCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCallRequest.ProtoReflect.Descriptor instead.
 func (*RenewCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{307}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{310}
 }
 
 func (x *RenewCallRequest) GetConversation() string {
@@ -20411,7 +20742,7 @@ type GetCallRequest struct {
 
 func (x *GetCallRequest) Reset() {
 	*x = GetCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[308]
+	mi := &file_stentor_v1_api_proto_msgTypes[311]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20423,7 +20754,7 @@ func (x *GetCallRequest) String() string {
 func (*GetCallRequest) ProtoMessage() {}
 
 func (x *GetCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[308]
+	mi := &file_stentor_v1_api_proto_msgTypes[311]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20436,7 +20767,7 @@ func (x *GetCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCallRequest.ProtoReflect.Descriptor instead.
 func (*GetCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{308}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{311}
 }
 
 func (x *GetCallRequest) GetConversation() string {
@@ -20456,7 +20787,7 @@ type CallResponse struct {
 
 func (x *CallResponse) Reset() {
 	*x = CallResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[309]
+	mi := &file_stentor_v1_api_proto_msgTypes[312]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20468,7 +20799,7 @@ func (x *CallResponse) String() string {
 func (*CallResponse) ProtoMessage() {}
 
 func (x *CallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[309]
+	mi := &file_stentor_v1_api_proto_msgTypes[312]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20481,7 +20812,7 @@ func (x *CallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallResponse.ProtoReflect.Descriptor instead.
 func (*CallResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{309}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{312}
 }
 
 func (x *CallResponse) GetCall() *CallState {
@@ -20510,7 +20841,7 @@ type EnableEncryptionRequest struct {
 
 func (x *EnableEncryptionRequest) Reset() {
 	*x = EnableEncryptionRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[310]
+	mi := &file_stentor_v1_api_proto_msgTypes[313]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20522,7 +20853,7 @@ func (x *EnableEncryptionRequest) String() string {
 func (*EnableEncryptionRequest) ProtoMessage() {}
 
 func (x *EnableEncryptionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[310]
+	mi := &file_stentor_v1_api_proto_msgTypes[313]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20535,7 +20866,7 @@ func (x *EnableEncryptionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableEncryptionRequest.ProtoReflect.Descriptor instead.
 func (*EnableEncryptionRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{310}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{313}
 }
 
 func (x *EnableEncryptionRequest) GetConversation() string {
@@ -20571,7 +20902,7 @@ type CommitRequest struct {
 
 func (x *CommitRequest) Reset() {
 	*x = CommitRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[311]
+	mi := &file_stentor_v1_api_proto_msgTypes[314]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20583,7 +20914,7 @@ func (x *CommitRequest) String() string {
 func (*CommitRequest) ProtoMessage() {}
 
 func (x *CommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[311]
+	mi := &file_stentor_v1_api_proto_msgTypes[314]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20596,7 +20927,7 @@ func (x *CommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRequest.ProtoReflect.Descriptor instead.
 func (*CommitRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{311}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{314}
 }
 
 func (x *CommitRequest) GetConversation() string {
@@ -20658,7 +20989,7 @@ type CommitResponse struct {
 
 func (x *CommitResponse) Reset() {
 	*x = CommitResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[312]
+	mi := &file_stentor_v1_api_proto_msgTypes[315]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20670,7 +21001,7 @@ func (x *CommitResponse) String() string {
 func (*CommitResponse) ProtoMessage() {}
 
 func (x *CommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[312]
+	mi := &file_stentor_v1_api_proto_msgTypes[315]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20683,7 +21014,7 @@ func (x *CommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResponse.ProtoReflect.Descriptor instead.
 func (*CommitResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{312}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{315}
 }
 
 func (x *CommitResponse) GetSeq() uint64 {
@@ -20716,7 +21047,7 @@ type AnnotateRequest struct {
 
 func (x *AnnotateRequest) Reset() {
 	*x = AnnotateRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[313]
+	mi := &file_stentor_v1_api_proto_msgTypes[316]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20728,7 +21059,7 @@ func (x *AnnotateRequest) String() string {
 func (*AnnotateRequest) ProtoMessage() {}
 
 func (x *AnnotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[313]
+	mi := &file_stentor_v1_api_proto_msgTypes[316]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20741,7 +21072,7 @@ func (x *AnnotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnotateRequest.ProtoReflect.Descriptor instead.
 func (*AnnotateRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{313}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{316}
 }
 
 func (x *AnnotateRequest) GetConversation() string {
@@ -20799,7 +21130,7 @@ type GetGroupRequest struct {
 
 func (x *GetGroupRequest) Reset() {
 	*x = GetGroupRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[314]
+	mi := &file_stentor_v1_api_proto_msgTypes[317]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20811,7 +21142,7 @@ func (x *GetGroupRequest) String() string {
 func (*GetGroupRequest) ProtoMessage() {}
 
 func (x *GetGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[314]
+	mi := &file_stentor_v1_api_proto_msgTypes[317]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20824,7 +21155,7 @@ func (x *GetGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupRequest.ProtoReflect.Descriptor instead.
 func (*GetGroupRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{314}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{317}
 }
 
 func (x *GetGroupRequest) GetConversation() string {
@@ -20865,7 +21196,7 @@ type GetGroupResponse struct {
 
 func (x *GetGroupResponse) Reset() {
 	*x = GetGroupResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[315]
+	mi := &file_stentor_v1_api_proto_msgTypes[318]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20877,7 +21208,7 @@ func (x *GetGroupResponse) String() string {
 func (*GetGroupResponse) ProtoMessage() {}
 
 func (x *GetGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[315]
+	mi := &file_stentor_v1_api_proto_msgTypes[318]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20890,7 +21221,7 @@ func (x *GetGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupResponse.ProtoReflect.Descriptor instead.
 func (*GetGroupResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{315}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{318}
 }
 
 func (x *GetGroupResponse) GetEncryptedSeq() uint64 {
@@ -20961,7 +21292,7 @@ type WelcomeRequest struct {
 
 func (x *WelcomeRequest) Reset() {
 	*x = WelcomeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[316]
+	mi := &file_stentor_v1_api_proto_msgTypes[319]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20973,7 +21304,7 @@ func (x *WelcomeRequest) String() string {
 func (*WelcomeRequest) ProtoMessage() {}
 
 func (x *WelcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[316]
+	mi := &file_stentor_v1_api_proto_msgTypes[319]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20986,7 +21317,7 @@ func (x *WelcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WelcomeRequest.ProtoReflect.Descriptor instead.
 func (*WelcomeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{316}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{319}
 }
 
 func (x *WelcomeRequest) GetConversation() string {
@@ -21012,7 +21343,7 @@ type GetWelcomeResponse struct {
 
 func (x *GetWelcomeResponse) Reset() {
 	*x = GetWelcomeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[317]
+	mi := &file_stentor_v1_api_proto_msgTypes[320]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21024,7 +21355,7 @@ func (x *GetWelcomeResponse) String() string {
 func (*GetWelcomeResponse) ProtoMessage() {}
 
 func (x *GetWelcomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[317]
+	mi := &file_stentor_v1_api_proto_msgTypes[320]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21037,7 +21368,7 @@ func (x *GetWelcomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWelcomeResponse.ProtoReflect.Descriptor instead.
 func (*GetWelcomeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{317}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{320}
 }
 
 func (x *GetWelcomeResponse) GetWelcome() []byte {
@@ -21055,7 +21386,7 @@ type ConfirmWelcomeResponse struct {
 
 func (x *ConfirmWelcomeResponse) Reset() {
 	*x = ConfirmWelcomeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[318]
+	mi := &file_stentor_v1_api_proto_msgTypes[321]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21067,7 +21398,7 @@ func (x *ConfirmWelcomeResponse) String() string {
 func (*ConfirmWelcomeResponse) ProtoMessage() {}
 
 func (x *ConfirmWelcomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[318]
+	mi := &file_stentor_v1_api_proto_msgTypes[321]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21080,7 +21411,7 @@ func (x *ConfirmWelcomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmWelcomeResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmWelcomeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{318}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{321}
 }
 
 type ListGroupKeysRequest struct {
@@ -21092,7 +21423,7 @@ type ListGroupKeysRequest struct {
 
 func (x *ListGroupKeysRequest) Reset() {
 	*x = ListGroupKeysRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[319]
+	mi := &file_stentor_v1_api_proto_msgTypes[322]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21104,7 +21435,7 @@ func (x *ListGroupKeysRequest) String() string {
 func (*ListGroupKeysRequest) ProtoMessage() {}
 
 func (x *ListGroupKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[319]
+	mi := &file_stentor_v1_api_proto_msgTypes[322]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21117,7 +21448,7 @@ func (x *ListGroupKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupKeysRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupKeysRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{319}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{322}
 }
 
 func (x *ListGroupKeysRequest) GetConversation() string {
@@ -21137,7 +21468,7 @@ type ListGroupKeysResponse struct {
 
 func (x *ListGroupKeysResponse) Reset() {
 	*x = ListGroupKeysResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[320]
+	mi := &file_stentor_v1_api_proto_msgTypes[323]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21149,7 +21480,7 @@ func (x *ListGroupKeysResponse) String() string {
 func (*ListGroupKeysResponse) ProtoMessage() {}
 
 func (x *ListGroupKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[320]
+	mi := &file_stentor_v1_api_proto_msgTypes[323]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21162,7 +21493,7 @@ func (x *ListGroupKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupKeysResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupKeysResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{320}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{323}
 }
 
 func (x *ListGroupKeysResponse) GetChanges() uint64 {
@@ -21190,7 +21521,7 @@ type UserKeys struct {
 
 func (x *UserKeys) Reset() {
 	*x = UserKeys{}
-	mi := &file_stentor_v1_api_proto_msgTypes[321]
+	mi := &file_stentor_v1_api_proto_msgTypes[324]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21202,7 +21533,7 @@ func (x *UserKeys) String() string {
 func (*UserKeys) ProtoMessage() {}
 
 func (x *UserKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[321]
+	mi := &file_stentor_v1_api_proto_msgTypes[324]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21215,7 +21546,7 @@ func (x *UserKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserKeys.ProtoReflect.Descriptor instead.
 func (*UserKeys) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{321}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{324}
 }
 
 func (x *UserKeys) GetUser() string {
@@ -21252,7 +21583,7 @@ type DeviceKey struct {
 
 func (x *DeviceKey) Reset() {
 	*x = DeviceKey{}
-	mi := &file_stentor_v1_api_proto_msgTypes[322]
+	mi := &file_stentor_v1_api_proto_msgTypes[325]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21264,7 +21595,7 @@ func (x *DeviceKey) String() string {
 func (*DeviceKey) ProtoMessage() {}
 
 func (x *DeviceKey) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[322]
+	mi := &file_stentor_v1_api_proto_msgTypes[325]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21277,7 +21608,7 @@ func (x *DeviceKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceKey.ProtoReflect.Descriptor instead.
 func (*DeviceKey) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{322}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{325}
 }
 
 func (x *DeviceKey) GetDevice() string {
@@ -21327,7 +21658,7 @@ type ClaimKeyPackagesRequest struct {
 
 func (x *ClaimKeyPackagesRequest) Reset() {
 	*x = ClaimKeyPackagesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[323]
+	mi := &file_stentor_v1_api_proto_msgTypes[326]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21339,7 +21670,7 @@ func (x *ClaimKeyPackagesRequest) String() string {
 func (*ClaimKeyPackagesRequest) ProtoMessage() {}
 
 func (x *ClaimKeyPackagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[323]
+	mi := &file_stentor_v1_api_proto_msgTypes[326]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21352,7 +21683,7 @@ func (x *ClaimKeyPackagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimKeyPackagesRequest.ProtoReflect.Descriptor instead.
 func (*ClaimKeyPackagesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{323}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{326}
 }
 
 func (x *ClaimKeyPackagesRequest) GetConversation() string {
@@ -21387,7 +21718,7 @@ type ClaimKeyPackagesResponse struct {
 
 func (x *ClaimKeyPackagesResponse) Reset() {
 	*x = ClaimKeyPackagesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[324]
+	mi := &file_stentor_v1_api_proto_msgTypes[327]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21399,7 +21730,7 @@ func (x *ClaimKeyPackagesResponse) String() string {
 func (*ClaimKeyPackagesResponse) ProtoMessage() {}
 
 func (x *ClaimKeyPackagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[324]
+	mi := &file_stentor_v1_api_proto_msgTypes[327]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21412,7 +21743,7 @@ func (x *ClaimKeyPackagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimKeyPackagesResponse.ProtoReflect.Descriptor instead.
 func (*ClaimKeyPackagesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{324}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{327}
 }
 
 func (x *ClaimKeyPackagesResponse) GetDevices() []*DeviceKeyPackage {
@@ -21433,7 +21764,7 @@ type DeviceKeyPackage struct {
 
 func (x *DeviceKeyPackage) Reset() {
 	*x = DeviceKeyPackage{}
-	mi := &file_stentor_v1_api_proto_msgTypes[325]
+	mi := &file_stentor_v1_api_proto_msgTypes[328]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21445,7 +21776,7 @@ func (x *DeviceKeyPackage) String() string {
 func (*DeviceKeyPackage) ProtoMessage() {}
 
 func (x *DeviceKeyPackage) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[325]
+	mi := &file_stentor_v1_api_proto_msgTypes[328]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21458,7 +21789,7 @@ func (x *DeviceKeyPackage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceKeyPackage.ProtoReflect.Descriptor instead.
 func (*DeviceKeyPackage) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{325}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{328}
 }
 
 func (x *DeviceKeyPackage) GetUser() string {
@@ -21491,7 +21822,7 @@ type GetKeysRequest struct {
 
 func (x *GetKeysRequest) Reset() {
 	*x = GetKeysRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[326]
+	mi := &file_stentor_v1_api_proto_msgTypes[329]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21503,7 +21834,7 @@ func (x *GetKeysRequest) String() string {
 func (*GetKeysRequest) ProtoMessage() {}
 
 func (x *GetKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[326]
+	mi := &file_stentor_v1_api_proto_msgTypes[329]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21516,7 +21847,7 @@ func (x *GetKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKeysRequest.ProtoReflect.Descriptor instead.
 func (*GetKeysRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{326}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{329}
 }
 
 func (x *GetKeysRequest) GetUser() string {
@@ -21539,7 +21870,7 @@ type GetKeysResponse struct {
 
 func (x *GetKeysResponse) Reset() {
 	*x = GetKeysResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[327]
+	mi := &file_stentor_v1_api_proto_msgTypes[330]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21551,7 +21882,7 @@ func (x *GetKeysResponse) String() string {
 func (*GetKeysResponse) ProtoMessage() {}
 
 func (x *GetKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[327]
+	mi := &file_stentor_v1_api_proto_msgTypes[330]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21564,7 +21895,7 @@ func (x *GetKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKeysResponse.ProtoReflect.Descriptor instead.
 func (*GetKeysResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{327}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{330}
 }
 
 func (x *GetKeysResponse) GetKeys() *UserKeys {
@@ -21612,7 +21943,7 @@ type PublishKeysRequest struct {
 
 func (x *PublishKeysRequest) Reset() {
 	*x = PublishKeysRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[328]
+	mi := &file_stentor_v1_api_proto_msgTypes[331]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21624,7 +21955,7 @@ func (x *PublishKeysRequest) String() string {
 func (*PublishKeysRequest) ProtoMessage() {}
 
 func (x *PublishKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[328]
+	mi := &file_stentor_v1_api_proto_msgTypes[331]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21637,7 +21968,7 @@ func (x *PublishKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishKeysRequest.ProtoReflect.Descriptor instead.
 func (*PublishKeysRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{328}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{331}
 }
 
 func (x *PublishKeysRequest) GetExpectUserKey() []byte {
@@ -21690,7 +22021,7 @@ type PublishKeysResponse struct {
 
 func (x *PublishKeysResponse) Reset() {
 	*x = PublishKeysResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[329]
+	mi := &file_stentor_v1_api_proto_msgTypes[332]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21702,7 +22033,7 @@ func (x *PublishKeysResponse) String() string {
 func (*PublishKeysResponse) ProtoMessage() {}
 
 func (x *PublishKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[329]
+	mi := &file_stentor_v1_api_proto_msgTypes[332]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21715,7 +22046,7 @@ func (x *PublishKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishKeysResponse.ProtoReflect.Descriptor instead.
 func (*PublishKeysResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{329}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{332}
 }
 
 // Refused with WRONG_USER_KEY, UNKNOWN_DEVICE (no such device awaits approval), or BODY_TOO_LARGE above 1 KiB.
@@ -21730,7 +22061,7 @@ type ShareSecretsRequest struct {
 
 func (x *ShareSecretsRequest) Reset() {
 	*x = ShareSecretsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[330]
+	mi := &file_stentor_v1_api_proto_msgTypes[333]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21742,7 +22073,7 @@ func (x *ShareSecretsRequest) String() string {
 func (*ShareSecretsRequest) ProtoMessage() {}
 
 func (x *ShareSecretsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[330]
+	mi := &file_stentor_v1_api_proto_msgTypes[333]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21755,7 +22086,7 @@ func (x *ShareSecretsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareSecretsRequest.ProtoReflect.Descriptor instead.
 func (*ShareSecretsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{330}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{333}
 }
 
 func (x *ShareSecretsRequest) GetExpectUserKey() []byte {
@@ -21787,7 +22118,7 @@ type ShareSecretsResponse struct {
 
 func (x *ShareSecretsResponse) Reset() {
 	*x = ShareSecretsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[331]
+	mi := &file_stentor_v1_api_proto_msgTypes[334]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21799,7 +22130,7 @@ func (x *ShareSecretsResponse) String() string {
 func (*ShareSecretsResponse) ProtoMessage() {}
 
 func (x *ShareSecretsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[331]
+	mi := &file_stentor_v1_api_proto_msgTypes[334]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21812,7 +22143,7 @@ func (x *ShareSecretsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareSecretsResponse.ProtoReflect.Descriptor instead.
 func (*ShareSecretsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{331}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{334}
 }
 
 // Refused with WRONG_USER_KEY, BODY_TOO_LARGE above 256 KiB, or ARCHIVE_FULL above 64 MiB or 20,000 parts.
@@ -21827,7 +22158,7 @@ type PutArchivePartRequest struct {
 
 func (x *PutArchivePartRequest) Reset() {
 	*x = PutArchivePartRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[332]
+	mi := &file_stentor_v1_api_proto_msgTypes[335]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21839,7 +22170,7 @@ func (x *PutArchivePartRequest) String() string {
 func (*PutArchivePartRequest) ProtoMessage() {}
 
 func (x *PutArchivePartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[332]
+	mi := &file_stentor_v1_api_proto_msgTypes[335]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21852,7 +22183,7 @@ func (x *PutArchivePartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutArchivePartRequest.ProtoReflect.Descriptor instead.
 func (*PutArchivePartRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{332}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{335}
 }
 
 func (x *PutArchivePartRequest) GetExpectUserKey() []byte {
@@ -21884,7 +22215,7 @@ type PutArchivePartResponse struct {
 
 func (x *PutArchivePartResponse) Reset() {
 	*x = PutArchivePartResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[333]
+	mi := &file_stentor_v1_api_proto_msgTypes[336]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21896,7 +22227,7 @@ func (x *PutArchivePartResponse) String() string {
 func (*PutArchivePartResponse) ProtoMessage() {}
 
 func (x *PutArchivePartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[333]
+	mi := &file_stentor_v1_api_proto_msgTypes[336]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21909,7 +22240,7 @@ func (x *PutArchivePartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutArchivePartResponse.ProtoReflect.Descriptor instead.
 func (*PutArchivePartResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{333}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{336}
 }
 
 type ListArchivePartsRequest struct {
@@ -21921,7 +22252,7 @@ type ListArchivePartsRequest struct {
 
 func (x *ListArchivePartsRequest) Reset() {
 	*x = ListArchivePartsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[334]
+	mi := &file_stentor_v1_api_proto_msgTypes[337]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21933,7 +22264,7 @@ func (x *ListArchivePartsRequest) String() string {
 func (*ListArchivePartsRequest) ProtoMessage() {}
 
 func (x *ListArchivePartsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[334]
+	mi := &file_stentor_v1_api_proto_msgTypes[337]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21946,7 +22277,7 @@ func (x *ListArchivePartsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListArchivePartsRequest.ProtoReflect.Descriptor instead.
 func (*ListArchivePartsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{334}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{337}
 }
 
 func (x *ListArchivePartsRequest) GetAfter() []byte {
@@ -21966,7 +22297,7 @@ type ListArchivePartsResponse struct {
 
 func (x *ListArchivePartsResponse) Reset() {
 	*x = ListArchivePartsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[335]
+	mi := &file_stentor_v1_api_proto_msgTypes[338]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21978,7 +22309,7 @@ func (x *ListArchivePartsResponse) String() string {
 func (*ListArchivePartsResponse) ProtoMessage() {}
 
 func (x *ListArchivePartsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[335]
+	mi := &file_stentor_v1_api_proto_msgTypes[338]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21991,7 +22322,7 @@ func (x *ListArchivePartsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListArchivePartsResponse.ProtoReflect.Descriptor instead.
 func (*ListArchivePartsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{335}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{338}
 }
 
 func (x *ListArchivePartsResponse) GetParts() []*ArchivePart {
@@ -22018,7 +22349,7 @@ type ArchivePart struct {
 
 func (x *ArchivePart) Reset() {
 	*x = ArchivePart{}
-	mi := &file_stentor_v1_api_proto_msgTypes[336]
+	mi := &file_stentor_v1_api_proto_msgTypes[339]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22030,7 +22361,7 @@ func (x *ArchivePart) String() string {
 func (*ArchivePart) ProtoMessage() {}
 
 func (x *ArchivePart) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[336]
+	mi := &file_stentor_v1_api_proto_msgTypes[339]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22043,7 +22374,7 @@ func (x *ArchivePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchivePart.ProtoReflect.Descriptor instead.
 func (*ArchivePart) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{336}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{339}
 }
 
 func (x *ArchivePart) GetId() []byte {
@@ -22069,7 +22400,7 @@ type GetArchivePartRequest struct {
 
 func (x *GetArchivePartRequest) Reset() {
 	*x = GetArchivePartRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[337]
+	mi := &file_stentor_v1_api_proto_msgTypes[340]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22081,7 +22412,7 @@ func (x *GetArchivePartRequest) String() string {
 func (*GetArchivePartRequest) ProtoMessage() {}
 
 func (x *GetArchivePartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[337]
+	mi := &file_stentor_v1_api_proto_msgTypes[340]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22094,7 +22425,7 @@ func (x *GetArchivePartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetArchivePartRequest.ProtoReflect.Descriptor instead.
 func (*GetArchivePartRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{337}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{340}
 }
 
 func (x *GetArchivePartRequest) GetId() []byte {
@@ -22113,7 +22444,7 @@ type GetArchivePartResponse struct {
 
 func (x *GetArchivePartResponse) Reset() {
 	*x = GetArchivePartResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[338]
+	mi := &file_stentor_v1_api_proto_msgTypes[341]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22125,7 +22456,7 @@ func (x *GetArchivePartResponse) String() string {
 func (*GetArchivePartResponse) ProtoMessage() {}
 
 func (x *GetArchivePartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[338]
+	mi := &file_stentor_v1_api_proto_msgTypes[341]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22138,7 +22469,7 @@ func (x *GetArchivePartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetArchivePartResponse.ProtoReflect.Descriptor instead.
 func (*GetArchivePartResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{338}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{341}
 }
 
 func (x *GetArchivePartResponse) GetData() []byte {
@@ -22163,7 +22494,7 @@ type Bot struct {
 
 func (x *Bot) Reset() {
 	*x = Bot{}
-	mi := &file_stentor_v1_api_proto_msgTypes[339]
+	mi := &file_stentor_v1_api_proto_msgTypes[342]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22175,7 +22506,7 @@ func (x *Bot) String() string {
 func (*Bot) ProtoMessage() {}
 
 func (x *Bot) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[339]
+	mi := &file_stentor_v1_api_proto_msgTypes[342]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22188,7 +22519,7 @@ func (x *Bot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bot.ProtoReflect.Descriptor instead.
 func (*Bot) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{339}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{342}
 }
 
 func (x *Bot) GetUser() string {
@@ -22254,7 +22585,7 @@ type CreateBotRequest struct {
 
 func (x *CreateBotRequest) Reset() {
 	*x = CreateBotRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[340]
+	mi := &file_stentor_v1_api_proto_msgTypes[343]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22266,7 +22597,7 @@ func (x *CreateBotRequest) String() string {
 func (*CreateBotRequest) ProtoMessage() {}
 
 func (x *CreateBotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[340]
+	mi := &file_stentor_v1_api_proto_msgTypes[343]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22279,7 +22610,7 @@ func (x *CreateBotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBotRequest.ProtoReflect.Descriptor instead.
 func (*CreateBotRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{340}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{343}
 }
 
 func (x *CreateBotRequest) GetUser() string {
@@ -22327,7 +22658,7 @@ type BotWithToken struct {
 
 func (x *BotWithToken) Reset() {
 	*x = BotWithToken{}
-	mi := &file_stentor_v1_api_proto_msgTypes[341]
+	mi := &file_stentor_v1_api_proto_msgTypes[344]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22339,7 +22670,7 @@ func (x *BotWithToken) String() string {
 func (*BotWithToken) ProtoMessage() {}
 
 func (x *BotWithToken) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[341]
+	mi := &file_stentor_v1_api_proto_msgTypes[344]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22352,7 +22683,7 @@ func (x *BotWithToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotWithToken.ProtoReflect.Descriptor instead.
 func (*BotWithToken) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{341}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{344}
 }
 
 func (x *BotWithToken) GetBot() *Bot {
@@ -22378,7 +22709,7 @@ type ListBotsRequest struct {
 
 func (x *ListBotsRequest) Reset() {
 	*x = ListBotsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[342]
+	mi := &file_stentor_v1_api_proto_msgTypes[345]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22390,7 +22721,7 @@ func (x *ListBotsRequest) String() string {
 func (*ListBotsRequest) ProtoMessage() {}
 
 func (x *ListBotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[342]
+	mi := &file_stentor_v1_api_proto_msgTypes[345]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22403,7 +22734,7 @@ func (x *ListBotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBotsRequest.ProtoReflect.Descriptor instead.
 func (*ListBotsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{342}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{345}
 }
 
 func (x *ListBotsRequest) GetWithInboxes() bool {
@@ -22423,7 +22754,7 @@ type ListBotsResponse struct {
 
 func (x *ListBotsResponse) Reset() {
 	*x = ListBotsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[343]
+	mi := &file_stentor_v1_api_proto_msgTypes[346]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22435,7 +22766,7 @@ func (x *ListBotsResponse) String() string {
 func (*ListBotsResponse) ProtoMessage() {}
 
 func (x *ListBotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[343]
+	mi := &file_stentor_v1_api_proto_msgTypes[346]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22448,7 +22779,7 @@ func (x *ListBotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBotsResponse.ProtoReflect.Descriptor instead.
 func (*ListBotsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{343}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{346}
 }
 
 func (x *ListBotsResponse) GetBots() []*Bot {
@@ -22479,7 +22810,7 @@ type UpdateBotRequest struct {
 
 func (x *UpdateBotRequest) Reset() {
 	*x = UpdateBotRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[344]
+	mi := &file_stentor_v1_api_proto_msgTypes[347]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22491,7 +22822,7 @@ func (x *UpdateBotRequest) String() string {
 func (*UpdateBotRequest) ProtoMessage() {}
 
 func (x *UpdateBotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[344]
+	mi := &file_stentor_v1_api_proto_msgTypes[347]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22504,7 +22835,7 @@ func (x *UpdateBotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateBotRequest.ProtoReflect.Descriptor instead.
 func (*UpdateBotRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{344}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{347}
 }
 
 func (x *UpdateBotRequest) GetUser() string {
@@ -22552,7 +22883,7 @@ type ReplaceBotTokenRequest struct {
 
 func (x *ReplaceBotTokenRequest) Reset() {
 	*x = ReplaceBotTokenRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[345]
+	mi := &file_stentor_v1_api_proto_msgTypes[348]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22564,7 +22895,7 @@ func (x *ReplaceBotTokenRequest) String() string {
 func (*ReplaceBotTokenRequest) ProtoMessage() {}
 
 func (x *ReplaceBotTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[345]
+	mi := &file_stentor_v1_api_proto_msgTypes[348]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22577,7 +22908,7 @@ func (x *ReplaceBotTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceBotTokenRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceBotTokenRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{345}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{348}
 }
 
 func (x *ReplaceBotTokenRequest) GetUser() string {
@@ -22603,7 +22934,7 @@ type RemoveBotRequest struct {
 
 func (x *RemoveBotRequest) Reset() {
 	*x = RemoveBotRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[346]
+	mi := &file_stentor_v1_api_proto_msgTypes[349]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22615,7 +22946,7 @@ func (x *RemoveBotRequest) String() string {
 func (*RemoveBotRequest) ProtoMessage() {}
 
 func (x *RemoveBotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[346]
+	mi := &file_stentor_v1_api_proto_msgTypes[349]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22628,7 +22959,7 @@ func (x *RemoveBotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveBotRequest.ProtoReflect.Descriptor instead.
 func (*RemoveBotRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{346}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{349}
 }
 
 func (x *RemoveBotRequest) GetUser() string {
@@ -22646,7 +22977,7 @@ type RemoveBotResponse struct {
 
 func (x *RemoveBotResponse) Reset() {
 	*x = RemoveBotResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[347]
+	mi := &file_stentor_v1_api_proto_msgTypes[350]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22658,7 +22989,7 @@ func (x *RemoveBotResponse) String() string {
 func (*RemoveBotResponse) ProtoMessage() {}
 
 func (x *RemoveBotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[347]
+	mi := &file_stentor_v1_api_proto_msgTypes[350]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22671,7 +23002,7 @@ func (x *RemoveBotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveBotResponse.ProtoReflect.Descriptor instead.
 func (*RemoveBotResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{347}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{350}
 }
 
 // Refused with UNKNOWN_BOT, or with NOT_A_PARTICIPANT unless the bot is in the conversation.
@@ -22685,7 +23016,7 @@ type GetBotAddressRequest struct {
 
 func (x *GetBotAddressRequest) Reset() {
 	*x = GetBotAddressRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[348]
+	mi := &file_stentor_v1_api_proto_msgTypes[351]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22697,7 +23028,7 @@ func (x *GetBotAddressRequest) String() string {
 func (*GetBotAddressRequest) ProtoMessage() {}
 
 func (x *GetBotAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[348]
+	mi := &file_stentor_v1_api_proto_msgTypes[351]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22710,7 +23041,7 @@ func (x *GetBotAddressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBotAddressRequest.ProtoReflect.Descriptor instead.
 func (*GetBotAddressRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{348}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{351}
 }
 
 func (x *GetBotAddressRequest) GetUser() string {
@@ -22737,7 +23068,7 @@ type BotAddress struct {
 
 func (x *BotAddress) Reset() {
 	*x = BotAddress{}
-	mi := &file_stentor_v1_api_proto_msgTypes[349]
+	mi := &file_stentor_v1_api_proto_msgTypes[352]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22749,7 +23080,7 @@ func (x *BotAddress) String() string {
 func (*BotAddress) ProtoMessage() {}
 
 func (x *BotAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[349]
+	mi := &file_stentor_v1_api_proto_msgTypes[352]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22762,7 +23093,7 @@ func (x *BotAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotAddress.ProtoReflect.Descriptor instead.
 func (*BotAddress) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{349}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{352}
 }
 
 func (x *BotAddress) GetSlackPath() string {
@@ -22791,7 +23122,7 @@ type BotInbox struct {
 
 func (x *BotInbox) Reset() {
 	*x = BotInbox{}
-	mi := &file_stentor_v1_api_proto_msgTypes[350]
+	mi := &file_stentor_v1_api_proto_msgTypes[353]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22803,7 +23134,7 @@ func (x *BotInbox) String() string {
 func (*BotInbox) ProtoMessage() {}
 
 func (x *BotInbox) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[350]
+	mi := &file_stentor_v1_api_proto_msgTypes[353]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22816,7 +23147,7 @@ func (x *BotInbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotInbox.ProtoReflect.Descriptor instead.
 func (*BotInbox) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{350}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{353}
 }
 
 func (x *BotInbox) GetPending() uint64 {
@@ -22858,7 +23189,7 @@ type BotCommand struct {
 
 func (x *BotCommand) Reset() {
 	*x = BotCommand{}
-	mi := &file_stentor_v1_api_proto_msgTypes[351]
+	mi := &file_stentor_v1_api_proto_msgTypes[354]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22870,7 +23201,7 @@ func (x *BotCommand) String() string {
 func (*BotCommand) ProtoMessage() {}
 
 func (x *BotCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[351]
+	mi := &file_stentor_v1_api_proto_msgTypes[354]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22883,7 +23214,7 @@ func (x *BotCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotCommand.ProtoReflect.Descriptor instead.
 func (*BotCommand) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{351}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{354}
 }
 
 func (x *BotCommand) GetName() string {
@@ -22916,7 +23247,7 @@ type ListConversationBotsRequest struct {
 
 func (x *ListConversationBotsRequest) Reset() {
 	*x = ListConversationBotsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[352]
+	mi := &file_stentor_v1_api_proto_msgTypes[355]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22928,7 +23259,7 @@ func (x *ListConversationBotsRequest) String() string {
 func (*ListConversationBotsRequest) ProtoMessage() {}
 
 func (x *ListConversationBotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[352]
+	mi := &file_stentor_v1_api_proto_msgTypes[355]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22941,7 +23272,7 @@ func (x *ListConversationBotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConversationBotsRequest.ProtoReflect.Descriptor instead.
 func (*ListConversationBotsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{352}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{355}
 }
 
 func (x *ListConversationBotsRequest) GetConversation() string {
@@ -22960,7 +23291,7 @@ type ListConversationBotsResponse struct {
 
 func (x *ListConversationBotsResponse) Reset() {
 	*x = ListConversationBotsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[353]
+	mi := &file_stentor_v1_api_proto_msgTypes[356]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22972,7 +23303,7 @@ func (x *ListConversationBotsResponse) String() string {
 func (*ListConversationBotsResponse) ProtoMessage() {}
 
 func (x *ListConversationBotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[353]
+	mi := &file_stentor_v1_api_proto_msgTypes[356]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22985,7 +23316,7 @@ func (x *ListConversationBotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConversationBotsResponse.ProtoReflect.Descriptor instead.
 func (*ListConversationBotsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{353}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{356}
 }
 
 func (x *ListConversationBotsResponse) GetBots() []*ConversationBot {
@@ -23006,7 +23337,7 @@ type ConversationBot struct {
 
 func (x *ConversationBot) Reset() {
 	*x = ConversationBot{}
-	mi := &file_stentor_v1_api_proto_msgTypes[354]
+	mi := &file_stentor_v1_api_proto_msgTypes[357]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23018,7 +23349,7 @@ func (x *ConversationBot) String() string {
 func (*ConversationBot) ProtoMessage() {}
 
 func (x *ConversationBot) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[354]
+	mi := &file_stentor_v1_api_proto_msgTypes[357]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23031,7 +23362,7 @@ func (x *ConversationBot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConversationBot.ProtoReflect.Descriptor instead.
 func (*ConversationBot) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{354}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{357}
 }
 
 func (x *ConversationBot) GetUser() string {
@@ -23069,7 +23400,7 @@ type PressButtonRequest struct {
 
 func (x *PressButtonRequest) Reset() {
 	*x = PressButtonRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[355]
+	mi := &file_stentor_v1_api_proto_msgTypes[358]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23081,7 +23412,7 @@ func (x *PressButtonRequest) String() string {
 func (*PressButtonRequest) ProtoMessage() {}
 
 func (x *PressButtonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[355]
+	mi := &file_stentor_v1_api_proto_msgTypes[358]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23094,7 +23425,7 @@ func (x *PressButtonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PressButtonRequest.ProtoReflect.Descriptor instead.
 func (*PressButtonRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{355}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{358}
 }
 
 func (x *PressButtonRequest) GetConversation() string {
@@ -23138,7 +23469,7 @@ type InvokeRequest struct {
 
 func (x *InvokeRequest) Reset() {
 	*x = InvokeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[356]
+	mi := &file_stentor_v1_api_proto_msgTypes[359]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23150,7 +23481,7 @@ func (x *InvokeRequest) String() string {
 func (*InvokeRequest) ProtoMessage() {}
 
 func (x *InvokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[356]
+	mi := &file_stentor_v1_api_proto_msgTypes[359]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23163,7 +23494,7 @@ func (x *InvokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvokeRequest.ProtoReflect.Descriptor instead.
 func (*InvokeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{356}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{359}
 }
 
 func (x *InvokeRequest) GetConversation() string {
@@ -23203,7 +23534,7 @@ type QueuedUpdate struct {
 
 func (x *QueuedUpdate) Reset() {
 	*x = QueuedUpdate{}
-	mi := &file_stentor_v1_api_proto_msgTypes[357]
+	mi := &file_stentor_v1_api_proto_msgTypes[360]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23215,7 +23546,7 @@ func (x *QueuedUpdate) String() string {
 func (*QueuedUpdate) ProtoMessage() {}
 
 func (x *QueuedUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[357]
+	mi := &file_stentor_v1_api_proto_msgTypes[360]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23228,7 +23559,7 @@ func (x *QueuedUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueuedUpdate.ProtoReflect.Descriptor instead.
 func (*QueuedUpdate) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{357}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{360}
 }
 
 func (x *QueuedUpdate) GetUpdate() uint64 {
@@ -23251,7 +23582,7 @@ type LaunchMiniAppRequest struct {
 
 func (x *LaunchMiniAppRequest) Reset() {
 	*x = LaunchMiniAppRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[358]
+	mi := &file_stentor_v1_api_proto_msgTypes[361]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23263,7 +23594,7 @@ func (x *LaunchMiniAppRequest) String() string {
 func (*LaunchMiniAppRequest) ProtoMessage() {}
 
 func (x *LaunchMiniAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[358]
+	mi := &file_stentor_v1_api_proto_msgTypes[361]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23276,7 +23607,7 @@ func (x *LaunchMiniAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchMiniAppRequest.ProtoReflect.Descriptor instead.
 func (*LaunchMiniAppRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{358}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{361}
 }
 
 func (x *LaunchMiniAppRequest) GetConversation() string {
@@ -23317,7 +23648,7 @@ type LaunchMiniAppResponse struct {
 
 func (x *LaunchMiniAppResponse) Reset() {
 	*x = LaunchMiniAppResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[359]
+	mi := &file_stentor_v1_api_proto_msgTypes[362]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23329,7 +23660,7 @@ func (x *LaunchMiniAppResponse) String() string {
 func (*LaunchMiniAppResponse) ProtoMessage() {}
 
 func (x *LaunchMiniAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[359]
+	mi := &file_stentor_v1_api_proto_msgTypes[362]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23342,7 +23673,7 @@ func (x *LaunchMiniAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchMiniAppResponse.ProtoReflect.Descriptor instead.
 func (*LaunchMiniAppResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{359}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{362}
 }
 
 func (x *LaunchMiniAppResponse) GetUrl() string {
@@ -23373,7 +23704,7 @@ type MiniAppResultRequest struct {
 
 func (x *MiniAppResultRequest) Reset() {
 	*x = MiniAppResultRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[360]
+	mi := &file_stentor_v1_api_proto_msgTypes[363]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23385,7 +23716,7 @@ func (x *MiniAppResultRequest) String() string {
 func (*MiniAppResultRequest) ProtoMessage() {}
 
 func (x *MiniAppResultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[360]
+	mi := &file_stentor_v1_api_proto_msgTypes[363]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23398,7 +23729,7 @@ func (x *MiniAppResultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MiniAppResultRequest.ProtoReflect.Descriptor instead.
 func (*MiniAppResultRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{360}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{363}
 }
 
 func (x *MiniAppResultRequest) GetConversation() string {
@@ -23444,7 +23775,7 @@ type GetMeRequest struct {
 
 func (x *GetMeRequest) Reset() {
 	*x = GetMeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[361]
+	mi := &file_stentor_v1_api_proto_msgTypes[364]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23456,7 +23787,7 @@ func (x *GetMeRequest) String() string {
 func (*GetMeRequest) ProtoMessage() {}
 
 func (x *GetMeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[361]
+	mi := &file_stentor_v1_api_proto_msgTypes[364]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23469,7 +23800,7 @@ func (x *GetMeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMeRequest.ProtoReflect.Descriptor instead.
 func (*GetMeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{361}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{364}
 }
 
 type GetMeResponse struct {
@@ -23484,7 +23815,7 @@ type GetMeResponse struct {
 
 func (x *GetMeResponse) Reset() {
 	*x = GetMeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[362]
+	mi := &file_stentor_v1_api_proto_msgTypes[365]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23496,7 +23827,7 @@ func (x *GetMeResponse) String() string {
 func (*GetMeResponse) ProtoMessage() {}
 
 func (x *GetMeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[362]
+	mi := &file_stentor_v1_api_proto_msgTypes[365]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23509,7 +23840,7 @@ func (x *GetMeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMeResponse.ProtoReflect.Descriptor instead.
 func (*GetMeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{362}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{365}
 }
 
 func (x *GetMeResponse) GetBot() *Bot {
@@ -23553,7 +23884,7 @@ type GetUpdatesRequest struct {
 
 func (x *GetUpdatesRequest) Reset() {
 	*x = GetUpdatesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[363]
+	mi := &file_stentor_v1_api_proto_msgTypes[366]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23565,7 +23896,7 @@ func (x *GetUpdatesRequest) String() string {
 func (*GetUpdatesRequest) ProtoMessage() {}
 
 func (x *GetUpdatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[363]
+	mi := &file_stentor_v1_api_proto_msgTypes[366]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23578,7 +23909,7 @@ func (x *GetUpdatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpdatesRequest.ProtoReflect.Descriptor instead.
 func (*GetUpdatesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{363}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{366}
 }
 
 func (x *GetUpdatesRequest) GetAfter() uint64 {
@@ -23618,7 +23949,7 @@ type GetUpdatesResponse struct {
 
 func (x *GetUpdatesResponse) Reset() {
 	*x = GetUpdatesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[364]
+	mi := &file_stentor_v1_api_proto_msgTypes[367]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23630,7 +23961,7 @@ func (x *GetUpdatesResponse) String() string {
 func (*GetUpdatesResponse) ProtoMessage() {}
 
 func (x *GetUpdatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[364]
+	mi := &file_stentor_v1_api_proto_msgTypes[367]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23643,7 +23974,7 @@ func (x *GetUpdatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpdatesResponse.ProtoReflect.Descriptor instead.
 func (*GetUpdatesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{364}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{367}
 }
 
 func (x *GetUpdatesResponse) GetUpdates() []*BotUpdate {
@@ -23676,7 +24007,7 @@ type BotUpdate struct {
 
 func (x *BotUpdate) Reset() {
 	*x = BotUpdate{}
-	mi := &file_stentor_v1_api_proto_msgTypes[365]
+	mi := &file_stentor_v1_api_proto_msgTypes[368]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23688,7 +24019,7 @@ func (x *BotUpdate) String() string {
 func (*BotUpdate) ProtoMessage() {}
 
 func (x *BotUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[365]
+	mi := &file_stentor_v1_api_proto_msgTypes[368]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23701,7 +24032,7 @@ func (x *BotUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotUpdate.ProtoReflect.Descriptor instead.
 func (*BotUpdate) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{365}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{368}
 }
 
 func (x *BotUpdate) GetNumber() uint64 {
@@ -23812,7 +24143,7 @@ type SetCommandsRequest struct {
 
 func (x *SetCommandsRequest) Reset() {
 	*x = SetCommandsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[366]
+	mi := &file_stentor_v1_api_proto_msgTypes[369]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23824,7 +24155,7 @@ func (x *SetCommandsRequest) String() string {
 func (*SetCommandsRequest) ProtoMessage() {}
 
 func (x *SetCommandsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[366]
+	mi := &file_stentor_v1_api_proto_msgTypes[369]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23837,7 +24168,7 @@ func (x *SetCommandsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetCommandsRequest.ProtoReflect.Descriptor instead.
 func (*SetCommandsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{366}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{369}
 }
 
 func (x *SetCommandsRequest) GetCommands() []*BotCommand {
@@ -23855,7 +24186,7 @@ type SetCommandsResponse struct {
 
 func (x *SetCommandsResponse) Reset() {
 	*x = SetCommandsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[367]
+	mi := &file_stentor_v1_api_proto_msgTypes[370]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23867,7 +24198,7 @@ func (x *SetCommandsResponse) String() string {
 func (*SetCommandsResponse) ProtoMessage() {}
 
 func (x *SetCommandsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[367]
+	mi := &file_stentor_v1_api_proto_msgTypes[370]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23880,7 +24211,7 @@ func (x *SetCommandsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetCommandsResponse.ProtoReflect.Descriptor instead.
 func (*SetCommandsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{367}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{370}
 }
 
 // Refused with ADDRESS_DENIED or MALFORMED.
@@ -23898,7 +24229,7 @@ type SetBotWebhookRequest struct {
 
 func (x *SetBotWebhookRequest) Reset() {
 	*x = SetBotWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[368]
+	mi := &file_stentor_v1_api_proto_msgTypes[371]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23910,7 +24241,7 @@ func (x *SetBotWebhookRequest) String() string {
 func (*SetBotWebhookRequest) ProtoMessage() {}
 
 func (x *SetBotWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[368]
+	mi := &file_stentor_v1_api_proto_msgTypes[371]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23923,7 +24254,7 @@ func (x *SetBotWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBotWebhookRequest.ProtoReflect.Descriptor instead.
 func (*SetBotWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{368}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{371}
 }
 
 func (x *SetBotWebhookRequest) GetUrl() string {
@@ -23971,7 +24302,7 @@ type AllowedUpdates struct {
 
 func (x *AllowedUpdates) Reset() {
 	*x = AllowedUpdates{}
-	mi := &file_stentor_v1_api_proto_msgTypes[369]
+	mi := &file_stentor_v1_api_proto_msgTypes[372]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23983,7 +24314,7 @@ func (x *AllowedUpdates) String() string {
 func (*AllowedUpdates) ProtoMessage() {}
 
 func (x *AllowedUpdates) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[369]
+	mi := &file_stentor_v1_api_proto_msgTypes[372]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23996,7 +24327,7 @@ func (x *AllowedUpdates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowedUpdates.ProtoReflect.Descriptor instead.
 func (*AllowedUpdates) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{369}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{372}
 }
 
 func (x *AllowedUpdates) GetTypes() []string {
@@ -24014,7 +24345,7 @@ type SetBotWebhookResponse struct {
 
 func (x *SetBotWebhookResponse) Reset() {
 	*x = SetBotWebhookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[370]
+	mi := &file_stentor_v1_api_proto_msgTypes[373]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24026,7 +24357,7 @@ func (x *SetBotWebhookResponse) String() string {
 func (*SetBotWebhookResponse) ProtoMessage() {}
 
 func (x *SetBotWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[370]
+	mi := &file_stentor_v1_api_proto_msgTypes[373]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24039,7 +24370,7 @@ func (x *SetBotWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBotWebhookResponse.ProtoReflect.Descriptor instead.
 func (*SetBotWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{370}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{373}
 }
 
 // The user's connected devices get a signal of type application/vnd.stentor.bot-answer+json with the body {"update":…,
@@ -24058,7 +24389,7 @@ type BotAnswerRequest struct {
 
 func (x *BotAnswerRequest) Reset() {
 	*x = BotAnswerRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[371]
+	mi := &file_stentor_v1_api_proto_msgTypes[374]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24070,7 +24401,7 @@ func (x *BotAnswerRequest) String() string {
 func (*BotAnswerRequest) ProtoMessage() {}
 
 func (x *BotAnswerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[371]
+	mi := &file_stentor_v1_api_proto_msgTypes[374]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24083,7 +24414,7 @@ func (x *BotAnswerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotAnswerRequest.ProtoReflect.Descriptor instead.
 func (*BotAnswerRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{371}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{374}
 }
 
 func (x *BotAnswerRequest) GetConversation() string {
@@ -24136,7 +24467,7 @@ type BotAnswerResponse struct {
 
 func (x *BotAnswerResponse) Reset() {
 	*x = BotAnswerResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[372]
+	mi := &file_stentor_v1_api_proto_msgTypes[375]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24148,7 +24479,7 @@ func (x *BotAnswerResponse) String() string {
 func (*BotAnswerResponse) ProtoMessage() {}
 
 func (x *BotAnswerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[372]
+	mi := &file_stentor_v1_api_proto_msgTypes[375]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24161,7 +24492,7 @@ func (x *BotAnswerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotAnswerResponse.ProtoReflect.Descriptor instead.
 func (*BotAnswerResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{372}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{375}
 }
 
 // Connected devices get a signal of type application/vnd.stentor.stream+json with the body {"stream":…, "text":…}.
@@ -24176,7 +24507,7 @@ type StreamTextRequest struct {
 
 func (x *StreamTextRequest) Reset() {
 	*x = StreamTextRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[373]
+	mi := &file_stentor_v1_api_proto_msgTypes[376]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24188,7 +24519,7 @@ func (x *StreamTextRequest) String() string {
 func (*StreamTextRequest) ProtoMessage() {}
 
 func (x *StreamTextRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[373]
+	mi := &file_stentor_v1_api_proto_msgTypes[376]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24201,7 +24532,7 @@ func (x *StreamTextRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamTextRequest.ProtoReflect.Descriptor instead.
 func (*StreamTextRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{373}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{376}
 }
 
 func (x *StreamTextRequest) GetConversation() string {
@@ -24233,7 +24564,7 @@ type StreamTextResponse struct {
 
 func (x *StreamTextResponse) Reset() {
 	*x = StreamTextResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[374]
+	mi := &file_stentor_v1_api_proto_msgTypes[377]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24245,7 +24576,7 @@ func (x *StreamTextResponse) String() string {
 func (*StreamTextResponse) ProtoMessage() {}
 
 func (x *StreamTextResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[374]
+	mi := &file_stentor_v1_api_proto_msgTypes[377]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24258,7 +24589,7 @@ func (x *StreamTextResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamTextResponse.ProtoReflect.Descriptor instead.
 func (*StreamTextResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{374}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{377}
 }
 
 // Telegram's Bot API names users and chats by numbers. Refused with UNKNOWN_CONVERSATION if the bot has not met this one.
@@ -24271,7 +24602,7 @@ type ResolveNumberRequest struct {
 
 func (x *ResolveNumberRequest) Reset() {
 	*x = ResolveNumberRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[375]
+	mi := &file_stentor_v1_api_proto_msgTypes[378]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24283,7 +24614,7 @@ func (x *ResolveNumberRequest) String() string {
 func (*ResolveNumberRequest) ProtoMessage() {}
 
 func (x *ResolveNumberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[375]
+	mi := &file_stentor_v1_api_proto_msgTypes[378]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24296,7 +24627,7 @@ func (x *ResolveNumberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNumberRequest.ProtoReflect.Descriptor instead.
 func (*ResolveNumberRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{375}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{378}
 }
 
 func (x *ResolveNumberRequest) GetNumber() int64 {
@@ -24316,7 +24647,7 @@ type ResolveNumberResponse struct {
 
 func (x *ResolveNumberResponse) Reset() {
 	*x = ResolveNumberResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[376]
+	mi := &file_stentor_v1_api_proto_msgTypes[379]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24328,7 +24659,7 @@ func (x *ResolveNumberResponse) String() string {
 func (*ResolveNumberResponse) ProtoMessage() {}
 
 func (x *ResolveNumberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[376]
+	mi := &file_stentor_v1_api_proto_msgTypes[379]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24341,7 +24672,7 @@ func (x *ResolveNumberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNumberResponse.ProtoReflect.Descriptor instead.
 func (*ResolveNumberResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{376}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{379}
 }
 
 func (x *ResolveNumberResponse) GetConversation() string {
@@ -24369,7 +24700,7 @@ type GetCardsRequest struct {
 
 func (x *GetCardsRequest) Reset() {
 	*x = GetCardsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[377]
+	mi := &file_stentor_v1_api_proto_msgTypes[380]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24381,7 +24712,7 @@ func (x *GetCardsRequest) String() string {
 func (*GetCardsRequest) ProtoMessage() {}
 
 func (x *GetCardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[377]
+	mi := &file_stentor_v1_api_proto_msgTypes[380]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24394,7 +24725,7 @@ func (x *GetCardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCardsRequest.ProtoReflect.Descriptor instead.
 func (*GetCardsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{377}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{380}
 }
 
 func (x *GetCardsRequest) GetConversation() string {
@@ -24428,7 +24759,7 @@ type GetCardsResponse struct {
 
 func (x *GetCardsResponse) Reset() {
 	*x = GetCardsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[378]
+	mi := &file_stentor_v1_api_proto_msgTypes[381]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24440,7 +24771,7 @@ func (x *GetCardsResponse) String() string {
 func (*GetCardsResponse) ProtoMessage() {}
 
 func (x *GetCardsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[378]
+	mi := &file_stentor_v1_api_proto_msgTypes[381]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24453,7 +24784,7 @@ func (x *GetCardsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCardsResponse.ProtoReflect.Descriptor instead.
 func (*GetCardsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{378}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{381}
 }
 
 func (x *GetCardsResponse) GetCards() []*CardState {
@@ -24486,7 +24817,7 @@ type CardState struct {
 
 func (x *CardState) Reset() {
 	*x = CardState{}
-	mi := &file_stentor_v1_api_proto_msgTypes[379]
+	mi := &file_stentor_v1_api_proto_msgTypes[382]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24498,7 +24829,7 @@ func (x *CardState) String() string {
 func (*CardState) ProtoMessage() {}
 
 func (x *CardState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[379]
+	mi := &file_stentor_v1_api_proto_msgTypes[382]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24511,7 +24842,7 @@ func (x *CardState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CardState.ProtoReflect.Descriptor instead.
 func (*CardState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{379}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{382}
 }
 
 func (x *CardState) GetSeq() uint64 {
@@ -24582,7 +24913,7 @@ type TaskState struct {
 
 func (x *TaskState) Reset() {
 	*x = TaskState{}
-	mi := &file_stentor_v1_api_proto_msgTypes[380]
+	mi := &file_stentor_v1_api_proto_msgTypes[383]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24594,7 +24925,7 @@ func (x *TaskState) String() string {
 func (*TaskState) ProtoMessage() {}
 
 func (x *TaskState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[380]
+	mi := &file_stentor_v1_api_proto_msgTypes[383]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24607,7 +24938,7 @@ func (x *TaskState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskState.ProtoReflect.Descriptor instead.
 func (*TaskState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{380}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{383}
 }
 
 func (x *TaskState) GetTask() string {
@@ -24648,7 +24979,7 @@ type Attendee struct {
 
 func (x *Attendee) Reset() {
 	*x = Attendee{}
-	mi := &file_stentor_v1_api_proto_msgTypes[381]
+	mi := &file_stentor_v1_api_proto_msgTypes[384]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24660,7 +24991,7 @@ func (x *Attendee) String() string {
 func (*Attendee) ProtoMessage() {}
 
 func (x *Attendee) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[381]
+	mi := &file_stentor_v1_api_proto_msgTypes[384]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24673,7 +25004,7 @@ func (x *Attendee) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attendee.ProtoReflect.Descriptor instead.
 func (*Attendee) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{381}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{384}
 }
 
 func (x *Attendee) GetUser() string {
@@ -24706,7 +25037,7 @@ type ChangeTaskRequest struct {
 
 func (x *ChangeTaskRequest) Reset() {
 	*x = ChangeTaskRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[382]
+	mi := &file_stentor_v1_api_proto_msgTypes[385]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24718,7 +25049,7 @@ func (x *ChangeTaskRequest) String() string {
 func (*ChangeTaskRequest) ProtoMessage() {}
 
 func (x *ChangeTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[382]
+	mi := &file_stentor_v1_api_proto_msgTypes[385]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24731,7 +25062,7 @@ func (x *ChangeTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTaskRequest.ProtoReflect.Descriptor instead.
 func (*ChangeTaskRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{382}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{385}
 }
 
 func (x *ChangeTaskRequest) GetConversation() string {
@@ -24789,7 +25120,7 @@ type RespondRequest struct {
 
 func (x *RespondRequest) Reset() {
 	*x = RespondRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[383]
+	mi := &file_stentor_v1_api_proto_msgTypes[386]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24801,7 +25132,7 @@ func (x *RespondRequest) String() string {
 func (*RespondRequest) ProtoMessage() {}
 
 func (x *RespondRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[383]
+	mi := &file_stentor_v1_api_proto_msgTypes[386]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24814,7 +25145,7 @@ func (x *RespondRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RespondRequest.ProtoReflect.Descriptor instead.
 func (*RespondRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{383}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{386}
 }
 
 func (x *RespondRequest) GetConversation() string {
@@ -24856,7 +25187,7 @@ type GetCalendarFileRequest struct {
 
 func (x *GetCalendarFileRequest) Reset() {
 	*x = GetCalendarFileRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[384]
+	mi := &file_stentor_v1_api_proto_msgTypes[387]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24868,7 +25199,7 @@ func (x *GetCalendarFileRequest) String() string {
 func (*GetCalendarFileRequest) ProtoMessage() {}
 
 func (x *GetCalendarFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[384]
+	mi := &file_stentor_v1_api_proto_msgTypes[387]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24881,7 +25212,7 @@ func (x *GetCalendarFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCalendarFileRequest.ProtoReflect.Descriptor instead.
 func (*GetCalendarFileRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{384}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{387}
 }
 
 func (x *GetCalendarFileRequest) GetConversation() string {
@@ -24908,7 +25239,7 @@ type CalendarFile struct {
 
 func (x *CalendarFile) Reset() {
 	*x = CalendarFile{}
-	mi := &file_stentor_v1_api_proto_msgTypes[385]
+	mi := &file_stentor_v1_api_proto_msgTypes[388]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24920,7 +25251,7 @@ func (x *CalendarFile) String() string {
 func (*CalendarFile) ProtoMessage() {}
 
 func (x *CalendarFile) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[385]
+	mi := &file_stentor_v1_api_proto_msgTypes[388]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24933,7 +25264,7 @@ func (x *CalendarFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CalendarFile.ProtoReflect.Descriptor instead.
 func (*CalendarFile) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{385}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{388}
 }
 
 func (x *CalendarFile) GetName() string {
@@ -24968,7 +25299,7 @@ type Payment struct {
 
 func (x *Payment) Reset() {
 	*x = Payment{}
-	mi := &file_stentor_v1_api_proto_msgTypes[386]
+	mi := &file_stentor_v1_api_proto_msgTypes[389]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24980,7 +25311,7 @@ func (x *Payment) String() string {
 func (*Payment) ProtoMessage() {}
 
 func (x *Payment) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[386]
+	mi := &file_stentor_v1_api_proto_msgTypes[389]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24993,7 +25324,7 @@ func (x *Payment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Payment.ProtoReflect.Descriptor instead.
 func (*Payment) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{386}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{389}
 }
 
 func (x *Payment) GetId() string {
@@ -25079,7 +25410,7 @@ type CheckoutRequest struct {
 
 func (x *CheckoutRequest) Reset() {
 	*x = CheckoutRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[387]
+	mi := &file_stentor_v1_api_proto_msgTypes[390]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25091,7 +25422,7 @@ func (x *CheckoutRequest) String() string {
 func (*CheckoutRequest) ProtoMessage() {}
 
 func (x *CheckoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[387]
+	mi := &file_stentor_v1_api_proto_msgTypes[390]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25104,7 +25435,7 @@ func (x *CheckoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckoutRequest.ProtoReflect.Descriptor instead.
 func (*CheckoutRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{387}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{390}
 }
 
 func (x *CheckoutRequest) GetConversation() string {
@@ -25138,7 +25469,7 @@ type CheckoutResponse struct {
 
 func (x *CheckoutResponse) Reset() {
 	*x = CheckoutResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[388]
+	mi := &file_stentor_v1_api_proto_msgTypes[391]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25150,7 +25481,7 @@ func (x *CheckoutResponse) String() string {
 func (*CheckoutResponse) ProtoMessage() {}
 
 func (x *CheckoutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[388]
+	mi := &file_stentor_v1_api_proto_msgTypes[391]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25163,7 +25494,7 @@ func (x *CheckoutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckoutResponse.ProtoReflect.Descriptor instead.
 func (*CheckoutResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{388}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{391}
 }
 
 func (x *CheckoutResponse) GetPayment() *Payment {
@@ -25192,7 +25523,7 @@ type ConfirmCheckoutRequest struct {
 
 func (x *ConfirmCheckoutRequest) Reset() {
 	*x = ConfirmCheckoutRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[389]
+	mi := &file_stentor_v1_api_proto_msgTypes[392]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25204,7 +25535,7 @@ func (x *ConfirmCheckoutRequest) String() string {
 func (*ConfirmCheckoutRequest) ProtoMessage() {}
 
 func (x *ConfirmCheckoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[389]
+	mi := &file_stentor_v1_api_proto_msgTypes[392]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25217,7 +25548,7 @@ func (x *ConfirmCheckoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmCheckoutRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmCheckoutRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{389}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{392}
 }
 
 func (x *ConfirmCheckoutRequest) GetConversation() string {
@@ -25252,7 +25583,7 @@ type ListPaymentsRequest struct {
 
 func (x *ListPaymentsRequest) Reset() {
 	*x = ListPaymentsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[390]
+	mi := &file_stentor_v1_api_proto_msgTypes[393]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25264,7 +25595,7 @@ func (x *ListPaymentsRequest) String() string {
 func (*ListPaymentsRequest) ProtoMessage() {}
 
 func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[390]
+	mi := &file_stentor_v1_api_proto_msgTypes[393]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25277,7 +25608,7 @@ func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsRequest.ProtoReflect.Descriptor instead.
 func (*ListPaymentsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{390}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{393}
 }
 
 func (x *ListPaymentsRequest) GetConversation() string {
@@ -25312,7 +25643,7 @@ type ListPaymentsResponse struct {
 
 func (x *ListPaymentsResponse) Reset() {
 	*x = ListPaymentsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[391]
+	mi := &file_stentor_v1_api_proto_msgTypes[394]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25324,7 +25655,7 @@ func (x *ListPaymentsResponse) String() string {
 func (*ListPaymentsResponse) ProtoMessage() {}
 
 func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[391]
+	mi := &file_stentor_v1_api_proto_msgTypes[394]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25337,7 +25668,7 @@ func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsResponse.ProtoReflect.Descriptor instead.
 func (*ListPaymentsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{391}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{394}
 }
 
 func (x *ListPaymentsResponse) GetPayments() []*Payment {
@@ -25374,7 +25705,7 @@ type SetPaymentProviderRequest struct {
 
 func (x *SetPaymentProviderRequest) Reset() {
 	*x = SetPaymentProviderRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[392]
+	mi := &file_stentor_v1_api_proto_msgTypes[395]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25386,7 +25717,7 @@ func (x *SetPaymentProviderRequest) String() string {
 func (*SetPaymentProviderRequest) ProtoMessage() {}
 
 func (x *SetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[392]
+	mi := &file_stentor_v1_api_proto_msgTypes[395]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25399,7 +25730,7 @@ func (x *SetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPaymentProviderRequest.ProtoReflect.Descriptor instead.
 func (*SetPaymentProviderRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{392}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{395}
 }
 
 func (x *SetPaymentProviderRequest) GetName() string {
@@ -25445,7 +25776,7 @@ type GetPaymentProviderRequest struct {
 
 func (x *GetPaymentProviderRequest) Reset() {
 	*x = GetPaymentProviderRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[393]
+	mi := &file_stentor_v1_api_proto_msgTypes[396]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25457,7 +25788,7 @@ func (x *GetPaymentProviderRequest) String() string {
 func (*GetPaymentProviderRequest) ProtoMessage() {}
 
 func (x *GetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[393]
+	mi := &file_stentor_v1_api_proto_msgTypes[396]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25470,7 +25801,7 @@ func (x *GetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPaymentProviderRequest.ProtoReflect.Descriptor instead.
 func (*GetPaymentProviderRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{393}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{396}
 }
 
 type PaymentProvider struct {
@@ -25485,7 +25816,7 @@ type PaymentProvider struct {
 
 func (x *PaymentProvider) Reset() {
 	*x = PaymentProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[394]
+	mi := &file_stentor_v1_api_proto_msgTypes[397]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25497,7 +25828,7 @@ func (x *PaymentProvider) String() string {
 func (*PaymentProvider) ProtoMessage() {}
 
 func (x *PaymentProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[394]
+	mi := &file_stentor_v1_api_proto_msgTypes[397]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25510,7 +25841,7 @@ func (x *PaymentProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PaymentProvider.ProtoReflect.Descriptor instead.
 func (*PaymentProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{394}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{397}
 }
 
 func (x *PaymentProvider) GetName() string {
@@ -25722,14 +26053,16 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x06events\x18\x04 \x01(\x04R\x06events\x12\x12\n" +
 	"\x04rows\x18\x05 \x01(\x04R\x04rows\x12\x12\n" +
 	"\x04held\x18\x06 \x03(\tR\x04held\x12\x16\n" +
-	"\x06direct\x18\a \x03(\tR\x06direct\"\xaa\x01\n" +
+	"\x06direct\x18\a \x03(\tR\x06direct\"\xd4\x01\n" +
 	"\x10ReadShardRequest\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
 	"\x05users\x18\x02 \x01(\bR\x05users\x12\x14\n" +
 	"\x05since\x18K \x01(\fR\x05since\x12\x14\n" +
 	"\x05whole\x18L \x03(\fR\x05whole\x12\"\n" +
 	"\fwith_ledgers\x18\xb8\x03 \x01(\bR\vwithLedgers\x12\x1a\n" +
-	"\bend_slot\x18\xcc\x03 \x01(\rR\aendSlot\"\x95\x01\n" +
+	"\bend_slot\x18\xcc\x03 \x01(\rR\aendSlot\x12\x11\n" +
+	"\x03app\x18\x80\x05 \x01(\tR\x03app\x12\x15\n" +
+	"\x05after\x18\x81\x05 \x01(\fR\x05after\"\x95\x01\n" +
 	"\x11ReadShardResponse\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\fR\x04rows\x12\x1a\n" +
 	"\bposition\x18K \x01(\fR\bposition\x12 \n" +
@@ -25754,7 +26087,12 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x03sub\x18\x02 \x01(\fR\x03sub\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\fR\amessage\"'\n" +
 	"\x0fRestoreResponse\x12\x14\n" +
-	"\x05taken\x18\x01 \x03(\bR\x05taken\"c\n" +
+	"\x05taken\x18\x01 \x03(\bR\x05taken\"U\n" +
+	"\x15AppendImportedRequest\x12\"\n" +
+	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x18\n" +
+	"\acommand\x18\x02 \x01(\fR\acommand\"*\n" +
+	"\x16AppendImportedResponse\x12\x10\n" +
+	"\x03seq\x18\x01 \x01(\x04R\x03seq\"c\n" +
 	"\x11NoteBackupRequest\x12\x19\n" +
 	"\bbegun_ms\x18\x01 \x01(\x04R\abegunMs\x123\n" +
 	"\alineage\x18K \x01(\v2\x19.stentor.v1.BackupLineageR\alineage\"\x14\n" +
@@ -25762,15 +26100,24 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\rBackupLineage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x16\n" +
 	"\x06series\x18\x02 \x01(\x06R\x06series\x12!\n" +
-	"\finherited_ms\x18\x03 \x01(\x04R\vinheritedMs\"\x17\n" +
-	"\x15GetBackupStateRequest\"\xd0\x01\n" +
+	"\finherited_ms\x18\x03 \x01(\x04R\vinheritedMs\"p\n" +
+	"\x15GetBackupStateRequest\x12/\n" +
+	"\x04part\x18\x01 \x01(\x0e2\x1b.stentor.v1.BackupStatePartR\x04part\x12\x10\n" +
+	"\x03app\x18\x02 \x01(\tR\x03app\x12\x14\n" +
+	"\x05after\x18\x03 \x01(\fR\x05after\"\xcf\x02\n" +
 	"\x16GetBackupStateResponse\x12+\n" +
 	"\x04apps\x18\x01 \x03(\v2\x17.stentor.v1.AppSettingsR\x04apps\x123\n" +
 	"\alineage\x18\x02 \x01(\v2\x19.stentor.v1.BackupLineageR\alineage\x12\x1c\n" +
 	"\trestoring\x18\x03 \x01(\x06R\trestoring\x126\n" +
 	"\n" +
 	"safeguards\x18n \x01(\v2\x16.stentor.v1.SafeguardsR\n" +
-	"safeguards\"\xb6\x02\n" +
+	"safeguards\x12\x13\n" +
+	"\x04next\x18\x80\x05 \x01(\fR\x04next\x12&\n" +
+	"\x0eaccess_version\x18\x81\x05 \x01(\fR\raccessVersion\x12@\n" +
+	"\x0erestoring_apps\x18\x82\x05 \x03(\v2\x18.stentor.v1.RestoringAppR\rrestoringApps\"8\n" +
+	"\fRestoringApp\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\x12\x16\n" +
+	"\x06source\x18\x02 \x01(\x06R\x06source\"\xb6\x02\n" +
 	"\vAppSettings\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12*\n" +
 	"\x04keys\x18\x02 \x03(\v2\x16.stentor.v1.SigningKeyR\x04keys\x12!\n" +
@@ -25785,11 +26132,13 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
 	"\x06device\x18\x03 \x01(\tR\x06device\x12\x1b\n" +
 	"\tissued_ms\x18\x04 \x01(\x04R\bissuedMs\x12\x19\n" +
-	"\buntil_ms\x18\x05 \x01(\x04R\auntilMs\"\x82\x01\n" +
+	"\buntil_ms\x18\x05 \x01(\x04R\auntilMs\"\xbd\x01\n" +
 	"\x16SetRestoreStateRequest\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\x06R\x06source\x123\n" +
 	"\alineage\x18\x02 \x01(\v2\x19.stentor.v1.BackupLineageR\alineage\x12\x1b\n" +
-	"\tskip_seqs\x18\x03 \x01(\bR\bskipSeqs\"\x19\n" +
+	"\tskip_seqs\x18\x03 \x01(\bR\bskipSeqs\x12\x11\n" +
+	"\x03app\x18\x80\x05 \x01(\tR\x03app\x12&\n" +
+	"\x0eskip_consumers\x18\x81\x05 \x01(\bR\rskipConsumers\"\x19\n" +
 	"\x17SetRestoreStateResponse\"M\n" +
 	"\x16RestoreSettingsRequest\x123\n" +
 	"\bsettings\x18\x01 \x01(\v2\x17.stentor.v1.AppSettingsR\bsettings\"J\n" +
@@ -25884,10 +26233,13 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
 	"\x05level\x18\x03 \x01(\rR\x05level\x12\x1a\n" +
 	"\bprotocol\x18\x04 \x01(\rR\bprotocol\x12\x12\n" +
-	"\x04held\x18\x05 \x01(\bR\x04held\"\x11\n" +
-	"\x0fListAppsRequest\"7\n" +
+	"\x04held\x18\x05 \x01(\bR\x04held\"=\n" +
+	"\x0fListAppsRequest\x12\x14\n" +
+	"\x05after\x18\x01 \x01(\tR\x05after\x12\x14\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\"K\n" +
 	"\x10ListAppsResponse\x12#\n" +
-	"\x04apps\x18\x01 \x03(\v2\x0f.stentor.v1.AppR\x04apps\"2\n" +
+	"\x04apps\x18\x01 \x03(\v2\x0f.stentor.v1.AppR\x04apps\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\"2\n" +
 	"\rPutAppRequest\x12!\n" +
 	"\x03app\x18\x01 \x01(\v2\x0f.stentor.v1.AppR\x03app\"\x10\n" +
 	"\x0ePutAppResponse\":\n" +
@@ -25970,7 +26322,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\rReplicaStatus\x12\x16\n" +
 	"\x06broker\x18\x01 \x01(\tR\x06broker\x12#\n" +
 	"\rapplied_index\x18\x02 \x01(\x04R\fappliedIndex\x12\x14\n" +
-	"\x05bytes\x18U \x01(\x04R\x05bytes\"\x8f\x02\n" +
+	"\x05bytes\x18U \x01(\x04R\x05bytes\"\xb7\x02\n" +
 	"\x0eStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12+\n" +
@@ -25978,7 +26330,8 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x05nodes\x18\x03 \x03(\v2\x16.stentor.v1.NodeStatusR\x05nodes\x12/\n" +
 	"\x06shards\x18\x04 \x03(\v2\x17.stentor.v1.ShardStatusR\x06shards\x12\x1b\n" +
 	"\tbackup_ms\x18\x05 \x01(\x04R\bbackupMs\x12\x1c\n" +
-	"\trestoring\x18K \x01(\bR\trestoring\x12\x17\n" +
+	"\trestoring\x18K \x01(\bR\trestoring\x12&\n" +
+	"\x0erestoring_apps\x18\x80\x05 \x03(\tR\rrestoringApps\x12\x17\n" +
 	"\atime_ms\x18\x06 \x01(\x04R\x06timeMs\"G\n" +
 	"\tNodeFault\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
@@ -26011,12 +26364,14 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x05local\x18\x03 \x01(\bR\x05local\x12)\n" +
 	"\x02at\x18\x04 \x03(\v2\x19.stentor.v1.ShardPositionR\x02at\"C\n" +
 	"\rScrubResponse\x122\n" +
-	"\abrokers\x18\x01 \x03(\v2\x18.stentor.v1.ScrubBacklogR\abrokers\"|\n" +
+	"\abrokers\x18\x01 \x03(\v2\x18.stentor.v1.ScrubBacklogR\abrokers\"\xde\x01\n" +
 	"\fScrubBacklog\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1a\n" +
 	"\x06age_ms\x18\x03 \x01(\x04H\x00R\x05ageMs\x88\x01\x01\x12\x1b\n" +
-	"\twithin_ms\x18\x04 \x01(\x04R\bwithinMsB\t\n" +
+	"\twithin_ms\x18\x04 \x01(\x04R\bwithinMs\x12.\n" +
+	"\x13daily_rewrite_bytes\x18\x05 \x01(\x04R\x11dailyRewriteBytes\x120\n" +
+	"\x14affordable_within_ms\x18\x06 \x01(\x04R\x12affordableWithinMsB\t\n" +
 	"\a_age_ms\"J\n" +
 	"\rShardPosition\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12#\n" +
@@ -27402,7 +27757,12 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\n" +
 	"RETRY_READ\x10\x01\x12\x14\n" +
 	"\x10RETRY_IDEMPOTENT\x10\x02\x12\x0f\n" +
-	"\vRETRY_KEYED\x10\x03*z\n" +
+	"\vRETRY_KEYED\x10\x03*\x91\x01\n" +
+	"\x0fBackupStatePart\x12!\n" +
+	"\x1dBACKUP_STATE_PART_UNSPECIFIED\x10\x00\x12\x1d\n" +
+	"\x19BACKUP_STATE_PART_CLUSTER\x10\x01\x12\x1e\n" +
+	"\x1aBACKUP_STATE_PART_SETTINGS\x10\x02\x12\x1c\n" +
+	"\x18BACKUP_STATE_PART_ACCESS\x10\x03*z\n" +
 	"\fBrokerAction\x12\x1d\n" +
 	"\x19BROKER_ACTION_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13BROKER_ACTION_DRAIN\x10\x01\x12\x18\n" +
@@ -27605,7 +27965,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x05Watch\x12\x1e.stentor.v1.GetPresenceRequest\x1a\x1f.stentor.v1.GetPresenceResponse0\x012\xb6\x01\n" +
 	"\bGateways\x12E\n" +
 	"\x06Locate\x12\x19.stentor.v1.LocateRequest\x1a\x1a.stentor.v1.LocateResponse\"\x04\xc8\xf3\x18\x01\x12c\n" +
-	"\x10RedeemSignInCode\x12#.stentor.v1.RedeemSignInCodeRequest\x1a$.stentor.v1.RedeemSignInCodeResponse\"\x04\xc8\xf3\x18\x032\xd01\n" +
+	"\x10RedeemSignInCode\x12#.stentor.v1.RedeemSignInCodeRequest\x1a$.stentor.v1.RedeemSignInCodeResponse\"\x04\xc8\xf3\x18\x032\xaf2\n" +
 	"\x05Admin\x12E\n" +
 	"\x06Status\x12\x19.stentor.v1.StatusRequest\x1a\x1a.stentor.v1.StatusResponse\"\x04\xc8\xf3\x18\x01\x12E\n" +
 	"\x06Shards\x12\x19.stentor.v1.ShardsRequest\x1a\x1a.stentor.v1.ShardsResponse\"\x04\xc8\xf3\x18\x01\x12E\n" +
@@ -27627,7 +27987,8 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\fSetAutoSplit\x12\x1f.stentor.v1.SetAutoSplitRequest\x1a\x15.stentor.v1.AutoSplit\"\x04\xc8\xf3\x18\x02\x12W\n" +
 	"\fChangeBroker\x12\x1f.stentor.v1.ChangeBrokerRequest\x1a .stentor.v1.ChangeBrokerResponse\"\x04\xc8\xf3\x18\x02\x12E\n" +
 	"\x06Rescue\x12\x19.stentor.v1.RescueRequest\x1a\x1a.stentor.v1.RescueResponse\"\x04\xc8\xf3\x18\x02\x12J\n" +
-	"\tReadShard\x12\x1c.stentor.v1.ReadShardRequest\x1a\x1d.stentor.v1.ReadShardResponse0\x01\x12H\n" +
+	"\tReadShard\x12\x1c.stentor.v1.ReadShardRequest\x1a\x1d.stentor.v1.ReadShardResponse0\x01\x12]\n" +
+	"\x0eAppendImported\x12!.stentor.v1.AppendImportedRequest\x1a\".stentor.v1.AppendImportedResponse\"\x04\xc8\xf3\x18\x02\x12H\n" +
 	"\aRestore\x12\x1a.stentor.v1.RestoreRequest\x1a\x1b.stentor.v1.RestoreResponse\"\x04\xc8\xf3\x18\x02\x12Q\n" +
 	"\n" +
 	"NoteBackup\x12\x1d.stentor.v1.NoteBackupRequest\x1a\x1e.stentor.v1.NoteBackupResponse\"\x04\xc8\xf3\x18\x02\x12]\n" +
@@ -27778,1176 +28139,1184 @@ func file_stentor_v1_api_proto_rawDescGZIP() []byte {
 	return file_stentor_v1_api_proto_rawDescData
 }
 
-var file_stentor_v1_api_proto_enumTypes = make([]protoimpl.EnumInfo, 22)
-var file_stentor_v1_api_proto_msgTypes = make([]protoimpl.MessageInfo, 398)
+var file_stentor_v1_api_proto_enumTypes = make([]protoimpl.EnumInfo, 23)
+var file_stentor_v1_api_proto_msgTypes = make([]protoimpl.MessageInfo, 401)
 var file_stentor_v1_api_proto_goTypes = []any{
 	(Retry)(0),                           // 0: stentor.v1.Retry
-	(BrokerAction)(0),                    // 1: stentor.v1.BrokerAction
-	(UpgradeAction)(0),                   // 2: stentor.v1.UpgradeAction
-	(Reach)(0),                           // 3: stentor.v1.Reach
-	(RatePreset)(0),                      // 4: stentor.v1.RatePreset
-	(ContactState)(0),                    // 5: stentor.v1.ContactState
-	(ParticipantAction)(0),               // 6: stentor.v1.ParticipantAction
-	(Directory)(0),                       // 7: stentor.v1.Directory
-	(FeedEntryKind)(0),                   // 8: stentor.v1.FeedEntryKind
-	(FeedStart)(0),                       // 9: stentor.v1.FeedStart
-	(WebhookState)(0),                    // 10: stentor.v1.WebhookState
-	(DeadLetterAction)(0),                // 11: stentor.v1.DeadLetterAction
-	(SaslMechanism)(0),                   // 12: stentor.v1.SaslMechanism
-	(PushProvider)(0),                    // 13: stentor.v1.PushProvider
-	(FilterAction)(0),                    // 14: stentor.v1.FilterAction
-	(HookFailure)(0),                     // 15: stentor.v1.HookFailure
-	(ReportCategory)(0),                  // 16: stentor.v1.ReportCategory
-	(ReportTarget)(0),                    // 17: stentor.v1.ReportTarget
-	(ReportedState)(0),                   // 18: stentor.v1.ReportedState
-	(CallMode)(0),                        // 19: stentor.v1.CallMode
-	(BotScope)(0),                        // 20: stentor.v1.BotScope
-	(BotUpdateKind)(0),                   // 21: stentor.v1.BotUpdateKind
-	(*SendAnswer)(nil),                   // 22: stentor.v1.SendAnswer
-	(*ListReactionsRequest)(nil),         // 23: stentor.v1.ListReactionsRequest
-	(*ListReactionsResponse)(nil),        // 24: stentor.v1.ListReactionsResponse
-	(*UserReaction)(nil),                 // 25: stentor.v1.UserReaction
-	(*SubscribeRequest)(nil),             // 26: stentor.v1.SubscribeRequest
-	(*SubscribeResponse)(nil),            // 27: stentor.v1.SubscribeResponse
-	(*ListDevicesRequest)(nil),           // 28: stentor.v1.ListDevicesRequest
-	(*ListDevicesResponse)(nil),          // 29: stentor.v1.ListDevicesResponse
-	(*Device)(nil),                       // 30: stentor.v1.Device
-	(*CreateDevicePasswordRequest)(nil),  // 31: stentor.v1.CreateDevicePasswordRequest
-	(*CreateDevicePasswordResponse)(nil), // 32: stentor.v1.CreateDevicePasswordResponse
-	(*RemoveDeviceRequest)(nil),          // 33: stentor.v1.RemoveDeviceRequest
-	(*RemoveDeviceResponse)(nil),         // 34: stentor.v1.RemoveDeviceResponse
-	(*LocateRequest)(nil),                // 35: stentor.v1.LocateRequest
-	(*LocateResponse)(nil),               // 36: stentor.v1.LocateResponse
-	(*Gateway)(nil),                      // 37: stentor.v1.Gateway
-	(*PreviewRequest)(nil),               // 38: stentor.v1.PreviewRequest
-	(*PreviewResponse)(nil),              // 39: stentor.v1.PreviewResponse
-	(*FindConversationsRequest)(nil),     // 40: stentor.v1.FindConversationsRequest
-	(*FindConversationsResponse)(nil),    // 41: stentor.v1.FindConversationsResponse
-	(*InspectConversationRequest)(nil),   // 42: stentor.v1.InspectConversationRequest
-	(*InspectConversationResponse)(nil),  // 43: stentor.v1.InspectConversationResponse
-	(*ReplicaHead)(nil),                  // 44: stentor.v1.ReplicaHead
-	(*InspectUserRequest)(nil),           // 45: stentor.v1.InspectUserRequest
-	(*InspectUserResponse)(nil),          // 46: stentor.v1.InspectUserResponse
-	(*DeviceSession)(nil),                // 47: stentor.v1.DeviceSession
-	(*ListConnectedRequest)(nil),         // 48: stentor.v1.ListConnectedRequest
-	(*ListConnectedResponse)(nil),        // 49: stentor.v1.ListConnectedResponse
-	(*HoldRequest)(nil),                  // 50: stentor.v1.HoldRequest
-	(*HoldResponse)(nil),                 // 51: stentor.v1.HoldResponse
-	(*RetentionRequest)(nil),             // 52: stentor.v1.RetentionRequest
-	(*RetentionResponse)(nil),            // 53: stentor.v1.RetentionResponse
-	(*EraseUserRequest)(nil),             // 54: stentor.v1.EraseUserRequest
-	(*EraseUserResponse)(nil),            // 55: stentor.v1.EraseUserResponse
-	(*ReadShardRequest)(nil),             // 56: stentor.v1.ReadShardRequest
-	(*ReadShardResponse)(nil),            // 57: stentor.v1.ReadShardResponse
-	(*KeyRange)(nil),                     // 58: stentor.v1.KeyRange
-	(*RestoreRequest)(nil),               // 59: stentor.v1.RestoreRequest
-	(*RestorePart)(nil),                  // 60: stentor.v1.RestorePart
-	(*BackupRow)(nil),                    // 61: stentor.v1.BackupRow
-	(*RestoreResponse)(nil),              // 62: stentor.v1.RestoreResponse
-	(*NoteBackupRequest)(nil),            // 63: stentor.v1.NoteBackupRequest
-	(*NoteBackupResponse)(nil),           // 64: stentor.v1.NoteBackupResponse
-	(*BackupLineage)(nil),                // 65: stentor.v1.BackupLineage
-	(*GetBackupStateRequest)(nil),        // 66: stentor.v1.GetBackupStateRequest
-	(*GetBackupStateResponse)(nil),       // 67: stentor.v1.GetBackupStateResponse
-	(*AppSettings)(nil),                  // 68: stentor.v1.AppSettings
-	(*Revocation)(nil),                   // 69: stentor.v1.Revocation
-	(*SetRestoreStateRequest)(nil),       // 70: stentor.v1.SetRestoreStateRequest
-	(*SetRestoreStateResponse)(nil),      // 71: stentor.v1.SetRestoreStateResponse
-	(*RestoreSettingsRequest)(nil),       // 72: stentor.v1.RestoreSettingsRequest
-	(*RestoreSettingsResponse)(nil),      // 73: stentor.v1.RestoreSettingsResponse
-	(*RebalanceRequest)(nil),             // 74: stentor.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),            // 75: stentor.v1.RebalanceResponse
-	(*Move)(nil),                         // 76: stentor.v1.Move
-	(*MoveReplicaRequest)(nil),           // 77: stentor.v1.MoveReplicaRequest
-	(*MoveReplicaResponse)(nil),          // 78: stentor.v1.MoveReplicaResponse
-	(*SplitShardRequest)(nil),            // 79: stentor.v1.SplitShardRequest
-	(*SplitShardResponse)(nil),           // 80: stentor.v1.SplitShardResponse
-	(*ShardHalf)(nil),                    // 81: stentor.v1.ShardHalf
-	(*AutoSplit)(nil),                    // 82: stentor.v1.AutoSplit
-	(*GetAutoSplitRequest)(nil),          // 83: stentor.v1.GetAutoSplitRequest
-	(*SetAutoSplitRequest)(nil),          // 84: stentor.v1.SetAutoSplitRequest
-	(*ChangeBrokerRequest)(nil),          // 85: stentor.v1.ChangeBrokerRequest
-	(*ChangeBrokerResponse)(nil),         // 86: stentor.v1.ChangeBrokerResponse
-	(*RescueRequest)(nil),                // 87: stentor.v1.RescueRequest
-	(*RescueResponse)(nil),               // 88: stentor.v1.RescueResponse
-	(*RescuedShard)(nil),                 // 89: stentor.v1.RescuedShard
-	(*RotateGossipKeyRequest)(nil),       // 90: stentor.v1.RotateGossipKeyRequest
-	(*RotateGossipKeyResponse)(nil),      // 91: stentor.v1.RotateGossipKeyResponse
-	(*UpgradeRequest)(nil),               // 92: stentor.v1.UpgradeRequest
-	(*UpgradeResponse)(nil),              // 93: stentor.v1.UpgradeResponse
-	(*UpgradeNode)(nil),                  // 94: stentor.v1.UpgradeNode
-	(*ListAppsRequest)(nil),              // 95: stentor.v1.ListAppsRequest
-	(*ListAppsResponse)(nil),             // 96: stentor.v1.ListAppsResponse
-	(*PutAppRequest)(nil),                // 97: stentor.v1.PutAppRequest
-	(*PutAppResponse)(nil),               // 98: stentor.v1.PutAppResponse
-	(*RemoveAppRequest)(nil),             // 99: stentor.v1.RemoveAppRequest
-	(*RemoveAppResponse)(nil),            // 100: stentor.v1.RemoveAppResponse
-	(*RevokeRequest)(nil),                // 101: stentor.v1.RevokeRequest
-	(*RevokeResponse)(nil),               // 102: stentor.v1.RevokeResponse
-	(*App)(nil),                          // 103: stentor.v1.App
-	(*SigningKey)(nil),                   // 104: stentor.v1.SigningKey
-	(*StatusRequest)(nil),                // 105: stentor.v1.StatusRequest
-	(*NodeStatus)(nil),                   // 106: stentor.v1.NodeStatus
-	(*DiskStatus)(nil),                   // 107: stentor.v1.DiskStatus
-	(*ShardStatus)(nil),                  // 108: stentor.v1.ShardStatus
-	(*ReplicaStatus)(nil),                // 109: stentor.v1.ReplicaStatus
-	(*StatusResponse)(nil),               // 110: stentor.v1.StatusResponse
-	(*NodeFault)(nil),                    // 111: stentor.v1.NodeFault
-	(*CordonRequest)(nil),                // 112: stentor.v1.CordonRequest
-	(*CordonResponse)(nil),               // 113: stentor.v1.CordonResponse
-	(*ShardsRequest)(nil),                // 114: stentor.v1.ShardsRequest
-	(*ShardsResponse)(nil),               // 115: stentor.v1.ShardsResponse
-	(*TransferLeaderRequest)(nil),        // 116: stentor.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil),       // 117: stentor.v1.TransferLeaderResponse
-	(*VerifyLocalRequest)(nil),           // 118: stentor.v1.VerifyLocalRequest
-	(*ScrubRequest)(nil),                 // 119: stentor.v1.ScrubRequest
-	(*ScrubResponse)(nil),                // 120: stentor.v1.ScrubResponse
-	(*ScrubBacklog)(nil),                 // 121: stentor.v1.ScrubBacklog
-	(*ShardPosition)(nil),                // 122: stentor.v1.ShardPosition
-	(*ReplicaReport)(nil),                // 123: stentor.v1.ReplicaReport
-	(*Problem)(nil),                      // 124: stentor.v1.Problem
-	(*VerifyLocalResponse)(nil),          // 125: stentor.v1.VerifyLocalResponse
-	(*GetAppConfigRequest)(nil),          // 126: stentor.v1.GetAppConfigRequest
-	(*SetAppConfigRequest)(nil),          // 127: stentor.v1.SetAppConfigRequest
-	(*AppConfig)(nil),                    // 128: stentor.v1.AppConfig
-	(*EncryptionPolicy)(nil),             // 129: stentor.v1.EncryptionPolicy
-	(*Policy)(nil),                       // 130: stentor.v1.Policy
-	(*TokenRules)(nil),                   // 131: stentor.v1.TokenRules
-	(*AppLimits)(nil),                    // 132: stentor.v1.AppLimits
-	(*Safeguards)(nil),                   // 133: stentor.v1.Safeguards
-	(*GetSafeguardsRequest)(nil),         // 134: stentor.v1.GetSafeguardsRequest
-	(*SetSafeguardsRequest)(nil),         // 135: stentor.v1.SetSafeguardsRequest
-	(*SuspendUserRequest)(nil),           // 136: stentor.v1.SuspendUserRequest
-	(*SuspendUserResponse)(nil),          // 137: stentor.v1.SuspendUserResponse
-	(*Suspension)(nil),                   // 138: stentor.v1.Suspension
-	(*ListSuspensionsRequest)(nil),       // 139: stentor.v1.ListSuspensionsRequest
-	(*ListSuspensionsResponse)(nil),      // 140: stentor.v1.ListSuspensionsResponse
-	(*ListUsersRequest)(nil),             // 141: stentor.v1.ListUsersRequest
-	(*ListUsersResponse)(nil),            // 142: stentor.v1.ListUsersResponse
-	(*ListedUser)(nil),                   // 143: stentor.v1.ListedUser
-	(*GetHoldRequest)(nil),               // 144: stentor.v1.GetHoldRequest
-	(*GetHoldResponse)(nil),              // 145: stentor.v1.GetHoldResponse
-	(*Rates)(nil),                        // 146: stentor.v1.Rates
-	(*RateLimit)(nil),                    // 147: stentor.v1.RateLimit
-	(*GetAppUsageRequest)(nil),           // 148: stentor.v1.GetAppUsageRequest
-	(*AppUsage)(nil),                     // 149: stentor.v1.AppUsage
-	(*RequestContactRequest)(nil),        // 150: stentor.v1.RequestContactRequest
-	(*AnswerContactRequest)(nil),         // 151: stentor.v1.AnswerContactRequest
-	(*RemoveContactRequest)(nil),         // 152: stentor.v1.RemoveContactRequest
-	(*ContactResponse)(nil),              // 153: stentor.v1.ContactResponse
-	(*ListContactsRequest)(nil),          // 154: stentor.v1.ListContactsRequest
-	(*ListContactsResponse)(nil),         // 155: stentor.v1.ListContactsResponse
-	(*Contact)(nil),                      // 156: stentor.v1.Contact
-	(*ListInvitationsRequest)(nil),       // 157: stentor.v1.ListInvitationsRequest
-	(*ListInvitationsResponse)(nil),      // 158: stentor.v1.ListInvitationsResponse
-	(*ReceivedInvitation)(nil),           // 159: stentor.v1.ReceivedInvitation
-	(*AnswerInvitationRequest)(nil),      // 160: stentor.v1.AnswerInvitationRequest
-	(*AnswerInvitationResponse)(nil),     // 161: stentor.v1.AnswerInvitationResponse
-	(*WithdrawInvitationRequest)(nil),    // 162: stentor.v1.WithdrawInvitationRequest
-	(*WithdrawInvitationResponse)(nil),   // 163: stentor.v1.WithdrawInvitationResponse
-	(*ListInvitedRequest)(nil),           // 164: stentor.v1.ListInvitedRequest
-	(*ListInvitedResponse)(nil),          // 165: stentor.v1.ListInvitedResponse
-	(*InvitedUser)(nil),                  // 166: stentor.v1.InvitedUser
-	(*AnswerMessageRequestRequest)(nil),  // 167: stentor.v1.AnswerMessageRequestRequest
-	(*AnswerMessageRequestResponse)(nil), // 168: stentor.v1.AnswerMessageRequestResponse
-	(*ListPinsRequest)(nil),              // 169: stentor.v1.ListPinsRequest
-	(*ListPinsResponse)(nil),             // 170: stentor.v1.ListPinsResponse
-	(*PinnedMessage)(nil),                // 171: stentor.v1.PinnedMessage
-	(*InboxRequest)(nil),                 // 172: stentor.v1.InboxRequest
-	(*InboxResponse)(nil),                // 173: stentor.v1.InboxResponse
-	(*InboxEntry)(nil),                   // 174: stentor.v1.InboxEntry
-	(*CountUnreadRequest)(nil),           // 175: stentor.v1.CountUnreadRequest
-	(*UnreadTotal)(nil),                  // 176: stentor.v1.UnreadTotal
-	(*DeleteConversationRequest)(nil),    // 177: stentor.v1.DeleteConversationRequest
-	(*DeleteConversationResponse)(nil),   // 178: stentor.v1.DeleteConversationResponse
-	(*ClearRequest)(nil),                 // 179: stentor.v1.ClearRequest
-	(*ClearResponse)(nil),                // 180: stentor.v1.ClearResponse
-	(*DeleteForMeRequest)(nil),           // 181: stentor.v1.DeleteForMeRequest
-	(*DeleteForMeResponse)(nil),          // 182: stentor.v1.DeleteForMeResponse
-	(*SignalResponse)(nil),               // 183: stentor.v1.SignalResponse
-	(*SendBatchRequest)(nil),             // 184: stentor.v1.SendBatchRequest
-	(*BatchSend)(nil),                    // 185: stentor.v1.BatchSend
-	(*DeleteBatchRequest)(nil),           // 186: stentor.v1.DeleteBatchRequest
-	(*BatchDelete)(nil),                  // 187: stentor.v1.BatchDelete
-	(*ChangeParticipantsRequest)(nil),    // 188: stentor.v1.ChangeParticipantsRequest
-	(*ParticipantChange)(nil),            // 189: stentor.v1.ParticipantChange
-	(*BatchResponse)(nil),                // 190: stentor.v1.BatchResponse
-	(*BatchResult)(nil),                  // 191: stentor.v1.BatchResult
-	(*ListPublicRequest)(nil),            // 192: stentor.v1.ListPublicRequest
-	(*ListPublicResponse)(nil),           // 193: stentor.v1.ListPublicResponse
-	(*PublicConversation)(nil),           // 194: stentor.v1.PublicConversation
-	(*SearchUsersRequest)(nil),           // 195: stentor.v1.SearchUsersRequest
-	(*SearchUsersResponse)(nil),          // 196: stentor.v1.SearchUsersResponse
-	(*FoundUser)(nil),                    // 197: stentor.v1.FoundUser
-	(*WatchProfilesRequest)(nil),         // 198: stentor.v1.WatchProfilesRequest
-	(*WatchProfilesResponse)(nil),        // 199: stentor.v1.WatchProfilesResponse
-	(*SetUserAvatarRequest)(nil),         // 200: stentor.v1.SetUserAvatarRequest
-	(*SetConversationAvatarRequest)(nil), // 201: stentor.v1.SetConversationAvatarRequest
-	(*SetAvatarResponse)(nil),            // 202: stentor.v1.SetAvatarResponse
-	(*GetUserAvatarRequest)(nil),         // 203: stentor.v1.GetUserAvatarRequest
-	(*GetConversationAvatarRequest)(nil), // 204: stentor.v1.GetConversationAvatarRequest
-	(*Avatar)(nil),                       // 205: stentor.v1.Avatar
-	(*SignOutRequest)(nil),               // 206: stentor.v1.SignOutRequest
-	(*SignOutResponse)(nil),              // 207: stentor.v1.SignOutResponse
-	(*CreateSignInCodeRequest)(nil),      // 208: stentor.v1.CreateSignInCodeRequest
-	(*CreateSignInCodeResponse)(nil),     // 209: stentor.v1.CreateSignInCodeResponse
-	(*RedeemSignInCodeRequest)(nil),      // 210: stentor.v1.RedeemSignInCodeRequest
-	(*RedeemSignInCodeResponse)(nil),     // 211: stentor.v1.RedeemSignInCodeResponse
-	(*File)(nil),                         // 212: stentor.v1.File
-	(*FileKey)(nil),                      // 213: stentor.v1.FileKey
-	(*GetFilesRequest)(nil),              // 214: stentor.v1.GetFilesRequest
-	(*GetFilesResponse)(nil),             // 215: stentor.v1.GetFilesResponse
-	(*ListFilesRequest)(nil),             // 216: stentor.v1.ListFilesRequest
-	(*ListFilesResponse)(nil),            // 217: stentor.v1.ListFilesResponse
-	(*CopyFileRequest)(nil),              // 218: stentor.v1.CopyFileRequest
-	(*FeedEntry)(nil),                    // 219: stentor.v1.FeedEntry
-	(*GroupTokenRequest)(nil),            // 220: stentor.v1.GroupTokenRequest
-	(*GroupTokenResponse)(nil),           // 221: stentor.v1.GroupTokenResponse
-	(*ListGroupsRequest)(nil),            // 222: stentor.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),           // 223: stentor.v1.ListGroupsResponse
-	(*ConsumerStatus)(nil),               // 224: stentor.v1.ConsumerStatus
-	(*ResetGroupRequest)(nil),            // 225: stentor.v1.ResetGroupRequest
-	(*ResetGroupResponse)(nil),           // 226: stentor.v1.ResetGroupResponse
-	(*DeleteGroupRequest)(nil),           // 227: stentor.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),          // 228: stentor.v1.DeleteGroupResponse
-	(*PullRequest)(nil),                  // 229: stentor.v1.PullRequest
-	(*PullResponse)(nil),                 // 230: stentor.v1.PullResponse
-	(*AckRequest)(nil),                   // 231: stentor.v1.AckRequest
-	(*AckResponse)(nil),                  // 232: stentor.v1.AckResponse
-	(*DeliveryFilter)(nil),               // 233: stentor.v1.DeliveryFilter
-	(*WebhookSettings)(nil),              // 234: stentor.v1.WebhookSettings
-	(*Webhook)(nil),                      // 235: stentor.v1.Webhook
-	(*DeliveryStatus)(nil),               // 236: stentor.v1.DeliveryStatus
-	(*CreateWebhookRequest)(nil),         // 237: stentor.v1.CreateWebhookRequest
-	(*WebhookWithSecret)(nil),            // 238: stentor.v1.WebhookWithSecret
-	(*ListWebhooksRequest)(nil),          // 239: stentor.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),         // 240: stentor.v1.ListWebhooksResponse
-	(*UpdateWebhookRequest)(nil),         // 241: stentor.v1.UpdateWebhookRequest
-	(*RemoveWebhookRequest)(nil),         // 242: stentor.v1.RemoveWebhookRequest
-	(*RemoveWebhookResponse)(nil),        // 243: stentor.v1.RemoveWebhookResponse
-	(*RotateWebhookSecretRequest)(nil),   // 244: stentor.v1.RotateWebhookSecretRequest
-	(*TestWebhookRequest)(nil),           // 245: stentor.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),          // 246: stentor.v1.TestWebhookResponse
-	(*DeadLetter)(nil),                   // 247: stentor.v1.DeadLetter
-	(*ListDeadLettersRequest)(nil),       // 248: stentor.v1.ListDeadLettersRequest
-	(*ListDeadLettersResponse)(nil),      // 249: stentor.v1.ListDeadLettersResponse
-	(*ResolveDeadLettersRequest)(nil),    // 250: stentor.v1.ResolveDeadLettersRequest
-	(*ResolveDeadLettersResponse)(nil),   // 251: stentor.v1.ResolveDeadLettersResponse
-	(*KafkaSink)(nil),                    // 252: stentor.v1.KafkaSink
-	(*GetKafkaSinkRequest)(nil),          // 253: stentor.v1.GetKafkaSinkRequest
-	(*GetKafkaSinkResponse)(nil),         // 254: stentor.v1.GetKafkaSinkResponse
-	(*SetKafkaSinkRequest)(nil),          // 255: stentor.v1.SetKafkaSinkRequest
-	(*SetKafkaSinkResponse)(nil),         // 256: stentor.v1.SetKafkaSinkResponse
-	(*PushToken)(nil),                    // 257: stentor.v1.PushToken
-	(*PushPreferences)(nil),              // 258: stentor.v1.PushPreferences
-	(*QuietHours)(nil),                   // 259: stentor.v1.QuietHours
-	(*PushSettings)(nil),                 // 260: stentor.v1.PushSettings
-	(*PushDevice)(nil),                   // 261: stentor.v1.PushDevice
-	(*GetPushKeyRequest)(nil),            // 262: stentor.v1.GetPushKeyRequest
-	(*GetPushKeyResponse)(nil),           // 263: stentor.v1.GetPushKeyResponse
-	(*RegisterPushRequest)(nil),          // 264: stentor.v1.RegisterPushRequest
-	(*UnregisterPushRequest)(nil),        // 265: stentor.v1.UnregisterPushRequest
-	(*GetPushSettingsRequest)(nil),       // 266: stentor.v1.GetPushSettingsRequest
-	(*SetPushPreferencesRequest)(nil),    // 267: stentor.v1.SetPushPreferencesRequest
-	(*ExplainPushRequest)(nil),           // 268: stentor.v1.ExplainPushRequest
-	(*ExplainPushResponse)(nil),          // 269: stentor.v1.ExplainPushResponse
-	(*PushDecision)(nil),                 // 270: stentor.v1.PushDecision
-	(*PushAttempt)(nil),                  // 271: stentor.v1.PushAttempt
-	(*TestPushRequest)(nil),              // 272: stentor.v1.TestPushRequest
-	(*TestPushResponse)(nil),             // 273: stentor.v1.TestPushResponse
-	(*PushPayload)(nil),                  // 274: stentor.v1.PushPayload
-	(*GetPushDeliveryRequest)(nil),       // 275: stentor.v1.GetPushDeliveryRequest
-	(*SetPushDeliveryRequest)(nil),       // 276: stentor.v1.SetPushDeliveryRequest
-	(*PushDelivery)(nil),                 // 277: stentor.v1.PushDelivery
-	(*GetPushProvidersRequest)(nil),      // 278: stentor.v1.GetPushProvidersRequest
-	(*SetPushProvidersRequest)(nil),      // 279: stentor.v1.SetPushProvidersRequest
-	(*SetVapid)(nil),                     // 280: stentor.v1.SetVapid
-	(*SetApns)(nil),                      // 281: stentor.v1.SetApns
-	(*SetFcm)(nil),                       // 282: stentor.v1.SetFcm
-	(*PushProviders)(nil),                // 283: stentor.v1.PushProviders
-	(*WebPushProvider)(nil),              // 284: stentor.v1.WebPushProvider
-	(*ApnsProvider)(nil),                 // 285: stentor.v1.ApnsProvider
-	(*FcmProvider)(nil),                  // 286: stentor.v1.FcmProvider
-	(*SearchRequest)(nil),                // 287: stentor.v1.SearchRequest
-	(*SearchResponse)(nil),               // 288: stentor.v1.SearchResponse
-	(*SearchHit)(nil),                    // 289: stentor.v1.SearchHit
-	(*Highlight)(nil),                    // 290: stentor.v1.Highlight
-	(*GetSearchStatusRequest)(nil),       // 291: stentor.v1.GetSearchStatusRequest
-	(*SearchStatus)(nil),                 // 292: stentor.v1.SearchStatus
-	(*ChangeSearchRequest)(nil),          // 293: stentor.v1.ChangeSearchRequest
-	(*ChangeSearchResponse)(nil),         // 294: stentor.v1.ChangeSearchResponse
-	(*GetContentChecksRequest)(nil),      // 295: stentor.v1.GetContentChecksRequest
-	(*ContentChecks)(nil),                // 296: stentor.v1.ContentChecks
-	(*WordFilter)(nil),                   // 297: stentor.v1.WordFilter
-	(*PutWordFilterRequest)(nil),         // 298: stentor.v1.PutWordFilterRequest
-	(*SendHook)(nil),                     // 299: stentor.v1.SendHook
-	(*SetSendHookRequest)(nil),           // 300: stentor.v1.SetSendHookRequest
-	(*SetSendHookResponse)(nil),          // 301: stentor.v1.SetSendHookResponse
-	(*ReportRequest)(nil),                // 302: stentor.v1.ReportRequest
-	(*ReportResponse)(nil),               // 303: stentor.v1.ReportResponse
-	(*Complaint)(nil),                    // 304: stentor.v1.Complaint
-	(*Resolution)(nil),                   // 305: stentor.v1.Resolution
-	(*Report)(nil),                       // 306: stentor.v1.Report
-	(*ListReportsRequest)(nil),           // 307: stentor.v1.ListReportsRequest
-	(*ListReportsResponse)(nil),          // 308: stentor.v1.ListReportsResponse
-	(*CountReportsRequest)(nil),          // 309: stentor.v1.CountReportsRequest
-	(*CountReportsResponse)(nil),         // 310: stentor.v1.CountReportsResponse
-	(*GetReportRequest)(nil),             // 311: stentor.v1.GetReportRequest
-	(*GetReportResponse)(nil),            // 312: stentor.v1.GetReportResponse
-	(*ResolveReportRequest)(nil),         // 313: stentor.v1.ResolveReportRequest
-	(*AuditRecord)(nil),                  // 314: stentor.v1.AuditRecord
-	(*ListAuditRecordsRequest)(nil),      // 315: stentor.v1.ListAuditRecordsRequest
-	(*ListAuditRecordsResponse)(nil),     // 316: stentor.v1.ListAuditRecordsResponse
-	(*SetAuditRetentionRequest)(nil),     // 317: stentor.v1.SetAuditRetentionRequest
-	(*SetAuditRetentionResponse)(nil),    // 318: stentor.v1.SetAuditRetentionResponse
-	(*CallState)(nil),                    // 319: stentor.v1.CallState
-	(*CallDevice)(nil),                   // 320: stentor.v1.CallDevice
-	(*StartCallRequest)(nil),             // 321: stentor.v1.StartCallRequest
-	(*JoinCallRequest)(nil),              // 322: stentor.v1.JoinCallRequest
-	(*JoinCallResponse)(nil),             // 323: stentor.v1.JoinCallResponse
-	(*IceServer)(nil),                    // 324: stentor.v1.IceServer
-	(*LiveKitAccess)(nil),                // 325: stentor.v1.LiveKitAccess
-	(*DeclineCallRequest)(nil),           // 326: stentor.v1.DeclineCallRequest
-	(*LeaveCallRequest)(nil),             // 327: stentor.v1.LeaveCallRequest
-	(*EndCallRequest)(nil),               // 328: stentor.v1.EndCallRequest
-	(*RenewCallRequest)(nil),             // 329: stentor.v1.RenewCallRequest
-	(*GetCallRequest)(nil),               // 330: stentor.v1.GetCallRequest
-	(*CallResponse)(nil),                 // 331: stentor.v1.CallResponse
-	(*EnableEncryptionRequest)(nil),      // 332: stentor.v1.EnableEncryptionRequest
-	(*CommitRequest)(nil),                // 333: stentor.v1.CommitRequest
-	(*CommitResponse)(nil),               // 334: stentor.v1.CommitResponse
-	(*AnnotateRequest)(nil),              // 335: stentor.v1.AnnotateRequest
-	(*GetGroupRequest)(nil),              // 336: stentor.v1.GetGroupRequest
-	(*GetGroupResponse)(nil),             // 337: stentor.v1.GetGroupResponse
-	(*WelcomeRequest)(nil),               // 338: stentor.v1.WelcomeRequest
-	(*GetWelcomeResponse)(nil),           // 339: stentor.v1.GetWelcomeResponse
-	(*ConfirmWelcomeResponse)(nil),       // 340: stentor.v1.ConfirmWelcomeResponse
-	(*ListGroupKeysRequest)(nil),         // 341: stentor.v1.ListGroupKeysRequest
-	(*ListGroupKeysResponse)(nil),        // 342: stentor.v1.ListGroupKeysResponse
-	(*UserKeys)(nil),                     // 343: stentor.v1.UserKeys
-	(*DeviceKey)(nil),                    // 344: stentor.v1.DeviceKey
-	(*ClaimKeyPackagesRequest)(nil),      // 345: stentor.v1.ClaimKeyPackagesRequest
-	(*ClaimKeyPackagesResponse)(nil),     // 346: stentor.v1.ClaimKeyPackagesResponse
-	(*DeviceKeyPackage)(nil),             // 347: stentor.v1.DeviceKeyPackage
-	(*GetKeysRequest)(nil),               // 348: stentor.v1.GetKeysRequest
-	(*GetKeysResponse)(nil),              // 349: stentor.v1.GetKeysResponse
-	(*PublishKeysRequest)(nil),           // 350: stentor.v1.PublishKeysRequest
-	(*PublishKeysResponse)(nil),          // 351: stentor.v1.PublishKeysResponse
-	(*ShareSecretsRequest)(nil),          // 352: stentor.v1.ShareSecretsRequest
-	(*ShareSecretsResponse)(nil),         // 353: stentor.v1.ShareSecretsResponse
-	(*PutArchivePartRequest)(nil),        // 354: stentor.v1.PutArchivePartRequest
-	(*PutArchivePartResponse)(nil),       // 355: stentor.v1.PutArchivePartResponse
-	(*ListArchivePartsRequest)(nil),      // 356: stentor.v1.ListArchivePartsRequest
-	(*ListArchivePartsResponse)(nil),     // 357: stentor.v1.ListArchivePartsResponse
-	(*ArchivePart)(nil),                  // 358: stentor.v1.ArchivePart
-	(*GetArchivePartRequest)(nil),        // 359: stentor.v1.GetArchivePartRequest
-	(*GetArchivePartResponse)(nil),       // 360: stentor.v1.GetArchivePartResponse
-	(*Bot)(nil),                          // 361: stentor.v1.Bot
-	(*CreateBotRequest)(nil),             // 362: stentor.v1.CreateBotRequest
-	(*BotWithToken)(nil),                 // 363: stentor.v1.BotWithToken
-	(*ListBotsRequest)(nil),              // 364: stentor.v1.ListBotsRequest
-	(*ListBotsResponse)(nil),             // 365: stentor.v1.ListBotsResponse
-	(*UpdateBotRequest)(nil),             // 366: stentor.v1.UpdateBotRequest
-	(*ReplaceBotTokenRequest)(nil),       // 367: stentor.v1.ReplaceBotTokenRequest
-	(*RemoveBotRequest)(nil),             // 368: stentor.v1.RemoveBotRequest
-	(*RemoveBotResponse)(nil),            // 369: stentor.v1.RemoveBotResponse
-	(*GetBotAddressRequest)(nil),         // 370: stentor.v1.GetBotAddressRequest
-	(*BotAddress)(nil),                   // 371: stentor.v1.BotAddress
-	(*BotInbox)(nil),                     // 372: stentor.v1.BotInbox
-	(*BotCommand)(nil),                   // 373: stentor.v1.BotCommand
-	(*ListConversationBotsRequest)(nil),  // 374: stentor.v1.ListConversationBotsRequest
-	(*ListConversationBotsResponse)(nil), // 375: stentor.v1.ListConversationBotsResponse
-	(*ConversationBot)(nil),              // 376: stentor.v1.ConversationBot
-	(*PressButtonRequest)(nil),           // 377: stentor.v1.PressButtonRequest
-	(*InvokeRequest)(nil),                // 378: stentor.v1.InvokeRequest
-	(*QueuedUpdate)(nil),                 // 379: stentor.v1.QueuedUpdate
-	(*LaunchMiniAppRequest)(nil),         // 380: stentor.v1.LaunchMiniAppRequest
-	(*LaunchMiniAppResponse)(nil),        // 381: stentor.v1.LaunchMiniAppResponse
-	(*MiniAppResultRequest)(nil),         // 382: stentor.v1.MiniAppResultRequest
-	(*GetMeRequest)(nil),                 // 383: stentor.v1.GetMeRequest
-	(*GetMeResponse)(nil),                // 384: stentor.v1.GetMeResponse
-	(*GetUpdatesRequest)(nil),            // 385: stentor.v1.GetUpdatesRequest
-	(*GetUpdatesResponse)(nil),           // 386: stentor.v1.GetUpdatesResponse
-	(*BotUpdate)(nil),                    // 387: stentor.v1.BotUpdate
-	(*SetCommandsRequest)(nil),           // 388: stentor.v1.SetCommandsRequest
-	(*SetCommandsResponse)(nil),          // 389: stentor.v1.SetCommandsResponse
-	(*SetBotWebhookRequest)(nil),         // 390: stentor.v1.SetBotWebhookRequest
-	(*AllowedUpdates)(nil),               // 391: stentor.v1.AllowedUpdates
-	(*SetBotWebhookResponse)(nil),        // 392: stentor.v1.SetBotWebhookResponse
-	(*BotAnswerRequest)(nil),             // 393: stentor.v1.BotAnswerRequest
-	(*BotAnswerResponse)(nil),            // 394: stentor.v1.BotAnswerResponse
-	(*StreamTextRequest)(nil),            // 395: stentor.v1.StreamTextRequest
-	(*StreamTextResponse)(nil),           // 396: stentor.v1.StreamTextResponse
-	(*ResolveNumberRequest)(nil),         // 397: stentor.v1.ResolveNumberRequest
-	(*ResolveNumberResponse)(nil),        // 398: stentor.v1.ResolveNumberResponse
-	(*GetCardsRequest)(nil),              // 399: stentor.v1.GetCardsRequest
-	(*GetCardsResponse)(nil),             // 400: stentor.v1.GetCardsResponse
-	(*CardState)(nil),                    // 401: stentor.v1.CardState
-	(*TaskState)(nil),                    // 402: stentor.v1.TaskState
-	(*Attendee)(nil),                     // 403: stentor.v1.Attendee
-	(*ChangeTaskRequest)(nil),            // 404: stentor.v1.ChangeTaskRequest
-	(*RespondRequest)(nil),               // 405: stentor.v1.RespondRequest
-	(*GetCalendarFileRequest)(nil),       // 406: stentor.v1.GetCalendarFileRequest
-	(*CalendarFile)(nil),                 // 407: stentor.v1.CalendarFile
-	(*Payment)(nil),                      // 408: stentor.v1.Payment
-	(*CheckoutRequest)(nil),              // 409: stentor.v1.CheckoutRequest
-	(*CheckoutResponse)(nil),             // 410: stentor.v1.CheckoutResponse
-	(*ConfirmCheckoutRequest)(nil),       // 411: stentor.v1.ConfirmCheckoutRequest
-	(*ListPaymentsRequest)(nil),          // 412: stentor.v1.ListPaymentsRequest
-	(*ListPaymentsResponse)(nil),         // 413: stentor.v1.ListPaymentsResponse
-	(*SetPaymentProviderRequest)(nil),    // 414: stentor.v1.SetPaymentProviderRequest
-	(*GetPaymentProviderRequest)(nil),    // 415: stentor.v1.GetPaymentProviderRequest
-	(*PaymentProvider)(nil),              // 416: stentor.v1.PaymentProvider
-	nil,                                  // 417: stentor.v1.Policy.DevicesPerKindEntry
-	nil,                                  // 418: stentor.v1.ListBotsResponse.InboxesEntry
-	nil,                                  // 419: stentor.v1.BotUpdate.NamesEntry
-	(*Sent)(nil),                         // 420: stentor.v1.Sent
-	(*SendRefused)(nil),                  // 421: stentor.v1.SendRefused
-	(*Cursor)(nil),                       // 422: stentor.v1.Cursor
-	(*Event)(nil),                        // 423: stentor.v1.Event
-	(*Refusal)(nil),                      // 424: stentor.v1.Refusal
-	(*ContactsChanged)(nil),              // 425: stentor.v1.ContactsChanged
-	(*ConversationView)(nil),             // 426: stentor.v1.ConversationView
-	(*ReceivedPosition)(nil),             // 427: stentor.v1.ReceivedPosition
-	(*Signaled)(nil),                     // 428: stentor.v1.Signaled
-	(*StreamsDelayed)(nil),               // 429: stentor.v1.StreamsDelayed
-	(*Conversation)(nil),                 // 430: stentor.v1.Conversation
-	(EncryptionMode)(0),                  // 431: stentor.v1.EncryptionMode
-	(Role)(0),                            // 432: stentor.v1.Role
-	(*Profile)(nil),                      // 433: stentor.v1.Profile
-	(*Send)(nil),                         // 434: stentor.v1.Send
-	(ConversationKind)(0),                // 435: stentor.v1.ConversationKind
-	(*UserProfile)(nil),                  // 436: stentor.v1.UserProfile
-	(FileKind)(0),                        // 437: stentor.v1.FileKind
-	(PushLevel)(0),                       // 438: stentor.v1.PushLevel
-	(*CommitEvent)(nil),                  // 439: stentor.v1.CommitEvent
-	(Attendance)(0),                      // 440: stentor.v1.Attendance
-	(PaymentStatus)(0),                   // 441: stentor.v1.PaymentStatus
-	(*descriptorpb.MethodOptions)(nil),   // 442: google.protobuf.MethodOptions
-	(*CreateRequest)(nil),                // 443: stentor.v1.CreateRequest
-	(*ParticipantRequest)(nil),           // 444: stentor.v1.ParticipantRequest
-	(*ShowRequest)(nil),                  // 445: stentor.v1.ShowRequest
-	(*ListRequest)(nil),                  // 446: stentor.v1.ListRequest
-	(*ListParticipantsRequest)(nil),      // 447: stentor.v1.ListParticipantsRequest
-	(*UpdateRequest)(nil),                // 448: stentor.v1.UpdateRequest
-	(*SetPermissionsRequest)(nil),        // 449: stentor.v1.SetPermissionsRequest
-	(*RestrictRequest)(nil),              // 450: stentor.v1.RestrictRequest
-	(*ListBansRequest)(nil),              // 451: stentor.v1.ListBansRequest
-	(*CreateLinkRequest)(nil),            // 452: stentor.v1.CreateLinkRequest
-	(*ListLinksRequest)(nil),             // 453: stentor.v1.ListLinksRequest
-	(*RevokeLinkRequest)(nil),            // 454: stentor.v1.RevokeLinkRequest
-	(*JoinRequest)(nil),                  // 455: stentor.v1.JoinRequest
-	(*ListApplicantsRequest)(nil),        // 456: stentor.v1.ListApplicantsRequest
-	(*AnswerApplicantRequest)(nil),       // 457: stentor.v1.AnswerApplicantRequest
-	(*ExplainRequest)(nil),               // 458: stentor.v1.ExplainRequest
-	(*ReactRequest)(nil),                 // 459: stentor.v1.ReactRequest
-	(*EditRequest)(nil),                  // 460: stentor.v1.EditRequest
-	(*DeleteRequest)(nil),                // 461: stentor.v1.DeleteRequest
-	(*Signal)(nil),                       // 462: stentor.v1.Signal
-	(*PinRequest)(nil),                   // 463: stentor.v1.PinRequest
-	(*VoteRequest)(nil),                  // 464: stentor.v1.VoteRequest
-	(*EndPollRequest)(nil),               // 465: stentor.v1.EndPollRequest
-	(*ScheduleRequest)(nil),              // 466: stentor.v1.ScheduleRequest
-	(*UnscheduleRequest)(nil),            // 467: stentor.v1.UnscheduleRequest
-	(*ListScheduledRequest)(nil),         // 468: stentor.v1.ListScheduledRequest
-	(*HistoryRequest)(nil),               // 469: stentor.v1.HistoryRequest
-	(*ReadThreadRequest)(nil),            // 470: stentor.v1.ReadThreadRequest
-	(*CountReceiptsRequest)(nil),         // 471: stentor.v1.CountReceiptsRequest
-	(*SendStateRequest)(nil),             // 472: stentor.v1.SendStateRequest
-	(*MoveCursors)(nil),                  // 473: stentor.v1.MoveCursors
-	(*UpdateProfileRequest)(nil),         // 474: stentor.v1.UpdateProfileRequest
-	(*GetProfilesRequest)(nil),           // 475: stentor.v1.GetProfilesRequest
-	(*SetViewRequest)(nil),               // 476: stentor.v1.SetViewRequest
-	(*BlockRequest)(nil),                 // 477: stentor.v1.BlockRequest
-	(*ListBlockedRequest)(nil),           // 478: stentor.v1.ListBlockedRequest
-	(*GetPresenceRequest)(nil),           // 479: stentor.v1.GetPresenceRequest
-	(*SetPresenceRequest)(nil),           // 480: stentor.v1.SetPresenceRequest
-	(*CreateResponse)(nil),               // 481: stentor.v1.CreateResponse
-	(*ParticipantResponse)(nil),          // 482: stentor.v1.ParticipantResponse
-	(*ListResponse)(nil),                 // 483: stentor.v1.ListResponse
-	(*ListParticipantsResponse)(nil),     // 484: stentor.v1.ListParticipantsResponse
-	(*UpdateResponse)(nil),               // 485: stentor.v1.UpdateResponse
-	(*ListBansResponse)(nil),             // 486: stentor.v1.ListBansResponse
-	(*CreateLinkResponse)(nil),           // 487: stentor.v1.CreateLinkResponse
-	(*ListLinksResponse)(nil),            // 488: stentor.v1.ListLinksResponse
-	(*JoinResponse)(nil),                 // 489: stentor.v1.JoinResponse
-	(*ListApplicantsResponse)(nil),       // 490: stentor.v1.ListApplicantsResponse
-	(*ExplainResponse)(nil),              // 491: stentor.v1.ExplainResponse
-	(*RelateResponse)(nil),               // 492: stentor.v1.RelateResponse
-	(*ScheduleResponse)(nil),             // 493: stentor.v1.ScheduleResponse
-	(*UnscheduleResponse)(nil),           // 494: stentor.v1.UnscheduleResponse
-	(*ListScheduledResponse)(nil),        // 495: stentor.v1.ListScheduledResponse
-	(*HistoryResponse)(nil),              // 496: stentor.v1.HistoryResponse
-	(*ReadThreadResponse)(nil),           // 497: stentor.v1.ReadThreadResponse
-	(*CountReceiptsResponse)(nil),        // 498: stentor.v1.CountReceiptsResponse
-	(*SendStateResponse)(nil),            // 499: stentor.v1.SendStateResponse
-	(*CursorsMoved)(nil),                 // 500: stentor.v1.CursorsMoved
-	(*UpdateProfileResponse)(nil),        // 501: stentor.v1.UpdateProfileResponse
-	(*GetProfilesResponse)(nil),          // 502: stentor.v1.GetProfilesResponse
-	(*SetViewResponse)(nil),              // 503: stentor.v1.SetViewResponse
-	(*BlockResponse)(nil),                // 504: stentor.v1.BlockResponse
-	(*ListBlockedResponse)(nil),          // 505: stentor.v1.ListBlockedResponse
-	(*GetPresenceResponse)(nil),          // 506: stentor.v1.GetPresenceResponse
-	(*SetPresenceResponse)(nil),          // 507: stentor.v1.SetPresenceResponse
+	(BackupStatePart)(0),                 // 1: stentor.v1.BackupStatePart
+	(BrokerAction)(0),                    // 2: stentor.v1.BrokerAction
+	(UpgradeAction)(0),                   // 3: stentor.v1.UpgradeAction
+	(Reach)(0),                           // 4: stentor.v1.Reach
+	(RatePreset)(0),                      // 5: stentor.v1.RatePreset
+	(ContactState)(0),                    // 6: stentor.v1.ContactState
+	(ParticipantAction)(0),               // 7: stentor.v1.ParticipantAction
+	(Directory)(0),                       // 8: stentor.v1.Directory
+	(FeedEntryKind)(0),                   // 9: stentor.v1.FeedEntryKind
+	(FeedStart)(0),                       // 10: stentor.v1.FeedStart
+	(WebhookState)(0),                    // 11: stentor.v1.WebhookState
+	(DeadLetterAction)(0),                // 12: stentor.v1.DeadLetterAction
+	(SaslMechanism)(0),                   // 13: stentor.v1.SaslMechanism
+	(PushProvider)(0),                    // 14: stentor.v1.PushProvider
+	(FilterAction)(0),                    // 15: stentor.v1.FilterAction
+	(HookFailure)(0),                     // 16: stentor.v1.HookFailure
+	(ReportCategory)(0),                  // 17: stentor.v1.ReportCategory
+	(ReportTarget)(0),                    // 18: stentor.v1.ReportTarget
+	(ReportedState)(0),                   // 19: stentor.v1.ReportedState
+	(CallMode)(0),                        // 20: stentor.v1.CallMode
+	(BotScope)(0),                        // 21: stentor.v1.BotScope
+	(BotUpdateKind)(0),                   // 22: stentor.v1.BotUpdateKind
+	(*SendAnswer)(nil),                   // 23: stentor.v1.SendAnswer
+	(*ListReactionsRequest)(nil),         // 24: stentor.v1.ListReactionsRequest
+	(*ListReactionsResponse)(nil),        // 25: stentor.v1.ListReactionsResponse
+	(*UserReaction)(nil),                 // 26: stentor.v1.UserReaction
+	(*SubscribeRequest)(nil),             // 27: stentor.v1.SubscribeRequest
+	(*SubscribeResponse)(nil),            // 28: stentor.v1.SubscribeResponse
+	(*ListDevicesRequest)(nil),           // 29: stentor.v1.ListDevicesRequest
+	(*ListDevicesResponse)(nil),          // 30: stentor.v1.ListDevicesResponse
+	(*Device)(nil),                       // 31: stentor.v1.Device
+	(*CreateDevicePasswordRequest)(nil),  // 32: stentor.v1.CreateDevicePasswordRequest
+	(*CreateDevicePasswordResponse)(nil), // 33: stentor.v1.CreateDevicePasswordResponse
+	(*RemoveDeviceRequest)(nil),          // 34: stentor.v1.RemoveDeviceRequest
+	(*RemoveDeviceResponse)(nil),         // 35: stentor.v1.RemoveDeviceResponse
+	(*LocateRequest)(nil),                // 36: stentor.v1.LocateRequest
+	(*LocateResponse)(nil),               // 37: stentor.v1.LocateResponse
+	(*Gateway)(nil),                      // 38: stentor.v1.Gateway
+	(*PreviewRequest)(nil),               // 39: stentor.v1.PreviewRequest
+	(*PreviewResponse)(nil),              // 40: stentor.v1.PreviewResponse
+	(*FindConversationsRequest)(nil),     // 41: stentor.v1.FindConversationsRequest
+	(*FindConversationsResponse)(nil),    // 42: stentor.v1.FindConversationsResponse
+	(*InspectConversationRequest)(nil),   // 43: stentor.v1.InspectConversationRequest
+	(*InspectConversationResponse)(nil),  // 44: stentor.v1.InspectConversationResponse
+	(*ReplicaHead)(nil),                  // 45: stentor.v1.ReplicaHead
+	(*InspectUserRequest)(nil),           // 46: stentor.v1.InspectUserRequest
+	(*InspectUserResponse)(nil),          // 47: stentor.v1.InspectUserResponse
+	(*DeviceSession)(nil),                // 48: stentor.v1.DeviceSession
+	(*ListConnectedRequest)(nil),         // 49: stentor.v1.ListConnectedRequest
+	(*ListConnectedResponse)(nil),        // 50: stentor.v1.ListConnectedResponse
+	(*HoldRequest)(nil),                  // 51: stentor.v1.HoldRequest
+	(*HoldResponse)(nil),                 // 52: stentor.v1.HoldResponse
+	(*RetentionRequest)(nil),             // 53: stentor.v1.RetentionRequest
+	(*RetentionResponse)(nil),            // 54: stentor.v1.RetentionResponse
+	(*EraseUserRequest)(nil),             // 55: stentor.v1.EraseUserRequest
+	(*EraseUserResponse)(nil),            // 56: stentor.v1.EraseUserResponse
+	(*ReadShardRequest)(nil),             // 57: stentor.v1.ReadShardRequest
+	(*ReadShardResponse)(nil),            // 58: stentor.v1.ReadShardResponse
+	(*KeyRange)(nil),                     // 59: stentor.v1.KeyRange
+	(*RestoreRequest)(nil),               // 60: stentor.v1.RestoreRequest
+	(*RestorePart)(nil),                  // 61: stentor.v1.RestorePart
+	(*BackupRow)(nil),                    // 62: stentor.v1.BackupRow
+	(*RestoreResponse)(nil),              // 63: stentor.v1.RestoreResponse
+	(*AppendImportedRequest)(nil),        // 64: stentor.v1.AppendImportedRequest
+	(*AppendImportedResponse)(nil),       // 65: stentor.v1.AppendImportedResponse
+	(*NoteBackupRequest)(nil),            // 66: stentor.v1.NoteBackupRequest
+	(*NoteBackupResponse)(nil),           // 67: stentor.v1.NoteBackupResponse
+	(*BackupLineage)(nil),                // 68: stentor.v1.BackupLineage
+	(*GetBackupStateRequest)(nil),        // 69: stentor.v1.GetBackupStateRequest
+	(*GetBackupStateResponse)(nil),       // 70: stentor.v1.GetBackupStateResponse
+	(*RestoringApp)(nil),                 // 71: stentor.v1.RestoringApp
+	(*AppSettings)(nil),                  // 72: stentor.v1.AppSettings
+	(*Revocation)(nil),                   // 73: stentor.v1.Revocation
+	(*SetRestoreStateRequest)(nil),       // 74: stentor.v1.SetRestoreStateRequest
+	(*SetRestoreStateResponse)(nil),      // 75: stentor.v1.SetRestoreStateResponse
+	(*RestoreSettingsRequest)(nil),       // 76: stentor.v1.RestoreSettingsRequest
+	(*RestoreSettingsResponse)(nil),      // 77: stentor.v1.RestoreSettingsResponse
+	(*RebalanceRequest)(nil),             // 78: stentor.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),            // 79: stentor.v1.RebalanceResponse
+	(*Move)(nil),                         // 80: stentor.v1.Move
+	(*MoveReplicaRequest)(nil),           // 81: stentor.v1.MoveReplicaRequest
+	(*MoveReplicaResponse)(nil),          // 82: stentor.v1.MoveReplicaResponse
+	(*SplitShardRequest)(nil),            // 83: stentor.v1.SplitShardRequest
+	(*SplitShardResponse)(nil),           // 84: stentor.v1.SplitShardResponse
+	(*ShardHalf)(nil),                    // 85: stentor.v1.ShardHalf
+	(*AutoSplit)(nil),                    // 86: stentor.v1.AutoSplit
+	(*GetAutoSplitRequest)(nil),          // 87: stentor.v1.GetAutoSplitRequest
+	(*SetAutoSplitRequest)(nil),          // 88: stentor.v1.SetAutoSplitRequest
+	(*ChangeBrokerRequest)(nil),          // 89: stentor.v1.ChangeBrokerRequest
+	(*ChangeBrokerResponse)(nil),         // 90: stentor.v1.ChangeBrokerResponse
+	(*RescueRequest)(nil),                // 91: stentor.v1.RescueRequest
+	(*RescueResponse)(nil),               // 92: stentor.v1.RescueResponse
+	(*RescuedShard)(nil),                 // 93: stentor.v1.RescuedShard
+	(*RotateGossipKeyRequest)(nil),       // 94: stentor.v1.RotateGossipKeyRequest
+	(*RotateGossipKeyResponse)(nil),      // 95: stentor.v1.RotateGossipKeyResponse
+	(*UpgradeRequest)(nil),               // 96: stentor.v1.UpgradeRequest
+	(*UpgradeResponse)(nil),              // 97: stentor.v1.UpgradeResponse
+	(*UpgradeNode)(nil),                  // 98: stentor.v1.UpgradeNode
+	(*ListAppsRequest)(nil),              // 99: stentor.v1.ListAppsRequest
+	(*ListAppsResponse)(nil),             // 100: stentor.v1.ListAppsResponse
+	(*PutAppRequest)(nil),                // 101: stentor.v1.PutAppRequest
+	(*PutAppResponse)(nil),               // 102: stentor.v1.PutAppResponse
+	(*RemoveAppRequest)(nil),             // 103: stentor.v1.RemoveAppRequest
+	(*RemoveAppResponse)(nil),            // 104: stentor.v1.RemoveAppResponse
+	(*RevokeRequest)(nil),                // 105: stentor.v1.RevokeRequest
+	(*RevokeResponse)(nil),               // 106: stentor.v1.RevokeResponse
+	(*App)(nil),                          // 107: stentor.v1.App
+	(*SigningKey)(nil),                   // 108: stentor.v1.SigningKey
+	(*StatusRequest)(nil),                // 109: stentor.v1.StatusRequest
+	(*NodeStatus)(nil),                   // 110: stentor.v1.NodeStatus
+	(*DiskStatus)(nil),                   // 111: stentor.v1.DiskStatus
+	(*ShardStatus)(nil),                  // 112: stentor.v1.ShardStatus
+	(*ReplicaStatus)(nil),                // 113: stentor.v1.ReplicaStatus
+	(*StatusResponse)(nil),               // 114: stentor.v1.StatusResponse
+	(*NodeFault)(nil),                    // 115: stentor.v1.NodeFault
+	(*CordonRequest)(nil),                // 116: stentor.v1.CordonRequest
+	(*CordonResponse)(nil),               // 117: stentor.v1.CordonResponse
+	(*ShardsRequest)(nil),                // 118: stentor.v1.ShardsRequest
+	(*ShardsResponse)(nil),               // 119: stentor.v1.ShardsResponse
+	(*TransferLeaderRequest)(nil),        // 120: stentor.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil),       // 121: stentor.v1.TransferLeaderResponse
+	(*VerifyLocalRequest)(nil),           // 122: stentor.v1.VerifyLocalRequest
+	(*ScrubRequest)(nil),                 // 123: stentor.v1.ScrubRequest
+	(*ScrubResponse)(nil),                // 124: stentor.v1.ScrubResponse
+	(*ScrubBacklog)(nil),                 // 125: stentor.v1.ScrubBacklog
+	(*ShardPosition)(nil),                // 126: stentor.v1.ShardPosition
+	(*ReplicaReport)(nil),                // 127: stentor.v1.ReplicaReport
+	(*Problem)(nil),                      // 128: stentor.v1.Problem
+	(*VerifyLocalResponse)(nil),          // 129: stentor.v1.VerifyLocalResponse
+	(*GetAppConfigRequest)(nil),          // 130: stentor.v1.GetAppConfigRequest
+	(*SetAppConfigRequest)(nil),          // 131: stentor.v1.SetAppConfigRequest
+	(*AppConfig)(nil),                    // 132: stentor.v1.AppConfig
+	(*EncryptionPolicy)(nil),             // 133: stentor.v1.EncryptionPolicy
+	(*Policy)(nil),                       // 134: stentor.v1.Policy
+	(*TokenRules)(nil),                   // 135: stentor.v1.TokenRules
+	(*AppLimits)(nil),                    // 136: stentor.v1.AppLimits
+	(*Safeguards)(nil),                   // 137: stentor.v1.Safeguards
+	(*GetSafeguardsRequest)(nil),         // 138: stentor.v1.GetSafeguardsRequest
+	(*SetSafeguardsRequest)(nil),         // 139: stentor.v1.SetSafeguardsRequest
+	(*SuspendUserRequest)(nil),           // 140: stentor.v1.SuspendUserRequest
+	(*SuspendUserResponse)(nil),          // 141: stentor.v1.SuspendUserResponse
+	(*Suspension)(nil),                   // 142: stentor.v1.Suspension
+	(*ListSuspensionsRequest)(nil),       // 143: stentor.v1.ListSuspensionsRequest
+	(*ListSuspensionsResponse)(nil),      // 144: stentor.v1.ListSuspensionsResponse
+	(*ListUsersRequest)(nil),             // 145: stentor.v1.ListUsersRequest
+	(*ListUsersResponse)(nil),            // 146: stentor.v1.ListUsersResponse
+	(*ListedUser)(nil),                   // 147: stentor.v1.ListedUser
+	(*GetHoldRequest)(nil),               // 148: stentor.v1.GetHoldRequest
+	(*GetHoldResponse)(nil),              // 149: stentor.v1.GetHoldResponse
+	(*Rates)(nil),                        // 150: stentor.v1.Rates
+	(*RateLimit)(nil),                    // 151: stentor.v1.RateLimit
+	(*GetAppUsageRequest)(nil),           // 152: stentor.v1.GetAppUsageRequest
+	(*AppUsage)(nil),                     // 153: stentor.v1.AppUsage
+	(*RequestContactRequest)(nil),        // 154: stentor.v1.RequestContactRequest
+	(*AnswerContactRequest)(nil),         // 155: stentor.v1.AnswerContactRequest
+	(*RemoveContactRequest)(nil),         // 156: stentor.v1.RemoveContactRequest
+	(*ContactResponse)(nil),              // 157: stentor.v1.ContactResponse
+	(*ListContactsRequest)(nil),          // 158: stentor.v1.ListContactsRequest
+	(*ListContactsResponse)(nil),         // 159: stentor.v1.ListContactsResponse
+	(*Contact)(nil),                      // 160: stentor.v1.Contact
+	(*ListInvitationsRequest)(nil),       // 161: stentor.v1.ListInvitationsRequest
+	(*ListInvitationsResponse)(nil),      // 162: stentor.v1.ListInvitationsResponse
+	(*ReceivedInvitation)(nil),           // 163: stentor.v1.ReceivedInvitation
+	(*AnswerInvitationRequest)(nil),      // 164: stentor.v1.AnswerInvitationRequest
+	(*AnswerInvitationResponse)(nil),     // 165: stentor.v1.AnswerInvitationResponse
+	(*WithdrawInvitationRequest)(nil),    // 166: stentor.v1.WithdrawInvitationRequest
+	(*WithdrawInvitationResponse)(nil),   // 167: stentor.v1.WithdrawInvitationResponse
+	(*ListInvitedRequest)(nil),           // 168: stentor.v1.ListInvitedRequest
+	(*ListInvitedResponse)(nil),          // 169: stentor.v1.ListInvitedResponse
+	(*InvitedUser)(nil),                  // 170: stentor.v1.InvitedUser
+	(*AnswerMessageRequestRequest)(nil),  // 171: stentor.v1.AnswerMessageRequestRequest
+	(*AnswerMessageRequestResponse)(nil), // 172: stentor.v1.AnswerMessageRequestResponse
+	(*ListPinsRequest)(nil),              // 173: stentor.v1.ListPinsRequest
+	(*ListPinsResponse)(nil),             // 174: stentor.v1.ListPinsResponse
+	(*PinnedMessage)(nil),                // 175: stentor.v1.PinnedMessage
+	(*InboxRequest)(nil),                 // 176: stentor.v1.InboxRequest
+	(*InboxResponse)(nil),                // 177: stentor.v1.InboxResponse
+	(*InboxEntry)(nil),                   // 178: stentor.v1.InboxEntry
+	(*CountUnreadRequest)(nil),           // 179: stentor.v1.CountUnreadRequest
+	(*UnreadTotal)(nil),                  // 180: stentor.v1.UnreadTotal
+	(*DeleteConversationRequest)(nil),    // 181: stentor.v1.DeleteConversationRequest
+	(*DeleteConversationResponse)(nil),   // 182: stentor.v1.DeleteConversationResponse
+	(*ClearRequest)(nil),                 // 183: stentor.v1.ClearRequest
+	(*ClearResponse)(nil),                // 184: stentor.v1.ClearResponse
+	(*DeleteForMeRequest)(nil),           // 185: stentor.v1.DeleteForMeRequest
+	(*DeleteForMeResponse)(nil),          // 186: stentor.v1.DeleteForMeResponse
+	(*SignalResponse)(nil),               // 187: stentor.v1.SignalResponse
+	(*SendBatchRequest)(nil),             // 188: stentor.v1.SendBatchRequest
+	(*BatchSend)(nil),                    // 189: stentor.v1.BatchSend
+	(*DeleteBatchRequest)(nil),           // 190: stentor.v1.DeleteBatchRequest
+	(*BatchDelete)(nil),                  // 191: stentor.v1.BatchDelete
+	(*ChangeParticipantsRequest)(nil),    // 192: stentor.v1.ChangeParticipantsRequest
+	(*ParticipantChange)(nil),            // 193: stentor.v1.ParticipantChange
+	(*BatchResponse)(nil),                // 194: stentor.v1.BatchResponse
+	(*BatchResult)(nil),                  // 195: stentor.v1.BatchResult
+	(*ListPublicRequest)(nil),            // 196: stentor.v1.ListPublicRequest
+	(*ListPublicResponse)(nil),           // 197: stentor.v1.ListPublicResponse
+	(*PublicConversation)(nil),           // 198: stentor.v1.PublicConversation
+	(*SearchUsersRequest)(nil),           // 199: stentor.v1.SearchUsersRequest
+	(*SearchUsersResponse)(nil),          // 200: stentor.v1.SearchUsersResponse
+	(*FoundUser)(nil),                    // 201: stentor.v1.FoundUser
+	(*WatchProfilesRequest)(nil),         // 202: stentor.v1.WatchProfilesRequest
+	(*WatchProfilesResponse)(nil),        // 203: stentor.v1.WatchProfilesResponse
+	(*SetUserAvatarRequest)(nil),         // 204: stentor.v1.SetUserAvatarRequest
+	(*SetConversationAvatarRequest)(nil), // 205: stentor.v1.SetConversationAvatarRequest
+	(*SetAvatarResponse)(nil),            // 206: stentor.v1.SetAvatarResponse
+	(*GetUserAvatarRequest)(nil),         // 207: stentor.v1.GetUserAvatarRequest
+	(*GetConversationAvatarRequest)(nil), // 208: stentor.v1.GetConversationAvatarRequest
+	(*Avatar)(nil),                       // 209: stentor.v1.Avatar
+	(*SignOutRequest)(nil),               // 210: stentor.v1.SignOutRequest
+	(*SignOutResponse)(nil),              // 211: stentor.v1.SignOutResponse
+	(*CreateSignInCodeRequest)(nil),      // 212: stentor.v1.CreateSignInCodeRequest
+	(*CreateSignInCodeResponse)(nil),     // 213: stentor.v1.CreateSignInCodeResponse
+	(*RedeemSignInCodeRequest)(nil),      // 214: stentor.v1.RedeemSignInCodeRequest
+	(*RedeemSignInCodeResponse)(nil),     // 215: stentor.v1.RedeemSignInCodeResponse
+	(*File)(nil),                         // 216: stentor.v1.File
+	(*FileKey)(nil),                      // 217: stentor.v1.FileKey
+	(*GetFilesRequest)(nil),              // 218: stentor.v1.GetFilesRequest
+	(*GetFilesResponse)(nil),             // 219: stentor.v1.GetFilesResponse
+	(*ListFilesRequest)(nil),             // 220: stentor.v1.ListFilesRequest
+	(*ListFilesResponse)(nil),            // 221: stentor.v1.ListFilesResponse
+	(*CopyFileRequest)(nil),              // 222: stentor.v1.CopyFileRequest
+	(*FeedEntry)(nil),                    // 223: stentor.v1.FeedEntry
+	(*GroupTokenRequest)(nil),            // 224: stentor.v1.GroupTokenRequest
+	(*GroupTokenResponse)(nil),           // 225: stentor.v1.GroupTokenResponse
+	(*ListGroupsRequest)(nil),            // 226: stentor.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),           // 227: stentor.v1.ListGroupsResponse
+	(*ConsumerStatus)(nil),               // 228: stentor.v1.ConsumerStatus
+	(*ResetGroupRequest)(nil),            // 229: stentor.v1.ResetGroupRequest
+	(*ResetGroupResponse)(nil),           // 230: stentor.v1.ResetGroupResponse
+	(*DeleteGroupRequest)(nil),           // 231: stentor.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),          // 232: stentor.v1.DeleteGroupResponse
+	(*PullRequest)(nil),                  // 233: stentor.v1.PullRequest
+	(*PullResponse)(nil),                 // 234: stentor.v1.PullResponse
+	(*AckRequest)(nil),                   // 235: stentor.v1.AckRequest
+	(*AckResponse)(nil),                  // 236: stentor.v1.AckResponse
+	(*DeliveryFilter)(nil),               // 237: stentor.v1.DeliveryFilter
+	(*WebhookSettings)(nil),              // 238: stentor.v1.WebhookSettings
+	(*Webhook)(nil),                      // 239: stentor.v1.Webhook
+	(*DeliveryStatus)(nil),               // 240: stentor.v1.DeliveryStatus
+	(*CreateWebhookRequest)(nil),         // 241: stentor.v1.CreateWebhookRequest
+	(*WebhookWithSecret)(nil),            // 242: stentor.v1.WebhookWithSecret
+	(*ListWebhooksRequest)(nil),          // 243: stentor.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),         // 244: stentor.v1.ListWebhooksResponse
+	(*UpdateWebhookRequest)(nil),         // 245: stentor.v1.UpdateWebhookRequest
+	(*RemoveWebhookRequest)(nil),         // 246: stentor.v1.RemoveWebhookRequest
+	(*RemoveWebhookResponse)(nil),        // 247: stentor.v1.RemoveWebhookResponse
+	(*RotateWebhookSecretRequest)(nil),   // 248: stentor.v1.RotateWebhookSecretRequest
+	(*TestWebhookRequest)(nil),           // 249: stentor.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),          // 250: stentor.v1.TestWebhookResponse
+	(*DeadLetter)(nil),                   // 251: stentor.v1.DeadLetter
+	(*ListDeadLettersRequest)(nil),       // 252: stentor.v1.ListDeadLettersRequest
+	(*ListDeadLettersResponse)(nil),      // 253: stentor.v1.ListDeadLettersResponse
+	(*ResolveDeadLettersRequest)(nil),    // 254: stentor.v1.ResolveDeadLettersRequest
+	(*ResolveDeadLettersResponse)(nil),   // 255: stentor.v1.ResolveDeadLettersResponse
+	(*KafkaSink)(nil),                    // 256: stentor.v1.KafkaSink
+	(*GetKafkaSinkRequest)(nil),          // 257: stentor.v1.GetKafkaSinkRequest
+	(*GetKafkaSinkResponse)(nil),         // 258: stentor.v1.GetKafkaSinkResponse
+	(*SetKafkaSinkRequest)(nil),          // 259: stentor.v1.SetKafkaSinkRequest
+	(*SetKafkaSinkResponse)(nil),         // 260: stentor.v1.SetKafkaSinkResponse
+	(*PushToken)(nil),                    // 261: stentor.v1.PushToken
+	(*PushPreferences)(nil),              // 262: stentor.v1.PushPreferences
+	(*QuietHours)(nil),                   // 263: stentor.v1.QuietHours
+	(*PushSettings)(nil),                 // 264: stentor.v1.PushSettings
+	(*PushDevice)(nil),                   // 265: stentor.v1.PushDevice
+	(*GetPushKeyRequest)(nil),            // 266: stentor.v1.GetPushKeyRequest
+	(*GetPushKeyResponse)(nil),           // 267: stentor.v1.GetPushKeyResponse
+	(*RegisterPushRequest)(nil),          // 268: stentor.v1.RegisterPushRequest
+	(*UnregisterPushRequest)(nil),        // 269: stentor.v1.UnregisterPushRequest
+	(*GetPushSettingsRequest)(nil),       // 270: stentor.v1.GetPushSettingsRequest
+	(*SetPushPreferencesRequest)(nil),    // 271: stentor.v1.SetPushPreferencesRequest
+	(*ExplainPushRequest)(nil),           // 272: stentor.v1.ExplainPushRequest
+	(*ExplainPushResponse)(nil),          // 273: stentor.v1.ExplainPushResponse
+	(*PushDecision)(nil),                 // 274: stentor.v1.PushDecision
+	(*PushAttempt)(nil),                  // 275: stentor.v1.PushAttempt
+	(*TestPushRequest)(nil),              // 276: stentor.v1.TestPushRequest
+	(*TestPushResponse)(nil),             // 277: stentor.v1.TestPushResponse
+	(*PushPayload)(nil),                  // 278: stentor.v1.PushPayload
+	(*GetPushDeliveryRequest)(nil),       // 279: stentor.v1.GetPushDeliveryRequest
+	(*SetPushDeliveryRequest)(nil),       // 280: stentor.v1.SetPushDeliveryRequest
+	(*PushDelivery)(nil),                 // 281: stentor.v1.PushDelivery
+	(*GetPushProvidersRequest)(nil),      // 282: stentor.v1.GetPushProvidersRequest
+	(*SetPushProvidersRequest)(nil),      // 283: stentor.v1.SetPushProvidersRequest
+	(*SetVapid)(nil),                     // 284: stentor.v1.SetVapid
+	(*SetApns)(nil),                      // 285: stentor.v1.SetApns
+	(*SetFcm)(nil),                       // 286: stentor.v1.SetFcm
+	(*PushProviders)(nil),                // 287: stentor.v1.PushProviders
+	(*WebPushProvider)(nil),              // 288: stentor.v1.WebPushProvider
+	(*ApnsProvider)(nil),                 // 289: stentor.v1.ApnsProvider
+	(*FcmProvider)(nil),                  // 290: stentor.v1.FcmProvider
+	(*SearchRequest)(nil),                // 291: stentor.v1.SearchRequest
+	(*SearchResponse)(nil),               // 292: stentor.v1.SearchResponse
+	(*SearchHit)(nil),                    // 293: stentor.v1.SearchHit
+	(*Highlight)(nil),                    // 294: stentor.v1.Highlight
+	(*GetSearchStatusRequest)(nil),       // 295: stentor.v1.GetSearchStatusRequest
+	(*SearchStatus)(nil),                 // 296: stentor.v1.SearchStatus
+	(*ChangeSearchRequest)(nil),          // 297: stentor.v1.ChangeSearchRequest
+	(*ChangeSearchResponse)(nil),         // 298: stentor.v1.ChangeSearchResponse
+	(*GetContentChecksRequest)(nil),      // 299: stentor.v1.GetContentChecksRequest
+	(*ContentChecks)(nil),                // 300: stentor.v1.ContentChecks
+	(*WordFilter)(nil),                   // 301: stentor.v1.WordFilter
+	(*PutWordFilterRequest)(nil),         // 302: stentor.v1.PutWordFilterRequest
+	(*SendHook)(nil),                     // 303: stentor.v1.SendHook
+	(*SetSendHookRequest)(nil),           // 304: stentor.v1.SetSendHookRequest
+	(*SetSendHookResponse)(nil),          // 305: stentor.v1.SetSendHookResponse
+	(*ReportRequest)(nil),                // 306: stentor.v1.ReportRequest
+	(*ReportResponse)(nil),               // 307: stentor.v1.ReportResponse
+	(*Complaint)(nil),                    // 308: stentor.v1.Complaint
+	(*Resolution)(nil),                   // 309: stentor.v1.Resolution
+	(*Report)(nil),                       // 310: stentor.v1.Report
+	(*ListReportsRequest)(nil),           // 311: stentor.v1.ListReportsRequest
+	(*ListReportsResponse)(nil),          // 312: stentor.v1.ListReportsResponse
+	(*CountReportsRequest)(nil),          // 313: stentor.v1.CountReportsRequest
+	(*CountReportsResponse)(nil),         // 314: stentor.v1.CountReportsResponse
+	(*GetReportRequest)(nil),             // 315: stentor.v1.GetReportRequest
+	(*GetReportResponse)(nil),            // 316: stentor.v1.GetReportResponse
+	(*ResolveReportRequest)(nil),         // 317: stentor.v1.ResolveReportRequest
+	(*AuditRecord)(nil),                  // 318: stentor.v1.AuditRecord
+	(*ListAuditRecordsRequest)(nil),      // 319: stentor.v1.ListAuditRecordsRequest
+	(*ListAuditRecordsResponse)(nil),     // 320: stentor.v1.ListAuditRecordsResponse
+	(*SetAuditRetentionRequest)(nil),     // 321: stentor.v1.SetAuditRetentionRequest
+	(*SetAuditRetentionResponse)(nil),    // 322: stentor.v1.SetAuditRetentionResponse
+	(*CallState)(nil),                    // 323: stentor.v1.CallState
+	(*CallDevice)(nil),                   // 324: stentor.v1.CallDevice
+	(*StartCallRequest)(nil),             // 325: stentor.v1.StartCallRequest
+	(*JoinCallRequest)(nil),              // 326: stentor.v1.JoinCallRequest
+	(*JoinCallResponse)(nil),             // 327: stentor.v1.JoinCallResponse
+	(*IceServer)(nil),                    // 328: stentor.v1.IceServer
+	(*LiveKitAccess)(nil),                // 329: stentor.v1.LiveKitAccess
+	(*DeclineCallRequest)(nil),           // 330: stentor.v1.DeclineCallRequest
+	(*LeaveCallRequest)(nil),             // 331: stentor.v1.LeaveCallRequest
+	(*EndCallRequest)(nil),               // 332: stentor.v1.EndCallRequest
+	(*RenewCallRequest)(nil),             // 333: stentor.v1.RenewCallRequest
+	(*GetCallRequest)(nil),               // 334: stentor.v1.GetCallRequest
+	(*CallResponse)(nil),                 // 335: stentor.v1.CallResponse
+	(*EnableEncryptionRequest)(nil),      // 336: stentor.v1.EnableEncryptionRequest
+	(*CommitRequest)(nil),                // 337: stentor.v1.CommitRequest
+	(*CommitResponse)(nil),               // 338: stentor.v1.CommitResponse
+	(*AnnotateRequest)(nil),              // 339: stentor.v1.AnnotateRequest
+	(*GetGroupRequest)(nil),              // 340: stentor.v1.GetGroupRequest
+	(*GetGroupResponse)(nil),             // 341: stentor.v1.GetGroupResponse
+	(*WelcomeRequest)(nil),               // 342: stentor.v1.WelcomeRequest
+	(*GetWelcomeResponse)(nil),           // 343: stentor.v1.GetWelcomeResponse
+	(*ConfirmWelcomeResponse)(nil),       // 344: stentor.v1.ConfirmWelcomeResponse
+	(*ListGroupKeysRequest)(nil),         // 345: stentor.v1.ListGroupKeysRequest
+	(*ListGroupKeysResponse)(nil),        // 346: stentor.v1.ListGroupKeysResponse
+	(*UserKeys)(nil),                     // 347: stentor.v1.UserKeys
+	(*DeviceKey)(nil),                    // 348: stentor.v1.DeviceKey
+	(*ClaimKeyPackagesRequest)(nil),      // 349: stentor.v1.ClaimKeyPackagesRequest
+	(*ClaimKeyPackagesResponse)(nil),     // 350: stentor.v1.ClaimKeyPackagesResponse
+	(*DeviceKeyPackage)(nil),             // 351: stentor.v1.DeviceKeyPackage
+	(*GetKeysRequest)(nil),               // 352: stentor.v1.GetKeysRequest
+	(*GetKeysResponse)(nil),              // 353: stentor.v1.GetKeysResponse
+	(*PublishKeysRequest)(nil),           // 354: stentor.v1.PublishKeysRequest
+	(*PublishKeysResponse)(nil),          // 355: stentor.v1.PublishKeysResponse
+	(*ShareSecretsRequest)(nil),          // 356: stentor.v1.ShareSecretsRequest
+	(*ShareSecretsResponse)(nil),         // 357: stentor.v1.ShareSecretsResponse
+	(*PutArchivePartRequest)(nil),        // 358: stentor.v1.PutArchivePartRequest
+	(*PutArchivePartResponse)(nil),       // 359: stentor.v1.PutArchivePartResponse
+	(*ListArchivePartsRequest)(nil),      // 360: stentor.v1.ListArchivePartsRequest
+	(*ListArchivePartsResponse)(nil),     // 361: stentor.v1.ListArchivePartsResponse
+	(*ArchivePart)(nil),                  // 362: stentor.v1.ArchivePart
+	(*GetArchivePartRequest)(nil),        // 363: stentor.v1.GetArchivePartRequest
+	(*GetArchivePartResponse)(nil),       // 364: stentor.v1.GetArchivePartResponse
+	(*Bot)(nil),                          // 365: stentor.v1.Bot
+	(*CreateBotRequest)(nil),             // 366: stentor.v1.CreateBotRequest
+	(*BotWithToken)(nil),                 // 367: stentor.v1.BotWithToken
+	(*ListBotsRequest)(nil),              // 368: stentor.v1.ListBotsRequest
+	(*ListBotsResponse)(nil),             // 369: stentor.v1.ListBotsResponse
+	(*UpdateBotRequest)(nil),             // 370: stentor.v1.UpdateBotRequest
+	(*ReplaceBotTokenRequest)(nil),       // 371: stentor.v1.ReplaceBotTokenRequest
+	(*RemoveBotRequest)(nil),             // 372: stentor.v1.RemoveBotRequest
+	(*RemoveBotResponse)(nil),            // 373: stentor.v1.RemoveBotResponse
+	(*GetBotAddressRequest)(nil),         // 374: stentor.v1.GetBotAddressRequest
+	(*BotAddress)(nil),                   // 375: stentor.v1.BotAddress
+	(*BotInbox)(nil),                     // 376: stentor.v1.BotInbox
+	(*BotCommand)(nil),                   // 377: stentor.v1.BotCommand
+	(*ListConversationBotsRequest)(nil),  // 378: stentor.v1.ListConversationBotsRequest
+	(*ListConversationBotsResponse)(nil), // 379: stentor.v1.ListConversationBotsResponse
+	(*ConversationBot)(nil),              // 380: stentor.v1.ConversationBot
+	(*PressButtonRequest)(nil),           // 381: stentor.v1.PressButtonRequest
+	(*InvokeRequest)(nil),                // 382: stentor.v1.InvokeRequest
+	(*QueuedUpdate)(nil),                 // 383: stentor.v1.QueuedUpdate
+	(*LaunchMiniAppRequest)(nil),         // 384: stentor.v1.LaunchMiniAppRequest
+	(*LaunchMiniAppResponse)(nil),        // 385: stentor.v1.LaunchMiniAppResponse
+	(*MiniAppResultRequest)(nil),         // 386: stentor.v1.MiniAppResultRequest
+	(*GetMeRequest)(nil),                 // 387: stentor.v1.GetMeRequest
+	(*GetMeResponse)(nil),                // 388: stentor.v1.GetMeResponse
+	(*GetUpdatesRequest)(nil),            // 389: stentor.v1.GetUpdatesRequest
+	(*GetUpdatesResponse)(nil),           // 390: stentor.v1.GetUpdatesResponse
+	(*BotUpdate)(nil),                    // 391: stentor.v1.BotUpdate
+	(*SetCommandsRequest)(nil),           // 392: stentor.v1.SetCommandsRequest
+	(*SetCommandsResponse)(nil),          // 393: stentor.v1.SetCommandsResponse
+	(*SetBotWebhookRequest)(nil),         // 394: stentor.v1.SetBotWebhookRequest
+	(*AllowedUpdates)(nil),               // 395: stentor.v1.AllowedUpdates
+	(*SetBotWebhookResponse)(nil),        // 396: stentor.v1.SetBotWebhookResponse
+	(*BotAnswerRequest)(nil),             // 397: stentor.v1.BotAnswerRequest
+	(*BotAnswerResponse)(nil),            // 398: stentor.v1.BotAnswerResponse
+	(*StreamTextRequest)(nil),            // 399: stentor.v1.StreamTextRequest
+	(*StreamTextResponse)(nil),           // 400: stentor.v1.StreamTextResponse
+	(*ResolveNumberRequest)(nil),         // 401: stentor.v1.ResolveNumberRequest
+	(*ResolveNumberResponse)(nil),        // 402: stentor.v1.ResolveNumberResponse
+	(*GetCardsRequest)(nil),              // 403: stentor.v1.GetCardsRequest
+	(*GetCardsResponse)(nil),             // 404: stentor.v1.GetCardsResponse
+	(*CardState)(nil),                    // 405: stentor.v1.CardState
+	(*TaskState)(nil),                    // 406: stentor.v1.TaskState
+	(*Attendee)(nil),                     // 407: stentor.v1.Attendee
+	(*ChangeTaskRequest)(nil),            // 408: stentor.v1.ChangeTaskRequest
+	(*RespondRequest)(nil),               // 409: stentor.v1.RespondRequest
+	(*GetCalendarFileRequest)(nil),       // 410: stentor.v1.GetCalendarFileRequest
+	(*CalendarFile)(nil),                 // 411: stentor.v1.CalendarFile
+	(*Payment)(nil),                      // 412: stentor.v1.Payment
+	(*CheckoutRequest)(nil),              // 413: stentor.v1.CheckoutRequest
+	(*CheckoutResponse)(nil),             // 414: stentor.v1.CheckoutResponse
+	(*ConfirmCheckoutRequest)(nil),       // 415: stentor.v1.ConfirmCheckoutRequest
+	(*ListPaymentsRequest)(nil),          // 416: stentor.v1.ListPaymentsRequest
+	(*ListPaymentsResponse)(nil),         // 417: stentor.v1.ListPaymentsResponse
+	(*SetPaymentProviderRequest)(nil),    // 418: stentor.v1.SetPaymentProviderRequest
+	(*GetPaymentProviderRequest)(nil),    // 419: stentor.v1.GetPaymentProviderRequest
+	(*PaymentProvider)(nil),              // 420: stentor.v1.PaymentProvider
+	nil,                                  // 421: stentor.v1.Policy.DevicesPerKindEntry
+	nil,                                  // 422: stentor.v1.ListBotsResponse.InboxesEntry
+	nil,                                  // 423: stentor.v1.BotUpdate.NamesEntry
+	(*Sent)(nil),                         // 424: stentor.v1.Sent
+	(*SendRefused)(nil),                  // 425: stentor.v1.SendRefused
+	(*Cursor)(nil),                       // 426: stentor.v1.Cursor
+	(*Event)(nil),                        // 427: stentor.v1.Event
+	(*Refusal)(nil),                      // 428: stentor.v1.Refusal
+	(*ContactsChanged)(nil),              // 429: stentor.v1.ContactsChanged
+	(*ConversationView)(nil),             // 430: stentor.v1.ConversationView
+	(*ReceivedPosition)(nil),             // 431: stentor.v1.ReceivedPosition
+	(*Signaled)(nil),                     // 432: stentor.v1.Signaled
+	(*StreamsDelayed)(nil),               // 433: stentor.v1.StreamsDelayed
+	(*Conversation)(nil),                 // 434: stentor.v1.Conversation
+	(EncryptionMode)(0),                  // 435: stentor.v1.EncryptionMode
+	(Role)(0),                            // 436: stentor.v1.Role
+	(*Profile)(nil),                      // 437: stentor.v1.Profile
+	(*Send)(nil),                         // 438: stentor.v1.Send
+	(ConversationKind)(0),                // 439: stentor.v1.ConversationKind
+	(*UserProfile)(nil),                  // 440: stentor.v1.UserProfile
+	(FileKind)(0),                        // 441: stentor.v1.FileKind
+	(PushLevel)(0),                       // 442: stentor.v1.PushLevel
+	(*CommitEvent)(nil),                  // 443: stentor.v1.CommitEvent
+	(Attendance)(0),                      // 444: stentor.v1.Attendance
+	(PaymentStatus)(0),                   // 445: stentor.v1.PaymentStatus
+	(*descriptorpb.MethodOptions)(nil),   // 446: google.protobuf.MethodOptions
+	(*CreateRequest)(nil),                // 447: stentor.v1.CreateRequest
+	(*ParticipantRequest)(nil),           // 448: stentor.v1.ParticipantRequest
+	(*ShowRequest)(nil),                  // 449: stentor.v1.ShowRequest
+	(*ListRequest)(nil),                  // 450: stentor.v1.ListRequest
+	(*ListParticipantsRequest)(nil),      // 451: stentor.v1.ListParticipantsRequest
+	(*UpdateRequest)(nil),                // 452: stentor.v1.UpdateRequest
+	(*SetPermissionsRequest)(nil),        // 453: stentor.v1.SetPermissionsRequest
+	(*RestrictRequest)(nil),              // 454: stentor.v1.RestrictRequest
+	(*ListBansRequest)(nil),              // 455: stentor.v1.ListBansRequest
+	(*CreateLinkRequest)(nil),            // 456: stentor.v1.CreateLinkRequest
+	(*ListLinksRequest)(nil),             // 457: stentor.v1.ListLinksRequest
+	(*RevokeLinkRequest)(nil),            // 458: stentor.v1.RevokeLinkRequest
+	(*JoinRequest)(nil),                  // 459: stentor.v1.JoinRequest
+	(*ListApplicantsRequest)(nil),        // 460: stentor.v1.ListApplicantsRequest
+	(*AnswerApplicantRequest)(nil),       // 461: stentor.v1.AnswerApplicantRequest
+	(*ExplainRequest)(nil),               // 462: stentor.v1.ExplainRequest
+	(*ReactRequest)(nil),                 // 463: stentor.v1.ReactRequest
+	(*EditRequest)(nil),                  // 464: stentor.v1.EditRequest
+	(*DeleteRequest)(nil),                // 465: stentor.v1.DeleteRequest
+	(*Signal)(nil),                       // 466: stentor.v1.Signal
+	(*PinRequest)(nil),                   // 467: stentor.v1.PinRequest
+	(*VoteRequest)(nil),                  // 468: stentor.v1.VoteRequest
+	(*EndPollRequest)(nil),               // 469: stentor.v1.EndPollRequest
+	(*ScheduleRequest)(nil),              // 470: stentor.v1.ScheduleRequest
+	(*UnscheduleRequest)(nil),            // 471: stentor.v1.UnscheduleRequest
+	(*ListScheduledRequest)(nil),         // 472: stentor.v1.ListScheduledRequest
+	(*HistoryRequest)(nil),               // 473: stentor.v1.HistoryRequest
+	(*ReadThreadRequest)(nil),            // 474: stentor.v1.ReadThreadRequest
+	(*CountReceiptsRequest)(nil),         // 475: stentor.v1.CountReceiptsRequest
+	(*SendStateRequest)(nil),             // 476: stentor.v1.SendStateRequest
+	(*MoveCursors)(nil),                  // 477: stentor.v1.MoveCursors
+	(*UpdateProfileRequest)(nil),         // 478: stentor.v1.UpdateProfileRequest
+	(*GetProfilesRequest)(nil),           // 479: stentor.v1.GetProfilesRequest
+	(*SetViewRequest)(nil),               // 480: stentor.v1.SetViewRequest
+	(*BlockRequest)(nil),                 // 481: stentor.v1.BlockRequest
+	(*ListBlockedRequest)(nil),           // 482: stentor.v1.ListBlockedRequest
+	(*GetPresenceRequest)(nil),           // 483: stentor.v1.GetPresenceRequest
+	(*SetPresenceRequest)(nil),           // 484: stentor.v1.SetPresenceRequest
+	(*CreateResponse)(nil),               // 485: stentor.v1.CreateResponse
+	(*ParticipantResponse)(nil),          // 486: stentor.v1.ParticipantResponse
+	(*ListResponse)(nil),                 // 487: stentor.v1.ListResponse
+	(*ListParticipantsResponse)(nil),     // 488: stentor.v1.ListParticipantsResponse
+	(*UpdateResponse)(nil),               // 489: stentor.v1.UpdateResponse
+	(*ListBansResponse)(nil),             // 490: stentor.v1.ListBansResponse
+	(*CreateLinkResponse)(nil),           // 491: stentor.v1.CreateLinkResponse
+	(*ListLinksResponse)(nil),            // 492: stentor.v1.ListLinksResponse
+	(*JoinResponse)(nil),                 // 493: stentor.v1.JoinResponse
+	(*ListApplicantsResponse)(nil),       // 494: stentor.v1.ListApplicantsResponse
+	(*ExplainResponse)(nil),              // 495: stentor.v1.ExplainResponse
+	(*RelateResponse)(nil),               // 496: stentor.v1.RelateResponse
+	(*ScheduleResponse)(nil),             // 497: stentor.v1.ScheduleResponse
+	(*UnscheduleResponse)(nil),           // 498: stentor.v1.UnscheduleResponse
+	(*ListScheduledResponse)(nil),        // 499: stentor.v1.ListScheduledResponse
+	(*HistoryResponse)(nil),              // 500: stentor.v1.HistoryResponse
+	(*ReadThreadResponse)(nil),           // 501: stentor.v1.ReadThreadResponse
+	(*CountReceiptsResponse)(nil),        // 502: stentor.v1.CountReceiptsResponse
+	(*SendStateResponse)(nil),            // 503: stentor.v1.SendStateResponse
+	(*CursorsMoved)(nil),                 // 504: stentor.v1.CursorsMoved
+	(*UpdateProfileResponse)(nil),        // 505: stentor.v1.UpdateProfileResponse
+	(*GetProfilesResponse)(nil),          // 506: stentor.v1.GetProfilesResponse
+	(*SetViewResponse)(nil),              // 507: stentor.v1.SetViewResponse
+	(*BlockResponse)(nil),                // 508: stentor.v1.BlockResponse
+	(*ListBlockedResponse)(nil),          // 509: stentor.v1.ListBlockedResponse
+	(*GetPresenceResponse)(nil),          // 510: stentor.v1.GetPresenceResponse
+	(*SetPresenceResponse)(nil),          // 511: stentor.v1.SetPresenceResponse
 }
 var file_stentor_v1_api_proto_depIdxs = []int32{
-	420, // 0: stentor.v1.SendAnswer.sent:type_name -> stentor.v1.Sent
-	421, // 1: stentor.v1.SendAnswer.refused:type_name -> stentor.v1.SendRefused
-	25,  // 2: stentor.v1.ListReactionsResponse.reactions:type_name -> stentor.v1.UserReaction
-	422, // 3: stentor.v1.SubscribeRequest.cursors:type_name -> stentor.v1.Cursor
-	423, // 4: stentor.v1.SubscribeResponse.events:type_name -> stentor.v1.Event
-	424, // 5: stentor.v1.SubscribeResponse.refusal:type_name -> stentor.v1.Refusal
-	425, // 6: stentor.v1.SubscribeResponse.contacts:type_name -> stentor.v1.ContactsChanged
-	426, // 7: stentor.v1.SubscribeResponse.view:type_name -> stentor.v1.ConversationView
-	427, // 8: stentor.v1.SubscribeResponse.receipts:type_name -> stentor.v1.ReceivedPosition
-	428, // 9: stentor.v1.SubscribeResponse.signal:type_name -> stentor.v1.Signaled
-	429, // 10: stentor.v1.SubscribeResponse.delayed:type_name -> stentor.v1.StreamsDelayed
-	30,  // 11: stentor.v1.ListDevicesResponse.devices:type_name -> stentor.v1.Device
-	37,  // 12: stentor.v1.LocateResponse.gateways:type_name -> stentor.v1.Gateway
-	85,  // 13: stentor.v1.PreviewRequest.change_broker:type_name -> stentor.v1.ChangeBrokerRequest
-	77,  // 14: stentor.v1.PreviewRequest.move_replica:type_name -> stentor.v1.MoveReplicaRequest
-	76,  // 15: stentor.v1.PreviewResponse.moves:type_name -> stentor.v1.Move
-	76,  // 16: stentor.v1.PreviewResponse.leaders:type_name -> stentor.v1.Move
-	430, // 17: stentor.v1.FindConversationsResponse.conversations:type_name -> stentor.v1.Conversation
-	44,  // 18: stentor.v1.InspectConversationResponse.replicas:type_name -> stentor.v1.ReplicaHead
-	47,  // 19: stentor.v1.InspectUserResponse.devices:type_name -> stentor.v1.DeviceSession
-	30,  // 20: stentor.v1.DeviceSession.device:type_name -> stentor.v1.Device
-	58,  // 21: stentor.v1.ReadShardResponse.changed:type_name -> stentor.v1.KeyRange
-	60,  // 22: stentor.v1.RestoreRequest.parts:type_name -> stentor.v1.RestorePart
-	61,  // 23: stentor.v1.RestorePart.rows:type_name -> stentor.v1.BackupRow
-	65,  // 24: stentor.v1.NoteBackupRequest.lineage:type_name -> stentor.v1.BackupLineage
-	68,  // 25: stentor.v1.GetBackupStateResponse.apps:type_name -> stentor.v1.AppSettings
-	65,  // 26: stentor.v1.GetBackupStateResponse.lineage:type_name -> stentor.v1.BackupLineage
-	133, // 27: stentor.v1.GetBackupStateResponse.safeguards:type_name -> stentor.v1.Safeguards
-	104, // 28: stentor.v1.AppSettings.keys:type_name -> stentor.v1.SigningKey
-	69,  // 29: stentor.v1.AppSettings.revocations:type_name -> stentor.v1.Revocation
-	128, // 30: stentor.v1.AppSettings.config:type_name -> stentor.v1.AppConfig
-	138, // 31: stentor.v1.AppSettings.suspensions:type_name -> stentor.v1.Suspension
-	65,  // 32: stentor.v1.SetRestoreStateRequest.lineage:type_name -> stentor.v1.BackupLineage
-	68,  // 33: stentor.v1.RestoreSettingsRequest.settings:type_name -> stentor.v1.AppSettings
-	76,  // 34: stentor.v1.RebalanceResponse.moves:type_name -> stentor.v1.Move
-	81,  // 35: stentor.v1.SplitShardResponse.parent:type_name -> stentor.v1.ShardHalf
-	81,  // 36: stentor.v1.SplitShardResponse.child:type_name -> stentor.v1.ShardHalf
-	1,   // 37: stentor.v1.ChangeBrokerRequest.action:type_name -> stentor.v1.BrokerAction
-	89,  // 38: stentor.v1.RescueResponse.shards:type_name -> stentor.v1.RescuedShard
-	2,   // 39: stentor.v1.UpgradeRequest.action:type_name -> stentor.v1.UpgradeAction
-	94,  // 40: stentor.v1.UpgradeResponse.nodes:type_name -> stentor.v1.UpgradeNode
-	103, // 41: stentor.v1.ListAppsResponse.apps:type_name -> stentor.v1.App
-	103, // 42: stentor.v1.PutAppRequest.app:type_name -> stentor.v1.App
-	104, // 43: stentor.v1.App.keys:type_name -> stentor.v1.SigningKey
-	107, // 44: stentor.v1.NodeStatus.disk:type_name -> stentor.v1.DiskStatus
-	111, // 45: stentor.v1.NodeStatus.faults:type_name -> stentor.v1.NodeFault
-	109, // 46: stentor.v1.ShardStatus.replicas:type_name -> stentor.v1.ReplicaStatus
-	106, // 47: stentor.v1.StatusResponse.nodes:type_name -> stentor.v1.NodeStatus
-	108, // 48: stentor.v1.StatusResponse.shards:type_name -> stentor.v1.ShardStatus
-	108, // 49: stentor.v1.ShardsResponse.shards:type_name -> stentor.v1.ShardStatus
-	107, // 50: stentor.v1.ShardsResponse.disk:type_name -> stentor.v1.DiskStatus
-	122, // 51: stentor.v1.VerifyLocalRequest.at:type_name -> stentor.v1.ShardPosition
-	122, // 52: stentor.v1.ScrubRequest.at:type_name -> stentor.v1.ShardPosition
-	121, // 53: stentor.v1.ScrubResponse.brokers:type_name -> stentor.v1.ScrubBacklog
-	123, // 54: stentor.v1.VerifyLocalResponse.replicas:type_name -> stentor.v1.ReplicaReport
-	124, // 55: stentor.v1.VerifyLocalResponse.problems:type_name -> stentor.v1.Problem
-	128, // 56: stentor.v1.SetAppConfigRequest.config:type_name -> stentor.v1.AppConfig
-	130, // 57: stentor.v1.AppConfig.policy:type_name -> stentor.v1.Policy
-	131, // 58: stentor.v1.AppConfig.tokens:type_name -> stentor.v1.TokenRules
-	132, // 59: stentor.v1.AppConfig.limits:type_name -> stentor.v1.AppLimits
-	129, // 60: stentor.v1.AppConfig.encryption:type_name -> stentor.v1.EncryptionPolicy
-	431, // 61: stentor.v1.EncryptionPolicy.mode:type_name -> stentor.v1.EncryptionMode
-	3,   // 62: stentor.v1.Policy.add_users:type_name -> stentor.v1.Reach
-	3,   // 63: stentor.v1.Policy.direct_messages:type_name -> stentor.v1.Reach
-	432, // 64: stentor.v1.Policy.list_subscribers:type_name -> stentor.v1.Role
-	432, // 65: stentor.v1.Policy.mention_everybody:type_name -> stentor.v1.Role
-	417, // 66: stentor.v1.Policy.devices_per_kind:type_name -> stentor.v1.Policy.DevicesPerKindEntry
-	7,   // 67: stentor.v1.Policy.directory:type_name -> stentor.v1.Directory
-	146, // 68: stentor.v1.Policy.user_rates:type_name -> stentor.v1.Rates
-	4,   // 69: stentor.v1.AppLimits.preset:type_name -> stentor.v1.RatePreset
-	146, // 70: stentor.v1.AppLimits.user_rates:type_name -> stentor.v1.Rates
-	146, // 71: stentor.v1.AppLimits.app_rates:type_name -> stentor.v1.Rates
-	146, // 72: stentor.v1.AppLimits.bot_rates:type_name -> stentor.v1.Rates
-	138, // 73: stentor.v1.SuspendUserResponse.suspension:type_name -> stentor.v1.Suspension
-	138, // 74: stentor.v1.ListSuspensionsResponse.suspensions:type_name -> stentor.v1.Suspension
-	143, // 75: stentor.v1.ListUsersResponse.users:type_name -> stentor.v1.ListedUser
-	433, // 76: stentor.v1.ListedUser.profile:type_name -> stentor.v1.Profile
-	138, // 77: stentor.v1.ListedUser.suspension:type_name -> stentor.v1.Suspension
-	147, // 78: stentor.v1.Rates.sends:type_name -> stentor.v1.RateLimit
-	147, // 79: stentor.v1.Rates.send_bytes:type_name -> stentor.v1.RateLimit
-	147, // 80: stentor.v1.Rates.signals:type_name -> stentor.v1.RateLimit
-	147, // 81: stentor.v1.Rates.calls:type_name -> stentor.v1.RateLimit
-	147, // 82: stentor.v1.Rates.creations:type_name -> stentor.v1.RateLimit
-	147, // 83: stentor.v1.Rates.additions:type_name -> stentor.v1.RateLimit
-	147, // 84: stentor.v1.Rates.sessions:type_name -> stentor.v1.RateLimit
-	5,   // 85: stentor.v1.ListContactsRequest.state:type_name -> stentor.v1.ContactState
-	156, // 86: stentor.v1.ListContactsResponse.contacts:type_name -> stentor.v1.Contact
-	5,   // 87: stentor.v1.Contact.state:type_name -> stentor.v1.ContactState
-	159, // 88: stentor.v1.ListInvitationsResponse.invitations:type_name -> stentor.v1.ReceivedInvitation
-	166, // 89: stentor.v1.ListInvitedResponse.users:type_name -> stentor.v1.InvitedUser
-	432, // 90: stentor.v1.InvitedUser.role:type_name -> stentor.v1.Role
-	171, // 91: stentor.v1.ListPinsResponse.pins:type_name -> stentor.v1.PinnedMessage
-	174, // 92: stentor.v1.InboxResponse.entries:type_name -> stentor.v1.InboxEntry
-	176, // 93: stentor.v1.InboxResponse.unread:type_name -> stentor.v1.UnreadTotal
-	430, // 94: stentor.v1.InboxEntry.conversation:type_name -> stentor.v1.Conversation
-	423, // 95: stentor.v1.InboxEntry.last_message:type_name -> stentor.v1.Event
-	423, // 96: stentor.v1.InboxEntry.last_call:type_name -> stentor.v1.Event
-	185, // 97: stentor.v1.SendBatchRequest.sends:type_name -> stentor.v1.BatchSend
-	434, // 98: stentor.v1.BatchSend.message:type_name -> stentor.v1.Send
-	187, // 99: stentor.v1.DeleteBatchRequest.messages:type_name -> stentor.v1.BatchDelete
-	189, // 100: stentor.v1.ChangeParticipantsRequest.changes:type_name -> stentor.v1.ParticipantChange
-	6,   // 101: stentor.v1.ParticipantChange.action:type_name -> stentor.v1.ParticipantAction
-	432, // 102: stentor.v1.ParticipantChange.role:type_name -> stentor.v1.Role
-	191, // 103: stentor.v1.BatchResponse.results:type_name -> stentor.v1.BatchResult
-	424, // 104: stentor.v1.BatchResult.refusal:type_name -> stentor.v1.Refusal
-	194, // 105: stentor.v1.ListPublicResponse.conversations:type_name -> stentor.v1.PublicConversation
-	435, // 106: stentor.v1.PublicConversation.kind:type_name -> stentor.v1.ConversationKind
-	197, // 107: stentor.v1.SearchUsersResponse.users:type_name -> stentor.v1.FoundUser
-	436, // 108: stentor.v1.WatchProfilesResponse.profiles:type_name -> stentor.v1.UserProfile
-	437, // 109: stentor.v1.File.kind:type_name -> stentor.v1.FileKind
-	213, // 110: stentor.v1.File.key:type_name -> stentor.v1.FileKey
-	212, // 111: stentor.v1.GetFilesResponse.files:type_name -> stentor.v1.File
-	437, // 112: stentor.v1.ListFilesRequest.kinds:type_name -> stentor.v1.FileKind
-	212, // 113: stentor.v1.ListFilesResponse.files:type_name -> stentor.v1.File
-	8,   // 114: stentor.v1.FeedEntry.kind:type_name -> stentor.v1.FeedEntryKind
-	435, // 115: stentor.v1.FeedEntry.conversation_kind:type_name -> stentor.v1.ConversationKind
-	423, // 116: stentor.v1.FeedEntry.event:type_name -> stentor.v1.Event
-	224, // 117: stentor.v1.ListGroupsResponse.groups:type_name -> stentor.v1.ConsumerStatus
-	224, // 118: stentor.v1.ListGroupsResponse.built_in:type_name -> stentor.v1.ConsumerStatus
-	9,   // 119: stentor.v1.ResetGroupRequest.to:type_name -> stentor.v1.FeedStart
-	219, // 120: stentor.v1.PullResponse.entries:type_name -> stentor.v1.FeedEntry
-	435, // 121: stentor.v1.DeliveryFilter.conversation_kinds:type_name -> stentor.v1.ConversationKind
-	233, // 122: stentor.v1.WebhookSettings.filter:type_name -> stentor.v1.DeliveryFilter
-	234, // 123: stentor.v1.Webhook.settings:type_name -> stentor.v1.WebhookSettings
-	10,  // 124: stentor.v1.Webhook.state:type_name -> stentor.v1.WebhookState
-	236, // 125: stentor.v1.Webhook.status:type_name -> stentor.v1.DeliveryStatus
-	234, // 126: stentor.v1.CreateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
-	235, // 127: stentor.v1.WebhookWithSecret.webhook:type_name -> stentor.v1.Webhook
-	235, // 128: stentor.v1.ListWebhooksResponse.webhooks:type_name -> stentor.v1.Webhook
-	234, // 129: stentor.v1.UpdateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
-	8,   // 130: stentor.v1.DeadLetter.kind:type_name -> stentor.v1.FeedEntryKind
-	247, // 131: stentor.v1.ListDeadLettersResponse.dead_letters:type_name -> stentor.v1.DeadLetter
-	11,  // 132: stentor.v1.ResolveDeadLettersRequest.action:type_name -> stentor.v1.DeadLetterAction
-	233, // 133: stentor.v1.KafkaSink.filter:type_name -> stentor.v1.DeliveryFilter
-	12,  // 134: stentor.v1.KafkaSink.sasl:type_name -> stentor.v1.SaslMechanism
-	252, // 135: stentor.v1.GetKafkaSinkResponse.sink:type_name -> stentor.v1.KafkaSink
-	236, // 136: stentor.v1.GetKafkaSinkResponse.status:type_name -> stentor.v1.DeliveryStatus
-	252, // 137: stentor.v1.SetKafkaSinkRequest.sink:type_name -> stentor.v1.KafkaSink
-	13,  // 138: stentor.v1.PushToken.provider:type_name -> stentor.v1.PushProvider
-	438, // 139: stentor.v1.PushPreferences.level:type_name -> stentor.v1.PushLevel
-	259, // 140: stentor.v1.PushPreferences.quiet_hours:type_name -> stentor.v1.QuietHours
-	258, // 141: stentor.v1.PushSettings.preferences:type_name -> stentor.v1.PushPreferences
-	261, // 142: stentor.v1.PushSettings.devices:type_name -> stentor.v1.PushDevice
-	258, // 143: stentor.v1.PushSettings.conversation:type_name -> stentor.v1.PushPreferences
-	13,  // 144: stentor.v1.PushDevice.provider:type_name -> stentor.v1.PushProvider
-	258, // 145: stentor.v1.PushDevice.preferences:type_name -> stentor.v1.PushPreferences
-	257, // 146: stentor.v1.RegisterPushRequest.token:type_name -> stentor.v1.PushToken
-	258, // 147: stentor.v1.SetPushPreferencesRequest.preferences:type_name -> stentor.v1.PushPreferences
-	270, // 148: stentor.v1.ExplainPushResponse.devices:type_name -> stentor.v1.PushDecision
-	13,  // 149: stentor.v1.PushDecision.provider:type_name -> stentor.v1.PushProvider
-	271, // 150: stentor.v1.PushDecision.attempts:type_name -> stentor.v1.PushAttempt
-	271, // 151: stentor.v1.TestPushResponse.attempts:type_name -> stentor.v1.PushAttempt
-	280, // 152: stentor.v1.SetPushProvidersRequest.vapid:type_name -> stentor.v1.SetVapid
-	281, // 153: stentor.v1.SetPushProvidersRequest.apns:type_name -> stentor.v1.SetApns
-	282, // 154: stentor.v1.SetPushProvidersRequest.fcm:type_name -> stentor.v1.SetFcm
-	284, // 155: stentor.v1.PushProviders.web_push:type_name -> stentor.v1.WebPushProvider
-	285, // 156: stentor.v1.PushProviders.apns:type_name -> stentor.v1.ApnsProvider
-	286, // 157: stentor.v1.PushProviders.fcm:type_name -> stentor.v1.FcmProvider
-	289, // 158: stentor.v1.SearchResponse.hits:type_name -> stentor.v1.SearchHit
-	423, // 159: stentor.v1.SearchHit.event:type_name -> stentor.v1.Event
-	290, // 160: stentor.v1.SearchHit.highlights:type_name -> stentor.v1.Highlight
-	290, // 161: stentor.v1.SearchHit.label_highlights:type_name -> stentor.v1.Highlight
-	297, // 162: stentor.v1.ContentChecks.filters:type_name -> stentor.v1.WordFilter
-	299, // 163: stentor.v1.ContentChecks.hook:type_name -> stentor.v1.SendHook
-	14,  // 164: stentor.v1.WordFilter.action:type_name -> stentor.v1.FilterAction
-	297, // 165: stentor.v1.PutWordFilterRequest.filter:type_name -> stentor.v1.WordFilter
-	15,  // 166: stentor.v1.SendHook.on_failure:type_name -> stentor.v1.HookFailure
-	299, // 167: stentor.v1.SetSendHookRequest.hook:type_name -> stentor.v1.SendHook
-	16,  // 168: stentor.v1.ReportRequest.category:type_name -> stentor.v1.ReportCategory
-	16,  // 169: stentor.v1.Complaint.category:type_name -> stentor.v1.ReportCategory
-	17,  // 170: stentor.v1.Report.target:type_name -> stentor.v1.ReportTarget
-	304, // 171: stentor.v1.Report.complaints:type_name -> stentor.v1.Complaint
-	305, // 172: stentor.v1.Report.resolution:type_name -> stentor.v1.Resolution
-	18,  // 173: stentor.v1.Report.state:type_name -> stentor.v1.ReportedState
-	423, // 174: stentor.v1.Report.message:type_name -> stentor.v1.Event
-	17,  // 175: stentor.v1.ListReportsRequest.target:type_name -> stentor.v1.ReportTarget
-	16,  // 176: stentor.v1.ListReportsRequest.category:type_name -> stentor.v1.ReportCategory
-	306, // 177: stentor.v1.ListReportsResponse.reports:type_name -> stentor.v1.Report
-	306, // 178: stentor.v1.GetReportResponse.report:type_name -> stentor.v1.Report
-	423, // 179: stentor.v1.GetReportResponse.versions:type_name -> stentor.v1.Event
-	423, // 180: stentor.v1.GetReportResponse.context:type_name -> stentor.v1.Event
-	314, // 181: stentor.v1.ListAuditRecordsResponse.records:type_name -> stentor.v1.AuditRecord
-	19,  // 182: stentor.v1.CallState.mode:type_name -> stentor.v1.CallMode
-	320, // 183: stentor.v1.CallState.devices:type_name -> stentor.v1.CallDevice
-	319, // 184: stentor.v1.JoinCallResponse.call:type_name -> stentor.v1.CallState
-	324, // 185: stentor.v1.JoinCallResponse.ice_servers:type_name -> stentor.v1.IceServer
-	325, // 186: stentor.v1.JoinCallResponse.livekit:type_name -> stentor.v1.LiveKitAccess
-	319, // 187: stentor.v1.CallResponse.call:type_name -> stentor.v1.CallState
-	439, // 188: stentor.v1.CommitRequest.commit:type_name -> stentor.v1.CommitEvent
-	343, // 189: stentor.v1.ListGroupKeysResponse.users:type_name -> stentor.v1.UserKeys
-	344, // 190: stentor.v1.UserKeys.devices:type_name -> stentor.v1.DeviceKey
-	347, // 191: stentor.v1.ClaimKeyPackagesRequest.devices:type_name -> stentor.v1.DeviceKeyPackage
-	347, // 192: stentor.v1.ClaimKeyPackagesResponse.devices:type_name -> stentor.v1.DeviceKeyPackage
-	343, // 193: stentor.v1.GetKeysResponse.keys:type_name -> stentor.v1.UserKeys
-	344, // 194: stentor.v1.PublishKeysRequest.device:type_name -> stentor.v1.DeviceKey
-	358, // 195: stentor.v1.ListArchivePartsResponse.parts:type_name -> stentor.v1.ArchivePart
-	20,  // 196: stentor.v1.Bot.scopes:type_name -> stentor.v1.BotScope
-	20,  // 197: stentor.v1.CreateBotRequest.scopes:type_name -> stentor.v1.BotScope
-	361, // 198: stentor.v1.BotWithToken.bot:type_name -> stentor.v1.Bot
-	361, // 199: stentor.v1.ListBotsResponse.bots:type_name -> stentor.v1.Bot
-	418, // 200: stentor.v1.ListBotsResponse.inboxes:type_name -> stentor.v1.ListBotsResponse.InboxesEntry
-	20,  // 201: stentor.v1.UpdateBotRequest.scopes:type_name -> stentor.v1.BotScope
-	376, // 202: stentor.v1.ListConversationBotsResponse.bots:type_name -> stentor.v1.ConversationBot
-	373, // 203: stentor.v1.ConversationBot.commands:type_name -> stentor.v1.BotCommand
-	361, // 204: stentor.v1.GetMeResponse.bot:type_name -> stentor.v1.Bot
-	373, // 205: stentor.v1.GetMeResponse.commands:type_name -> stentor.v1.BotCommand
-	372, // 206: stentor.v1.GetMeResponse.inbox:type_name -> stentor.v1.BotInbox
-	387, // 207: stentor.v1.GetUpdatesResponse.updates:type_name -> stentor.v1.BotUpdate
-	21,  // 208: stentor.v1.BotUpdate.kind:type_name -> stentor.v1.BotUpdateKind
-	435, // 209: stentor.v1.BotUpdate.conversation_kind:type_name -> stentor.v1.ConversationKind
-	423, // 210: stentor.v1.BotUpdate.event:type_name -> stentor.v1.Event
-	423, // 211: stentor.v1.BotUpdate.about:type_name -> stentor.v1.Event
-	408, // 212: stentor.v1.BotUpdate.payment:type_name -> stentor.v1.Payment
-	212, // 213: stentor.v1.BotUpdate.files:type_name -> stentor.v1.File
-	419, // 214: stentor.v1.BotUpdate.names:type_name -> stentor.v1.BotUpdate.NamesEntry
-	373, // 215: stentor.v1.SetCommandsRequest.commands:type_name -> stentor.v1.BotCommand
-	391, // 216: stentor.v1.SetBotWebhookRequest.allowed_updates:type_name -> stentor.v1.AllowedUpdates
-	401, // 217: stentor.v1.GetCardsResponse.cards:type_name -> stentor.v1.CardState
-	402, // 218: stentor.v1.CardState.tasks:type_name -> stentor.v1.TaskState
-	403, // 219: stentor.v1.CardState.attendees:type_name -> stentor.v1.Attendee
-	440, // 220: stentor.v1.CardState.own:type_name -> stentor.v1.Attendance
-	440, // 221: stentor.v1.Attendee.attendance:type_name -> stentor.v1.Attendance
-	440, // 222: stentor.v1.RespondRequest.attendance:type_name -> stentor.v1.Attendance
-	441, // 223: stentor.v1.Payment.status:type_name -> stentor.v1.PaymentStatus
-	408, // 224: stentor.v1.CheckoutResponse.payment:type_name -> stentor.v1.Payment
-	408, // 225: stentor.v1.ListPaymentsResponse.payments:type_name -> stentor.v1.Payment
-	372, // 226: stentor.v1.ListBotsResponse.InboxesEntry.value:type_name -> stentor.v1.BotInbox
-	442, // 227: stentor.v1.retry:extendee -> google.protobuf.MethodOptions
-	442, // 228: stentor.v1.frame:extendee -> google.protobuf.MethodOptions
-	0,   // 229: stentor.v1.retry:type_name -> stentor.v1.Retry
-	443, // 230: stentor.v1.Conversations.Create:input_type -> stentor.v1.CreateRequest
-	444, // 231: stentor.v1.Conversations.AddParticipant:input_type -> stentor.v1.ParticipantRequest
-	444, // 232: stentor.v1.Conversations.RemoveParticipant:input_type -> stentor.v1.ParticipantRequest
-	444, // 233: stentor.v1.Conversations.ChangeRole:input_type -> stentor.v1.ParticipantRequest
-	188, // 234: stentor.v1.Conversations.ChangeParticipants:input_type -> stentor.v1.ChangeParticipantsRequest
-	192, // 235: stentor.v1.Conversations.ListPublic:input_type -> stentor.v1.ListPublicRequest
-	445, // 236: stentor.v1.Conversations.Show:input_type -> stentor.v1.ShowRequest
-	446, // 237: stentor.v1.Conversations.List:input_type -> stentor.v1.ListRequest
-	172, // 238: stentor.v1.Conversations.Inbox:input_type -> stentor.v1.InboxRequest
-	177, // 239: stentor.v1.Conversations.Delete:input_type -> stentor.v1.DeleteConversationRequest
-	179, // 240: stentor.v1.Conversations.Clear:input_type -> stentor.v1.ClearRequest
-	447, // 241: stentor.v1.Conversations.ListParticipants:input_type -> stentor.v1.ListParticipantsRequest
-	448, // 242: stentor.v1.Conversations.Update:input_type -> stentor.v1.UpdateRequest
-	201, // 243: stentor.v1.Conversations.SetAvatar:input_type -> stentor.v1.SetConversationAvatarRequest
-	204, // 244: stentor.v1.Conversations.GetAvatar:input_type -> stentor.v1.GetConversationAvatarRequest
-	449, // 245: stentor.v1.Conversations.SetPermissions:input_type -> stentor.v1.SetPermissionsRequest
-	450, // 246: stentor.v1.Conversations.Restrict:input_type -> stentor.v1.RestrictRequest
-	451, // 247: stentor.v1.Conversations.ListBans:input_type -> stentor.v1.ListBansRequest
-	452, // 248: stentor.v1.Conversations.CreateLink:input_type -> stentor.v1.CreateLinkRequest
-	453, // 249: stentor.v1.Conversations.ListLinks:input_type -> stentor.v1.ListLinksRequest
-	454, // 250: stentor.v1.Conversations.RevokeLink:input_type -> stentor.v1.RevokeLinkRequest
-	455, // 251: stentor.v1.Conversations.Join:input_type -> stentor.v1.JoinRequest
-	456, // 252: stentor.v1.Conversations.ListApplicants:input_type -> stentor.v1.ListApplicantsRequest
-	457, // 253: stentor.v1.Conversations.AnswerApplicant:input_type -> stentor.v1.AnswerApplicantRequest
-	160, // 254: stentor.v1.Conversations.AnswerInvitation:input_type -> stentor.v1.AnswerInvitationRequest
-	162, // 255: stentor.v1.Conversations.WithdrawInvitation:input_type -> stentor.v1.WithdrawInvitationRequest
-	164, // 256: stentor.v1.Conversations.ListInvited:input_type -> stentor.v1.ListInvitedRequest
-	167, // 257: stentor.v1.Conversations.AnswerMessageRequest:input_type -> stentor.v1.AnswerMessageRequestRequest
-	458, // 258: stentor.v1.Conversations.Explain:input_type -> stentor.v1.ExplainRequest
-	434, // 259: stentor.v1.Messages.Send:input_type -> stentor.v1.Send
-	434, // 260: stentor.v1.Messages.SendStream:input_type -> stentor.v1.Send
-	184, // 261: stentor.v1.Messages.SendBatch:input_type -> stentor.v1.SendBatchRequest
-	186, // 262: stentor.v1.Messages.DeleteBatch:input_type -> stentor.v1.DeleteBatchRequest
-	459, // 263: stentor.v1.Messages.React:input_type -> stentor.v1.ReactRequest
-	460, // 264: stentor.v1.Messages.Edit:input_type -> stentor.v1.EditRequest
-	461, // 265: stentor.v1.Messages.Delete:input_type -> stentor.v1.DeleteRequest
-	181, // 266: stentor.v1.Messages.DeleteForMe:input_type -> stentor.v1.DeleteForMeRequest
-	462, // 267: stentor.v1.Messages.Signal:input_type -> stentor.v1.Signal
-	463, // 268: stentor.v1.Messages.Pin:input_type -> stentor.v1.PinRequest
-	169, // 269: stentor.v1.Messages.ListPins:input_type -> stentor.v1.ListPinsRequest
-	464, // 270: stentor.v1.Messages.Vote:input_type -> stentor.v1.VoteRequest
-	465, // 271: stentor.v1.Messages.EndPoll:input_type -> stentor.v1.EndPollRequest
-	23,  // 272: stentor.v1.Messages.ListReactions:input_type -> stentor.v1.ListReactionsRequest
-	466, // 273: stentor.v1.Messages.Schedule:input_type -> stentor.v1.ScheduleRequest
-	467, // 274: stentor.v1.Messages.Unschedule:input_type -> stentor.v1.UnscheduleRequest
-	468, // 275: stentor.v1.Messages.ListScheduled:input_type -> stentor.v1.ListScheduledRequest
-	469, // 276: stentor.v1.Messages.History:input_type -> stentor.v1.HistoryRequest
-	470, // 277: stentor.v1.Messages.ReadThread:input_type -> stentor.v1.ReadThreadRequest
-	471, // 278: stentor.v1.Messages.CountReceipts:input_type -> stentor.v1.CountReceiptsRequest
-	472, // 279: stentor.v1.Messages.GetSendState:input_type -> stentor.v1.SendStateRequest
-	26,  // 280: stentor.v1.Messages.Subscribe:input_type -> stentor.v1.SubscribeRequest
-	473, // 281: stentor.v1.Users.MoveCursors:input_type -> stentor.v1.MoveCursors
-	175, // 282: stentor.v1.Users.CountUnread:input_type -> stentor.v1.CountUnreadRequest
-	28,  // 283: stentor.v1.Users.ListDevices:input_type -> stentor.v1.ListDevicesRequest
-	33,  // 284: stentor.v1.Users.RemoveDevice:input_type -> stentor.v1.RemoveDeviceRequest
-	206, // 285: stentor.v1.Users.SignOut:input_type -> stentor.v1.SignOutRequest
-	208, // 286: stentor.v1.Users.CreateSignInCode:input_type -> stentor.v1.CreateSignInCodeRequest
-	31,  // 287: stentor.v1.Users.CreateDevicePassword:input_type -> stentor.v1.CreateDevicePasswordRequest
-	474, // 288: stentor.v1.Users.UpdateProfile:input_type -> stentor.v1.UpdateProfileRequest
-	475, // 289: stentor.v1.Users.GetProfiles:input_type -> stentor.v1.GetProfilesRequest
-	198, // 290: stentor.v1.Users.WatchProfiles:input_type -> stentor.v1.WatchProfilesRequest
-	195, // 291: stentor.v1.Users.Search:input_type -> stentor.v1.SearchUsersRequest
-	200, // 292: stentor.v1.Users.SetAvatar:input_type -> stentor.v1.SetUserAvatarRequest
-	203, // 293: stentor.v1.Users.GetAvatar:input_type -> stentor.v1.GetUserAvatarRequest
-	476, // 294: stentor.v1.Users.SetView:input_type -> stentor.v1.SetViewRequest
-	150, // 295: stentor.v1.Users.RequestContact:input_type -> stentor.v1.RequestContactRequest
-	151, // 296: stentor.v1.Users.AnswerContact:input_type -> stentor.v1.AnswerContactRequest
-	152, // 297: stentor.v1.Users.RemoveContact:input_type -> stentor.v1.RemoveContactRequest
-	154, // 298: stentor.v1.Users.ListContacts:input_type -> stentor.v1.ListContactsRequest
-	157, // 299: stentor.v1.Users.ListInvitations:input_type -> stentor.v1.ListInvitationsRequest
-	477, // 300: stentor.v1.Users.Block:input_type -> stentor.v1.BlockRequest
-	478, // 301: stentor.v1.Users.ListBlocked:input_type -> stentor.v1.ListBlockedRequest
-	479, // 302: stentor.v1.Presence.Get:input_type -> stentor.v1.GetPresenceRequest
-	480, // 303: stentor.v1.Presence.Set:input_type -> stentor.v1.SetPresenceRequest
-	479, // 304: stentor.v1.Presence.Watch:input_type -> stentor.v1.GetPresenceRequest
-	35,  // 305: stentor.v1.Gateways.Locate:input_type -> stentor.v1.LocateRequest
-	210, // 306: stentor.v1.Gateways.RedeemSignInCode:input_type -> stentor.v1.RedeemSignInCodeRequest
-	105, // 307: stentor.v1.Admin.Status:input_type -> stentor.v1.StatusRequest
-	114, // 308: stentor.v1.Admin.Shards:input_type -> stentor.v1.ShardsRequest
-	112, // 309: stentor.v1.Admin.Cordon:input_type -> stentor.v1.CordonRequest
-	116, // 310: stentor.v1.Admin.TransferLeader:input_type -> stentor.v1.TransferLeaderRequest
-	118, // 311: stentor.v1.Admin.VerifyLocal:input_type -> stentor.v1.VerifyLocalRequest
-	119, // 312: stentor.v1.Admin.Scrub:input_type -> stentor.v1.ScrubRequest
-	92,  // 313: stentor.v1.Admin.Upgrade:input_type -> stentor.v1.UpgradeRequest
-	95,  // 314: stentor.v1.Admin.ListApps:input_type -> stentor.v1.ListAppsRequest
-	97,  // 315: stentor.v1.Admin.PutApp:input_type -> stentor.v1.PutAppRequest
-	99,  // 316: stentor.v1.Admin.RemoveApp:input_type -> stentor.v1.RemoveAppRequest
-	101, // 317: stentor.v1.Admin.Revoke:input_type -> stentor.v1.RevokeRequest
-	90,  // 318: stentor.v1.Admin.RotateGossipKey:input_type -> stentor.v1.RotateGossipKeyRequest
-	74,  // 319: stentor.v1.Admin.Rebalance:input_type -> stentor.v1.RebalanceRequest
-	77,  // 320: stentor.v1.Admin.MoveReplica:input_type -> stentor.v1.MoveReplicaRequest
-	79,  // 321: stentor.v1.Admin.SplitShard:input_type -> stentor.v1.SplitShardRequest
-	83,  // 322: stentor.v1.Admin.GetAutoSplit:input_type -> stentor.v1.GetAutoSplitRequest
-	84,  // 323: stentor.v1.Admin.SetAutoSplit:input_type -> stentor.v1.SetAutoSplitRequest
-	85,  // 324: stentor.v1.Admin.ChangeBroker:input_type -> stentor.v1.ChangeBrokerRequest
-	87,  // 325: stentor.v1.Admin.Rescue:input_type -> stentor.v1.RescueRequest
-	56,  // 326: stentor.v1.Admin.ReadShard:input_type -> stentor.v1.ReadShardRequest
-	59,  // 327: stentor.v1.Admin.Restore:input_type -> stentor.v1.RestoreRequest
-	63,  // 328: stentor.v1.Admin.NoteBackup:input_type -> stentor.v1.NoteBackupRequest
-	66,  // 329: stentor.v1.Admin.GetBackupState:input_type -> stentor.v1.GetBackupStateRequest
-	70,  // 330: stentor.v1.Admin.SetRestoreState:input_type -> stentor.v1.SetRestoreStateRequest
-	72,  // 331: stentor.v1.Admin.RestoreSettings:input_type -> stentor.v1.RestoreSettingsRequest
-	50,  // 332: stentor.v1.Admin.Hold:input_type -> stentor.v1.HoldRequest
-	52,  // 333: stentor.v1.Admin.Retention:input_type -> stentor.v1.RetentionRequest
-	54,  // 334: stentor.v1.Admin.EraseUser:input_type -> stentor.v1.EraseUserRequest
-	38,  // 335: stentor.v1.Admin.Preview:input_type -> stentor.v1.PreviewRequest
-	40,  // 336: stentor.v1.Admin.FindConversations:input_type -> stentor.v1.FindConversationsRequest
-	42,  // 337: stentor.v1.Admin.InspectConversation:input_type -> stentor.v1.InspectConversationRequest
-	45,  // 338: stentor.v1.Admin.InspectUser:input_type -> stentor.v1.InspectUserRequest
-	134, // 339: stentor.v1.Admin.GetSafeguards:input_type -> stentor.v1.GetSafeguardsRequest
-	135, // 340: stentor.v1.Admin.SetSafeguards:input_type -> stentor.v1.SetSafeguardsRequest
-	136, // 341: stentor.v1.Admin.SuspendUser:input_type -> stentor.v1.SuspendUserRequest
-	139, // 342: stentor.v1.Admin.ListSuspensions:input_type -> stentor.v1.ListSuspensionsRequest
-	141, // 343: stentor.v1.Admin.ListUsers:input_type -> stentor.v1.ListUsersRequest
-	307, // 344: stentor.v1.Admin.ListReports:input_type -> stentor.v1.ListReportsRequest
-	309, // 345: stentor.v1.Admin.CountReports:input_type -> stentor.v1.CountReportsRequest
-	311, // 346: stentor.v1.Admin.GetReport:input_type -> stentor.v1.GetReportRequest
-	313, // 347: stentor.v1.Admin.ResolveReport:input_type -> stentor.v1.ResolveReportRequest
-	315, // 348: stentor.v1.Admin.ListAuditRecords:input_type -> stentor.v1.ListAuditRecordsRequest
-	317, // 349: stentor.v1.Admin.SetAuditRetention:input_type -> stentor.v1.SetAuditRetentionRequest
-	144, // 350: stentor.v1.Admin.GetHold:input_type -> stentor.v1.GetHoldRequest
-	126, // 351: stentor.v1.Admin.GetAppConfig:input_type -> stentor.v1.GetAppConfigRequest
-	127, // 352: stentor.v1.Admin.SetAppConfig:input_type -> stentor.v1.SetAppConfigRequest
-	278, // 353: stentor.v1.Admin.GetPushProviders:input_type -> stentor.v1.GetPushProvidersRequest
-	279, // 354: stentor.v1.Admin.SetPushProviders:input_type -> stentor.v1.SetPushProvidersRequest
-	275, // 355: stentor.v1.Admin.GetPushDelivery:input_type -> stentor.v1.GetPushDeliveryRequest
-	276, // 356: stentor.v1.Admin.SetPushDelivery:input_type -> stentor.v1.SetPushDeliveryRequest
-	295, // 357: stentor.v1.Admin.GetContentChecks:input_type -> stentor.v1.GetContentChecksRequest
-	298, // 358: stentor.v1.Admin.PutWordFilter:input_type -> stentor.v1.PutWordFilterRequest
-	300, // 359: stentor.v1.Admin.SetSendHook:input_type -> stentor.v1.SetSendHookRequest
-	237, // 360: stentor.v1.Admin.CreateWebhook:input_type -> stentor.v1.CreateWebhookRequest
-	239, // 361: stentor.v1.Admin.ListWebhooks:input_type -> stentor.v1.ListWebhooksRequest
-	241, // 362: stentor.v1.Admin.UpdateWebhook:input_type -> stentor.v1.UpdateWebhookRequest
-	242, // 363: stentor.v1.Admin.RemoveWebhook:input_type -> stentor.v1.RemoveWebhookRequest
-	244, // 364: stentor.v1.Admin.RotateWebhookSecret:input_type -> stentor.v1.RotateWebhookSecretRequest
-	245, // 365: stentor.v1.Admin.TestWebhook:input_type -> stentor.v1.TestWebhookRequest
-	248, // 366: stentor.v1.Admin.ListDeadLetters:input_type -> stentor.v1.ListDeadLettersRequest
-	250, // 367: stentor.v1.Admin.ResolveDeadLetters:input_type -> stentor.v1.ResolveDeadLettersRequest
-	253, // 368: stentor.v1.Admin.GetKafkaSink:input_type -> stentor.v1.GetKafkaSinkRequest
-	255, // 369: stentor.v1.Admin.SetKafkaSink:input_type -> stentor.v1.SetKafkaSinkRequest
-	148, // 370: stentor.v1.Admin.GetAppUsage:input_type -> stentor.v1.GetAppUsageRequest
-	48,  // 371: stentor.v1.Admin.ListConnected:input_type -> stentor.v1.ListConnectedRequest
-	291, // 372: stentor.v1.Admin.GetSearchStatus:input_type -> stentor.v1.GetSearchStatusRequest
-	293, // 373: stentor.v1.Admin.ChangeSearch:input_type -> stentor.v1.ChangeSearchRequest
-	362, // 374: stentor.v1.Admin.CreateBot:input_type -> stentor.v1.CreateBotRequest
-	364, // 375: stentor.v1.Admin.ListBots:input_type -> stentor.v1.ListBotsRequest
-	366, // 376: stentor.v1.Admin.UpdateBot:input_type -> stentor.v1.UpdateBotRequest
-	367, // 377: stentor.v1.Admin.ReplaceBotToken:input_type -> stentor.v1.ReplaceBotTokenRequest
-	368, // 378: stentor.v1.Admin.RemoveBot:input_type -> stentor.v1.RemoveBotRequest
-	370, // 379: stentor.v1.Admin.GetBotAddress:input_type -> stentor.v1.GetBotAddressRequest
-	414, // 380: stentor.v1.Admin.SetPaymentProvider:input_type -> stentor.v1.SetPaymentProviderRequest
-	415, // 381: stentor.v1.Admin.GetPaymentProvider:input_type -> stentor.v1.GetPaymentProviderRequest
-	214, // 382: stentor.v1.Files.Get:input_type -> stentor.v1.GetFilesRequest
-	216, // 383: stentor.v1.Files.List:input_type -> stentor.v1.ListFilesRequest
-	218, // 384: stentor.v1.Files.Copy:input_type -> stentor.v1.CopyFileRequest
-	220, // 385: stentor.v1.Feed.CreateGroup:input_type -> stentor.v1.GroupTokenRequest
-	220, // 386: stentor.v1.Feed.ReplaceToken:input_type -> stentor.v1.GroupTokenRequest
-	222, // 387: stentor.v1.Feed.ListGroups:input_type -> stentor.v1.ListGroupsRequest
-	225, // 388: stentor.v1.Feed.ResetGroup:input_type -> stentor.v1.ResetGroupRequest
-	227, // 389: stentor.v1.Feed.DeleteGroup:input_type -> stentor.v1.DeleteGroupRequest
-	229, // 390: stentor.v1.Feed.Pull:input_type -> stentor.v1.PullRequest
-	231, // 391: stentor.v1.Feed.Ack:input_type -> stentor.v1.AckRequest
-	262, // 392: stentor.v1.Push.GetKey:input_type -> stentor.v1.GetPushKeyRequest
-	264, // 393: stentor.v1.Push.Register:input_type -> stentor.v1.RegisterPushRequest
-	265, // 394: stentor.v1.Push.Unregister:input_type -> stentor.v1.UnregisterPushRequest
-	266, // 395: stentor.v1.Push.GetSettings:input_type -> stentor.v1.GetPushSettingsRequest
-	267, // 396: stentor.v1.Push.SetPreferences:input_type -> stentor.v1.SetPushPreferencesRequest
-	268, // 397: stentor.v1.Push.Explain:input_type -> stentor.v1.ExplainPushRequest
-	272, // 398: stentor.v1.Push.Test:input_type -> stentor.v1.TestPushRequest
-	287, // 399: stentor.v1.Search.Messages:input_type -> stentor.v1.SearchRequest
-	302, // 400: stentor.v1.Moderation.Report:input_type -> stentor.v1.ReportRequest
-	321, // 401: stentor.v1.Calls.Start:input_type -> stentor.v1.StartCallRequest
-	322, // 402: stentor.v1.Calls.Join:input_type -> stentor.v1.JoinCallRequest
-	326, // 403: stentor.v1.Calls.Decline:input_type -> stentor.v1.DeclineCallRequest
-	327, // 404: stentor.v1.Calls.Leave:input_type -> stentor.v1.LeaveCallRequest
-	328, // 405: stentor.v1.Calls.End:input_type -> stentor.v1.EndCallRequest
-	329, // 406: stentor.v1.Calls.Renew:input_type -> stentor.v1.RenewCallRequest
-	330, // 407: stentor.v1.Calls.Get:input_type -> stentor.v1.GetCallRequest
-	332, // 408: stentor.v1.Encryption.Enable:input_type -> stentor.v1.EnableEncryptionRequest
-	333, // 409: stentor.v1.Encryption.Commit:input_type -> stentor.v1.CommitRequest
-	335, // 410: stentor.v1.Encryption.Annotate:input_type -> stentor.v1.AnnotateRequest
-	336, // 411: stentor.v1.Encryption.GetGroup:input_type -> stentor.v1.GetGroupRequest
-	338, // 412: stentor.v1.Encryption.GetWelcome:input_type -> stentor.v1.WelcomeRequest
-	338, // 413: stentor.v1.Encryption.ConfirmWelcome:input_type -> stentor.v1.WelcomeRequest
-	341, // 414: stentor.v1.Encryption.ListGroupKeys:input_type -> stentor.v1.ListGroupKeysRequest
-	345, // 415: stentor.v1.Encryption.ClaimKeyPackages:input_type -> stentor.v1.ClaimKeyPackagesRequest
-	348, // 416: stentor.v1.Encryption.GetKeys:input_type -> stentor.v1.GetKeysRequest
-	350, // 417: stentor.v1.Encryption.PublishKeys:input_type -> stentor.v1.PublishKeysRequest
-	352, // 418: stentor.v1.Encryption.ShareSecrets:input_type -> stentor.v1.ShareSecretsRequest
-	354, // 419: stentor.v1.Encryption.PutArchivePart:input_type -> stentor.v1.PutArchivePartRequest
-	356, // 420: stentor.v1.Encryption.ListArchiveParts:input_type -> stentor.v1.ListArchivePartsRequest
-	359, // 421: stentor.v1.Encryption.GetArchivePart:input_type -> stentor.v1.GetArchivePartRequest
-	374, // 422: stentor.v1.Bots.ListInConversation:input_type -> stentor.v1.ListConversationBotsRequest
-	377, // 423: stentor.v1.Bots.PressButton:input_type -> stentor.v1.PressButtonRequest
-	378, // 424: stentor.v1.Bots.Invoke:input_type -> stentor.v1.InvokeRequest
-	380, // 425: stentor.v1.Bots.LaunchMiniApp:input_type -> stentor.v1.LaunchMiniAppRequest
-	382, // 426: stentor.v1.Bots.SendMiniAppResult:input_type -> stentor.v1.MiniAppResultRequest
-	383, // 427: stentor.v1.Bots.GetMe:input_type -> stentor.v1.GetMeRequest
-	385, // 428: stentor.v1.Bots.GetUpdates:input_type -> stentor.v1.GetUpdatesRequest
-	388, // 429: stentor.v1.Bots.SetCommands:input_type -> stentor.v1.SetCommandsRequest
-	390, // 430: stentor.v1.Bots.SetWebhook:input_type -> stentor.v1.SetBotWebhookRequest
-	393, // 431: stentor.v1.Bots.Answer:input_type -> stentor.v1.BotAnswerRequest
-	395, // 432: stentor.v1.Bots.StreamText:input_type -> stentor.v1.StreamTextRequest
-	397, // 433: stentor.v1.Bots.ResolveNumber:input_type -> stentor.v1.ResolveNumberRequest
-	399, // 434: stentor.v1.Cards.Get:input_type -> stentor.v1.GetCardsRequest
-	404, // 435: stentor.v1.Cards.ChangeTask:input_type -> stentor.v1.ChangeTaskRequest
-	405, // 436: stentor.v1.Cards.Respond:input_type -> stentor.v1.RespondRequest
-	406, // 437: stentor.v1.Cards.GetCalendarFile:input_type -> stentor.v1.GetCalendarFileRequest
-	409, // 438: stentor.v1.Payments.Checkout:input_type -> stentor.v1.CheckoutRequest
-	411, // 439: stentor.v1.Payments.Confirm:input_type -> stentor.v1.ConfirmCheckoutRequest
-	412, // 440: stentor.v1.Payments.List:input_type -> stentor.v1.ListPaymentsRequest
-	481, // 441: stentor.v1.Conversations.Create:output_type -> stentor.v1.CreateResponse
-	482, // 442: stentor.v1.Conversations.AddParticipant:output_type -> stentor.v1.ParticipantResponse
-	482, // 443: stentor.v1.Conversations.RemoveParticipant:output_type -> stentor.v1.ParticipantResponse
-	482, // 444: stentor.v1.Conversations.ChangeRole:output_type -> stentor.v1.ParticipantResponse
-	190, // 445: stentor.v1.Conversations.ChangeParticipants:output_type -> stentor.v1.BatchResponse
-	193, // 446: stentor.v1.Conversations.ListPublic:output_type -> stentor.v1.ListPublicResponse
-	430, // 447: stentor.v1.Conversations.Show:output_type -> stentor.v1.Conversation
-	483, // 448: stentor.v1.Conversations.List:output_type -> stentor.v1.ListResponse
-	173, // 449: stentor.v1.Conversations.Inbox:output_type -> stentor.v1.InboxResponse
-	178, // 450: stentor.v1.Conversations.Delete:output_type -> stentor.v1.DeleteConversationResponse
-	180, // 451: stentor.v1.Conversations.Clear:output_type -> stentor.v1.ClearResponse
-	484, // 452: stentor.v1.Conversations.ListParticipants:output_type -> stentor.v1.ListParticipantsResponse
-	485, // 453: stentor.v1.Conversations.Update:output_type -> stentor.v1.UpdateResponse
-	202, // 454: stentor.v1.Conversations.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
-	205, // 455: stentor.v1.Conversations.GetAvatar:output_type -> stentor.v1.Avatar
-	485, // 456: stentor.v1.Conversations.SetPermissions:output_type -> stentor.v1.UpdateResponse
-	485, // 457: stentor.v1.Conversations.Restrict:output_type -> stentor.v1.UpdateResponse
-	486, // 458: stentor.v1.Conversations.ListBans:output_type -> stentor.v1.ListBansResponse
-	487, // 459: stentor.v1.Conversations.CreateLink:output_type -> stentor.v1.CreateLinkResponse
-	488, // 460: stentor.v1.Conversations.ListLinks:output_type -> stentor.v1.ListLinksResponse
-	485, // 461: stentor.v1.Conversations.RevokeLink:output_type -> stentor.v1.UpdateResponse
-	489, // 462: stentor.v1.Conversations.Join:output_type -> stentor.v1.JoinResponse
-	490, // 463: stentor.v1.Conversations.ListApplicants:output_type -> stentor.v1.ListApplicantsResponse
-	485, // 464: stentor.v1.Conversations.AnswerApplicant:output_type -> stentor.v1.UpdateResponse
-	161, // 465: stentor.v1.Conversations.AnswerInvitation:output_type -> stentor.v1.AnswerInvitationResponse
-	163, // 466: stentor.v1.Conversations.WithdrawInvitation:output_type -> stentor.v1.WithdrawInvitationResponse
-	165, // 467: stentor.v1.Conversations.ListInvited:output_type -> stentor.v1.ListInvitedResponse
-	168, // 468: stentor.v1.Conversations.AnswerMessageRequest:output_type -> stentor.v1.AnswerMessageRequestResponse
-	491, // 469: stentor.v1.Conversations.Explain:output_type -> stentor.v1.ExplainResponse
-	420, // 470: stentor.v1.Messages.Send:output_type -> stentor.v1.Sent
-	22,  // 471: stentor.v1.Messages.SendStream:output_type -> stentor.v1.SendAnswer
-	190, // 472: stentor.v1.Messages.SendBatch:output_type -> stentor.v1.BatchResponse
-	190, // 473: stentor.v1.Messages.DeleteBatch:output_type -> stentor.v1.BatchResponse
-	492, // 474: stentor.v1.Messages.React:output_type -> stentor.v1.RelateResponse
-	492, // 475: stentor.v1.Messages.Edit:output_type -> stentor.v1.RelateResponse
-	492, // 476: stentor.v1.Messages.Delete:output_type -> stentor.v1.RelateResponse
-	182, // 477: stentor.v1.Messages.DeleteForMe:output_type -> stentor.v1.DeleteForMeResponse
-	183, // 478: stentor.v1.Messages.Signal:output_type -> stentor.v1.SignalResponse
-	492, // 479: stentor.v1.Messages.Pin:output_type -> stentor.v1.RelateResponse
-	170, // 480: stentor.v1.Messages.ListPins:output_type -> stentor.v1.ListPinsResponse
-	492, // 481: stentor.v1.Messages.Vote:output_type -> stentor.v1.RelateResponse
-	492, // 482: stentor.v1.Messages.EndPoll:output_type -> stentor.v1.RelateResponse
-	24,  // 483: stentor.v1.Messages.ListReactions:output_type -> stentor.v1.ListReactionsResponse
-	493, // 484: stentor.v1.Messages.Schedule:output_type -> stentor.v1.ScheduleResponse
-	494, // 485: stentor.v1.Messages.Unschedule:output_type -> stentor.v1.UnscheduleResponse
-	495, // 486: stentor.v1.Messages.ListScheduled:output_type -> stentor.v1.ListScheduledResponse
-	496, // 487: stentor.v1.Messages.History:output_type -> stentor.v1.HistoryResponse
-	497, // 488: stentor.v1.Messages.ReadThread:output_type -> stentor.v1.ReadThreadResponse
-	498, // 489: stentor.v1.Messages.CountReceipts:output_type -> stentor.v1.CountReceiptsResponse
-	499, // 490: stentor.v1.Messages.GetSendState:output_type -> stentor.v1.SendStateResponse
-	27,  // 491: stentor.v1.Messages.Subscribe:output_type -> stentor.v1.SubscribeResponse
-	500, // 492: stentor.v1.Users.MoveCursors:output_type -> stentor.v1.CursorsMoved
-	176, // 493: stentor.v1.Users.CountUnread:output_type -> stentor.v1.UnreadTotal
-	29,  // 494: stentor.v1.Users.ListDevices:output_type -> stentor.v1.ListDevicesResponse
-	34,  // 495: stentor.v1.Users.RemoveDevice:output_type -> stentor.v1.RemoveDeviceResponse
-	207, // 496: stentor.v1.Users.SignOut:output_type -> stentor.v1.SignOutResponse
-	209, // 497: stentor.v1.Users.CreateSignInCode:output_type -> stentor.v1.CreateSignInCodeResponse
-	32,  // 498: stentor.v1.Users.CreateDevicePassword:output_type -> stentor.v1.CreateDevicePasswordResponse
-	501, // 499: stentor.v1.Users.UpdateProfile:output_type -> stentor.v1.UpdateProfileResponse
-	502, // 500: stentor.v1.Users.GetProfiles:output_type -> stentor.v1.GetProfilesResponse
-	199, // 501: stentor.v1.Users.WatchProfiles:output_type -> stentor.v1.WatchProfilesResponse
-	196, // 502: stentor.v1.Users.Search:output_type -> stentor.v1.SearchUsersResponse
-	202, // 503: stentor.v1.Users.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
-	205, // 504: stentor.v1.Users.GetAvatar:output_type -> stentor.v1.Avatar
-	503, // 505: stentor.v1.Users.SetView:output_type -> stentor.v1.SetViewResponse
-	153, // 506: stentor.v1.Users.RequestContact:output_type -> stentor.v1.ContactResponse
-	153, // 507: stentor.v1.Users.AnswerContact:output_type -> stentor.v1.ContactResponse
-	153, // 508: stentor.v1.Users.RemoveContact:output_type -> stentor.v1.ContactResponse
-	155, // 509: stentor.v1.Users.ListContacts:output_type -> stentor.v1.ListContactsResponse
-	158, // 510: stentor.v1.Users.ListInvitations:output_type -> stentor.v1.ListInvitationsResponse
-	504, // 511: stentor.v1.Users.Block:output_type -> stentor.v1.BlockResponse
-	505, // 512: stentor.v1.Users.ListBlocked:output_type -> stentor.v1.ListBlockedResponse
-	506, // 513: stentor.v1.Presence.Get:output_type -> stentor.v1.GetPresenceResponse
-	507, // 514: stentor.v1.Presence.Set:output_type -> stentor.v1.SetPresenceResponse
-	506, // 515: stentor.v1.Presence.Watch:output_type -> stentor.v1.GetPresenceResponse
-	36,  // 516: stentor.v1.Gateways.Locate:output_type -> stentor.v1.LocateResponse
-	211, // 517: stentor.v1.Gateways.RedeemSignInCode:output_type -> stentor.v1.RedeemSignInCodeResponse
-	110, // 518: stentor.v1.Admin.Status:output_type -> stentor.v1.StatusResponse
-	115, // 519: stentor.v1.Admin.Shards:output_type -> stentor.v1.ShardsResponse
-	113, // 520: stentor.v1.Admin.Cordon:output_type -> stentor.v1.CordonResponse
-	117, // 521: stentor.v1.Admin.TransferLeader:output_type -> stentor.v1.TransferLeaderResponse
-	125, // 522: stentor.v1.Admin.VerifyLocal:output_type -> stentor.v1.VerifyLocalResponse
-	120, // 523: stentor.v1.Admin.Scrub:output_type -> stentor.v1.ScrubResponse
-	93,  // 524: stentor.v1.Admin.Upgrade:output_type -> stentor.v1.UpgradeResponse
-	96,  // 525: stentor.v1.Admin.ListApps:output_type -> stentor.v1.ListAppsResponse
-	98,  // 526: stentor.v1.Admin.PutApp:output_type -> stentor.v1.PutAppResponse
-	100, // 527: stentor.v1.Admin.RemoveApp:output_type -> stentor.v1.RemoveAppResponse
-	102, // 528: stentor.v1.Admin.Revoke:output_type -> stentor.v1.RevokeResponse
-	91,  // 529: stentor.v1.Admin.RotateGossipKey:output_type -> stentor.v1.RotateGossipKeyResponse
-	75,  // 530: stentor.v1.Admin.Rebalance:output_type -> stentor.v1.RebalanceResponse
-	78,  // 531: stentor.v1.Admin.MoveReplica:output_type -> stentor.v1.MoveReplicaResponse
-	80,  // 532: stentor.v1.Admin.SplitShard:output_type -> stentor.v1.SplitShardResponse
-	82,  // 533: stentor.v1.Admin.GetAutoSplit:output_type -> stentor.v1.AutoSplit
-	82,  // 534: stentor.v1.Admin.SetAutoSplit:output_type -> stentor.v1.AutoSplit
-	86,  // 535: stentor.v1.Admin.ChangeBroker:output_type -> stentor.v1.ChangeBrokerResponse
-	88,  // 536: stentor.v1.Admin.Rescue:output_type -> stentor.v1.RescueResponse
-	57,  // 537: stentor.v1.Admin.ReadShard:output_type -> stentor.v1.ReadShardResponse
-	62,  // 538: stentor.v1.Admin.Restore:output_type -> stentor.v1.RestoreResponse
-	64,  // 539: stentor.v1.Admin.NoteBackup:output_type -> stentor.v1.NoteBackupResponse
-	67,  // 540: stentor.v1.Admin.GetBackupState:output_type -> stentor.v1.GetBackupStateResponse
-	71,  // 541: stentor.v1.Admin.SetRestoreState:output_type -> stentor.v1.SetRestoreStateResponse
-	73,  // 542: stentor.v1.Admin.RestoreSettings:output_type -> stentor.v1.RestoreSettingsResponse
-	51,  // 543: stentor.v1.Admin.Hold:output_type -> stentor.v1.HoldResponse
-	53,  // 544: stentor.v1.Admin.Retention:output_type -> stentor.v1.RetentionResponse
-	55,  // 545: stentor.v1.Admin.EraseUser:output_type -> stentor.v1.EraseUserResponse
-	39,  // 546: stentor.v1.Admin.Preview:output_type -> stentor.v1.PreviewResponse
-	41,  // 547: stentor.v1.Admin.FindConversations:output_type -> stentor.v1.FindConversationsResponse
-	43,  // 548: stentor.v1.Admin.InspectConversation:output_type -> stentor.v1.InspectConversationResponse
-	46,  // 549: stentor.v1.Admin.InspectUser:output_type -> stentor.v1.InspectUserResponse
-	133, // 550: stentor.v1.Admin.GetSafeguards:output_type -> stentor.v1.Safeguards
-	133, // 551: stentor.v1.Admin.SetSafeguards:output_type -> stentor.v1.Safeguards
-	137, // 552: stentor.v1.Admin.SuspendUser:output_type -> stentor.v1.SuspendUserResponse
-	140, // 553: stentor.v1.Admin.ListSuspensions:output_type -> stentor.v1.ListSuspensionsResponse
-	142, // 554: stentor.v1.Admin.ListUsers:output_type -> stentor.v1.ListUsersResponse
-	308, // 555: stentor.v1.Admin.ListReports:output_type -> stentor.v1.ListReportsResponse
-	310, // 556: stentor.v1.Admin.CountReports:output_type -> stentor.v1.CountReportsResponse
-	312, // 557: stentor.v1.Admin.GetReport:output_type -> stentor.v1.GetReportResponse
-	306, // 558: stentor.v1.Admin.ResolveReport:output_type -> stentor.v1.Report
-	316, // 559: stentor.v1.Admin.ListAuditRecords:output_type -> stentor.v1.ListAuditRecordsResponse
-	318, // 560: stentor.v1.Admin.SetAuditRetention:output_type -> stentor.v1.SetAuditRetentionResponse
-	145, // 561: stentor.v1.Admin.GetHold:output_type -> stentor.v1.GetHoldResponse
-	128, // 562: stentor.v1.Admin.GetAppConfig:output_type -> stentor.v1.AppConfig
-	128, // 563: stentor.v1.Admin.SetAppConfig:output_type -> stentor.v1.AppConfig
-	283, // 564: stentor.v1.Admin.GetPushProviders:output_type -> stentor.v1.PushProviders
-	283, // 565: stentor.v1.Admin.SetPushProviders:output_type -> stentor.v1.PushProviders
-	277, // 566: stentor.v1.Admin.GetPushDelivery:output_type -> stentor.v1.PushDelivery
-	277, // 567: stentor.v1.Admin.SetPushDelivery:output_type -> stentor.v1.PushDelivery
-	296, // 568: stentor.v1.Admin.GetContentChecks:output_type -> stentor.v1.ContentChecks
-	296, // 569: stentor.v1.Admin.PutWordFilter:output_type -> stentor.v1.ContentChecks
-	301, // 570: stentor.v1.Admin.SetSendHook:output_type -> stentor.v1.SetSendHookResponse
-	238, // 571: stentor.v1.Admin.CreateWebhook:output_type -> stentor.v1.WebhookWithSecret
-	240, // 572: stentor.v1.Admin.ListWebhooks:output_type -> stentor.v1.ListWebhooksResponse
-	235, // 573: stentor.v1.Admin.UpdateWebhook:output_type -> stentor.v1.Webhook
-	243, // 574: stentor.v1.Admin.RemoveWebhook:output_type -> stentor.v1.RemoveWebhookResponse
-	238, // 575: stentor.v1.Admin.RotateWebhookSecret:output_type -> stentor.v1.WebhookWithSecret
-	246, // 576: stentor.v1.Admin.TestWebhook:output_type -> stentor.v1.TestWebhookResponse
-	249, // 577: stentor.v1.Admin.ListDeadLetters:output_type -> stentor.v1.ListDeadLettersResponse
-	251, // 578: stentor.v1.Admin.ResolveDeadLetters:output_type -> stentor.v1.ResolveDeadLettersResponse
-	254, // 579: stentor.v1.Admin.GetKafkaSink:output_type -> stentor.v1.GetKafkaSinkResponse
-	256, // 580: stentor.v1.Admin.SetKafkaSink:output_type -> stentor.v1.SetKafkaSinkResponse
-	149, // 581: stentor.v1.Admin.GetAppUsage:output_type -> stentor.v1.AppUsage
-	49,  // 582: stentor.v1.Admin.ListConnected:output_type -> stentor.v1.ListConnectedResponse
-	292, // 583: stentor.v1.Admin.GetSearchStatus:output_type -> stentor.v1.SearchStatus
-	294, // 584: stentor.v1.Admin.ChangeSearch:output_type -> stentor.v1.ChangeSearchResponse
-	363, // 585: stentor.v1.Admin.CreateBot:output_type -> stentor.v1.BotWithToken
-	365, // 586: stentor.v1.Admin.ListBots:output_type -> stentor.v1.ListBotsResponse
-	361, // 587: stentor.v1.Admin.UpdateBot:output_type -> stentor.v1.Bot
-	363, // 588: stentor.v1.Admin.ReplaceBotToken:output_type -> stentor.v1.BotWithToken
-	369, // 589: stentor.v1.Admin.RemoveBot:output_type -> stentor.v1.RemoveBotResponse
-	371, // 590: stentor.v1.Admin.GetBotAddress:output_type -> stentor.v1.BotAddress
-	416, // 591: stentor.v1.Admin.SetPaymentProvider:output_type -> stentor.v1.PaymentProvider
-	416, // 592: stentor.v1.Admin.GetPaymentProvider:output_type -> stentor.v1.PaymentProvider
-	215, // 593: stentor.v1.Files.Get:output_type -> stentor.v1.GetFilesResponse
-	217, // 594: stentor.v1.Files.List:output_type -> stentor.v1.ListFilesResponse
-	212, // 595: stentor.v1.Files.Copy:output_type -> stentor.v1.File
-	221, // 596: stentor.v1.Feed.CreateGroup:output_type -> stentor.v1.GroupTokenResponse
-	221, // 597: stentor.v1.Feed.ReplaceToken:output_type -> stentor.v1.GroupTokenResponse
-	223, // 598: stentor.v1.Feed.ListGroups:output_type -> stentor.v1.ListGroupsResponse
-	226, // 599: stentor.v1.Feed.ResetGroup:output_type -> stentor.v1.ResetGroupResponse
-	228, // 600: stentor.v1.Feed.DeleteGroup:output_type -> stentor.v1.DeleteGroupResponse
-	230, // 601: stentor.v1.Feed.Pull:output_type -> stentor.v1.PullResponse
-	232, // 602: stentor.v1.Feed.Ack:output_type -> stentor.v1.AckResponse
-	263, // 603: stentor.v1.Push.GetKey:output_type -> stentor.v1.GetPushKeyResponse
-	260, // 604: stentor.v1.Push.Register:output_type -> stentor.v1.PushSettings
-	260, // 605: stentor.v1.Push.Unregister:output_type -> stentor.v1.PushSettings
-	260, // 606: stentor.v1.Push.GetSettings:output_type -> stentor.v1.PushSettings
-	260, // 607: stentor.v1.Push.SetPreferences:output_type -> stentor.v1.PushSettings
-	269, // 608: stentor.v1.Push.Explain:output_type -> stentor.v1.ExplainPushResponse
-	273, // 609: stentor.v1.Push.Test:output_type -> stentor.v1.TestPushResponse
-	288, // 610: stentor.v1.Search.Messages:output_type -> stentor.v1.SearchResponse
-	303, // 611: stentor.v1.Moderation.Report:output_type -> stentor.v1.ReportResponse
-	323, // 612: stentor.v1.Calls.Start:output_type -> stentor.v1.JoinCallResponse
-	323, // 613: stentor.v1.Calls.Join:output_type -> stentor.v1.JoinCallResponse
-	331, // 614: stentor.v1.Calls.Decline:output_type -> stentor.v1.CallResponse
-	331, // 615: stentor.v1.Calls.Leave:output_type -> stentor.v1.CallResponse
-	331, // 616: stentor.v1.Calls.End:output_type -> stentor.v1.CallResponse
-	323, // 617: stentor.v1.Calls.Renew:output_type -> stentor.v1.JoinCallResponse
-	331, // 618: stentor.v1.Calls.Get:output_type -> stentor.v1.CallResponse
-	485, // 619: stentor.v1.Encryption.Enable:output_type -> stentor.v1.UpdateResponse
-	334, // 620: stentor.v1.Encryption.Commit:output_type -> stentor.v1.CommitResponse
-	492, // 621: stentor.v1.Encryption.Annotate:output_type -> stentor.v1.RelateResponse
-	337, // 622: stentor.v1.Encryption.GetGroup:output_type -> stentor.v1.GetGroupResponse
-	339, // 623: stentor.v1.Encryption.GetWelcome:output_type -> stentor.v1.GetWelcomeResponse
-	340, // 624: stentor.v1.Encryption.ConfirmWelcome:output_type -> stentor.v1.ConfirmWelcomeResponse
-	342, // 625: stentor.v1.Encryption.ListGroupKeys:output_type -> stentor.v1.ListGroupKeysResponse
-	346, // 626: stentor.v1.Encryption.ClaimKeyPackages:output_type -> stentor.v1.ClaimKeyPackagesResponse
-	349, // 627: stentor.v1.Encryption.GetKeys:output_type -> stentor.v1.GetKeysResponse
-	351, // 628: stentor.v1.Encryption.PublishKeys:output_type -> stentor.v1.PublishKeysResponse
-	353, // 629: stentor.v1.Encryption.ShareSecrets:output_type -> stentor.v1.ShareSecretsResponse
-	355, // 630: stentor.v1.Encryption.PutArchivePart:output_type -> stentor.v1.PutArchivePartResponse
-	357, // 631: stentor.v1.Encryption.ListArchiveParts:output_type -> stentor.v1.ListArchivePartsResponse
-	360, // 632: stentor.v1.Encryption.GetArchivePart:output_type -> stentor.v1.GetArchivePartResponse
-	375, // 633: stentor.v1.Bots.ListInConversation:output_type -> stentor.v1.ListConversationBotsResponse
-	379, // 634: stentor.v1.Bots.PressButton:output_type -> stentor.v1.QueuedUpdate
-	379, // 635: stentor.v1.Bots.Invoke:output_type -> stentor.v1.QueuedUpdate
-	381, // 636: stentor.v1.Bots.LaunchMiniApp:output_type -> stentor.v1.LaunchMiniAppResponse
-	379, // 637: stentor.v1.Bots.SendMiniAppResult:output_type -> stentor.v1.QueuedUpdate
-	384, // 638: stentor.v1.Bots.GetMe:output_type -> stentor.v1.GetMeResponse
-	386, // 639: stentor.v1.Bots.GetUpdates:output_type -> stentor.v1.GetUpdatesResponse
-	389, // 640: stentor.v1.Bots.SetCommands:output_type -> stentor.v1.SetCommandsResponse
-	392, // 641: stentor.v1.Bots.SetWebhook:output_type -> stentor.v1.SetBotWebhookResponse
-	394, // 642: stentor.v1.Bots.Answer:output_type -> stentor.v1.BotAnswerResponse
-	396, // 643: stentor.v1.Bots.StreamText:output_type -> stentor.v1.StreamTextResponse
-	398, // 644: stentor.v1.Bots.ResolveNumber:output_type -> stentor.v1.ResolveNumberResponse
-	400, // 645: stentor.v1.Cards.Get:output_type -> stentor.v1.GetCardsResponse
-	492, // 646: stentor.v1.Cards.ChangeTask:output_type -> stentor.v1.RelateResponse
-	492, // 647: stentor.v1.Cards.Respond:output_type -> stentor.v1.RelateResponse
-	407, // 648: stentor.v1.Cards.GetCalendarFile:output_type -> stentor.v1.CalendarFile
-	410, // 649: stentor.v1.Payments.Checkout:output_type -> stentor.v1.CheckoutResponse
-	408, // 650: stentor.v1.Payments.Confirm:output_type -> stentor.v1.Payment
-	413, // 651: stentor.v1.Payments.List:output_type -> stentor.v1.ListPaymentsResponse
-	441, // [441:652] is the sub-list for method output_type
-	230, // [230:441] is the sub-list for method input_type
-	229, // [229:230] is the sub-list for extension type_name
-	227, // [227:229] is the sub-list for extension extendee
-	0,   // [0:227] is the sub-list for field type_name
+	424, // 0: stentor.v1.SendAnswer.sent:type_name -> stentor.v1.Sent
+	425, // 1: stentor.v1.SendAnswer.refused:type_name -> stentor.v1.SendRefused
+	26,  // 2: stentor.v1.ListReactionsResponse.reactions:type_name -> stentor.v1.UserReaction
+	426, // 3: stentor.v1.SubscribeRequest.cursors:type_name -> stentor.v1.Cursor
+	427, // 4: stentor.v1.SubscribeResponse.events:type_name -> stentor.v1.Event
+	428, // 5: stentor.v1.SubscribeResponse.refusal:type_name -> stentor.v1.Refusal
+	429, // 6: stentor.v1.SubscribeResponse.contacts:type_name -> stentor.v1.ContactsChanged
+	430, // 7: stentor.v1.SubscribeResponse.view:type_name -> stentor.v1.ConversationView
+	431, // 8: stentor.v1.SubscribeResponse.receipts:type_name -> stentor.v1.ReceivedPosition
+	432, // 9: stentor.v1.SubscribeResponse.signal:type_name -> stentor.v1.Signaled
+	433, // 10: stentor.v1.SubscribeResponse.delayed:type_name -> stentor.v1.StreamsDelayed
+	31,  // 11: stentor.v1.ListDevicesResponse.devices:type_name -> stentor.v1.Device
+	38,  // 12: stentor.v1.LocateResponse.gateways:type_name -> stentor.v1.Gateway
+	89,  // 13: stentor.v1.PreviewRequest.change_broker:type_name -> stentor.v1.ChangeBrokerRequest
+	81,  // 14: stentor.v1.PreviewRequest.move_replica:type_name -> stentor.v1.MoveReplicaRequest
+	80,  // 15: stentor.v1.PreviewResponse.moves:type_name -> stentor.v1.Move
+	80,  // 16: stentor.v1.PreviewResponse.leaders:type_name -> stentor.v1.Move
+	434, // 17: stentor.v1.FindConversationsResponse.conversations:type_name -> stentor.v1.Conversation
+	45,  // 18: stentor.v1.InspectConversationResponse.replicas:type_name -> stentor.v1.ReplicaHead
+	48,  // 19: stentor.v1.InspectUserResponse.devices:type_name -> stentor.v1.DeviceSession
+	31,  // 20: stentor.v1.DeviceSession.device:type_name -> stentor.v1.Device
+	59,  // 21: stentor.v1.ReadShardResponse.changed:type_name -> stentor.v1.KeyRange
+	61,  // 22: stentor.v1.RestoreRequest.parts:type_name -> stentor.v1.RestorePart
+	62,  // 23: stentor.v1.RestorePart.rows:type_name -> stentor.v1.BackupRow
+	68,  // 24: stentor.v1.NoteBackupRequest.lineage:type_name -> stentor.v1.BackupLineage
+	1,   // 25: stentor.v1.GetBackupStateRequest.part:type_name -> stentor.v1.BackupStatePart
+	72,  // 26: stentor.v1.GetBackupStateResponse.apps:type_name -> stentor.v1.AppSettings
+	68,  // 27: stentor.v1.GetBackupStateResponse.lineage:type_name -> stentor.v1.BackupLineage
+	137, // 28: stentor.v1.GetBackupStateResponse.safeguards:type_name -> stentor.v1.Safeguards
+	71,  // 29: stentor.v1.GetBackupStateResponse.restoring_apps:type_name -> stentor.v1.RestoringApp
+	108, // 30: stentor.v1.AppSettings.keys:type_name -> stentor.v1.SigningKey
+	73,  // 31: stentor.v1.AppSettings.revocations:type_name -> stentor.v1.Revocation
+	132, // 32: stentor.v1.AppSettings.config:type_name -> stentor.v1.AppConfig
+	142, // 33: stentor.v1.AppSettings.suspensions:type_name -> stentor.v1.Suspension
+	68,  // 34: stentor.v1.SetRestoreStateRequest.lineage:type_name -> stentor.v1.BackupLineage
+	72,  // 35: stentor.v1.RestoreSettingsRequest.settings:type_name -> stentor.v1.AppSettings
+	80,  // 36: stentor.v1.RebalanceResponse.moves:type_name -> stentor.v1.Move
+	85,  // 37: stentor.v1.SplitShardResponse.parent:type_name -> stentor.v1.ShardHalf
+	85,  // 38: stentor.v1.SplitShardResponse.child:type_name -> stentor.v1.ShardHalf
+	2,   // 39: stentor.v1.ChangeBrokerRequest.action:type_name -> stentor.v1.BrokerAction
+	93,  // 40: stentor.v1.RescueResponse.shards:type_name -> stentor.v1.RescuedShard
+	3,   // 41: stentor.v1.UpgradeRequest.action:type_name -> stentor.v1.UpgradeAction
+	98,  // 42: stentor.v1.UpgradeResponse.nodes:type_name -> stentor.v1.UpgradeNode
+	107, // 43: stentor.v1.ListAppsResponse.apps:type_name -> stentor.v1.App
+	107, // 44: stentor.v1.PutAppRequest.app:type_name -> stentor.v1.App
+	108, // 45: stentor.v1.App.keys:type_name -> stentor.v1.SigningKey
+	111, // 46: stentor.v1.NodeStatus.disk:type_name -> stentor.v1.DiskStatus
+	115, // 47: stentor.v1.NodeStatus.faults:type_name -> stentor.v1.NodeFault
+	113, // 48: stentor.v1.ShardStatus.replicas:type_name -> stentor.v1.ReplicaStatus
+	110, // 49: stentor.v1.StatusResponse.nodes:type_name -> stentor.v1.NodeStatus
+	112, // 50: stentor.v1.StatusResponse.shards:type_name -> stentor.v1.ShardStatus
+	112, // 51: stentor.v1.ShardsResponse.shards:type_name -> stentor.v1.ShardStatus
+	111, // 52: stentor.v1.ShardsResponse.disk:type_name -> stentor.v1.DiskStatus
+	126, // 53: stentor.v1.VerifyLocalRequest.at:type_name -> stentor.v1.ShardPosition
+	126, // 54: stentor.v1.ScrubRequest.at:type_name -> stentor.v1.ShardPosition
+	125, // 55: stentor.v1.ScrubResponse.brokers:type_name -> stentor.v1.ScrubBacklog
+	127, // 56: stentor.v1.VerifyLocalResponse.replicas:type_name -> stentor.v1.ReplicaReport
+	128, // 57: stentor.v1.VerifyLocalResponse.problems:type_name -> stentor.v1.Problem
+	132, // 58: stentor.v1.SetAppConfigRequest.config:type_name -> stentor.v1.AppConfig
+	134, // 59: stentor.v1.AppConfig.policy:type_name -> stentor.v1.Policy
+	135, // 60: stentor.v1.AppConfig.tokens:type_name -> stentor.v1.TokenRules
+	136, // 61: stentor.v1.AppConfig.limits:type_name -> stentor.v1.AppLimits
+	133, // 62: stentor.v1.AppConfig.encryption:type_name -> stentor.v1.EncryptionPolicy
+	435, // 63: stentor.v1.EncryptionPolicy.mode:type_name -> stentor.v1.EncryptionMode
+	4,   // 64: stentor.v1.Policy.add_users:type_name -> stentor.v1.Reach
+	4,   // 65: stentor.v1.Policy.direct_messages:type_name -> stentor.v1.Reach
+	436, // 66: stentor.v1.Policy.list_subscribers:type_name -> stentor.v1.Role
+	436, // 67: stentor.v1.Policy.mention_everybody:type_name -> stentor.v1.Role
+	421, // 68: stentor.v1.Policy.devices_per_kind:type_name -> stentor.v1.Policy.DevicesPerKindEntry
+	8,   // 69: stentor.v1.Policy.directory:type_name -> stentor.v1.Directory
+	150, // 70: stentor.v1.Policy.user_rates:type_name -> stentor.v1.Rates
+	5,   // 71: stentor.v1.AppLimits.preset:type_name -> stentor.v1.RatePreset
+	150, // 72: stentor.v1.AppLimits.user_rates:type_name -> stentor.v1.Rates
+	150, // 73: stentor.v1.AppLimits.app_rates:type_name -> stentor.v1.Rates
+	150, // 74: stentor.v1.AppLimits.bot_rates:type_name -> stentor.v1.Rates
+	142, // 75: stentor.v1.SuspendUserResponse.suspension:type_name -> stentor.v1.Suspension
+	142, // 76: stentor.v1.ListSuspensionsResponse.suspensions:type_name -> stentor.v1.Suspension
+	147, // 77: stentor.v1.ListUsersResponse.users:type_name -> stentor.v1.ListedUser
+	437, // 78: stentor.v1.ListedUser.profile:type_name -> stentor.v1.Profile
+	142, // 79: stentor.v1.ListedUser.suspension:type_name -> stentor.v1.Suspension
+	151, // 80: stentor.v1.Rates.sends:type_name -> stentor.v1.RateLimit
+	151, // 81: stentor.v1.Rates.send_bytes:type_name -> stentor.v1.RateLimit
+	151, // 82: stentor.v1.Rates.signals:type_name -> stentor.v1.RateLimit
+	151, // 83: stentor.v1.Rates.calls:type_name -> stentor.v1.RateLimit
+	151, // 84: stentor.v1.Rates.creations:type_name -> stentor.v1.RateLimit
+	151, // 85: stentor.v1.Rates.additions:type_name -> stentor.v1.RateLimit
+	151, // 86: stentor.v1.Rates.sessions:type_name -> stentor.v1.RateLimit
+	6,   // 87: stentor.v1.ListContactsRequest.state:type_name -> stentor.v1.ContactState
+	160, // 88: stentor.v1.ListContactsResponse.contacts:type_name -> stentor.v1.Contact
+	6,   // 89: stentor.v1.Contact.state:type_name -> stentor.v1.ContactState
+	163, // 90: stentor.v1.ListInvitationsResponse.invitations:type_name -> stentor.v1.ReceivedInvitation
+	170, // 91: stentor.v1.ListInvitedResponse.users:type_name -> stentor.v1.InvitedUser
+	436, // 92: stentor.v1.InvitedUser.role:type_name -> stentor.v1.Role
+	175, // 93: stentor.v1.ListPinsResponse.pins:type_name -> stentor.v1.PinnedMessage
+	178, // 94: stentor.v1.InboxResponse.entries:type_name -> stentor.v1.InboxEntry
+	180, // 95: stentor.v1.InboxResponse.unread:type_name -> stentor.v1.UnreadTotal
+	434, // 96: stentor.v1.InboxEntry.conversation:type_name -> stentor.v1.Conversation
+	427, // 97: stentor.v1.InboxEntry.last_message:type_name -> stentor.v1.Event
+	427, // 98: stentor.v1.InboxEntry.last_call:type_name -> stentor.v1.Event
+	189, // 99: stentor.v1.SendBatchRequest.sends:type_name -> stentor.v1.BatchSend
+	438, // 100: stentor.v1.BatchSend.message:type_name -> stentor.v1.Send
+	191, // 101: stentor.v1.DeleteBatchRequest.messages:type_name -> stentor.v1.BatchDelete
+	193, // 102: stentor.v1.ChangeParticipantsRequest.changes:type_name -> stentor.v1.ParticipantChange
+	7,   // 103: stentor.v1.ParticipantChange.action:type_name -> stentor.v1.ParticipantAction
+	436, // 104: stentor.v1.ParticipantChange.role:type_name -> stentor.v1.Role
+	195, // 105: stentor.v1.BatchResponse.results:type_name -> stentor.v1.BatchResult
+	428, // 106: stentor.v1.BatchResult.refusal:type_name -> stentor.v1.Refusal
+	198, // 107: stentor.v1.ListPublicResponse.conversations:type_name -> stentor.v1.PublicConversation
+	439, // 108: stentor.v1.PublicConversation.kind:type_name -> stentor.v1.ConversationKind
+	201, // 109: stentor.v1.SearchUsersResponse.users:type_name -> stentor.v1.FoundUser
+	440, // 110: stentor.v1.WatchProfilesResponse.profiles:type_name -> stentor.v1.UserProfile
+	441, // 111: stentor.v1.File.kind:type_name -> stentor.v1.FileKind
+	217, // 112: stentor.v1.File.key:type_name -> stentor.v1.FileKey
+	216, // 113: stentor.v1.GetFilesResponse.files:type_name -> stentor.v1.File
+	441, // 114: stentor.v1.ListFilesRequest.kinds:type_name -> stentor.v1.FileKind
+	216, // 115: stentor.v1.ListFilesResponse.files:type_name -> stentor.v1.File
+	9,   // 116: stentor.v1.FeedEntry.kind:type_name -> stentor.v1.FeedEntryKind
+	439, // 117: stentor.v1.FeedEntry.conversation_kind:type_name -> stentor.v1.ConversationKind
+	427, // 118: stentor.v1.FeedEntry.event:type_name -> stentor.v1.Event
+	228, // 119: stentor.v1.ListGroupsResponse.groups:type_name -> stentor.v1.ConsumerStatus
+	228, // 120: stentor.v1.ListGroupsResponse.built_in:type_name -> stentor.v1.ConsumerStatus
+	10,  // 121: stentor.v1.ResetGroupRequest.to:type_name -> stentor.v1.FeedStart
+	223, // 122: stentor.v1.PullResponse.entries:type_name -> stentor.v1.FeedEntry
+	439, // 123: stentor.v1.DeliveryFilter.conversation_kinds:type_name -> stentor.v1.ConversationKind
+	237, // 124: stentor.v1.WebhookSettings.filter:type_name -> stentor.v1.DeliveryFilter
+	238, // 125: stentor.v1.Webhook.settings:type_name -> stentor.v1.WebhookSettings
+	11,  // 126: stentor.v1.Webhook.state:type_name -> stentor.v1.WebhookState
+	240, // 127: stentor.v1.Webhook.status:type_name -> stentor.v1.DeliveryStatus
+	238, // 128: stentor.v1.CreateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
+	239, // 129: stentor.v1.WebhookWithSecret.webhook:type_name -> stentor.v1.Webhook
+	239, // 130: stentor.v1.ListWebhooksResponse.webhooks:type_name -> stentor.v1.Webhook
+	238, // 131: stentor.v1.UpdateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
+	9,   // 132: stentor.v1.DeadLetter.kind:type_name -> stentor.v1.FeedEntryKind
+	251, // 133: stentor.v1.ListDeadLettersResponse.dead_letters:type_name -> stentor.v1.DeadLetter
+	12,  // 134: stentor.v1.ResolveDeadLettersRequest.action:type_name -> stentor.v1.DeadLetterAction
+	237, // 135: stentor.v1.KafkaSink.filter:type_name -> stentor.v1.DeliveryFilter
+	13,  // 136: stentor.v1.KafkaSink.sasl:type_name -> stentor.v1.SaslMechanism
+	256, // 137: stentor.v1.GetKafkaSinkResponse.sink:type_name -> stentor.v1.KafkaSink
+	240, // 138: stentor.v1.GetKafkaSinkResponse.status:type_name -> stentor.v1.DeliveryStatus
+	256, // 139: stentor.v1.SetKafkaSinkRequest.sink:type_name -> stentor.v1.KafkaSink
+	14,  // 140: stentor.v1.PushToken.provider:type_name -> stentor.v1.PushProvider
+	442, // 141: stentor.v1.PushPreferences.level:type_name -> stentor.v1.PushLevel
+	263, // 142: stentor.v1.PushPreferences.quiet_hours:type_name -> stentor.v1.QuietHours
+	262, // 143: stentor.v1.PushSettings.preferences:type_name -> stentor.v1.PushPreferences
+	265, // 144: stentor.v1.PushSettings.devices:type_name -> stentor.v1.PushDevice
+	262, // 145: stentor.v1.PushSettings.conversation:type_name -> stentor.v1.PushPreferences
+	14,  // 146: stentor.v1.PushDevice.provider:type_name -> stentor.v1.PushProvider
+	262, // 147: stentor.v1.PushDevice.preferences:type_name -> stentor.v1.PushPreferences
+	261, // 148: stentor.v1.RegisterPushRequest.token:type_name -> stentor.v1.PushToken
+	262, // 149: stentor.v1.SetPushPreferencesRequest.preferences:type_name -> stentor.v1.PushPreferences
+	274, // 150: stentor.v1.ExplainPushResponse.devices:type_name -> stentor.v1.PushDecision
+	14,  // 151: stentor.v1.PushDecision.provider:type_name -> stentor.v1.PushProvider
+	275, // 152: stentor.v1.PushDecision.attempts:type_name -> stentor.v1.PushAttempt
+	275, // 153: stentor.v1.TestPushResponse.attempts:type_name -> stentor.v1.PushAttempt
+	284, // 154: stentor.v1.SetPushProvidersRequest.vapid:type_name -> stentor.v1.SetVapid
+	285, // 155: stentor.v1.SetPushProvidersRequest.apns:type_name -> stentor.v1.SetApns
+	286, // 156: stentor.v1.SetPushProvidersRequest.fcm:type_name -> stentor.v1.SetFcm
+	288, // 157: stentor.v1.PushProviders.web_push:type_name -> stentor.v1.WebPushProvider
+	289, // 158: stentor.v1.PushProviders.apns:type_name -> stentor.v1.ApnsProvider
+	290, // 159: stentor.v1.PushProviders.fcm:type_name -> stentor.v1.FcmProvider
+	293, // 160: stentor.v1.SearchResponse.hits:type_name -> stentor.v1.SearchHit
+	427, // 161: stentor.v1.SearchHit.event:type_name -> stentor.v1.Event
+	294, // 162: stentor.v1.SearchHit.highlights:type_name -> stentor.v1.Highlight
+	294, // 163: stentor.v1.SearchHit.label_highlights:type_name -> stentor.v1.Highlight
+	301, // 164: stentor.v1.ContentChecks.filters:type_name -> stentor.v1.WordFilter
+	303, // 165: stentor.v1.ContentChecks.hook:type_name -> stentor.v1.SendHook
+	15,  // 166: stentor.v1.WordFilter.action:type_name -> stentor.v1.FilterAction
+	301, // 167: stentor.v1.PutWordFilterRequest.filter:type_name -> stentor.v1.WordFilter
+	16,  // 168: stentor.v1.SendHook.on_failure:type_name -> stentor.v1.HookFailure
+	303, // 169: stentor.v1.SetSendHookRequest.hook:type_name -> stentor.v1.SendHook
+	17,  // 170: stentor.v1.ReportRequest.category:type_name -> stentor.v1.ReportCategory
+	17,  // 171: stentor.v1.Complaint.category:type_name -> stentor.v1.ReportCategory
+	18,  // 172: stentor.v1.Report.target:type_name -> stentor.v1.ReportTarget
+	308, // 173: stentor.v1.Report.complaints:type_name -> stentor.v1.Complaint
+	309, // 174: stentor.v1.Report.resolution:type_name -> stentor.v1.Resolution
+	19,  // 175: stentor.v1.Report.state:type_name -> stentor.v1.ReportedState
+	427, // 176: stentor.v1.Report.message:type_name -> stentor.v1.Event
+	18,  // 177: stentor.v1.ListReportsRequest.target:type_name -> stentor.v1.ReportTarget
+	17,  // 178: stentor.v1.ListReportsRequest.category:type_name -> stentor.v1.ReportCategory
+	310, // 179: stentor.v1.ListReportsResponse.reports:type_name -> stentor.v1.Report
+	310, // 180: stentor.v1.GetReportResponse.report:type_name -> stentor.v1.Report
+	427, // 181: stentor.v1.GetReportResponse.versions:type_name -> stentor.v1.Event
+	427, // 182: stentor.v1.GetReportResponse.context:type_name -> stentor.v1.Event
+	318, // 183: stentor.v1.ListAuditRecordsResponse.records:type_name -> stentor.v1.AuditRecord
+	20,  // 184: stentor.v1.CallState.mode:type_name -> stentor.v1.CallMode
+	324, // 185: stentor.v1.CallState.devices:type_name -> stentor.v1.CallDevice
+	323, // 186: stentor.v1.JoinCallResponse.call:type_name -> stentor.v1.CallState
+	328, // 187: stentor.v1.JoinCallResponse.ice_servers:type_name -> stentor.v1.IceServer
+	329, // 188: stentor.v1.JoinCallResponse.livekit:type_name -> stentor.v1.LiveKitAccess
+	323, // 189: stentor.v1.CallResponse.call:type_name -> stentor.v1.CallState
+	443, // 190: stentor.v1.CommitRequest.commit:type_name -> stentor.v1.CommitEvent
+	347, // 191: stentor.v1.ListGroupKeysResponse.users:type_name -> stentor.v1.UserKeys
+	348, // 192: stentor.v1.UserKeys.devices:type_name -> stentor.v1.DeviceKey
+	351, // 193: stentor.v1.ClaimKeyPackagesRequest.devices:type_name -> stentor.v1.DeviceKeyPackage
+	351, // 194: stentor.v1.ClaimKeyPackagesResponse.devices:type_name -> stentor.v1.DeviceKeyPackage
+	347, // 195: stentor.v1.GetKeysResponse.keys:type_name -> stentor.v1.UserKeys
+	348, // 196: stentor.v1.PublishKeysRequest.device:type_name -> stentor.v1.DeviceKey
+	362, // 197: stentor.v1.ListArchivePartsResponse.parts:type_name -> stentor.v1.ArchivePart
+	21,  // 198: stentor.v1.Bot.scopes:type_name -> stentor.v1.BotScope
+	21,  // 199: stentor.v1.CreateBotRequest.scopes:type_name -> stentor.v1.BotScope
+	365, // 200: stentor.v1.BotWithToken.bot:type_name -> stentor.v1.Bot
+	365, // 201: stentor.v1.ListBotsResponse.bots:type_name -> stentor.v1.Bot
+	422, // 202: stentor.v1.ListBotsResponse.inboxes:type_name -> stentor.v1.ListBotsResponse.InboxesEntry
+	21,  // 203: stentor.v1.UpdateBotRequest.scopes:type_name -> stentor.v1.BotScope
+	380, // 204: stentor.v1.ListConversationBotsResponse.bots:type_name -> stentor.v1.ConversationBot
+	377, // 205: stentor.v1.ConversationBot.commands:type_name -> stentor.v1.BotCommand
+	365, // 206: stentor.v1.GetMeResponse.bot:type_name -> stentor.v1.Bot
+	377, // 207: stentor.v1.GetMeResponse.commands:type_name -> stentor.v1.BotCommand
+	376, // 208: stentor.v1.GetMeResponse.inbox:type_name -> stentor.v1.BotInbox
+	391, // 209: stentor.v1.GetUpdatesResponse.updates:type_name -> stentor.v1.BotUpdate
+	22,  // 210: stentor.v1.BotUpdate.kind:type_name -> stentor.v1.BotUpdateKind
+	439, // 211: stentor.v1.BotUpdate.conversation_kind:type_name -> stentor.v1.ConversationKind
+	427, // 212: stentor.v1.BotUpdate.event:type_name -> stentor.v1.Event
+	427, // 213: stentor.v1.BotUpdate.about:type_name -> stentor.v1.Event
+	412, // 214: stentor.v1.BotUpdate.payment:type_name -> stentor.v1.Payment
+	216, // 215: stentor.v1.BotUpdate.files:type_name -> stentor.v1.File
+	423, // 216: stentor.v1.BotUpdate.names:type_name -> stentor.v1.BotUpdate.NamesEntry
+	377, // 217: stentor.v1.SetCommandsRequest.commands:type_name -> stentor.v1.BotCommand
+	395, // 218: stentor.v1.SetBotWebhookRequest.allowed_updates:type_name -> stentor.v1.AllowedUpdates
+	405, // 219: stentor.v1.GetCardsResponse.cards:type_name -> stentor.v1.CardState
+	406, // 220: stentor.v1.CardState.tasks:type_name -> stentor.v1.TaskState
+	407, // 221: stentor.v1.CardState.attendees:type_name -> stentor.v1.Attendee
+	444, // 222: stentor.v1.CardState.own:type_name -> stentor.v1.Attendance
+	444, // 223: stentor.v1.Attendee.attendance:type_name -> stentor.v1.Attendance
+	444, // 224: stentor.v1.RespondRequest.attendance:type_name -> stentor.v1.Attendance
+	445, // 225: stentor.v1.Payment.status:type_name -> stentor.v1.PaymentStatus
+	412, // 226: stentor.v1.CheckoutResponse.payment:type_name -> stentor.v1.Payment
+	412, // 227: stentor.v1.ListPaymentsResponse.payments:type_name -> stentor.v1.Payment
+	376, // 228: stentor.v1.ListBotsResponse.InboxesEntry.value:type_name -> stentor.v1.BotInbox
+	446, // 229: stentor.v1.retry:extendee -> google.protobuf.MethodOptions
+	446, // 230: stentor.v1.frame:extendee -> google.protobuf.MethodOptions
+	0,   // 231: stentor.v1.retry:type_name -> stentor.v1.Retry
+	447, // 232: stentor.v1.Conversations.Create:input_type -> stentor.v1.CreateRequest
+	448, // 233: stentor.v1.Conversations.AddParticipant:input_type -> stentor.v1.ParticipantRequest
+	448, // 234: stentor.v1.Conversations.RemoveParticipant:input_type -> stentor.v1.ParticipantRequest
+	448, // 235: stentor.v1.Conversations.ChangeRole:input_type -> stentor.v1.ParticipantRequest
+	192, // 236: stentor.v1.Conversations.ChangeParticipants:input_type -> stentor.v1.ChangeParticipantsRequest
+	196, // 237: stentor.v1.Conversations.ListPublic:input_type -> stentor.v1.ListPublicRequest
+	449, // 238: stentor.v1.Conversations.Show:input_type -> stentor.v1.ShowRequest
+	450, // 239: stentor.v1.Conversations.List:input_type -> stentor.v1.ListRequest
+	176, // 240: stentor.v1.Conversations.Inbox:input_type -> stentor.v1.InboxRequest
+	181, // 241: stentor.v1.Conversations.Delete:input_type -> stentor.v1.DeleteConversationRequest
+	183, // 242: stentor.v1.Conversations.Clear:input_type -> stentor.v1.ClearRequest
+	451, // 243: stentor.v1.Conversations.ListParticipants:input_type -> stentor.v1.ListParticipantsRequest
+	452, // 244: stentor.v1.Conversations.Update:input_type -> stentor.v1.UpdateRequest
+	205, // 245: stentor.v1.Conversations.SetAvatar:input_type -> stentor.v1.SetConversationAvatarRequest
+	208, // 246: stentor.v1.Conversations.GetAvatar:input_type -> stentor.v1.GetConversationAvatarRequest
+	453, // 247: stentor.v1.Conversations.SetPermissions:input_type -> stentor.v1.SetPermissionsRequest
+	454, // 248: stentor.v1.Conversations.Restrict:input_type -> stentor.v1.RestrictRequest
+	455, // 249: stentor.v1.Conversations.ListBans:input_type -> stentor.v1.ListBansRequest
+	456, // 250: stentor.v1.Conversations.CreateLink:input_type -> stentor.v1.CreateLinkRequest
+	457, // 251: stentor.v1.Conversations.ListLinks:input_type -> stentor.v1.ListLinksRequest
+	458, // 252: stentor.v1.Conversations.RevokeLink:input_type -> stentor.v1.RevokeLinkRequest
+	459, // 253: stentor.v1.Conversations.Join:input_type -> stentor.v1.JoinRequest
+	460, // 254: stentor.v1.Conversations.ListApplicants:input_type -> stentor.v1.ListApplicantsRequest
+	461, // 255: stentor.v1.Conversations.AnswerApplicant:input_type -> stentor.v1.AnswerApplicantRequest
+	164, // 256: stentor.v1.Conversations.AnswerInvitation:input_type -> stentor.v1.AnswerInvitationRequest
+	166, // 257: stentor.v1.Conversations.WithdrawInvitation:input_type -> stentor.v1.WithdrawInvitationRequest
+	168, // 258: stentor.v1.Conversations.ListInvited:input_type -> stentor.v1.ListInvitedRequest
+	171, // 259: stentor.v1.Conversations.AnswerMessageRequest:input_type -> stentor.v1.AnswerMessageRequestRequest
+	462, // 260: stentor.v1.Conversations.Explain:input_type -> stentor.v1.ExplainRequest
+	438, // 261: stentor.v1.Messages.Send:input_type -> stentor.v1.Send
+	438, // 262: stentor.v1.Messages.SendStream:input_type -> stentor.v1.Send
+	188, // 263: stentor.v1.Messages.SendBatch:input_type -> stentor.v1.SendBatchRequest
+	190, // 264: stentor.v1.Messages.DeleteBatch:input_type -> stentor.v1.DeleteBatchRequest
+	463, // 265: stentor.v1.Messages.React:input_type -> stentor.v1.ReactRequest
+	464, // 266: stentor.v1.Messages.Edit:input_type -> stentor.v1.EditRequest
+	465, // 267: stentor.v1.Messages.Delete:input_type -> stentor.v1.DeleteRequest
+	185, // 268: stentor.v1.Messages.DeleteForMe:input_type -> stentor.v1.DeleteForMeRequest
+	466, // 269: stentor.v1.Messages.Signal:input_type -> stentor.v1.Signal
+	467, // 270: stentor.v1.Messages.Pin:input_type -> stentor.v1.PinRequest
+	173, // 271: stentor.v1.Messages.ListPins:input_type -> stentor.v1.ListPinsRequest
+	468, // 272: stentor.v1.Messages.Vote:input_type -> stentor.v1.VoteRequest
+	469, // 273: stentor.v1.Messages.EndPoll:input_type -> stentor.v1.EndPollRequest
+	24,  // 274: stentor.v1.Messages.ListReactions:input_type -> stentor.v1.ListReactionsRequest
+	470, // 275: stentor.v1.Messages.Schedule:input_type -> stentor.v1.ScheduleRequest
+	471, // 276: stentor.v1.Messages.Unschedule:input_type -> stentor.v1.UnscheduleRequest
+	472, // 277: stentor.v1.Messages.ListScheduled:input_type -> stentor.v1.ListScheduledRequest
+	473, // 278: stentor.v1.Messages.History:input_type -> stentor.v1.HistoryRequest
+	474, // 279: stentor.v1.Messages.ReadThread:input_type -> stentor.v1.ReadThreadRequest
+	475, // 280: stentor.v1.Messages.CountReceipts:input_type -> stentor.v1.CountReceiptsRequest
+	476, // 281: stentor.v1.Messages.GetSendState:input_type -> stentor.v1.SendStateRequest
+	27,  // 282: stentor.v1.Messages.Subscribe:input_type -> stentor.v1.SubscribeRequest
+	477, // 283: stentor.v1.Users.MoveCursors:input_type -> stentor.v1.MoveCursors
+	179, // 284: stentor.v1.Users.CountUnread:input_type -> stentor.v1.CountUnreadRequest
+	29,  // 285: stentor.v1.Users.ListDevices:input_type -> stentor.v1.ListDevicesRequest
+	34,  // 286: stentor.v1.Users.RemoveDevice:input_type -> stentor.v1.RemoveDeviceRequest
+	210, // 287: stentor.v1.Users.SignOut:input_type -> stentor.v1.SignOutRequest
+	212, // 288: stentor.v1.Users.CreateSignInCode:input_type -> stentor.v1.CreateSignInCodeRequest
+	32,  // 289: stentor.v1.Users.CreateDevicePassword:input_type -> stentor.v1.CreateDevicePasswordRequest
+	478, // 290: stentor.v1.Users.UpdateProfile:input_type -> stentor.v1.UpdateProfileRequest
+	479, // 291: stentor.v1.Users.GetProfiles:input_type -> stentor.v1.GetProfilesRequest
+	202, // 292: stentor.v1.Users.WatchProfiles:input_type -> stentor.v1.WatchProfilesRequest
+	199, // 293: stentor.v1.Users.Search:input_type -> stentor.v1.SearchUsersRequest
+	204, // 294: stentor.v1.Users.SetAvatar:input_type -> stentor.v1.SetUserAvatarRequest
+	207, // 295: stentor.v1.Users.GetAvatar:input_type -> stentor.v1.GetUserAvatarRequest
+	480, // 296: stentor.v1.Users.SetView:input_type -> stentor.v1.SetViewRequest
+	154, // 297: stentor.v1.Users.RequestContact:input_type -> stentor.v1.RequestContactRequest
+	155, // 298: stentor.v1.Users.AnswerContact:input_type -> stentor.v1.AnswerContactRequest
+	156, // 299: stentor.v1.Users.RemoveContact:input_type -> stentor.v1.RemoveContactRequest
+	158, // 300: stentor.v1.Users.ListContacts:input_type -> stentor.v1.ListContactsRequest
+	161, // 301: stentor.v1.Users.ListInvitations:input_type -> stentor.v1.ListInvitationsRequest
+	481, // 302: stentor.v1.Users.Block:input_type -> stentor.v1.BlockRequest
+	482, // 303: stentor.v1.Users.ListBlocked:input_type -> stentor.v1.ListBlockedRequest
+	483, // 304: stentor.v1.Presence.Get:input_type -> stentor.v1.GetPresenceRequest
+	484, // 305: stentor.v1.Presence.Set:input_type -> stentor.v1.SetPresenceRequest
+	483, // 306: stentor.v1.Presence.Watch:input_type -> stentor.v1.GetPresenceRequest
+	36,  // 307: stentor.v1.Gateways.Locate:input_type -> stentor.v1.LocateRequest
+	214, // 308: stentor.v1.Gateways.RedeemSignInCode:input_type -> stentor.v1.RedeemSignInCodeRequest
+	109, // 309: stentor.v1.Admin.Status:input_type -> stentor.v1.StatusRequest
+	118, // 310: stentor.v1.Admin.Shards:input_type -> stentor.v1.ShardsRequest
+	116, // 311: stentor.v1.Admin.Cordon:input_type -> stentor.v1.CordonRequest
+	120, // 312: stentor.v1.Admin.TransferLeader:input_type -> stentor.v1.TransferLeaderRequest
+	122, // 313: stentor.v1.Admin.VerifyLocal:input_type -> stentor.v1.VerifyLocalRequest
+	123, // 314: stentor.v1.Admin.Scrub:input_type -> stentor.v1.ScrubRequest
+	96,  // 315: stentor.v1.Admin.Upgrade:input_type -> stentor.v1.UpgradeRequest
+	99,  // 316: stentor.v1.Admin.ListApps:input_type -> stentor.v1.ListAppsRequest
+	101, // 317: stentor.v1.Admin.PutApp:input_type -> stentor.v1.PutAppRequest
+	103, // 318: stentor.v1.Admin.RemoveApp:input_type -> stentor.v1.RemoveAppRequest
+	105, // 319: stentor.v1.Admin.Revoke:input_type -> stentor.v1.RevokeRequest
+	94,  // 320: stentor.v1.Admin.RotateGossipKey:input_type -> stentor.v1.RotateGossipKeyRequest
+	78,  // 321: stentor.v1.Admin.Rebalance:input_type -> stentor.v1.RebalanceRequest
+	81,  // 322: stentor.v1.Admin.MoveReplica:input_type -> stentor.v1.MoveReplicaRequest
+	83,  // 323: stentor.v1.Admin.SplitShard:input_type -> stentor.v1.SplitShardRequest
+	87,  // 324: stentor.v1.Admin.GetAutoSplit:input_type -> stentor.v1.GetAutoSplitRequest
+	88,  // 325: stentor.v1.Admin.SetAutoSplit:input_type -> stentor.v1.SetAutoSplitRequest
+	89,  // 326: stentor.v1.Admin.ChangeBroker:input_type -> stentor.v1.ChangeBrokerRequest
+	91,  // 327: stentor.v1.Admin.Rescue:input_type -> stentor.v1.RescueRequest
+	57,  // 328: stentor.v1.Admin.ReadShard:input_type -> stentor.v1.ReadShardRequest
+	64,  // 329: stentor.v1.Admin.AppendImported:input_type -> stentor.v1.AppendImportedRequest
+	60,  // 330: stentor.v1.Admin.Restore:input_type -> stentor.v1.RestoreRequest
+	66,  // 331: stentor.v1.Admin.NoteBackup:input_type -> stentor.v1.NoteBackupRequest
+	69,  // 332: stentor.v1.Admin.GetBackupState:input_type -> stentor.v1.GetBackupStateRequest
+	74,  // 333: stentor.v1.Admin.SetRestoreState:input_type -> stentor.v1.SetRestoreStateRequest
+	76,  // 334: stentor.v1.Admin.RestoreSettings:input_type -> stentor.v1.RestoreSettingsRequest
+	51,  // 335: stentor.v1.Admin.Hold:input_type -> stentor.v1.HoldRequest
+	53,  // 336: stentor.v1.Admin.Retention:input_type -> stentor.v1.RetentionRequest
+	55,  // 337: stentor.v1.Admin.EraseUser:input_type -> stentor.v1.EraseUserRequest
+	39,  // 338: stentor.v1.Admin.Preview:input_type -> stentor.v1.PreviewRequest
+	41,  // 339: stentor.v1.Admin.FindConversations:input_type -> stentor.v1.FindConversationsRequest
+	43,  // 340: stentor.v1.Admin.InspectConversation:input_type -> stentor.v1.InspectConversationRequest
+	46,  // 341: stentor.v1.Admin.InspectUser:input_type -> stentor.v1.InspectUserRequest
+	138, // 342: stentor.v1.Admin.GetSafeguards:input_type -> stentor.v1.GetSafeguardsRequest
+	139, // 343: stentor.v1.Admin.SetSafeguards:input_type -> stentor.v1.SetSafeguardsRequest
+	140, // 344: stentor.v1.Admin.SuspendUser:input_type -> stentor.v1.SuspendUserRequest
+	143, // 345: stentor.v1.Admin.ListSuspensions:input_type -> stentor.v1.ListSuspensionsRequest
+	145, // 346: stentor.v1.Admin.ListUsers:input_type -> stentor.v1.ListUsersRequest
+	311, // 347: stentor.v1.Admin.ListReports:input_type -> stentor.v1.ListReportsRequest
+	313, // 348: stentor.v1.Admin.CountReports:input_type -> stentor.v1.CountReportsRequest
+	315, // 349: stentor.v1.Admin.GetReport:input_type -> stentor.v1.GetReportRequest
+	317, // 350: stentor.v1.Admin.ResolveReport:input_type -> stentor.v1.ResolveReportRequest
+	319, // 351: stentor.v1.Admin.ListAuditRecords:input_type -> stentor.v1.ListAuditRecordsRequest
+	321, // 352: stentor.v1.Admin.SetAuditRetention:input_type -> stentor.v1.SetAuditRetentionRequest
+	148, // 353: stentor.v1.Admin.GetHold:input_type -> stentor.v1.GetHoldRequest
+	130, // 354: stentor.v1.Admin.GetAppConfig:input_type -> stentor.v1.GetAppConfigRequest
+	131, // 355: stentor.v1.Admin.SetAppConfig:input_type -> stentor.v1.SetAppConfigRequest
+	282, // 356: stentor.v1.Admin.GetPushProviders:input_type -> stentor.v1.GetPushProvidersRequest
+	283, // 357: stentor.v1.Admin.SetPushProviders:input_type -> stentor.v1.SetPushProvidersRequest
+	279, // 358: stentor.v1.Admin.GetPushDelivery:input_type -> stentor.v1.GetPushDeliveryRequest
+	280, // 359: stentor.v1.Admin.SetPushDelivery:input_type -> stentor.v1.SetPushDeliveryRequest
+	299, // 360: stentor.v1.Admin.GetContentChecks:input_type -> stentor.v1.GetContentChecksRequest
+	302, // 361: stentor.v1.Admin.PutWordFilter:input_type -> stentor.v1.PutWordFilterRequest
+	304, // 362: stentor.v1.Admin.SetSendHook:input_type -> stentor.v1.SetSendHookRequest
+	241, // 363: stentor.v1.Admin.CreateWebhook:input_type -> stentor.v1.CreateWebhookRequest
+	243, // 364: stentor.v1.Admin.ListWebhooks:input_type -> stentor.v1.ListWebhooksRequest
+	245, // 365: stentor.v1.Admin.UpdateWebhook:input_type -> stentor.v1.UpdateWebhookRequest
+	246, // 366: stentor.v1.Admin.RemoveWebhook:input_type -> stentor.v1.RemoveWebhookRequest
+	248, // 367: stentor.v1.Admin.RotateWebhookSecret:input_type -> stentor.v1.RotateWebhookSecretRequest
+	249, // 368: stentor.v1.Admin.TestWebhook:input_type -> stentor.v1.TestWebhookRequest
+	252, // 369: stentor.v1.Admin.ListDeadLetters:input_type -> stentor.v1.ListDeadLettersRequest
+	254, // 370: stentor.v1.Admin.ResolveDeadLetters:input_type -> stentor.v1.ResolveDeadLettersRequest
+	257, // 371: stentor.v1.Admin.GetKafkaSink:input_type -> stentor.v1.GetKafkaSinkRequest
+	259, // 372: stentor.v1.Admin.SetKafkaSink:input_type -> stentor.v1.SetKafkaSinkRequest
+	152, // 373: stentor.v1.Admin.GetAppUsage:input_type -> stentor.v1.GetAppUsageRequest
+	49,  // 374: stentor.v1.Admin.ListConnected:input_type -> stentor.v1.ListConnectedRequest
+	295, // 375: stentor.v1.Admin.GetSearchStatus:input_type -> stentor.v1.GetSearchStatusRequest
+	297, // 376: stentor.v1.Admin.ChangeSearch:input_type -> stentor.v1.ChangeSearchRequest
+	366, // 377: stentor.v1.Admin.CreateBot:input_type -> stentor.v1.CreateBotRequest
+	368, // 378: stentor.v1.Admin.ListBots:input_type -> stentor.v1.ListBotsRequest
+	370, // 379: stentor.v1.Admin.UpdateBot:input_type -> stentor.v1.UpdateBotRequest
+	371, // 380: stentor.v1.Admin.ReplaceBotToken:input_type -> stentor.v1.ReplaceBotTokenRequest
+	372, // 381: stentor.v1.Admin.RemoveBot:input_type -> stentor.v1.RemoveBotRequest
+	374, // 382: stentor.v1.Admin.GetBotAddress:input_type -> stentor.v1.GetBotAddressRequest
+	418, // 383: stentor.v1.Admin.SetPaymentProvider:input_type -> stentor.v1.SetPaymentProviderRequest
+	419, // 384: stentor.v1.Admin.GetPaymentProvider:input_type -> stentor.v1.GetPaymentProviderRequest
+	218, // 385: stentor.v1.Files.Get:input_type -> stentor.v1.GetFilesRequest
+	220, // 386: stentor.v1.Files.List:input_type -> stentor.v1.ListFilesRequest
+	222, // 387: stentor.v1.Files.Copy:input_type -> stentor.v1.CopyFileRequest
+	224, // 388: stentor.v1.Feed.CreateGroup:input_type -> stentor.v1.GroupTokenRequest
+	224, // 389: stentor.v1.Feed.ReplaceToken:input_type -> stentor.v1.GroupTokenRequest
+	226, // 390: stentor.v1.Feed.ListGroups:input_type -> stentor.v1.ListGroupsRequest
+	229, // 391: stentor.v1.Feed.ResetGroup:input_type -> stentor.v1.ResetGroupRequest
+	231, // 392: stentor.v1.Feed.DeleteGroup:input_type -> stentor.v1.DeleteGroupRequest
+	233, // 393: stentor.v1.Feed.Pull:input_type -> stentor.v1.PullRequest
+	235, // 394: stentor.v1.Feed.Ack:input_type -> stentor.v1.AckRequest
+	266, // 395: stentor.v1.Push.GetKey:input_type -> stentor.v1.GetPushKeyRequest
+	268, // 396: stentor.v1.Push.Register:input_type -> stentor.v1.RegisterPushRequest
+	269, // 397: stentor.v1.Push.Unregister:input_type -> stentor.v1.UnregisterPushRequest
+	270, // 398: stentor.v1.Push.GetSettings:input_type -> stentor.v1.GetPushSettingsRequest
+	271, // 399: stentor.v1.Push.SetPreferences:input_type -> stentor.v1.SetPushPreferencesRequest
+	272, // 400: stentor.v1.Push.Explain:input_type -> stentor.v1.ExplainPushRequest
+	276, // 401: stentor.v1.Push.Test:input_type -> stentor.v1.TestPushRequest
+	291, // 402: stentor.v1.Search.Messages:input_type -> stentor.v1.SearchRequest
+	306, // 403: stentor.v1.Moderation.Report:input_type -> stentor.v1.ReportRequest
+	325, // 404: stentor.v1.Calls.Start:input_type -> stentor.v1.StartCallRequest
+	326, // 405: stentor.v1.Calls.Join:input_type -> stentor.v1.JoinCallRequest
+	330, // 406: stentor.v1.Calls.Decline:input_type -> stentor.v1.DeclineCallRequest
+	331, // 407: stentor.v1.Calls.Leave:input_type -> stentor.v1.LeaveCallRequest
+	332, // 408: stentor.v1.Calls.End:input_type -> stentor.v1.EndCallRequest
+	333, // 409: stentor.v1.Calls.Renew:input_type -> stentor.v1.RenewCallRequest
+	334, // 410: stentor.v1.Calls.Get:input_type -> stentor.v1.GetCallRequest
+	336, // 411: stentor.v1.Encryption.Enable:input_type -> stentor.v1.EnableEncryptionRequest
+	337, // 412: stentor.v1.Encryption.Commit:input_type -> stentor.v1.CommitRequest
+	339, // 413: stentor.v1.Encryption.Annotate:input_type -> stentor.v1.AnnotateRequest
+	340, // 414: stentor.v1.Encryption.GetGroup:input_type -> stentor.v1.GetGroupRequest
+	342, // 415: stentor.v1.Encryption.GetWelcome:input_type -> stentor.v1.WelcomeRequest
+	342, // 416: stentor.v1.Encryption.ConfirmWelcome:input_type -> stentor.v1.WelcomeRequest
+	345, // 417: stentor.v1.Encryption.ListGroupKeys:input_type -> stentor.v1.ListGroupKeysRequest
+	349, // 418: stentor.v1.Encryption.ClaimKeyPackages:input_type -> stentor.v1.ClaimKeyPackagesRequest
+	352, // 419: stentor.v1.Encryption.GetKeys:input_type -> stentor.v1.GetKeysRequest
+	354, // 420: stentor.v1.Encryption.PublishKeys:input_type -> stentor.v1.PublishKeysRequest
+	356, // 421: stentor.v1.Encryption.ShareSecrets:input_type -> stentor.v1.ShareSecretsRequest
+	358, // 422: stentor.v1.Encryption.PutArchivePart:input_type -> stentor.v1.PutArchivePartRequest
+	360, // 423: stentor.v1.Encryption.ListArchiveParts:input_type -> stentor.v1.ListArchivePartsRequest
+	363, // 424: stentor.v1.Encryption.GetArchivePart:input_type -> stentor.v1.GetArchivePartRequest
+	378, // 425: stentor.v1.Bots.ListInConversation:input_type -> stentor.v1.ListConversationBotsRequest
+	381, // 426: stentor.v1.Bots.PressButton:input_type -> stentor.v1.PressButtonRequest
+	382, // 427: stentor.v1.Bots.Invoke:input_type -> stentor.v1.InvokeRequest
+	384, // 428: stentor.v1.Bots.LaunchMiniApp:input_type -> stentor.v1.LaunchMiniAppRequest
+	386, // 429: stentor.v1.Bots.SendMiniAppResult:input_type -> stentor.v1.MiniAppResultRequest
+	387, // 430: stentor.v1.Bots.GetMe:input_type -> stentor.v1.GetMeRequest
+	389, // 431: stentor.v1.Bots.GetUpdates:input_type -> stentor.v1.GetUpdatesRequest
+	392, // 432: stentor.v1.Bots.SetCommands:input_type -> stentor.v1.SetCommandsRequest
+	394, // 433: stentor.v1.Bots.SetWebhook:input_type -> stentor.v1.SetBotWebhookRequest
+	397, // 434: stentor.v1.Bots.Answer:input_type -> stentor.v1.BotAnswerRequest
+	399, // 435: stentor.v1.Bots.StreamText:input_type -> stentor.v1.StreamTextRequest
+	401, // 436: stentor.v1.Bots.ResolveNumber:input_type -> stentor.v1.ResolveNumberRequest
+	403, // 437: stentor.v1.Cards.Get:input_type -> stentor.v1.GetCardsRequest
+	408, // 438: stentor.v1.Cards.ChangeTask:input_type -> stentor.v1.ChangeTaskRequest
+	409, // 439: stentor.v1.Cards.Respond:input_type -> stentor.v1.RespondRequest
+	410, // 440: stentor.v1.Cards.GetCalendarFile:input_type -> stentor.v1.GetCalendarFileRequest
+	413, // 441: stentor.v1.Payments.Checkout:input_type -> stentor.v1.CheckoutRequest
+	415, // 442: stentor.v1.Payments.Confirm:input_type -> stentor.v1.ConfirmCheckoutRequest
+	416, // 443: stentor.v1.Payments.List:input_type -> stentor.v1.ListPaymentsRequest
+	485, // 444: stentor.v1.Conversations.Create:output_type -> stentor.v1.CreateResponse
+	486, // 445: stentor.v1.Conversations.AddParticipant:output_type -> stentor.v1.ParticipantResponse
+	486, // 446: stentor.v1.Conversations.RemoveParticipant:output_type -> stentor.v1.ParticipantResponse
+	486, // 447: stentor.v1.Conversations.ChangeRole:output_type -> stentor.v1.ParticipantResponse
+	194, // 448: stentor.v1.Conversations.ChangeParticipants:output_type -> stentor.v1.BatchResponse
+	197, // 449: stentor.v1.Conversations.ListPublic:output_type -> stentor.v1.ListPublicResponse
+	434, // 450: stentor.v1.Conversations.Show:output_type -> stentor.v1.Conversation
+	487, // 451: stentor.v1.Conversations.List:output_type -> stentor.v1.ListResponse
+	177, // 452: stentor.v1.Conversations.Inbox:output_type -> stentor.v1.InboxResponse
+	182, // 453: stentor.v1.Conversations.Delete:output_type -> stentor.v1.DeleteConversationResponse
+	184, // 454: stentor.v1.Conversations.Clear:output_type -> stentor.v1.ClearResponse
+	488, // 455: stentor.v1.Conversations.ListParticipants:output_type -> stentor.v1.ListParticipantsResponse
+	489, // 456: stentor.v1.Conversations.Update:output_type -> stentor.v1.UpdateResponse
+	206, // 457: stentor.v1.Conversations.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
+	209, // 458: stentor.v1.Conversations.GetAvatar:output_type -> stentor.v1.Avatar
+	489, // 459: stentor.v1.Conversations.SetPermissions:output_type -> stentor.v1.UpdateResponse
+	489, // 460: stentor.v1.Conversations.Restrict:output_type -> stentor.v1.UpdateResponse
+	490, // 461: stentor.v1.Conversations.ListBans:output_type -> stentor.v1.ListBansResponse
+	491, // 462: stentor.v1.Conversations.CreateLink:output_type -> stentor.v1.CreateLinkResponse
+	492, // 463: stentor.v1.Conversations.ListLinks:output_type -> stentor.v1.ListLinksResponse
+	489, // 464: stentor.v1.Conversations.RevokeLink:output_type -> stentor.v1.UpdateResponse
+	493, // 465: stentor.v1.Conversations.Join:output_type -> stentor.v1.JoinResponse
+	494, // 466: stentor.v1.Conversations.ListApplicants:output_type -> stentor.v1.ListApplicantsResponse
+	489, // 467: stentor.v1.Conversations.AnswerApplicant:output_type -> stentor.v1.UpdateResponse
+	165, // 468: stentor.v1.Conversations.AnswerInvitation:output_type -> stentor.v1.AnswerInvitationResponse
+	167, // 469: stentor.v1.Conversations.WithdrawInvitation:output_type -> stentor.v1.WithdrawInvitationResponse
+	169, // 470: stentor.v1.Conversations.ListInvited:output_type -> stentor.v1.ListInvitedResponse
+	172, // 471: stentor.v1.Conversations.AnswerMessageRequest:output_type -> stentor.v1.AnswerMessageRequestResponse
+	495, // 472: stentor.v1.Conversations.Explain:output_type -> stentor.v1.ExplainResponse
+	424, // 473: stentor.v1.Messages.Send:output_type -> stentor.v1.Sent
+	23,  // 474: stentor.v1.Messages.SendStream:output_type -> stentor.v1.SendAnswer
+	194, // 475: stentor.v1.Messages.SendBatch:output_type -> stentor.v1.BatchResponse
+	194, // 476: stentor.v1.Messages.DeleteBatch:output_type -> stentor.v1.BatchResponse
+	496, // 477: stentor.v1.Messages.React:output_type -> stentor.v1.RelateResponse
+	496, // 478: stentor.v1.Messages.Edit:output_type -> stentor.v1.RelateResponse
+	496, // 479: stentor.v1.Messages.Delete:output_type -> stentor.v1.RelateResponse
+	186, // 480: stentor.v1.Messages.DeleteForMe:output_type -> stentor.v1.DeleteForMeResponse
+	187, // 481: stentor.v1.Messages.Signal:output_type -> stentor.v1.SignalResponse
+	496, // 482: stentor.v1.Messages.Pin:output_type -> stentor.v1.RelateResponse
+	174, // 483: stentor.v1.Messages.ListPins:output_type -> stentor.v1.ListPinsResponse
+	496, // 484: stentor.v1.Messages.Vote:output_type -> stentor.v1.RelateResponse
+	496, // 485: stentor.v1.Messages.EndPoll:output_type -> stentor.v1.RelateResponse
+	25,  // 486: stentor.v1.Messages.ListReactions:output_type -> stentor.v1.ListReactionsResponse
+	497, // 487: stentor.v1.Messages.Schedule:output_type -> stentor.v1.ScheduleResponse
+	498, // 488: stentor.v1.Messages.Unschedule:output_type -> stentor.v1.UnscheduleResponse
+	499, // 489: stentor.v1.Messages.ListScheduled:output_type -> stentor.v1.ListScheduledResponse
+	500, // 490: stentor.v1.Messages.History:output_type -> stentor.v1.HistoryResponse
+	501, // 491: stentor.v1.Messages.ReadThread:output_type -> stentor.v1.ReadThreadResponse
+	502, // 492: stentor.v1.Messages.CountReceipts:output_type -> stentor.v1.CountReceiptsResponse
+	503, // 493: stentor.v1.Messages.GetSendState:output_type -> stentor.v1.SendStateResponse
+	28,  // 494: stentor.v1.Messages.Subscribe:output_type -> stentor.v1.SubscribeResponse
+	504, // 495: stentor.v1.Users.MoveCursors:output_type -> stentor.v1.CursorsMoved
+	180, // 496: stentor.v1.Users.CountUnread:output_type -> stentor.v1.UnreadTotal
+	30,  // 497: stentor.v1.Users.ListDevices:output_type -> stentor.v1.ListDevicesResponse
+	35,  // 498: stentor.v1.Users.RemoveDevice:output_type -> stentor.v1.RemoveDeviceResponse
+	211, // 499: stentor.v1.Users.SignOut:output_type -> stentor.v1.SignOutResponse
+	213, // 500: stentor.v1.Users.CreateSignInCode:output_type -> stentor.v1.CreateSignInCodeResponse
+	33,  // 501: stentor.v1.Users.CreateDevicePassword:output_type -> stentor.v1.CreateDevicePasswordResponse
+	505, // 502: stentor.v1.Users.UpdateProfile:output_type -> stentor.v1.UpdateProfileResponse
+	506, // 503: stentor.v1.Users.GetProfiles:output_type -> stentor.v1.GetProfilesResponse
+	203, // 504: stentor.v1.Users.WatchProfiles:output_type -> stentor.v1.WatchProfilesResponse
+	200, // 505: stentor.v1.Users.Search:output_type -> stentor.v1.SearchUsersResponse
+	206, // 506: stentor.v1.Users.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
+	209, // 507: stentor.v1.Users.GetAvatar:output_type -> stentor.v1.Avatar
+	507, // 508: stentor.v1.Users.SetView:output_type -> stentor.v1.SetViewResponse
+	157, // 509: stentor.v1.Users.RequestContact:output_type -> stentor.v1.ContactResponse
+	157, // 510: stentor.v1.Users.AnswerContact:output_type -> stentor.v1.ContactResponse
+	157, // 511: stentor.v1.Users.RemoveContact:output_type -> stentor.v1.ContactResponse
+	159, // 512: stentor.v1.Users.ListContacts:output_type -> stentor.v1.ListContactsResponse
+	162, // 513: stentor.v1.Users.ListInvitations:output_type -> stentor.v1.ListInvitationsResponse
+	508, // 514: stentor.v1.Users.Block:output_type -> stentor.v1.BlockResponse
+	509, // 515: stentor.v1.Users.ListBlocked:output_type -> stentor.v1.ListBlockedResponse
+	510, // 516: stentor.v1.Presence.Get:output_type -> stentor.v1.GetPresenceResponse
+	511, // 517: stentor.v1.Presence.Set:output_type -> stentor.v1.SetPresenceResponse
+	510, // 518: stentor.v1.Presence.Watch:output_type -> stentor.v1.GetPresenceResponse
+	37,  // 519: stentor.v1.Gateways.Locate:output_type -> stentor.v1.LocateResponse
+	215, // 520: stentor.v1.Gateways.RedeemSignInCode:output_type -> stentor.v1.RedeemSignInCodeResponse
+	114, // 521: stentor.v1.Admin.Status:output_type -> stentor.v1.StatusResponse
+	119, // 522: stentor.v1.Admin.Shards:output_type -> stentor.v1.ShardsResponse
+	117, // 523: stentor.v1.Admin.Cordon:output_type -> stentor.v1.CordonResponse
+	121, // 524: stentor.v1.Admin.TransferLeader:output_type -> stentor.v1.TransferLeaderResponse
+	129, // 525: stentor.v1.Admin.VerifyLocal:output_type -> stentor.v1.VerifyLocalResponse
+	124, // 526: stentor.v1.Admin.Scrub:output_type -> stentor.v1.ScrubResponse
+	97,  // 527: stentor.v1.Admin.Upgrade:output_type -> stentor.v1.UpgradeResponse
+	100, // 528: stentor.v1.Admin.ListApps:output_type -> stentor.v1.ListAppsResponse
+	102, // 529: stentor.v1.Admin.PutApp:output_type -> stentor.v1.PutAppResponse
+	104, // 530: stentor.v1.Admin.RemoveApp:output_type -> stentor.v1.RemoveAppResponse
+	106, // 531: stentor.v1.Admin.Revoke:output_type -> stentor.v1.RevokeResponse
+	95,  // 532: stentor.v1.Admin.RotateGossipKey:output_type -> stentor.v1.RotateGossipKeyResponse
+	79,  // 533: stentor.v1.Admin.Rebalance:output_type -> stentor.v1.RebalanceResponse
+	82,  // 534: stentor.v1.Admin.MoveReplica:output_type -> stentor.v1.MoveReplicaResponse
+	84,  // 535: stentor.v1.Admin.SplitShard:output_type -> stentor.v1.SplitShardResponse
+	86,  // 536: stentor.v1.Admin.GetAutoSplit:output_type -> stentor.v1.AutoSplit
+	86,  // 537: stentor.v1.Admin.SetAutoSplit:output_type -> stentor.v1.AutoSplit
+	90,  // 538: stentor.v1.Admin.ChangeBroker:output_type -> stentor.v1.ChangeBrokerResponse
+	92,  // 539: stentor.v1.Admin.Rescue:output_type -> stentor.v1.RescueResponse
+	58,  // 540: stentor.v1.Admin.ReadShard:output_type -> stentor.v1.ReadShardResponse
+	65,  // 541: stentor.v1.Admin.AppendImported:output_type -> stentor.v1.AppendImportedResponse
+	63,  // 542: stentor.v1.Admin.Restore:output_type -> stentor.v1.RestoreResponse
+	67,  // 543: stentor.v1.Admin.NoteBackup:output_type -> stentor.v1.NoteBackupResponse
+	70,  // 544: stentor.v1.Admin.GetBackupState:output_type -> stentor.v1.GetBackupStateResponse
+	75,  // 545: stentor.v1.Admin.SetRestoreState:output_type -> stentor.v1.SetRestoreStateResponse
+	77,  // 546: stentor.v1.Admin.RestoreSettings:output_type -> stentor.v1.RestoreSettingsResponse
+	52,  // 547: stentor.v1.Admin.Hold:output_type -> stentor.v1.HoldResponse
+	54,  // 548: stentor.v1.Admin.Retention:output_type -> stentor.v1.RetentionResponse
+	56,  // 549: stentor.v1.Admin.EraseUser:output_type -> stentor.v1.EraseUserResponse
+	40,  // 550: stentor.v1.Admin.Preview:output_type -> stentor.v1.PreviewResponse
+	42,  // 551: stentor.v1.Admin.FindConversations:output_type -> stentor.v1.FindConversationsResponse
+	44,  // 552: stentor.v1.Admin.InspectConversation:output_type -> stentor.v1.InspectConversationResponse
+	47,  // 553: stentor.v1.Admin.InspectUser:output_type -> stentor.v1.InspectUserResponse
+	137, // 554: stentor.v1.Admin.GetSafeguards:output_type -> stentor.v1.Safeguards
+	137, // 555: stentor.v1.Admin.SetSafeguards:output_type -> stentor.v1.Safeguards
+	141, // 556: stentor.v1.Admin.SuspendUser:output_type -> stentor.v1.SuspendUserResponse
+	144, // 557: stentor.v1.Admin.ListSuspensions:output_type -> stentor.v1.ListSuspensionsResponse
+	146, // 558: stentor.v1.Admin.ListUsers:output_type -> stentor.v1.ListUsersResponse
+	312, // 559: stentor.v1.Admin.ListReports:output_type -> stentor.v1.ListReportsResponse
+	314, // 560: stentor.v1.Admin.CountReports:output_type -> stentor.v1.CountReportsResponse
+	316, // 561: stentor.v1.Admin.GetReport:output_type -> stentor.v1.GetReportResponse
+	310, // 562: stentor.v1.Admin.ResolveReport:output_type -> stentor.v1.Report
+	320, // 563: stentor.v1.Admin.ListAuditRecords:output_type -> stentor.v1.ListAuditRecordsResponse
+	322, // 564: stentor.v1.Admin.SetAuditRetention:output_type -> stentor.v1.SetAuditRetentionResponse
+	149, // 565: stentor.v1.Admin.GetHold:output_type -> stentor.v1.GetHoldResponse
+	132, // 566: stentor.v1.Admin.GetAppConfig:output_type -> stentor.v1.AppConfig
+	132, // 567: stentor.v1.Admin.SetAppConfig:output_type -> stentor.v1.AppConfig
+	287, // 568: stentor.v1.Admin.GetPushProviders:output_type -> stentor.v1.PushProviders
+	287, // 569: stentor.v1.Admin.SetPushProviders:output_type -> stentor.v1.PushProviders
+	281, // 570: stentor.v1.Admin.GetPushDelivery:output_type -> stentor.v1.PushDelivery
+	281, // 571: stentor.v1.Admin.SetPushDelivery:output_type -> stentor.v1.PushDelivery
+	300, // 572: stentor.v1.Admin.GetContentChecks:output_type -> stentor.v1.ContentChecks
+	300, // 573: stentor.v1.Admin.PutWordFilter:output_type -> stentor.v1.ContentChecks
+	305, // 574: stentor.v1.Admin.SetSendHook:output_type -> stentor.v1.SetSendHookResponse
+	242, // 575: stentor.v1.Admin.CreateWebhook:output_type -> stentor.v1.WebhookWithSecret
+	244, // 576: stentor.v1.Admin.ListWebhooks:output_type -> stentor.v1.ListWebhooksResponse
+	239, // 577: stentor.v1.Admin.UpdateWebhook:output_type -> stentor.v1.Webhook
+	247, // 578: stentor.v1.Admin.RemoveWebhook:output_type -> stentor.v1.RemoveWebhookResponse
+	242, // 579: stentor.v1.Admin.RotateWebhookSecret:output_type -> stentor.v1.WebhookWithSecret
+	250, // 580: stentor.v1.Admin.TestWebhook:output_type -> stentor.v1.TestWebhookResponse
+	253, // 581: stentor.v1.Admin.ListDeadLetters:output_type -> stentor.v1.ListDeadLettersResponse
+	255, // 582: stentor.v1.Admin.ResolveDeadLetters:output_type -> stentor.v1.ResolveDeadLettersResponse
+	258, // 583: stentor.v1.Admin.GetKafkaSink:output_type -> stentor.v1.GetKafkaSinkResponse
+	260, // 584: stentor.v1.Admin.SetKafkaSink:output_type -> stentor.v1.SetKafkaSinkResponse
+	153, // 585: stentor.v1.Admin.GetAppUsage:output_type -> stentor.v1.AppUsage
+	50,  // 586: stentor.v1.Admin.ListConnected:output_type -> stentor.v1.ListConnectedResponse
+	296, // 587: stentor.v1.Admin.GetSearchStatus:output_type -> stentor.v1.SearchStatus
+	298, // 588: stentor.v1.Admin.ChangeSearch:output_type -> stentor.v1.ChangeSearchResponse
+	367, // 589: stentor.v1.Admin.CreateBot:output_type -> stentor.v1.BotWithToken
+	369, // 590: stentor.v1.Admin.ListBots:output_type -> stentor.v1.ListBotsResponse
+	365, // 591: stentor.v1.Admin.UpdateBot:output_type -> stentor.v1.Bot
+	367, // 592: stentor.v1.Admin.ReplaceBotToken:output_type -> stentor.v1.BotWithToken
+	373, // 593: stentor.v1.Admin.RemoveBot:output_type -> stentor.v1.RemoveBotResponse
+	375, // 594: stentor.v1.Admin.GetBotAddress:output_type -> stentor.v1.BotAddress
+	420, // 595: stentor.v1.Admin.SetPaymentProvider:output_type -> stentor.v1.PaymentProvider
+	420, // 596: stentor.v1.Admin.GetPaymentProvider:output_type -> stentor.v1.PaymentProvider
+	219, // 597: stentor.v1.Files.Get:output_type -> stentor.v1.GetFilesResponse
+	221, // 598: stentor.v1.Files.List:output_type -> stentor.v1.ListFilesResponse
+	216, // 599: stentor.v1.Files.Copy:output_type -> stentor.v1.File
+	225, // 600: stentor.v1.Feed.CreateGroup:output_type -> stentor.v1.GroupTokenResponse
+	225, // 601: stentor.v1.Feed.ReplaceToken:output_type -> stentor.v1.GroupTokenResponse
+	227, // 602: stentor.v1.Feed.ListGroups:output_type -> stentor.v1.ListGroupsResponse
+	230, // 603: stentor.v1.Feed.ResetGroup:output_type -> stentor.v1.ResetGroupResponse
+	232, // 604: stentor.v1.Feed.DeleteGroup:output_type -> stentor.v1.DeleteGroupResponse
+	234, // 605: stentor.v1.Feed.Pull:output_type -> stentor.v1.PullResponse
+	236, // 606: stentor.v1.Feed.Ack:output_type -> stentor.v1.AckResponse
+	267, // 607: stentor.v1.Push.GetKey:output_type -> stentor.v1.GetPushKeyResponse
+	264, // 608: stentor.v1.Push.Register:output_type -> stentor.v1.PushSettings
+	264, // 609: stentor.v1.Push.Unregister:output_type -> stentor.v1.PushSettings
+	264, // 610: stentor.v1.Push.GetSettings:output_type -> stentor.v1.PushSettings
+	264, // 611: stentor.v1.Push.SetPreferences:output_type -> stentor.v1.PushSettings
+	273, // 612: stentor.v1.Push.Explain:output_type -> stentor.v1.ExplainPushResponse
+	277, // 613: stentor.v1.Push.Test:output_type -> stentor.v1.TestPushResponse
+	292, // 614: stentor.v1.Search.Messages:output_type -> stentor.v1.SearchResponse
+	307, // 615: stentor.v1.Moderation.Report:output_type -> stentor.v1.ReportResponse
+	327, // 616: stentor.v1.Calls.Start:output_type -> stentor.v1.JoinCallResponse
+	327, // 617: stentor.v1.Calls.Join:output_type -> stentor.v1.JoinCallResponse
+	335, // 618: stentor.v1.Calls.Decline:output_type -> stentor.v1.CallResponse
+	335, // 619: stentor.v1.Calls.Leave:output_type -> stentor.v1.CallResponse
+	335, // 620: stentor.v1.Calls.End:output_type -> stentor.v1.CallResponse
+	327, // 621: stentor.v1.Calls.Renew:output_type -> stentor.v1.JoinCallResponse
+	335, // 622: stentor.v1.Calls.Get:output_type -> stentor.v1.CallResponse
+	489, // 623: stentor.v1.Encryption.Enable:output_type -> stentor.v1.UpdateResponse
+	338, // 624: stentor.v1.Encryption.Commit:output_type -> stentor.v1.CommitResponse
+	496, // 625: stentor.v1.Encryption.Annotate:output_type -> stentor.v1.RelateResponse
+	341, // 626: stentor.v1.Encryption.GetGroup:output_type -> stentor.v1.GetGroupResponse
+	343, // 627: stentor.v1.Encryption.GetWelcome:output_type -> stentor.v1.GetWelcomeResponse
+	344, // 628: stentor.v1.Encryption.ConfirmWelcome:output_type -> stentor.v1.ConfirmWelcomeResponse
+	346, // 629: stentor.v1.Encryption.ListGroupKeys:output_type -> stentor.v1.ListGroupKeysResponse
+	350, // 630: stentor.v1.Encryption.ClaimKeyPackages:output_type -> stentor.v1.ClaimKeyPackagesResponse
+	353, // 631: stentor.v1.Encryption.GetKeys:output_type -> stentor.v1.GetKeysResponse
+	355, // 632: stentor.v1.Encryption.PublishKeys:output_type -> stentor.v1.PublishKeysResponse
+	357, // 633: stentor.v1.Encryption.ShareSecrets:output_type -> stentor.v1.ShareSecretsResponse
+	359, // 634: stentor.v1.Encryption.PutArchivePart:output_type -> stentor.v1.PutArchivePartResponse
+	361, // 635: stentor.v1.Encryption.ListArchiveParts:output_type -> stentor.v1.ListArchivePartsResponse
+	364, // 636: stentor.v1.Encryption.GetArchivePart:output_type -> stentor.v1.GetArchivePartResponse
+	379, // 637: stentor.v1.Bots.ListInConversation:output_type -> stentor.v1.ListConversationBotsResponse
+	383, // 638: stentor.v1.Bots.PressButton:output_type -> stentor.v1.QueuedUpdate
+	383, // 639: stentor.v1.Bots.Invoke:output_type -> stentor.v1.QueuedUpdate
+	385, // 640: stentor.v1.Bots.LaunchMiniApp:output_type -> stentor.v1.LaunchMiniAppResponse
+	383, // 641: stentor.v1.Bots.SendMiniAppResult:output_type -> stentor.v1.QueuedUpdate
+	388, // 642: stentor.v1.Bots.GetMe:output_type -> stentor.v1.GetMeResponse
+	390, // 643: stentor.v1.Bots.GetUpdates:output_type -> stentor.v1.GetUpdatesResponse
+	393, // 644: stentor.v1.Bots.SetCommands:output_type -> stentor.v1.SetCommandsResponse
+	396, // 645: stentor.v1.Bots.SetWebhook:output_type -> stentor.v1.SetBotWebhookResponse
+	398, // 646: stentor.v1.Bots.Answer:output_type -> stentor.v1.BotAnswerResponse
+	400, // 647: stentor.v1.Bots.StreamText:output_type -> stentor.v1.StreamTextResponse
+	402, // 648: stentor.v1.Bots.ResolveNumber:output_type -> stentor.v1.ResolveNumberResponse
+	404, // 649: stentor.v1.Cards.Get:output_type -> stentor.v1.GetCardsResponse
+	496, // 650: stentor.v1.Cards.ChangeTask:output_type -> stentor.v1.RelateResponse
+	496, // 651: stentor.v1.Cards.Respond:output_type -> stentor.v1.RelateResponse
+	411, // 652: stentor.v1.Cards.GetCalendarFile:output_type -> stentor.v1.CalendarFile
+	414, // 653: stentor.v1.Payments.Checkout:output_type -> stentor.v1.CheckoutResponse
+	412, // 654: stentor.v1.Payments.Confirm:output_type -> stentor.v1.Payment
+	417, // 655: stentor.v1.Payments.List:output_type -> stentor.v1.ListPaymentsResponse
+	444, // [444:656] is the sub-list for method output_type
+	232, // [232:444] is the sub-list for method input_type
+	231, // [231:232] is the sub-list for extension type_name
+	229, // [229:231] is the sub-list for extension extendee
+	0,   // [0:229] is the sub-list for field type_name
 }
 
 func init() { file_stentor_v1_api_proto_init() }
@@ -28970,29 +29339,29 @@ func file_stentor_v1_api_proto_init() {
 	}
 	file_stentor_v1_api_proto_msgTypes[22].OneofWrappers = []any{}
 	file_stentor_v1_api_proto_msgTypes[30].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[62].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[84].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[99].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[109].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[113].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[150].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[212].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[219].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[65].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[87].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[102].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[112].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[116].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[153].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[215].OneofWrappers = []any{}
 	file_stentor_v1_api_proto_msgTypes[222].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[236].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[252].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[254].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[271].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[311].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[344].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[382].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[225].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[239].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[255].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[257].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[274].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[314].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[347].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[385].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_stentor_v1_api_proto_rawDesc), len(file_stentor_v1_api_proto_rawDesc)),
-			NumEnums:      22,
-			NumMessages:   398,
+			NumEnums:      23,
+			NumMessages:   401,
 			NumExtensions: 2,
 			NumServices:   16,
 		},

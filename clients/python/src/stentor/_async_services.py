@@ -638,6 +638,14 @@ class AsyncAdmin:
         """Lists the apps and their keys."""
         return await self._client._call(Method("/stentor.v1.Admin/ListApps", v1.RETRY_READ, v1.ListAppsRequest, v1.ListAppsResponse), request, timeout)
 
+    def list_apps_pages(self, request: v1.ListAppsRequest | None = None, *, timeout: float | None = None) -> AsyncIterator[v1.ListAppsResponse]:
+        """Each response of `list_apps`, up to the last page."""
+        return self._client._pages(Method("/stentor.v1.Admin/ListApps", v1.RETRY_READ, v1.ListAppsRequest, v1.ListAppsResponse), request, timeout)
+
+    def list_apps_all(self, request: v1.ListAppsRequest | None = None, *, timeout: float | None = None) -> AsyncIterator[v1.App]:
+        """The `apps` of all pages of `list_apps`."""
+        return (item async for page in self.list_apps_pages(request, timeout=timeout) for item in page.apps)
+
     async def put_app(self, request: v1.PutAppRequest | None = None, *, timeout: float | None = None) -> v1.PutAppResponse:
         """Creates an app, or replaces the keys of the caller's app. Tokens signed by an omitted key become invalid."""
         return await self._client._call(Method("/stentor.v1.Admin/PutApp", v1.RETRY_IDEMPOTENT, v1.PutAppRequest, v1.PutAppResponse), request, timeout)
@@ -694,6 +702,11 @@ class AsyncAdmin:
         UNSUPPORTED_VERSION (a survivor runs an older release)."""
         return await self._client._call(Method("/stentor.v1.Admin/Rescue", v1.RETRY_IDEMPOTENT, v1.RescueRequest, v1.RescueResponse), request, timeout)
 
+    async def append_imported(self, request: v1.AppendImportedRequest | None = None, *, timeout: float | None = None) -> v1.AppendImportedResponse:
+        """Adds one event of a repeated import to a conversation. Refused with WRONG_VERSION if an import has added one
+        since the caller read the history, as on a retry. Needs apply level 6 (NOT_BUILT)."""
+        return await self._client._call(Method("/stentor.v1.Admin/AppendImported", v1.RETRY_IDEMPOTENT, v1.AppendImportedRequest, v1.AppendImportedResponse), request, timeout)
+
     async def restore(self, request: v1.RestoreRequest | None = None, *, timeout: float | None = None) -> v1.RestoreResponse:
         """Restores parts of a backup. Each part of a request must belong to a different conversation or user."""
         return await self._client._call(Method("/stentor.v1.Admin/Restore", v1.RETRY_IDEMPOTENT, v1.RestoreRequest, v1.RestoreResponse), request, timeout)
@@ -704,12 +717,21 @@ class AsyncAdmin:
 
     async def get_backup_state(self, request: v1.GetBackupStateRequest | None = None, *, timeout: float | None = None) -> v1.GetBackupStateResponse:
         """Returns the settings of all apps and the cluster's lineage from the responding broker. Works without a
-        leader."""
+        leader. Brokers of 0.3.0 ignore all fields."""
         return await self._client._call(Method("/stentor.v1.Admin/GetBackupState", v1.RETRY_READ, v1.GetBackupStateRequest, v1.GetBackupStateResponse), request, timeout)
 
+    def get_backup_state_pages(self, request: v1.GetBackupStateRequest | None = None, *, timeout: float | None = None) -> AsyncIterator[v1.GetBackupStateResponse]:
+        """Each response of `get_backup_state`, up to the last page."""
+        return self._client._pages(Method("/stentor.v1.Admin/GetBackupState", v1.RETRY_READ, v1.GetBackupStateRequest, v1.GetBackupStateResponse), request, timeout)
+
+    def get_backup_state_all(self, request: v1.GetBackupStateRequest | None = None, *, timeout: float | None = None) -> AsyncIterator[v1.RestoringApp]:
+        """The `restoring_apps` of all pages of `get_backup_state`."""
+        return (item async for page in self.get_backup_state_pages(request, timeout=timeout) for item in page.restoring_apps)
+
     async def set_restore_state(self, request: v1.SetRestoreStateRequest | None = None, *, timeout: float | None = None) -> v1.SetRestoreStateResponse:
-        """Starts or ends the restore of a whole cluster. Timers, list updates and retention wait in between. Refused
-        with NOT_BUILT below apply level 5, and with ALREADY_EXISTS for a start in a cluster that has conversations."""
+        """Starts or ends the restore of a cluster or an app. Timers, list updates and retention wait in between.
+        Refused with NOT_BUILT below apply level 5, and with ALREADY_EXISTS for a start in a cluster that has
+        conversations."""
         return await self._client._call(Method("/stentor.v1.Admin/SetRestoreState", v1.RETRY_IDEMPOTENT, v1.SetRestoreStateRequest, v1.SetRestoreStateResponse), request, timeout)
 
     async def restore_settings(self, request: v1.RestoreSettingsRequest | None = None, *, timeout: float | None = None) -> v1.RestoreSettingsResponse:

@@ -19,6 +19,13 @@ class Retry(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     RETRY_IDEMPOTENT: _ClassVar[Retry]
     RETRY_KEYED: _ClassVar[Retry]
 
+class BackupStatePart(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    BACKUP_STATE_PART_UNSPECIFIED: _ClassVar[BackupStatePart]
+    BACKUP_STATE_PART_CLUSTER: _ClassVar[BackupStatePart]
+    BACKUP_STATE_PART_SETTINGS: _ClassVar[BackupStatePart]
+    BACKUP_STATE_PART_ACCESS: _ClassVar[BackupStatePart]
+
 class BrokerAction(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
     BROKER_ACTION_UNSPECIFIED: _ClassVar[BrokerAction]
@@ -177,6 +184,10 @@ RETRY_UNSPECIFIED: Retry
 RETRY_READ: Retry
 RETRY_IDEMPOTENT: Retry
 RETRY_KEYED: Retry
+BACKUP_STATE_PART_UNSPECIFIED: BackupStatePart
+BACKUP_STATE_PART_CLUSTER: BackupStatePart
+BACKUP_STATE_PART_SETTINGS: BackupStatePart
+BACKUP_STATE_PART_ACCESS: BackupStatePart
 BROKER_ACTION_UNSPECIFIED: BrokerAction
 BROKER_ACTION_DRAIN: BrokerAction
 BROKER_ACTION_RESUME: BrokerAction
@@ -605,20 +616,24 @@ class EraseUserResponse(_message.Message):
     def __init__(self, next: _Optional[bytes] = ..., conversations: _Optional[int] = ..., messages: _Optional[int] = ..., events: _Optional[int] = ..., rows: _Optional[int] = ..., held: _Optional[_Iterable[str]] = ..., direct: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ReadShardRequest(_message.Message):
-    __slots__ = ("shard", "users", "since", "whole", "with_ledgers", "end_slot")
+    __slots__ = ("shard", "users", "since", "whole", "with_ledgers", "end_slot", "app", "after")
     SHARD_FIELD_NUMBER: _ClassVar[int]
     USERS_FIELD_NUMBER: _ClassVar[int]
     SINCE_FIELD_NUMBER: _ClassVar[int]
     WHOLE_FIELD_NUMBER: _ClassVar[int]
     WITH_LEDGERS_FIELD_NUMBER: _ClassVar[int]
     END_SLOT_FIELD_NUMBER: _ClassVar[int]
+    APP_FIELD_NUMBER: _ClassVar[int]
+    AFTER_FIELD_NUMBER: _ClassVar[int]
     shard: int
     users: bool
     since: bytes
     whole: _containers.RepeatedScalarFieldContainer[bytes]
     with_ledgers: bool
     end_slot: int
-    def __init__(self, shard: _Optional[int] = ..., users: bool = ..., since: _Optional[bytes] = ..., whole: _Optional[_Iterable[bytes]] = ..., with_ledgers: bool = ..., end_slot: _Optional[int] = ...) -> None: ...
+    app: str
+    after: bytes
+    def __init__(self, shard: _Optional[int] = ..., users: bool = ..., since: _Optional[bytes] = ..., whole: _Optional[_Iterable[bytes]] = ..., with_ledgers: bool = ..., end_slot: _Optional[int] = ..., app: _Optional[str] = ..., after: _Optional[bytes] = ...) -> None: ...
 
 class ReadShardResponse(_message.Message):
     __slots__ = ("rows", "position", "incremental", "changed")
@@ -681,6 +696,20 @@ class RestoreResponse(_message.Message):
     taken: _containers.RepeatedScalarFieldContainer[bool]
     def __init__(self, taken: _Optional[_Iterable[bool]] = ...) -> None: ...
 
+class AppendImportedRequest(_message.Message):
+    __slots__ = ("conversation", "command")
+    CONVERSATION_FIELD_NUMBER: _ClassVar[int]
+    COMMAND_FIELD_NUMBER: _ClassVar[int]
+    conversation: str
+    command: bytes
+    def __init__(self, conversation: _Optional[str] = ..., command: _Optional[bytes] = ...) -> None: ...
+
+class AppendImportedResponse(_message.Message):
+    __slots__ = ("seq",)
+    SEQ_FIELD_NUMBER: _ClassVar[int]
+    seq: int
+    def __init__(self, seq: _Optional[int] = ...) -> None: ...
+
 class NoteBackupRequest(_message.Message):
     __slots__ = ("begun_ms", "lineage")
     BEGUN_MS_FIELD_NUMBER: _ClassVar[int]
@@ -704,20 +733,40 @@ class BackupLineage(_message.Message):
     def __init__(self, id: _Optional[int] = ..., series: _Optional[int] = ..., inherited_ms: _Optional[int] = ...) -> None: ...
 
 class GetBackupStateRequest(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("part", "app", "after")
+    PART_FIELD_NUMBER: _ClassVar[int]
+    APP_FIELD_NUMBER: _ClassVar[int]
+    AFTER_FIELD_NUMBER: _ClassVar[int]
+    part: BackupStatePart
+    app: str
+    after: bytes
+    def __init__(self, part: _Optional[_Union[BackupStatePart, str]] = ..., app: _Optional[str] = ..., after: _Optional[bytes] = ...) -> None: ...
 
 class GetBackupStateResponse(_message.Message):
-    __slots__ = ("apps", "lineage", "restoring", "safeguards")
+    __slots__ = ("apps", "lineage", "restoring", "safeguards", "next", "access_version", "restoring_apps")
     APPS_FIELD_NUMBER: _ClassVar[int]
     LINEAGE_FIELD_NUMBER: _ClassVar[int]
     RESTORING_FIELD_NUMBER: _ClassVar[int]
     SAFEGUARDS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
+    ACCESS_VERSION_FIELD_NUMBER: _ClassVar[int]
+    RESTORING_APPS_FIELD_NUMBER: _ClassVar[int]
     apps: _containers.RepeatedCompositeFieldContainer[AppSettings]
     lineage: BackupLineage
     restoring: int
     safeguards: Safeguards
-    def __init__(self, apps: _Optional[_Iterable[_Union[AppSettings, _Mapping]]] = ..., lineage: _Optional[_Union[BackupLineage, _Mapping]] = ..., restoring: _Optional[int] = ..., safeguards: _Optional[_Union[Safeguards, _Mapping]] = ...) -> None: ...
+    next: bytes
+    access_version: bytes
+    restoring_apps: _containers.RepeatedCompositeFieldContainer[RestoringApp]
+    def __init__(self, apps: _Optional[_Iterable[_Union[AppSettings, _Mapping]]] = ..., lineage: _Optional[_Union[BackupLineage, _Mapping]] = ..., restoring: _Optional[int] = ..., safeguards: _Optional[_Union[Safeguards, _Mapping]] = ..., next: _Optional[bytes] = ..., access_version: _Optional[bytes] = ..., restoring_apps: _Optional[_Iterable[_Union[RestoringApp, _Mapping]]] = ...) -> None: ...
+
+class RestoringApp(_message.Message):
+    __slots__ = ("app", "source")
+    APP_FIELD_NUMBER: _ClassVar[int]
+    SOURCE_FIELD_NUMBER: _ClassVar[int]
+    app: str
+    source: int
+    def __init__(self, app: _Optional[str] = ..., source: _Optional[int] = ...) -> None: ...
 
 class AppSettings(_message.Message):
     __slots__ = ("app", "keys", "retention_ms", "revocations", "config", "suspensions", "integrations")
@@ -752,14 +801,18 @@ class Revocation(_message.Message):
     def __init__(self, token: _Optional[bytes] = ..., user: _Optional[str] = ..., device: _Optional[str] = ..., issued_ms: _Optional[int] = ..., until_ms: _Optional[int] = ...) -> None: ...
 
 class SetRestoreStateRequest(_message.Message):
-    __slots__ = ("source", "lineage", "skip_seqs")
+    __slots__ = ("source", "lineage", "skip_seqs", "app", "skip_consumers")
     SOURCE_FIELD_NUMBER: _ClassVar[int]
     LINEAGE_FIELD_NUMBER: _ClassVar[int]
     SKIP_SEQS_FIELD_NUMBER: _ClassVar[int]
+    APP_FIELD_NUMBER: _ClassVar[int]
+    SKIP_CONSUMERS_FIELD_NUMBER: _ClassVar[int]
     source: int
     lineage: BackupLineage
     skip_seqs: bool
-    def __init__(self, source: _Optional[int] = ..., lineage: _Optional[_Union[BackupLineage, _Mapping]] = ..., skip_seqs: bool = ...) -> None: ...
+    app: str
+    skip_consumers: bool
+    def __init__(self, source: _Optional[int] = ..., lineage: _Optional[_Union[BackupLineage, _Mapping]] = ..., skip_seqs: bool = ..., app: _Optional[str] = ..., skip_consumers: bool = ...) -> None: ...
 
 class SetRestoreStateResponse(_message.Message):
     __slots__ = ()
@@ -980,14 +1033,20 @@ class UpgradeNode(_message.Message):
     def __init__(self, name: _Optional[str] = ..., state: _Optional[str] = ..., level: _Optional[int] = ..., protocol: _Optional[int] = ..., held: bool = ...) -> None: ...
 
 class ListAppsRequest(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("after", "limit")
+    AFTER_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    after: str
+    limit: int
+    def __init__(self, after: _Optional[str] = ..., limit: _Optional[int] = ...) -> None: ...
 
 class ListAppsResponse(_message.Message):
-    __slots__ = ("apps",)
+    __slots__ = ("apps", "next")
     APPS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
     apps: _containers.RepeatedCompositeFieldContainer[App]
-    def __init__(self, apps: _Optional[_Iterable[_Union[App, _Mapping]]] = ...) -> None: ...
+    next: str
+    def __init__(self, apps: _Optional[_Iterable[_Union[App, _Mapping]]] = ..., next: _Optional[str] = ...) -> None: ...
 
 class PutAppRequest(_message.Message):
     __slots__ = ("app",)
@@ -1160,13 +1219,14 @@ class ReplicaStatus(_message.Message):
     def __init__(self, broker: _Optional[str] = ..., applied_index: _Optional[int] = ..., bytes: _Optional[int] = ...) -> None: ...
 
 class StatusResponse(_message.Message):
-    __slots__ = ("cluster_id", "placement_version", "nodes", "shards", "backup_ms", "restoring", "time_ms")
+    __slots__ = ("cluster_id", "placement_version", "nodes", "shards", "backup_ms", "restoring", "restoring_apps", "time_ms")
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     PLACEMENT_VERSION_FIELD_NUMBER: _ClassVar[int]
     NODES_FIELD_NUMBER: _ClassVar[int]
     SHARDS_FIELD_NUMBER: _ClassVar[int]
     BACKUP_MS_FIELD_NUMBER: _ClassVar[int]
     RESTORING_FIELD_NUMBER: _ClassVar[int]
+    RESTORING_APPS_FIELD_NUMBER: _ClassVar[int]
     TIME_MS_FIELD_NUMBER: _ClassVar[int]
     cluster_id: str
     placement_version: int
@@ -1174,8 +1234,9 @@ class StatusResponse(_message.Message):
     shards: _containers.RepeatedCompositeFieldContainer[ShardStatus]
     backup_ms: int
     restoring: bool
+    restoring_apps: _containers.RepeatedScalarFieldContainer[str]
     time_ms: int
-    def __init__(self, cluster_id: _Optional[str] = ..., placement_version: _Optional[int] = ..., nodes: _Optional[_Iterable[_Union[NodeStatus, _Mapping]]] = ..., shards: _Optional[_Iterable[_Union[ShardStatus, _Mapping]]] = ..., backup_ms: _Optional[int] = ..., restoring: bool = ..., time_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, cluster_id: _Optional[str] = ..., placement_version: _Optional[int] = ..., nodes: _Optional[_Iterable[_Union[NodeStatus, _Mapping]]] = ..., shards: _Optional[_Iterable[_Union[ShardStatus, _Mapping]]] = ..., backup_ms: _Optional[int] = ..., restoring: bool = ..., restoring_apps: _Optional[_Iterable[str]] = ..., time_ms: _Optional[int] = ...) -> None: ...
 
 class NodeFault(_message.Message):
     __slots__ = ("kind", "peer", "text")
@@ -1260,16 +1321,20 @@ class ScrubResponse(_message.Message):
     def __init__(self, brokers: _Optional[_Iterable[_Union[ScrubBacklog, _Mapping]]] = ...) -> None: ...
 
 class ScrubBacklog(_message.Message):
-    __slots__ = ("name", "state", "age_ms", "within_ms")
+    __slots__ = ("name", "state", "age_ms", "within_ms", "daily_rewrite_bytes", "affordable_within_ms")
     NAME_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     AGE_MS_FIELD_NUMBER: _ClassVar[int]
     WITHIN_MS_FIELD_NUMBER: _ClassVar[int]
+    DAILY_REWRITE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    AFFORDABLE_WITHIN_MS_FIELD_NUMBER: _ClassVar[int]
     name: str
     state: str
     age_ms: int
     within_ms: int
-    def __init__(self, name: _Optional[str] = ..., state: _Optional[str] = ..., age_ms: _Optional[int] = ..., within_ms: _Optional[int] = ...) -> None: ...
+    daily_rewrite_bytes: int
+    affordable_within_ms: int
+    def __init__(self, name: _Optional[str] = ..., state: _Optional[str] = ..., age_ms: _Optional[int] = ..., within_ms: _Optional[int] = ..., daily_rewrite_bytes: _Optional[int] = ..., affordable_within_ms: _Optional[int] = ...) -> None: ...
 
 class ShardPosition(_message.Message):
     __slots__ = ("shard", "applied_index")
