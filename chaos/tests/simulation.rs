@@ -163,6 +163,14 @@ fn commits_keep_their_order() {
     }
 }
 
+/// Even seeds upgrade from apply level 4. `STENTOR_SEEDS` runs others.
+#[test]
+fn revocations_keep_tokens_out() {
+    for report in seeds_or(0..4).map(|seed| run(seed, &Plan::of_revocations(seed % 2 == 0))) {
+        assert!(report.violations.is_empty(), "{report}");
+    }
+}
+
 /// Slow ways and disks hold up answers until others have overtaken them: devices that are added and removed all the time
 /// ask for their counts, and hear of them on two ways at once. No send may be reported as refused that is an event.
 #[test]

@@ -11,6 +11,7 @@ mod lasting;
 #[cfg(test)]
 mod lost_shard_tests;
 mod nemesis;
+mod revocations;
 mod rtc;
 mod run;
 mod splits;

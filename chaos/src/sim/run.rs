@@ -13,7 +13,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use super::{Aim, Cluster, Fault, Schedule, background::Background, commits::Commits, feed::Feed, rtc::Calls, splits};
+use super::{Aim, Cluster, Fault, Schedule, background::Background, commits::Commits, feed::Feed, revocations::Revocations, rtc::Calls, splits};
 use crate::{
     invariants::availability::Expected,
     monitor::Monitor,
@@ -77,6 +77,8 @@ pub struct Plan {
     pub calls: bool,
     /// Whether other users race to commit in an encrypted group meanwhile.
     pub commits: bool,
+    /// Whether the tokens of other users are revoked meanwhile.
+    pub revocations: bool,
     /// Keep every note of the transcript, to see where two runs part.
     pub lines: bool,
 }
@@ -108,6 +110,7 @@ impl Default for Plan {
             background: true,
             calls: false,
             commits: false,
+            revocations: false,
             lines: false,
         }
     }
@@ -139,6 +142,12 @@ impl Plan {
             }
             _ => plan,
         }
+    }
+
+    /// Revocations with little else.
+    pub fn of_revocations(upgrades: bool) -> Self {
+        let workload = workload::Plan { operations: 1, sends_only: true, ..workload::Plan::small(0) };
+        Self { revocations: true, upgrades, background: false, shards: 1, workload, ..Self::default() }
     }
 
     fn draw(&self, seed: u64) -> Schedule {
@@ -300,6 +309,9 @@ async fn chaos(
     let commits = OptionFuture::from(plan.commits.then(|| Box::pin(Commits::begin(cluster, seed)))).await;
     let commits = commits.transpose().map_err(|error| format!("commits cannot begin: {error}"))?;
     let committing = OptionFuture::from(commits.as_ref().map(|commits| Box::pin(commits.run(seed))));
+    let revoked = OptionFuture::from(plan.revocations.then(|| Box::pin(Revocations::begin(cluster)))).await;
+    let revoked = revoked.transpose()?;
+    let revoking = OptionFuture::from(revoked.as_ref().map(|revoked| Box::pin(revoked.run(seed, plan.chaos))));
     let nemesis = async {
         let found = Box::pin(faults(cluster, schedule, &probes, monitor.zip(plan.expected))).await;
         if plan.splits > 0 {
@@ -307,8 +319,11 @@ async fn chaos(
         }
         found
     };
-    let ((), _, _, _, found) = tokio::join!(workload.run(), others, calling, committing, nemesis);
-    violations.extend(found);
+    let ((), _, _, _, accepted, found) = tokio::join!(workload.run(), others, calling, committing, revoking, nemesis);
+    violations.extend([found, accepted.unwrap_or_default()].concat());
+    if let Some(revoked) = &revoked {
+        violations.extend(Box::pin(revoked.settle()).await);
+    }
     let missing = workload.settle(SETTLE).await;
     violations.extend(missing.into_iter().map(|missing| format!("L: {missing}")));
     if let Some(feed) = feed {
@@ -318,13 +333,7 @@ async fn chaos(
         violations.extend(commits.settle().await);
     }
     if plan.background || plan.calls {
-        // What was stamped while clocks were ahead is due that much later. Moving all clocks is cheaper than waiting.
-        let mut within = SETTLE;
-        if clocks_jump {
-            (0..cluster.brokers()).for_each(|n| cluster.network().set_wall_skew(Cluster::broker_ip(n), CLOCK_SKEW_MS));
-            // Timers wait for the entry stamp, which follows a jump at no more than twice the normal speed.
-            within += Duration::from_millis(CLOCK_SKEW_MS.unsigned_abs() / 2);
-        }
+        let within = SETTLE + if clocks_jump { advance_clocks(cluster) } else { Duration::ZERO };
         if let Some(background) = background {
             violations.extend(background.settle(within).await);
         }
@@ -339,6 +348,13 @@ async fn chaos(
         violations.push(format!("L: {error}"));
     }
     Ok(calls.iter().flat_map(Calls::reached).chain(commits.iter().flat_map(Commits::reached)).collect())
+}
+
+/// What was stamped while clocks were ahead is due that much later. Moving all clocks is cheaper than waiting. Returns how
+/// long timers still wait for the entry stamp, which follows a jump at no more than twice the normal speed.
+fn advance_clocks(cluster: &Cluster) -> Duration {
+    (0..cluster.brokers()).for_each(|n| cluster.network().set_wall_skew(Cluster::broker_ip(n), CLOCK_SKEW_MS));
+    Duration::from_millis(CLOCK_SKEW_MS.unsigned_abs() / 2)
 }
 
 /// Injects the faults and heals them. Returns the violations of L, and those that a monitor has found.

@@ -55,6 +55,10 @@ pub enum Bug {
     LatchedReadiness,
     /// A leader never steps down.
     StubbornLeader,
+    /// The journal counts a changed revocation, but does not say whose it is.
+    JournalOmitsKey,
+    /// The migration to apply level 6 loses the lists of revocations.
+    MigrationDropsRevocations,
 }
 
 thread_local! {

@@ -205,7 +205,7 @@ impl Cluster {
         Ok(order.fold(builder, |builder, addr| builder.gateway(addr)).connect_timeout(Duration::from_secs(5)))
     }
 
-    fn token(&self, device: &Device, admin: bool) -> Result<String, ClientError> {
+    pub(in crate::sim) fn token(&self, device: &Device, admin: bool) -> Result<String, ClientError> {
         let bad = |error: String| ClientError::Config(error);
         let claims = Claims {
             app: AppId::new(APP).map_err(|e| bad(e.to_string()))?,

@@ -53,6 +53,8 @@ pub(super) fn record(rows: &mut impl Rows, changed: &[u8]) -> Result<u64, ApplyE
         rows.put(key(), AccessJournalRow::default().into());
     }
     let journal = state::change::<AccessJournalRow>(rows, &key())?;
+    #[cfg(feature = "planted")]
+    let changed = if crate::planted::is_planted(crate::planted::Bug::JournalOmitsKey) { &[] } else { changed };
     append(journal, &[tag(changed)]);
     Ok(journal.head)
 }

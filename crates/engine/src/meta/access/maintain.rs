@@ -72,6 +72,8 @@ fn migrate(rows: &mut impl Rows, app: &str) -> Result<(), ApplyError> {
     for list in [app_revoked_key(app), signed_out_key(app)] {
         revoked.extend(state::read::<RevokedRow>(rows, &list)?.cloned().unwrap_or_default().revoked);
     }
+    #[cfg(feature = "planted")]
+    revoked.retain(|_| !crate::planted::is_planted(crate::planted::Bug::MigrationDropsRevocations));
     let mut migrated = BTreeMap::<Bytes, UserAccessRow>::new();
     for suspension in state::read::<SuspendedRow>(rows, &suspended_key(app))?.cloned().unwrap_or_default().suspensions {
         let row = migrated.entry(of_suspension(app, &suspension.user)).or_default();
