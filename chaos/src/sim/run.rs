@@ -13,7 +13,10 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use super::{Aim, Cluster, Fault, Schedule, background::Background, commits::Commits, feed::Feed, revocations::Revocations, rtc::Calls, splits};
+use super::{
+    Aim, Cluster, Fault, Schedule, background::Background, commits::Commits, feed::Feed, revocations::Revocations,
+    rtc::Calls, splits,
+};
 use crate::{
     invariants::availability::Expected,
     monitor::Monitor,

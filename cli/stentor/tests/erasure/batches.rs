@@ -6,7 +6,7 @@ use stentor_engine::scrub::SMALL_STORE_BYTES;
 use super::{BROKERS, GONE, Inspect, files_with};
 use crate::support::{eventually, processes::Processes};
 
-/// Lines of about so many bytes that do not compress.
+/// Lines of about so many bytes. LZ4 does not compress them, and zstd leaves three quarters.
 fn noise(bytes: u64) -> Vec<u8> {
     let mut state = 1u64;
     let mut letter = || {
@@ -31,7 +31,7 @@ fn an_absent_broker_catches_up_from_the_log_and_an_operator_forces_the_removal()
     cluster.until_on_disk(GONE, true);
 
     cluster.node("stop", "broker-3");
-    cluster.run(&["send", &tea, "--stdin", "--window", "16"], &noise(SMALL_STORE_BYTES * 5 / 4)).well();
+    cluster.run(&["send", &tea, "--stdin", "--window", "16"], &noise(SMALL_STORE_BYTES * 3 / 2)).well();
     cluster.says(&format!("message delete {tea} {seq}"));
     assert_eq!(cluster.run(&["admin", "scrub", "--dry-run"], b"").code, 1, "a broker does not answer");
     cluster.node("start", "broker-3");
