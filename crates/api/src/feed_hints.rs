@@ -17,6 +17,8 @@ use tokio::{
 
 /// A registration is repeated after this time. That neither wakes the shard nor reads its disk.
 const RENEW: Duration = Duration::from_secs(15);
+/// The fewest new topics between two removals of unused ones.
+const SPARE_TOPICS: usize = 256;
 
 /// What the waiters of one feed or inbox share.
 #[derive(Clone, Copy, Default)]
@@ -29,9 +31,19 @@ struct Topic {
     registered: Option<(u64, Instant)>,
 }
 
+/// The shard, the app and the inbox.
+type Key = (u32, String, String);
+
+#[derive(Default)]
+struct Topics {
+    by_key: BTreeMap<Key, watch::Sender<Topic>>,
+    /// The size at which the topics without waiters are removed. Until then, a repeated wait reuses its registration.
+    prune_at: usize,
+}
+
 /// The waiting consumers of one node.
 #[derive(Default)]
-pub struct FeedHints(Mutex<BTreeMap<(u32, String, String), watch::Sender<Topic>>>);
+pub struct FeedHints(Mutex<Topics>);
 
 impl FeedHints {
     /// Waits until the head may differ from `after`: that of the bot's inbox, or without a bot that of the feed. `register`
@@ -47,7 +59,11 @@ impl FeedHints {
     {
         let (topic, mut hints) = {
             let mut topics = self.0.lock();
-            let topic = topics.entry((shard.0, app.to_string(), inbox.to_owned())).or_default();
+            if topics.by_key.len() >= topics.prune_at {
+                topics.by_key.retain(|_, topic| topic.receiver_count() > 0);
+                topics.prune_at = topics.by_key.len() * 2 + SPARE_TOPICS;
+            }
+            let topic = topics.by_key.entry((shard.0, app.to_string(), inbox.to_owned())).or_default();
             (topic.clone(), topic.subscribe())
         };
         let resets = hints.borrow().resets;
@@ -74,7 +90,7 @@ impl FeedHints {
 
     /// Takes a leader's hint.
     pub fn moved(&self, FeedMoved { shard, app, head, inbox }: FeedMoved) {
-        if let Some(topic) = self.0.lock().get(&(shard, app, inbox)) {
+        if let Some(topic) = self.0.lock().by_key.get(&(shard, app, inbox)) {
             topic.send_modify(|topic| {
                 *topic = Topic { head, resets: topic.resets + u64::from(head.is_none()), registered: None };
             });
@@ -83,7 +99,7 @@ impl FeedHints {
 
     /// Makes all waiters register again, after a change of a connection or of the placement.
     pub fn renew(&self) {
-        self.0.lock().retain(|_, topic| {
+        self.0.lock().by_key.retain(|_, topic| {
             topic.send_modify(|topic| (topic.head, topic.registered) = (None, None));
             topic.receiver_count() > 0
         });
@@ -97,6 +113,20 @@ mod tests {
     use futures_util::FutureExt;
 
     use super::*;
+
+    #[tokio::test]
+    async fn only_topics_with_waiters_are_kept() {
+        let (hints, app) = (FeedHints::default(), AppId::new("a").unwrap());
+        let wait = |shard| hints.wait((&app, ""), ShardId(shard), 0, |_| ready(()));
+        let mut waiting = pin!(wait(0));
+        assert_eq!(waiting.as_mut().now_or_never(), None);
+        for shard in 1..2_000 {
+            assert_eq!(wait(shard).now_or_never(), None);
+        }
+        assert!(hints.0.lock().by_key.len() <= SPARE_TOPICS + 2);
+        hints.moved(FeedMoved { shard: 0, app: "a".into(), head: Some(1), inbox: String::new() });
+        assert_eq!(waiting.now_or_never(), Some(()));
+    }
 
     #[tokio::test]
     async fn waiters_share_a_registration_and_end_only_when_their_head_has_moved() {
