@@ -42,7 +42,7 @@ pub(super) enum Work {
     Consume,
     /// The same, but without new entries it ends as soon as the consumer is idle.
     Visit,
-    /// Opens a consumer group.
+    /// Opens a consumer without running it.
     Open,
     /// Closes a consumer that no setting names.
     Close,
@@ -226,7 +226,12 @@ async fn open_or_close(shared: &Shared, shard: ShardId, job: &Job, closes: bool)
             false => shared.handlers.open_consumer_in(&job.app, shard, consumer).await,
         };
         let Err(refusal) = changed else { break };
-        tracing::debug!(app, consumer, reason = refusal.reason, "cannot open or close a consumer");
+        let (shard, reason) = (shard.0, refusal.reason.as_str());
+        if reason == Reason::TooManyConsumers.code() {
+            tracing::warn!(event = "consumer_failed", app, consumer, shard, reason, "{}", refusal.message);
+        } else {
+            tracing::debug!(app, consumer, shard, reason, "cannot open or close a consumer");
+        }
         sleep(Duration::from_millis(backoff.wait_ms(0, shared.cluster.host().random::<u64>()))).await;
     }
     if closes {

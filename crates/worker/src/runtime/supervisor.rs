@@ -32,8 +32,13 @@ use super::{
 };
 use crate::{Consumer, retried};
 
-/// Queued jobs that start at a time, and how long each counts as starting.
-const STARTING: (usize, Duration) = (4, Duration::from_millis(500));
+/// Queued jobs that run at a time.
+const MAX_STARTING: usize = 4;
+/// A long job, such as an index build, frees its slot after this time. It must exceed a short job's time on an overloaded
+/// node, or jobs start faster than they end.
+const STARTING_TIMEOUT: Duration = Duration::from_secs(10);
+/// The head of a feed whose state was not read.
+const UNKNOWN_HEAD: u64 = u64::MAX;
 /// The wait after an error that is not transient.
 const RETRY: Duration = Duration::from_secs(1);
 
@@ -141,10 +146,10 @@ impl Supervisor {
             self.sweeps.shrink_to_fit();
         }
         self.starting.retain(|(until, job)| *until > now && self.running.contains_key(job));
-        while self.starting.len() < STARTING.0 {
+        while self.starting.len() < MAX_STARTING {
             let Some((_, job)) = self.queued.pop_first() else { break };
             if !self.running.contains_key(&job) && self.assignment.jobs(&job.app).contains(&job) {
-                self.starting.push_back((now + STARTING.1, job.clone()));
+                self.starting.push_back((now + STARTING_TIMEOUT, job.clone()));
                 self.start(job, Work::Visit);
             }
         }
@@ -198,6 +203,8 @@ impl Supervisor {
             self.assignment.keys.apps().into_iter().for_each(|app| self.request_check(app));
         }
         for app in wakeups.apps.iter().filter_map(|app| AppId::new(app).ok()) {
+            // The job of an active app may never end.
+            self.starting.retain(|(_, job)| job.app != app);
             for job in self.assignment.jobs(&app) {
                 if self.consumer(job.kind).is_some() {
                     self.start(job, Work::Consume);
@@ -225,7 +232,7 @@ impl Supervisor {
                 Err(refusal) => {
                     report(shard, &refusal).await;
                     // All their jobs start, so one damaged feed does not hold up the other apps.
-                    vec![FeedState::default(); checks.len()]
+                    vec![FeedState { head: UNKNOWN_HEAD, ..FeedState::default() }; checks.len()]
                 }
             };
             checks.into_iter().zip(states).collect()
@@ -250,7 +257,8 @@ impl Supervisor {
                 (Some(consumer), None) if consumer.has_external_state() && self.assignment.has_wakeups => {
                     self.queued.insert((Priority::NewConsumer, job));
                 }
-                (Some(_), None) => self.start(job, Work::Visit),
+                (Some(_), None) if state.head == UNKNOWN_HEAD => self.start(job, Work::Visit),
+                (Some(_), None) => self.start(job, Work::Open),
                 (Some(consumer), Some(row)) => {
                     let has_updates = state.has_updates && !consumer.inboxes(&integrations).is_empty();
                     let idle_head = self.idle_heads.get(&(app.clone(), job.kind)).copied();
@@ -287,7 +295,7 @@ impl Supervisor {
                 None => self.idle_heads.remove(&key),
             };
         }
-        if work != Work::Open || stop.is_none() {
+        if work != Work::Open || stop.is_none() || self.consumer(job.kind).is_some() {
             self.request_check(job.app);
         }
     }
@@ -311,7 +319,7 @@ async fn states_at_level_5(shared: &Shared, shard: ShardId, checks: &[Check]) ->
     for (app, is_sweep) in checks {
         let open = if *is_sweep { retried(|| shared.handlers.list_consumers(app, shard)).await? } else { Vec::new() };
         let consumers = open.into_iter().map(|it| FeedConsumerRow { name: it.name, ..FeedConsumerRow::default() });
-        states.push(FeedState { head: u64::MAX, consumers: consumers.collect(), has_updates: false });
+        states.push(FeedState { head: UNKNOWN_HEAD, consumers: consumers.collect(), has_updates: false });
     }
     Ok(states)
 }
