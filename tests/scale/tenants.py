@@ -21,7 +21,7 @@ from pathlib import Path
 from harness import Results, Row, conduct, cpu_s, log
 from main import positive
 from measured import MeasuredCluster
-from support.cluster import BROKERS, ApiError, Object, until
+from support.cluster import BROKERS, ApiError, Failure, Object, until
 
 GATEWAY = "gateway-1"
 WORDS = [f"forbidden{number}" for number in range(100)]
@@ -176,6 +176,33 @@ class Tenants:
         self.cluster.up()
         return max(self.wake_ms() for _ in range(WAKES))
 
+    def check_suspended_bot(self) -> None:
+        """Fails unless a suspended bot with a pending update has no task, and gets the update afterwards."""
+        number = self.count - 1
+        app, path = f"tenant{number}", f"/bot/{number}"
+        ann = f"{self.admin(number)}/{app}/ann"
+        direct = self.call(ann, "Conversations/Create", {"kind": "CONVERSATION_KIND_DIRECT", "participants": ["bot"]})
+        self.cluster.run("admin", "suspend", "bot", "--app", app)
+
+        def is_refused() -> bool:
+            try:
+                self.cluster.post(f"{self.admin(number)}/{app}/bot", "Conversations/List", {}, GATEWAY)
+            except ApiError as error:
+                return error.reason == "USER_SUSPENDED"
+            return False
+
+        until(is_refused, 10, "the gateway to refuse the bot", 0.05)
+        self.call(ann, "Messages/Send", {"conversation": direct["conversation"], "text": "pending", "clientId": "late"})
+        self.wait_until_idle(5)
+
+        def is_delivered() -> bool:
+            return any(at == path and "pending" in body for at, body in self.received)
+
+        if is_delivered():
+            raise Failure("a suspended bot has received an update")
+        self.cluster.run("admin", "suspend", "bot", "--lift", "--app", app)
+        until(is_delivered, 10, "the update after the suspension", 0.05)
+
 
 def main() -> int:
     args = options()
@@ -198,6 +225,7 @@ def main() -> int:
                 Row("first deliveries after all brokers' restart, ms", tenants.wake_after_restart_ms(), most=5_000),
             ]
             results.table(f"{many} apps", rows)
+            tenants.check_suspended_bot()
 
     return conduct("tenants", args.dir, run)
 

@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use futures_util::future::BoxFuture;
+use futures_util::{future::BoxFuture, stream::BoxStream};
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use stentor_api::{Cluster, Handlers};
@@ -48,13 +48,26 @@ pub trait Consumer: Send + Sync + 'static {
     }
 
     /// Whether the consumer must run in a shard whose entries it has all handled, as for a retry in its notes.
-    fn has_work(&self, _stored: &FeedConsumerRow, _integrations: &Integrations) -> bool {
+    fn has_work(&self, _stored: &FeedConsumerRow) -> bool {
         false
     }
 
     /// The bots whose unconfirmed updates are work for this consumer.
-    fn inboxes(&self, _integrations: &Integrations) -> Vec<String> {
+    fn inboxes(&self, _app: &AppId, _integrations: &Integrations) -> Vec<String> {
         Vec::new()
+    }
+
+    /// A source of work other than the feed, if these settings need one. Each item starts a run. The runtime asks at
+    /// each change of the settings, and polls the first stream until the result is `None`. The stream must be lazy.
+    fn trigger(
+        self: Arc<Self>,
+        _cluster: &Arc<dyn Cluster>,
+        _app: &AppId,
+        _name: &str,
+        _shard: ShardId,
+        _integrations: &Integrations,
+    ) -> Option<BoxStream<'static, ()>> {
+        None
     }
 
     /// Whether it keeps its position outside the shard. It then runs once for each app when the node takes a shard.
@@ -62,7 +75,7 @@ pub trait Consumer: Send + Sync + 'static {
         false
     }
 
-    /// The apps whose external state has changed since the last call. The consumer runs for them in all its shards.
+    /// The apps to check again for work. A consumer with external state runs for them in all its shards.
     fn take_requested_runs(&self) -> Vec<AppId> {
         Vec::new()
     }

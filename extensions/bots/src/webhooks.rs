@@ -2,6 +2,7 @@
 //! shard, so the feed's lease keeps two workers from serving one bot. `stentor_engine::bot::delivery` decides.
 
 mod request;
+mod suspended;
 
 use std::{
     collections::BTreeMap,
@@ -29,7 +30,10 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use self::request::Metrics;
+use self::{
+    request::Metrics,
+    suspended::{SuspendedBots, is_suspension},
+};
 use crate::inboxes::BotInboxes;
 
 /// How often this node's copy of the settings is checked for changes.
@@ -45,12 +49,17 @@ const LEASE: Duration = Duration::from_secs(1);
 pub(crate) struct BotWebhooks {
     inboxes: BotInboxes,
     metrics: Metrics,
+    suspended: SuspendedBots,
 }
 
 impl BotWebhooks {
     /// Registers the metrics.
     pub(crate) fn new(registry: &mut Registry) -> Self {
-        Self { inboxes: BotInboxes::new(registry), metrics: Metrics::new(registry) }
+        Self {
+            inboxes: BotInboxes::new(registry),
+            metrics: Metrics::new(registry),
+            suspended: SuspendedBots::default(),
+        }
     }
 
     /// Keeps one task per bot, and tells it of its settings. A change lets a request in flight finish.
@@ -68,9 +77,14 @@ impl BotWebhooks {
                         served.insert(bot.number, settings);
                     } else if webhook_of(stored).is_some() && lease.has_user(&bot.user) {
                         let (settings, changes) = watch::channel(stored.clone());
-                        let (lease, metrics, delivery) = (lease.clone(), self.metrics.clone(), Delivery::default());
-                        let courier =
-                            Courier { lease, metrics, delivery, confirmed_at: None, busy: Some(busy.clone()) };
+                        let courier = Courier {
+                            lease: lease.clone(),
+                            metrics: self.metrics.clone(),
+                            suspended: self.suspended.clone(),
+                            delivery: Delivery::default(),
+                            confirmed_at: None,
+                            busy: Some(busy.clone()),
+                        };
                         tasks.spawn(courier.run(changes, Arc::downgrade(&busy)));
                         served.insert(bot.number, settings);
                     }
@@ -93,8 +107,13 @@ impl Consumer for BotWebhooks {
         if integrations.bots.is_empty() { Vec::new() } else { vec![CONSUMER.into()] }
     }
 
-    fn inboxes(&self, integrations: &Integrations) -> Vec<String> {
-        integrations.bots.iter().filter(|bot| webhook_of(bot).is_some()).map(|bot| user_of(bot).to_owned()).collect()
+    fn inboxes(&self, app: &AppId, integrations: &Integrations) -> Vec<String> {
+        let bots = integrations.bots.iter().filter(|bot| webhook_of(bot).is_some()).map(user_of);
+        bots.filter(|bot| !self.suspended.contains(app, bot)).map(str::to_owned).collect()
+    }
+
+    fn take_requested_runs(&self) -> Vec<AppId> {
+        self.suspended.take_resumed()
     }
 
     fn run(self: Arc<Self>, feed: ShardFeed) -> BoxFuture<'static, Result<(), Refusal>> {
@@ -114,10 +133,11 @@ impl Consumer for BotWebhooks {
 struct Courier {
     lease: Arc<Lease>,
     metrics: Metrics,
+    suspended: SuspendedBots,
     delivery: Delivery,
     /// When the lease was last confirmed.
     confirmed_at: Option<Instant>,
-    /// Keeps the consumer running until a read has confirmed all updates and found no more.
+    /// Keeps the consumer running until a read has confirmed all updates and found no more, or the bot is suspended.
     busy: Option<Arc<()>>,
 }
 
@@ -128,10 +148,14 @@ impl Courier {
             let stored = settings.borrow_and_update().clone();
             let bot = stored.bot.clone().unwrap_or_default();
             let is_active = webhook_of(&stored).is_some();
-            let wait = if is_active && self.is_barred(&bot).await {
+            let wait = if is_active && let Some(refusal) = self.refusal(&bot).await {
                 self.confirm(&bot).await;
                 // Otherwise each tick would confirm again, and wake the shard.
                 self.delivery.begin_round();
+                if is_suspension(&refusal) {
+                    self.suspended.insert(&self.lease.handlers, &self.lease.app, &bot.user);
+                    self.busy = None;
+                }
                 TICK
             } else if is_active {
                 let read = tokio::select! {
@@ -141,7 +165,7 @@ impl Courier {
                 };
                 self.busy = busy.upgrade().filter(|_| !read.as_ref().is_ok_and(Vec::is_empty));
                 match read {
-                    Ok(_) if self.is_barred(&bot).await => Duration::ZERO,
+                    Ok(_) if self.refusal(&bot).await.is_some() => Duration::ZERO,
                     Ok(updates) => self.deliver(&stored, &bot, &updates).await?,
                     Err(refusal) => {
                         let (app, bot, reason) = (self.lease.app.as_str(), bot.user.as_str(), refusal.reason.as_str());
@@ -164,9 +188,9 @@ impl Courier {
         Ok(())
     }
 
-    /// Whether the bot's token is refused now. A suspension is no part of its settings.
-    async fn is_barred(&self, bot: &Bot) -> bool {
-        self.lease.handlers.bot_caller(&self.lease.app, &bot.user).await.is_err()
+    /// Why the bot's token is refused now. A suspension is no part of its settings.
+    async fn refusal(&self, bot: &Bot) -> Option<Refusal> {
+        self.lease.handlers.bot_caller(&self.lease.app, &bot.user).await.err()
     }
 
     /// Confirms what was delivered, and returns the next updates with their present content.

@@ -10,21 +10,19 @@ mod shard;
 
 use std::sync::Arc;
 
-use futures_util::future::BoxFuture;
+use futures_util::{future::BoxFuture, stream::BoxStream};
 use prometheus_client::registry::Registry;
+use stentor_api::Cluster;
 use stentor_engine::webhook::consumer_name;
 use stentor_gateway::extension::Extension;
 use stentor_proto::{
-    ids::AppId,
+    ids::{AppId, ShardId},
     internal::{FeedConsumerRow, Integrations},
     v1::Refusal,
 };
 use stentor_worker::{Consumer, ShardFeed};
 
-use self::{
-    endpoint::{Config, Endpoints},
-    metrics::Metrics,
-};
+use self::{endpoint::Endpoints, metrics::Metrics};
 
 /// Signed deliveries of the feed.
 pub const EXTENSION: Extension = Extension {
@@ -39,12 +37,13 @@ pub const EXTENSION: Extension = Extension {
 struct Webhooks {
     metrics: Metrics,
     endpoints: Endpoints,
+    presence: Arc<presence::Queues>,
 }
 
 impl Webhooks {
     /// Registers the metrics.
     fn new(registry: &mut Registry) -> Self {
-        Self { metrics: Metrics::new(registry), endpoints: Endpoints::new() }
+        Self { metrics: Metrics::new(registry), endpoints: Endpoints::new(), presence: Arc::default() }
     }
 }
 
@@ -53,10 +52,22 @@ impl Consumer for Webhooks {
         integrations.webhooks.iter().map(|endpoint| consumer_name(&endpoint.id)).collect()
     }
 
-    fn has_work(&self, stored: &FeedConsumerRow, integrations: &Integrations) -> bool {
-        let webhook = integrations.webhooks.iter().find(|endpoint| consumer_name(&endpoint.id) == stored.name);
+    fn has_work(&self, stored: &FeedConsumerRow) -> bool {
         // One note is the status. Backlogs, replays and dead letters are never saved without it.
-        stored.notes > 1 || presence::wants_presence(&Config::new(webhook))
+        stored.notes > 1
+    }
+
+    fn trigger(
+        self: Arc<Self>,
+        cluster: &Arc<dyn Cluster>,
+        app: &AppId,
+        name: &str,
+        shard: ShardId,
+        integrations: &Integrations,
+    ) -> Option<BoxStream<'static, ()>> {
+        integrations.webhooks.iter().find(|it| presence::wants_presence(it) && consumer_name(&it.id) == name)?;
+        let queue = self.presence.get(app, name, shard);
+        Some(presence::track(cluster.clone(), queue, self.metrics.presence_dropped.clone()))
     }
 
     fn run(self: Arc<Self>, feed: ShardFeed) -> BoxFuture<'static, Result<(), Refusal>> {

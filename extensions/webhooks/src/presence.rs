@@ -1,8 +1,19 @@
 //! Best-effort presence events. The worker that holds a shard follows its users at their homes and sends their changes, so a
 //! change is sent once however many gateways there are. Nothing is stored, and nothing is retried.
+//!
+//! The tracker is a stream without a task or timer. It fills a queue, and makes the runtime start the run that sends it.
 
-use std::{collections::BTreeSet, ops::Range, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    ops::Range,
+    sync::{Arc, Weak},
+};
 
+use futures_util::{
+    FutureExt, StreamExt,
+    stream::{self, BoxStream},
+};
+use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use ring::digest::{SHA256, digest};
 use serde_json::json;
@@ -11,13 +22,14 @@ use stentor_engine::{
     gossip::{Seen, slot_of},
     webhook::{OFFLINE, ONLINE, payload, wants_type},
 };
-use stentor_proto::ids::{AppId, ShardId, Slot};
-use tokio::{sync::mpsc, task::JoinSet};
-
-use super::{
-    endpoint::{Config, Sent},
-    shard::Delivery,
+use stentor_gossip::Watch;
+use stentor_proto::{
+    ids::{AppId, ShardId, Slot},
+    internal::WebhookEndpoint,
 };
+use tokio::sync::Notify;
+
+use super::{endpoint::Sent, shard::Delivery};
 
 /// Changes that wait per webhook and shard. More are dropped.
 const QUEUE: usize = 256;
@@ -29,6 +41,60 @@ struct Change {
     type_name: &'static str,
     user: String,
     time_ms: u64,
+}
+
+/// The app, the consumer's name and the shard.
+type Key = (AppId, String, ShardId);
+
+/// The queues that a tracker or a run uses.
+#[derive(Default)]
+pub(super) struct Queues(Mutex<BTreeMap<Key, Weak<Queue>>>);
+
+impl Queues {
+    pub(super) fn get(self: &Arc<Self>, app: &AppId, name: &str, shard: ShardId) -> Arc<Queue> {
+        let (key, mut queues) = ((app.clone(), name.to_owned(), shard), self.0.lock());
+        let known = queues.entry(key.clone()).or_default();
+        if let Some(queue) = known.upgrade() {
+            return queue;
+        }
+        let queue = Arc::new(Queue { all: self.clone(), key, changes: Mutex::default(), added: Notify::new() });
+        *known = Arc::downgrade(&queue);
+        queue
+    }
+}
+
+/// The unsent changes of one webhook in one shard, including the one in flight.
+pub(super) struct Queue {
+    all: Arc<Queues>,
+    key: Key,
+    changes: Mutex<VecDeque<Change>>,
+    added: Notify,
+}
+
+impl Queue {
+    pub(super) fn is_empty(&self) -> bool {
+        self.changes.lock().is_empty()
+    }
+
+    /// Returns false if the queue is full.
+    fn push(&self, change: Change) -> bool {
+        let mut changes = self.changes.lock();
+        let has_room = changes.len() < QUEUE;
+        if has_room {
+            changes.push_back(change);
+            self.added.notify_one();
+        }
+        has_room
+    }
+}
+
+impl Drop for Queue {
+    fn drop(&mut self) {
+        let mut queues = self.all.0.lock();
+        if queues.get(&self.key).is_some_and(|queue| queue.strong_count() == 0) {
+            queues.remove(&self.key);
+        }
+    }
 }
 
 /// The users who are online.
@@ -60,53 +126,79 @@ fn slots_of(cluster: &dyn Cluster, shard: ShardId) -> Range<u16> {
     cluster.slots().shard_slots().into_iter().find(|(id, _)| *id == shard).map_or(0..0, |(_, slots)| slots)
 }
 
-/// Queues the changes of an app's users in a shard.
-async fn track(cluster: Arc<dyn Cluster>, app: AppId, shard: ShardId, queue: mpsc::Sender<Change>, dropped: Counter) {
-    let mut online = Online { users: BTreeSet::new(), started_ms: cluster.host().wall_ms() };
-    let (mut watch, mut slots) = (cluster.gossip().watch(), slots_of(&*cluster, shard));
-    watch.follow(app.as_str(), slots.clone());
-    loop {
-        for key in watch.changed().await {
-            tokio::task::coop::consume_budget().await;
-            let user = key.split_once('/').unwrap_or_default().1;
-            if cluster.shard_of(&app, user).is_ok_and(|of| of != shard) {
-                // The shard was split.
-                if slots.contains(&slot_of(&key).0) {
-                    slots = slots_of(&*cluster, shard);
-                    watch.follow(app.as_str(), slots.clone());
-                    online.users.retain(|user| slots.contains(&Slot::of(app.as_str(), user).0));
+struct Tracker {
+    cluster: Arc<dyn Cluster>,
+    queue: Arc<Queue>,
+    dropped: Counter,
+    online: Online,
+    watch: Watch,
+    slots: Range<u16>,
+}
+
+impl Tracker {
+    /// Waits until a user comes online or goes offline, and queues the changes.
+    async fn queue_next(&mut self) {
+        let mut is_queued = false;
+        while !is_queued {
+            for key in self.watch.changed().await {
+                tokio::task::coop::consume_budget().await;
+                let Some(change) = self.change_of(&key) else { continue };
+                is_queued = true;
+                if !self.queue.push(change) {
+                    self.dropped.inc();
                 }
-                continue;
-            }
-            let seen = cluster.gossip().see(app.as_str(), user).unwrap_or_default();
-            let Some(change) = online.update(cluster.host().wall_ms(), user, &seen) else { continue };
-            if queue.try_send(change).is_err() {
-                dropped.inc();
             }
         }
     }
-}
 
-pub(super) fn wants_presence(config: &Config) -> bool {
-    [ONLINE, OFFLINE].into_iter().any(|type_name| wants_type(&config.filter, type_name))
-}
-
-/// Sends the changes of a shard's users, one after the other, while the webhook's filter selects them.
-pub(super) async fn deliver(delivery: &Delivery, shard: ShardId) {
-    let mut configs = delivery.config.subscribe();
-    while configs.wait_for(|config| wants_presence(config)).await.is_ok() {
-        let (endpoint, (queue, mut changes), mut tracker) = (&delivery.endpoint, mpsc::channel(QUEUE), JoinSet::new());
-        let dropped = endpoint.webhooks.metrics.presence_dropped.clone();
-        tracker.spawn(track(endpoint.cluster.clone(), endpoint.app.clone(), shard, queue, dropped));
-        let sending = async {
-            while let Some(change) = changes.recv().await {
-                send(delivery, change).await;
+    fn change_of(&mut self, key: &str) -> Option<Change> {
+        let Self { cluster, queue, online, watch, slots, .. } = self;
+        let ((app, _, shard), user) = (&queue.key, key.split_once('/').unwrap_or_default().1);
+        if cluster.shard_of(app, user).is_ok_and(|of| of != *shard) {
+            // The shard was split.
+            if slots.contains(&slot_of(key).0) {
+                *slots = slots_of(&**cluster, *shard);
+                watch.follow(app.as_str(), slots.clone());
+                online.users.retain(|user| slots.contains(&Slot::of(app.as_str(), user).0));
             }
-        };
-        tokio::select! {
-            biased;
-            _ = async { configs.wait_for(|config| !wants_presence(config)).await.is_ok() } => {}
-            () = sending => {}
+            return None;
+        }
+        let seen = cluster.gossip().see(app.as_str(), user).unwrap_or_default();
+        online.update(cluster.host().wall_ms(), user, &seen)
+    }
+}
+
+/// Queues the changes of an app's users in a shard, from the first poll on. It yields after each batch.
+pub(super) fn track(cluster: Arc<dyn Cluster>, queue: Arc<Queue>, dropped: Counter) -> BoxStream<'static, ()> {
+    let started = async move {
+        let online = Online { users: BTreeSet::new(), started_ms: cluster.host().wall_ms() };
+        let (app, _, shard) = &queue.key;
+        let (mut watch, slots) = (cluster.gossip().watch(), slots_of(&*cluster, *shard));
+        watch.follow(app.as_str(), slots.clone());
+        let tracker = Tracker { cluster, queue, dropped, online, watch, slots };
+        stream::unfold(tracker, |mut tracker: Tracker| async move {
+            tracker.queue_next().await;
+            Some(((), tracker))
+        })
+    };
+    started.flatten_stream().boxed()
+}
+
+pub(super) fn wants_presence(webhook: &WebhookEndpoint) -> bool {
+    let filter = webhook.settings.as_ref().and_then(|settings| settings.filter.as_ref());
+    filter.is_some_and(|filter| wants_type(filter, ONLINE) || wants_type(filter, OFFLINE))
+}
+
+/// Sends the queued changes in order, until the future is dropped.
+pub(super) async fn deliver(delivery: &Delivery, queue: &Queue) {
+    loop {
+        let next = queue.changes.lock().front().cloned();
+        if let Some(change) = next {
+            Box::pin(send(delivery, change)).await;
+            queue.changes.lock().pop_front();
+        } else {
+            queue.changes.lock().shrink_to_fit();
+            queue.added.notified().await;
         }
     }
 }
@@ -132,6 +224,17 @@ mod tests {
     use stentor_proto::v1::PresenceState;
 
     use super::*;
+
+    #[test]
+    fn a_queue_is_shared_bounded_and_removed_with_its_last_user() {
+        let (queues, app) = (Arc::new(Queues::default()), AppId::new("a").unwrap());
+        let get = |shard| queues.get(&app, "webhook:1", ShardId(shard));
+        let (queue, change) = (get(1), Change { type_name: ONLINE, user: "ann".into(), time_ms: 1 });
+        assert_eq!((0..=QUEUE).filter(|_| queue.push(change.clone())).count(), QUEUE);
+        assert_eq!([1, 2].map(|shard| get(shard).is_empty()), [false, true]);
+        drop(queue);
+        assert!(queues.0.lock().is_empty());
+    }
 
     #[test]
     fn only_the_first_and_the_last_device_change_presence() {

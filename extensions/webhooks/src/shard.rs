@@ -48,7 +48,8 @@ struct State {
 
 pub(super) struct Delivery {
     pub(super) endpoint: Endpoint,
-    pub(super) config: watch::Sender<Arc<Config>>,
+    config: watch::Sender<Arc<Config>>,
+    presence: Arc<presence::Queue>,
     handlers: Handlers,
     progress: Progress,
     state: Mutex<State>,
@@ -68,7 +69,7 @@ impl Drop for SaveOnDrop<'_> {
 }
 
 pub(super) async fn run(webhooks: Arc<Webhooks>, feed: ShardFeed) -> Result<(), Refusal> {
-    let (delivery, shard) = (Arc::new(Delivery::start(webhooks, &feed).await?), feed.shard());
+    let delivery = Arc::new(Delivery::start(webhooks, &feed).await?);
     let _saver = SaveOnDrop(&delivery);
     let watched = Arc::downgrade(&delivery);
     feed.stop_when_idle(move |_| watched.upgrade().is_some_and(|delivery| delivery.is_idle()));
@@ -77,7 +78,7 @@ pub(super) async fn run(webhooks: Arc<Webhooks>, feed: ShardFeed) -> Result<(), 
         () = delivery.keep_saving() => Ok(()),
         ended = Box::pin(delivery.keep_sending()) => ended,
         ended = Box::pin(delivery.keep_reading(feed)) => ended,
-        () = Box::pin(presence::deliver(&delivery, shard)) => Ok(()),
+        () = Box::pin(presence::deliver(&delivery, &delivery.presence)) => Ok(()),
     }
 }
 
@@ -88,6 +89,7 @@ impl Delivery {
             (Report::load(feed).await?, feed.own_notes(notes::BACKLOG, notes::conversation).await?);
         let integrations = feed.cluster().integrations(feed.app());
         let config = Config::new(integrations.webhooks.iter().find(|it| it.id == id));
+        let presence = webhooks.presence.get(feed.app(), feed.name(), feed.shard());
         let endpoint = Endpoint::new(webhooks, feed.cluster().clone(), feed.app().clone(), id);
         endpoint.mark_gone(report.current.gone_at_resume);
         let mut lanes = Lanes::new(feed.app().as_str(), feed.cluster().host().random::<u64>());
@@ -95,6 +97,7 @@ impl Delivery {
         lanes.recount_dead_letters(0, &feed.own_notes(notes::DEAD, notes::conversation).await?);
         Ok(Self {
             endpoint,
+            presence,
             config: watch::Sender::new(Arc::new(config)),
             handlers: feed.handlers().clone(),
             progress: feed.progress(),
@@ -130,7 +133,7 @@ impl Delivery {
     /// Dead letters count as work, so that their gauge stays.
     fn is_idle(&self) -> bool {
         let counts = self.state.lock().lanes.counts();
-        counts.pending == 0 && counts.dead_letters == 0 && !presence::wants_presence(&self.config())
+        counts.pending == 0 && counts.dead_letters == 0 && self.presence.is_empty()
     }
 
     /// Changes the state, and wakes the loops that may wait for it.

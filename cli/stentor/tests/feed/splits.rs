@@ -139,6 +139,7 @@ impl World {
 #[tokio::test(flavor = "multi_thread")]
 async fn idle_consumers_stop_and_the_next_entry_starts_them() {
     let world = World::start(100).await;
+    world.webhook("presence --type=presence.online");
     world.webhook("hook");
     let words = ["first", "second", "third", "fourth"];
     for (round, word) in (1..).zip(words) {
@@ -146,7 +147,10 @@ async fn idle_consumers_stop_and_the_next_entry_starts_them() {
             until("no consumer runs", async || world.cluster.metrics("gateway-1")["stentor_worker_tasks"] == 0.0).await;
             assert!(world.cluster.metrics("gateway-1").keys().all(|name| !name.contains("webhook=")));
         }
-        if round == 3 {
+        if round == 2 {
+            let _device = world.cluster.client("eve", "phone").connect().await.unwrap();
+            until("eve is online", async || world.accepted("/presence").iter().any(|it| it["user"] == "eve")).await;
+        } else if round == 3 {
             world.cluster.run_line("cluster stop broker-1").well();
             world.cluster.run_line("cluster start broker-1").well();
             world.until_found("first").await;

@@ -12,7 +12,7 @@ use std::{
 use futures_util::{
     StreamExt,
     future::BoxFuture,
-    stream::{self, FuturesUnordered},
+    stream::{self, AbortHandle, BoxStream, FuturesUnordered, SelectAll},
 };
 use stentor_engine::feed::wakeups::MAX_STATES;
 use stentor_proto::{
@@ -76,6 +76,9 @@ pub(super) struct Supervisor {
     /// Such runs are paced, since a node's start needs one for every app.
     queued: BTreeSet<(Priority, Job)>,
     starting: VecDeque<(Instant, Job)>,
+    /// The streams of [`Consumer::trigger`].
+    triggers: SelectAll<BoxStream<'static, Job>>,
+    trigger_handles: BTreeMap<Job, AbortHandle>,
 }
 
 impl Supervisor {
@@ -91,6 +94,8 @@ impl Supervisor {
             idle_heads: BTreeMap::new(),
             queued: BTreeSet::new(),
             starting: VecDeque::new(),
+            triggers: SelectAll::new(),
+            trigger_handles: BTreeMap::new(),
         }
     }
 
@@ -125,10 +130,15 @@ impl Supervisor {
                     // The runtime starts a new supervisor.
                     Err(_) => break,
                 },
+                Some(job) = self.triggers.next() => match self.running.get_mut(&job) {
+                    Some(running) => running.is_stale = true,
+                    None => self.start(job, Work::Consume),
+                },
                 () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
             }
         }
         drop(updates);
+        self.triggers.clear();
         self.running.clear();
         while self.tasks.join_next().await.is_some() {}
     }
@@ -177,7 +187,9 @@ impl Supervisor {
             }
             for job in before.iter().filter(|job| !jobs.contains(job)) {
                 self.idle_heads.remove(&(app.clone(), job.kind));
+                self.remove_trigger(job);
             }
+            jobs.iter().for_each(|job| self.update_trigger(job));
             if has_settings && (has_other_kinds || before != jobs || !old.has_settings(&app)) {
                 self.sweeps.push_back((sweep_at, app.clone()));
             }
@@ -189,6 +201,26 @@ impl Supervisor {
                 self.running.entry(job).and_modify(|running| running.is_stale = true);
             }
             self.request_check(app.clone());
+        }
+    }
+
+    fn update_trigger(&mut self, job: &Job) {
+        let Some(consumer) = self.consumer(job.kind).cloned() else { return };
+        let integrations = self.assignment.keys.integrations(&job.app);
+        match consumer.trigger(&self.shared.cluster, &job.app, &job.name, self.shard, &integrations) {
+            None => self.remove_trigger(job),
+            Some(_) if self.trigger_handles.contains_key(job) => {}
+            Some(trigger) => {
+                let ((trigger, handle), job) = (stream::abortable(trigger), job.clone());
+                self.trigger_handles.insert(job.clone(), handle);
+                self.triggers.push(trigger.map(move |()| job.clone()).boxed());
+            }
+        }
+    }
+
+    fn remove_trigger(&mut self, job: &Job) {
+        if let Some(handle) = self.trigger_handles.remove(job) {
+            handle.abort();
         }
     }
 
@@ -218,7 +250,7 @@ impl Supervisor {
         let mut feeds = Vec::new();
         for (app, _) in &checks {
             let integrations = self.assignment.keys.integrations(app);
-            let inboxes = self.assignment.consumers.values().flatten().flat_map(|it| it.inboxes(&integrations));
+            let inboxes = self.assignment.consumers.values().flatten().flat_map(|it| it.inboxes(app, &integrations));
             feeds.push(FeedStateRead { app: app.to_string(), inboxes: inboxes.collect() });
         }
         let (shared, shard, has_wakeups) = (self.shared.clone(), self.shard, self.assignment.has_wakeups);
@@ -260,9 +292,9 @@ impl Supervisor {
                 (Some(_), None) if state.head == UNKNOWN_HEAD => self.start(job, Work::Visit),
                 (Some(_), None) => self.start(job, Work::Open),
                 (Some(consumer), Some(row)) => {
-                    let has_updates = state.has_updates && !consumer.inboxes(&integrations).is_empty();
+                    let has_updates = state.has_updates && !consumer.inboxes(&app, &integrations).is_empty();
                     let idle_head = self.idle_heads.get(&(app.clone(), job.kind)).copied();
-                    if row.saved < state.head || has_updates || consumer.has_work(row, &integrations) {
+                    if row.saved < state.head || has_updates || consumer.has_work(row) {
                         self.start(job, Work::Consume);
                     } else if consumer.has_external_state() && idle_head != Some(state.head) {
                         self.queued
@@ -294,6 +326,10 @@ impl Supervisor {
                 Some(head) => self.idle_heads.insert(key, head),
                 None => self.idle_heads.remove(&key),
             };
+        }
+        // The trigger may have fired after the run's last check for work.
+        if is_stale && self.trigger_handles.contains_key(&job) {
+            self.start(job.clone(), Work::Consume);
         }
         if work != Work::Open || stop.is_none() || self.consumer(job.kind).is_some() {
             self.request_check(job.app);

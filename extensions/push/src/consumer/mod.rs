@@ -69,7 +69,7 @@ impl Consumer for Push {
         if is_active(integrations) { vec![CONSUMER.into()] } else { Vec::new() }
     }
 
-    fn has_work(&self, stored: &FeedConsumerRow, _: &Integrations) -> bool {
+    fn has_work(&self, stored: &FeedConsumerRow) -> bool {
         stored.notes > 0
     }
 
