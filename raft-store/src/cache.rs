@@ -22,7 +22,6 @@ use stentor_proto::{ids::Seq, internal::Split};
 use crate::{
     bounds::Bounds,
     changed_meta::ChangedMeta,
-    changed_users::ChangedUsers,
     conversation_index::{Change, Changes},
     event_blocks::EventRun,
     seqs::Seqs,
@@ -148,7 +147,6 @@ pub(crate) struct Cache {
     pub(crate) seqs: Seqs,
     pub(crate) bounds: Bounds,
     pub(crate) changed_meta: ChangedMeta,
-    pub(crate) changed_users: ChangedUsers,
     /// A write that broke the contract of [`Rows`]: the replica must stop.
     broken: Option<String>,
 }
@@ -168,7 +166,6 @@ impl Cache {
             seqs: Seqs::default(),
             bounds: Bounds::default(),
             changed_meta: ChangedMeta::default(),
-            changed_users: ChangedUsers::default(),
             broken: None,
         }
     }
@@ -367,9 +364,6 @@ impl Cache {
             }
         }
         self.changed_meta.add(&key);
-        if self.changed_users.wants(&key, || self.peek(&key), row.as_ref()) {
-            self.changed_users.add(&key);
-        }
         let change = Change::of(&key, || self.peek(&key), row.as_ref());
         self.dirty.bytes += self.dirty.index.add(change);
         self.dirty.insert(key, row);

@@ -6,6 +6,7 @@
 mod conformance;
 mod conversations;
 mod crash;
+mod directory;
 mod erased;
 mod faults;
 mod figure_history;

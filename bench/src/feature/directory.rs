@@ -48,7 +48,7 @@ pub(super) async fn run(cluster: &mut Local, settings: &DirectorySettings) -> Re
         fill(&Caller::admin(&target)?, filled..size).await?;
         filled = size;
         settle(&target).await?;
-        // The first search after a restart loads the names.
+        // The first search after a restart finds the caches empty.
         target = restart(cluster).await?;
         let reader = Caller::user(&target, "reader").await?;
         let before = resident_mib(&target)?;

@@ -119,7 +119,6 @@ async fn start(
         reads: Gate::new(Policy::READS, "reads", &node.metrics.shed),
         effects,
         idle,
-        names: Default::default(),
         push_attempts: Default::default(),
         owed,
         end,

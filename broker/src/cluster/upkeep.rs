@@ -23,8 +23,6 @@ const ROUND: Duration = Duration::from_secs(1);
 const ACTIVE: Duration = ROUND.saturating_mul(3);
 /// The other parked replicas are looked at every so many rounds.
 const PARKED_ROUNDS: u64 = 10;
-/// Unused tables of names are dropped every so many rounds.
-const NAMES_ROUNDS: u64 = 60;
 /// How long a replica that is just starting is not asked for a checkpoint.
 const STARTING: Duration = Duration::from_millis(100);
 
@@ -56,9 +54,6 @@ pub(crate) async fn rounds(node: Arc<Node>) {
         if node.store.has_lost_a_thread() {
             return node.fail("a thread of the store has panicked");
         }
-        if round.is_multiple_of(NAMES_ROUNDS) {
-            maintain_names(&node);
-        }
         let (mut worst_lag, mut worst_follower) = (0, 0);
         let mut all = node.links.parking.active(&node.replicas, ACTIVE);
         all.iter().for_each(|hosted| _ = at_rest.remove(&hosted.shard));
@@ -85,14 +80,6 @@ pub(crate) async fn rounds(node: Arc<Node>) {
         node.metrics.replication_lag.set(worst_follower as i64);
         node.metrics.purged.set(purged.values().sum::<u64>() as i64);
         open_replicas::mark_initialized(&node).await;
-    }
-}
-
-fn maintain_names(node: &Node) {
-    for hosted in node.replicas.all().iter() {
-        if let Ok(mut names) = hosted.names.try_lock() {
-            names.maintain(&hosted.reader);
-        }
     }
 }
 

@@ -3,7 +3,6 @@
 //! The head row is always read before the access and ban rows. An outsider therefore gets no event that was applied after
 //! the conversation became private, or after a ban.
 
-use stentor_api::search::{Search, fold};
 use stentor_engine::{conversation::public, key::Entity, rows::Row};
 use stentor_proto::{
     ids::{ConversationId, StampMs},
@@ -11,6 +10,7 @@ use stentor_proto::{
     reason::Reason,
     v1::{ConversationState, ListPublicRequest, ListPublicResponse, PublicConversation},
 };
+use stentor_raft_store::directory::{Search, fold};
 
 use super::{
     Context, Query,

@@ -8,7 +8,6 @@ pub(crate) mod follower;
 pub(crate) mod idle;
 pub(crate) mod interest;
 pub(crate) mod leadership;
-pub(crate) mod names;
 pub(crate) mod parked;
 pub(crate) mod replicas;
 pub(crate) mod shard;

@@ -15,9 +15,7 @@ use stentor_raft_store::{ShardReader, types::RaftLogId};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::{
-    batcher::Proposer, control::Control, effects::ShardEffects, idle::Idle, leadership::Leadership, names::Names,
-};
+use super::{batcher::Proposer, control::Control, effects::ShardEffects, idle::Idle, leadership::Leadership};
 use crate::base::raft::{LEASE, Raft};
 
 /// A replica of this broker.
@@ -34,7 +32,6 @@ pub(crate) struct HostedShard {
     pub(crate) reads: stentor_api::overload::Gate,
     pub(crate) effects: Arc<ShardEffects>,
     pub(crate) idle: Arc<Idle>,
-    pub(crate) names: tokio::sync::Mutex<Names>,
     pub(crate) push_attempts: parking_lot::Mutex<stentor_engine::push::attempts::Attempts>,
     /// Its log was given up once when it was so far.
     pub(crate) owed: Option<RaftLogId>,

@@ -26,7 +26,6 @@ mod receipts;
 mod request_memory;
 mod routes;
 pub mod screening;
-pub mod search;
 mod search_route;
 mod services;
 mod table;

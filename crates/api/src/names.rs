@@ -3,6 +3,7 @@
 //! The check applies only to users who do not exist yet. `apply` must not call it, because the Unicode tables change
 //! between builds.
 
+use stentor_engine::text::is_ignorable;
 use unicode_normalization::{UnicodeNormalization, is_nfc};
 use unicode_properties::{GeneralCategory, UnicodeGeneralCategory};
 
@@ -41,13 +42,7 @@ pub fn clean_user(name: &str) -> String {
 
 /// Whether a character takes no room of its own, or draws nothing in it.
 pub(crate) fn is_invisible(c: char) -> bool {
-    // Those of Unicode's property Default_Ignorable_Code_Point that are not in the category of formats, and the blank of
-    // Braille.
-    let is_ignorable = matches!(c,
-        '\u{34f}' | '\u{115f}' | '\u{1160}' | '\u{17b4}' | '\u{17b5}' | '\u{180b}'..='\u{180f}' | '\u{2065}'
-        | '\u{2800}' | '\u{3164}' | '\u{fe00}'..='\u{fe0f}' | '\u{ffa0}' | '\u{fff0}'..='\u{fff8}'
-        | '\u{e0000}'..='\u{e0fff}');
-    is_ignorable || matches!(c.general_category(), GeneralCategory::Format | GeneralCategory::Control)
+    is_ignorable(c) || matches!(c.general_category(), GeneralCategory::Format | GeneralCategory::Control)
 }
 
 #[cfg(test)]

@@ -163,6 +163,15 @@ pub fn name_length(text: &str) -> usize {
     if text.as_bytes().first().is_some_and(is_word) { text[..run].trim_end_matches(['.', '-']).len() } else { 0 }
 }
 
+/// Unicode's Default_Ignorable_Code_Point outside the category of formats, and the blank of Braille. The stored index of
+/// the directory depends on this list.
+pub fn is_ignorable(c: char) -> bool {
+    matches!(c,
+        '\u{34f}' | '\u{115f}' | '\u{1160}' | '\u{17b4}' | '\u{17b5}' | '\u{180b}'..='\u{180f}' | '\u{2065}'
+        | '\u{2800}' | '\u{3164}' | '\u{fe00}'..='\u{fe0f}' | '\u{ffa0}' | '\u{fff0}'..='\u{fff8}'
+        | '\u{e0000}'..='\u{e0fff}')
+}
+
 #[cfg(test)]
 mod tests {
     use EntityKind::{Bold, Code, Link, Mention, Spoiler};

@@ -44,8 +44,13 @@ impl View<'_> {
     pub(super) fn row(&self, key: &RowKey) -> Result<Option<Row>, DbError> {
         match self.layer.rows.get(key) {
             Some(row) => Ok(row.clone()),
-            None => self.snapshot.get(key.as_bytes())?.map(|value| decode(key.as_bytes(), &value)).transpose(),
+            None => self.stored_row(key),
         }
+    }
+
+    /// The row before `layer` is written.
+    pub(super) fn stored_row(&self, key: &RowKey) -> Result<Option<Row>, DbError> {
+        self.snapshot.get(key.as_bytes())?.map(|value| decode(key.as_bytes(), &value)).transpose()
     }
 
     pub(super) fn age(&self, conversation: &Entity, head: &ConversationRow) -> Result<Option<Age>, DbError> {

@@ -12,7 +12,10 @@ use stentor_engine::{
 use stentor_proto::{ids::Seq, internal::ConversationRow};
 
 use super::{keys, listed_head};
-use crate::sieve::ROW_OVERHEAD_BYTES;
+use crate::{
+    directory::{self, listed_name},
+    sieve::ROW_OVERHEAD_BYTES,
+};
 
 /// The changes of one layer of the cache.
 #[derive(Default)]
@@ -21,12 +24,17 @@ pub(crate) struct Changes {
     pub(crate) entries: BTreeMap<Vec<u8>, bool>,
     /// Conversations whose expiry entries may be out of date. The checkpoint recomputes them.
     pub(crate) stale: BTreeSet<Entity>,
+    /// By app, the users whose entries in the directory may be out of date. The checkpoint recomputes them too.
+    pub(crate) users: BTreeMap<String, BTreeSet<String>>,
 }
 
 /// The effect of one write of a row.
+#[derive(Default)]
 pub(crate) struct Change {
     entries: [Option<(Vec<u8>, bool)>; 2],
     stale: Option<Entity>,
+    /// An app and a user.
+    user: Option<(String, String)>,
 }
 
 impl Change {
@@ -50,20 +58,29 @@ impl Change {
                 (differs.then(|| (keys::public(parts.app, parts.id), is_public)), false)
             }
             Kind::ClientScope => return Self::of_scope(key.as_bytes(), &parts, before(), after),
+            Kind::User | Kind::Profile => {
+                if before().map(listed_name) == Some(listed_name(after)) {
+                    return None;
+                }
+                let (app, user) = directory::user_of(&parts)?;
+                return Some(Self { user: Some((app.to_owned(), user.to_owned())), ..Self::default() });
+            }
             Kind::Hold | Kind::Details => (None, true),
             kind if keys::USER_KINDS.contains(&kind) && before().map(|row| row.is_some()) != Some(after.is_some()) => {
                 (Some((keys::user(key.as_bytes(), &parts)?, after.is_some())), false)
             }
             _ => return None,
         };
-        Some(Self { entries: [entry, None], stale: if is_stale { keys::conversation(&parts) } else { None } })
+        let stale = if is_stale { keys::conversation(&parts) } else { None };
+        Some(Self { entries: [entry, None], stale, user: None })
     }
 
     fn of_scope(key: &[u8], parts: &Parts<'_>, before: Option<Option<&Row>>, after: Option<&Row>) -> Option<Self> {
         let (exists, has_ids) = (after.is_some(), has_client_ids(after));
         let user = if before.map(|row| row.is_some()) == Some(exists) { None } else { keys::user(key, parts) };
         let ids = (before.map(has_client_ids) != Some(has_ids)).then(|| (keys::client_ids(key, parts), has_ids));
-        (user.is_some() || ids.is_some()).then(|| Self { entries: [user.map(|it| (it, exists)), ids], stale: None })
+        (user.is_some() || ids.is_some())
+            .then(|| Self { entries: [user.map(|it| (it, exists)), ids], ..Self::default() })
     }
 }
 
@@ -77,7 +94,7 @@ fn affects_expiry(before: &ConversationRow, after: &ConversationRow) -> bool {
 impl Changes {
     /// Records a change, and returns roughly the bytes of memory that it adds.
     pub(crate) fn add(&mut self, change: Option<Change>) -> usize {
-        let Some(Change { entries, stale }) = change else { return 0 };
+        let Some(Change { entries, stale, user }) = change else { return 0 };
         let mut bytes = 0;
         for (entry, exists) in entries.into_iter().flatten() {
             let size = ROW_OVERHEAD_BYTES + entry.len();
@@ -87,13 +104,19 @@ impl Changes {
             let size = ROW_OVERHEAD_BYTES + conversation.as_bytes().len();
             bytes += if self.stale.insert(conversation) { size } else { 0 };
         }
+        if let Some((app, user)) = user {
+            bytes += if self.users.entry(app).or_default().insert(user) { directory::USER_BYTES } else { 0 };
+        }
         bytes
     }
 
     /// Records the changes of a newer layer, and returns roughly the bytes of memory that they add.
     pub(crate) fn extend(&mut self, newer: Self) -> usize {
-        let entries = newer.entries.into_iter().map(|entry| Change { entries: [Some(entry), None], stale: None });
-        let stale = newer.stale.into_iter().map(|stale| Change { entries: [None, None], stale: Some(stale) });
-        entries.chain(stale).map(|change| self.add(Some(change))).sum()
+        let entries =
+            newer.entries.into_iter().map(|entry| Change { entries: [Some(entry), None], ..Change::default() });
+        let stale = newer.stale.into_iter().map(|stale| Change { stale: Some(stale), ..Change::default() });
+        let users = newer.users.into_iter().flat_map(|(app, users)| std::iter::repeat(app).zip(users));
+        let users = users.map(|user| Change { user: Some(user), ..Change::default() });
+        entries.chain(stale).chain(users).map(|change| self.add(Some(change))).sum()
     }
 }

@@ -6,10 +6,11 @@
 //! app expiry   3 │ u8 app_len │ app │ u64 oldest │ key of the head
 //! own expiry   4 │ u64 due │ key of the head
 //! client ids   5 │ key of a scope that has some, without its sub key │ hash of the sub key
+//! names        6 │ see `crate::directory`
 //! public       9 │ u8 app_len │ app │ id
 //! ```
 //!
-//! User and device names appear only as hashes, so an erasure does not have to rewrite the files of the index.
+//! Outside the entries of the directory of users, user and device names appear only as hashes.
 
 use ring::digest::{Context, SHA256};
 use stentor_engine::key::{Entity, Kind, Parts};
@@ -19,6 +20,7 @@ const USER: u8 = 2;
 const APP_EXPIRY: u8 = 3;
 const OWN_EXPIRY: u8 = 4;
 pub(crate) const CLIENT_IDS: u8 = 5;
+pub(crate) const NAMES: u8 = 6;
 const PUBLIC: u8 = 9;
 /// Users choose their names, and a collision would hide one user's conversation from an erasure.
 const HASH_BYTES: usize = 16;

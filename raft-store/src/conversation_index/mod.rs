@@ -1,6 +1,7 @@
 //! The index of a shard's conversations on disk: by id, by user, and by the age of their oldest event. Like the task
 //! index, it is derived from the rows and local to a replica. A checkpoint writes it in the same batch as the rows, and a
-//! replica whose summary is missing or names another checkpoint rebuilds it when it opens.
+//! replica whose summary is missing or names another checkpoint rebuilds it when it opens. It also holds the entries
+//! of [`crate::directory`].
 
 mod age;
 mod changes;
@@ -12,7 +13,7 @@ use foldhash::fast::FixedState;
 use stentor_engine::{
     conversation::public,
     dedup::expiry::has_client_ids,
-    key::{self, Class, Kind, Parts, RowKey, SHARD_AREA, prefix_end},
+    key::{self, Class, Entity, Kind, Parts, RowKey, SHARD_AREA, prefix_end},
     rows::Row,
 };
 use stentor_proto::{
@@ -25,7 +26,7 @@ pub(crate) use self::changes::{Change, Changes};
 use crate::{
     cache::Layer,
     db::{Batch, Db, DbError, KeyRange, Snapshot},
-    logkey,
+    directory, logkey,
     shard::key_range,
 };
 
@@ -33,7 +34,7 @@ const ENTRY_AREA: u16 = SHARD_AREA + 0x10;
 /// Last, so that no entry is the largest key of a flushed table, which RocksDB copies into its MANIFEST.
 const SUMMARY_AREA: u16 = SHARD_AREA + 0x11;
 /// Part of the summary. Raise it when entries are derived differently, so that replicas rebuild them.
-const VERSION: u64 = 2;
+const VERSION: u64 = 3;
 const REBUILD_BATCH_BYTES: usize = 1 << 20;
 
 fn disk_key(area: u16, shard: ShardId, entry: &[u8]) -> Vec<u8> {
@@ -50,7 +51,7 @@ fn put(batch: &mut Batch, key: &[u8], value: &[u8]) {
 }
 
 fn summary(applied: &AppliedRow) -> Vec<u8> {
-    [VERSION, applied.term, applied.index].map(u64::to_le_bytes).concat()
+    [VERSION, directory::unicode_version(), applied.term, applied.index].map(u64::to_le_bytes).concat()
 }
 
 fn decode(key: &[u8], value: &[u8]) -> Result<Row, DbError> {
@@ -126,7 +127,22 @@ pub(crate) fn update(
             put(batch, &disk_key(ENTRY_AREA, shard, &entry), &value);
         }
     }
+    update_users(&view, shard, batch)?;
     put(batch, &disk_key(SUMMARY_AREA, shard, &[]), &summary(applied));
+    Ok(())
+}
+
+fn update_users(view: &View<'_>, shard: ShardId, batch: &mut Batch) -> Result<(), DbError> {
+    for (app, users) in &view.layer.index.users {
+        for user in users {
+            let entity = Entity::user(app, user);
+            let old = directory::read_name(&entity, |key| view.stored_row(key))?;
+            let new = directory::read_name(&entity, |key| view.row(key))?;
+            let [old, new] = [old, new].map(|name| directory::entries(app, user, name.as_deref()));
+            old.difference(&new).for_each(|entry| batch.delete(disk_key(ENTRY_AREA, shard, entry)));
+            new.difference(&old).for_each(|entry| put(batch, &disk_key(ENTRY_AREA, shard, entry), &[]));
+        }
+    }
     Ok(())
 }
 
@@ -189,6 +205,13 @@ fn derive(
     while let Some((key, value)) = rows.item() {
         let bad_key = || DbError::Corrupt(format!("{:?} is not the key of a row", RowKey::from_bytes(key)));
         let parts = Parts::of(key).ok_or_else(bad_key)?;
+        if let Some((app, user)) = directory::user_of(&parts) {
+            let name = directory::read_name(&Entity::user(app, user), |key| view.stored_row(key))?;
+            directory::entries(app, user, name.as_deref()).iter().try_for_each(|entry| emit(entry, &[]))?;
+            let next_user = prefix_end(&key[..key.len() - parts.sub.len() - 1]);
+            rows.seek(next_user);
+            continue;
+        }
         if let Some(next) = seek_from(key, &parts) {
             rows.seek(next);
             continue;
@@ -213,16 +236,17 @@ fn derive(
 
 /// Where the next row with an entry can be at the earliest; `None` if this row can have one.
 fn seek_from(key: &[u8], parts: &Parts<'_>) -> Option<Vec<u8>> {
-    if let Some(next) = key::toward(Class::Conversation, key) {
+    let is_conversation = key::toward(Class::Conversation, key).is_none();
+    if !is_conversation && let Some(next) = key::toward(Class::User, key) {
         return Some(next);
     }
     let entity = &key[..key.len() - parts.sub.len() - 1];
-    match [Kind::Conversation, Kind::Access]
-        .into_iter()
-        .chain(keys::USER_KINDS)
-        .filter(|kind| *kind >= parts.kind)
-        .min()
-    {
+    let kinds = [Kind::Conversation, Kind::Access].into_iter().chain(keys::USER_KINDS);
+    let next = match is_conversation {
+        true => kinds.filter(|kind| *kind >= parts.kind).min(),
+        false => Some(Kind::Profile).filter(|kind| *kind > parts.kind),
+    };
+    match next {
         Some(kind) if kind == parts.kind => None,
         Some(kind) => Some([entity, &[kind as u8]].concat()),
         None => Some(prefix_end(entity)),
@@ -231,7 +255,6 @@ fn seek_from(key: &[u8], parts: &Parts<'_>) -> Option<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
-    use stentor_engine::key::Entity;
     use stentor_proto::internal::{ApplicantRow, BanRow, ClientScopeRow, ParticipantRow, SendStateRow};
 
     use super::*;

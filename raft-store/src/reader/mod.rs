@@ -7,6 +7,7 @@ mod backward;
 mod conversations;
 mod events;
 mod feeds;
+mod names;
 mod tasks;
 mod users;
 

@@ -52,7 +52,7 @@ impl Targets {
         for (shard, stale) in batch {
             let (slots, keys): (Vec<_>, Vec<_>) = stale.keys.iter().partition(|key| key.len() == size_of::<u16>());
             if stale.everything || !slots.is_empty() {
-                // Index and journal have the ids of conversations that were removed.
+                // Index and journal have the ids of conversations that were removed, and the index has users' names.
                 for prefix in [conversation_index::prefix(*shard), changes::prefix(*shard)] {
                     targets.ranges.push((whole(&prefix).0, stale.last_table.unwrap_or(last_table)));
                 }

@@ -14,8 +14,8 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 
 use super::{Handlers, bad_cursor};
-use crate::search::MAX_QUERY_BYTES;
 
+pub(super) const MAX_QUERY_BYTES: usize = 256;
 const DEFAULT_LIMIT: usize = 20;
 const MAX_LIMIT: usize = 50;
 /// Further matches that are fetched to replace suspended users.

@@ -51,7 +51,7 @@ impl Handlers {
         max_bytes: usize,
     ) -> Result<ListPublicResponse, Refusal> {
         Reason::Malformed.at_most("prefix", request.prefix.len(), MAX_CONVERSATION_BYTES, "bytes")?;
-        Reason::Malformed.at_most("query", request.query.len(), crate::search::MAX_QUERY_BYTES, "bytes")?;
+        Reason::Malformed.at_most("query", request.query.len(), super::directory::MAX_QUERY_BYTES, "bytes")?;
         let limit = if request.limit == 0 { limits::LIST_PAGE } else { request.limit.min(limits::LIST_PAGE) };
         let mut parts = self.list_parts(parse_cursor(&request.after)?)?;
         let next = parts.get(SHARDS_PER_CALL).map(ToString::to_string).unwrap_or_default();

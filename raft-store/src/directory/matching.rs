@@ -1,20 +1,16 @@
-//! Matches names and titles against a search. `apply` must not call it, because the Unicode tables change between builds.
+//! Matches names and titles against a search. A change of the folding or of word boundaries needs a new version of the
+//! conversation index.
 
+use stentor_engine::text::is_ignorable;
 use unicode_normalization::UnicodeNormalization;
-use unicode_properties::{GeneralCategoryGroup, UnicodeGeneralCategory};
+use unicode_properties::{GeneralCategory, GeneralCategoryGroup, UnicodeGeneralCategory};
 
-use crate::names::is_invisible;
-
-/// Bytes of a query.
-pub const MAX_QUERY_BYTES: usize = 256;
 /// Characters that are folded. Decomposition can make a text many times longer.
 const MAX_CHARS: usize = 256;
 /// Words of a query that count.
 const MAX_WORDS: usize = 8;
 /// A shorter query matches an id only at its beginning: many ids are UUIDs, whose parts would match by chance.
 const ID_WORD_BYTES: usize = 3;
-/// Bytes of each word that a [`PrefixFilter`] covers.
-const PREFIX_BYTES: usize = 4;
 
 /// How well something matches, the best first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,6 +25,12 @@ pub enum Rank {
     NameWords,
     /// Each word is in the id.
     Id,
+}
+
+/// Identifies the Unicode tables that [`fold`] uses.
+pub(crate) fn unicode_version() -> u64 {
+    let versions = (char::UNICODE_VERSION, unicode_normalization::UNICODE_VERSION, unicode_properties::UNICODE_VERSION);
+    crc32fast::hash(format!("{versions:?}").as_bytes()).into()
 }
 
 /// A text in lower case, without accents and invisible characters, and with one space between its words.
@@ -56,7 +58,8 @@ pub fn fold(text: &str) -> String {
                     folded.push(' ');
                 }
             }
-            _ if is_invisible(c) || c.general_category_group() == GeneralCategoryGroup::Mark => {}
+            _ if matches!(c.general_category(), GeneralCategory::Format | GeneralCategory::Control) => {}
+            _ if is_ignorable(c) || c.general_category_group() == GeneralCategoryGroup::Mark => {}
             _ => folded.push(c),
         }
     }
@@ -74,28 +77,10 @@ fn begins_word(before: &str, first: char) -> bool {
     is_unspaced(first) || before.chars().next_back().is_none_or(|c| c == ' ' || is_unspaced(c))
 }
 
-/// A Bloom filter of the first bytes of words. It lets a scan skip most texts without reading them.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct PrefixFilter(u128);
-
-impl PrefixFilter {
-    /// The filter of a folded name and a folded id.
-    pub fn new(name: &str, id: &str) -> Self {
-        let words = [name, id].into_iter().flat_map(|text| {
-            let starts = text.char_indices().filter(move |&(at, c)| begins_word(&text[..at], c));
-            starts.map(move |(at, _)| &text[at..])
-        });
-        words.fold(Self::default(), Self::with_word)
-    }
-
-    fn with_word(mut self, word: &str) -> Self {
-        let mut hash = 0_u32;
-        for byte in word.bytes().filter(|&byte| byte != b' ').take(PREFIX_BYTES) {
-            hash = (hash ^ u32::from(byte)).wrapping_mul(0x9e37_79b1);
-            self.0 |= 1_u128 << (hash >> 25);
-        }
-        self
-    }
+/// The rest of a folded text from the start of each word.
+pub(super) fn word_suffixes(text: &str) -> impl Iterator<Item = &str> {
+    let starts = text.char_indices().filter(move |&(at, c)| c != ' ' && begins_word(&text[..at], c));
+    starts.map(move |(at, _)| &text[at..])
 }
 
 /// Whether a word of `text` begins with `word`. The match may run on into the next words, as `obrien` does in `o brien`.
@@ -110,30 +95,27 @@ fn has_word(text: &str, word: &str) -> bool {
 /// A folded query.
 #[derive(Debug, Clone)]
 pub struct Search {
-    folded: String,
-    prefixes: PrefixFilter,
+    pub(super) folded: String,
     /// The query has only punctuation.
-    matches_nothing: bool,
+    pub(super) matches_nothing: bool,
 }
 
 impl Search {
     /// An empty query matches everything.
     pub fn new(query: &str) -> Self {
         let folded = fold(query);
-        let prefixes = folded.split(' ').take(MAX_WORDS).fold(PrefixFilter::default(), PrefixFilter::with_word);
-        Self { matches_nothing: folded.is_empty() && !query.trim().is_empty(), folded, prefixes }
+        Self { matches_nothing: folded.is_empty() && !query.trim().is_empty(), folded }
     }
 
-    /// `false` if [`Self::rank`] cannot match the name and id of this filter.
-    #[inline]
-    pub fn may_match(&self, filter: PrefixFilter) -> bool {
-        (self.prefixes.0 & !filter.0) == 0
+    /// The words that count.
+    pub(super) fn words(&self) -> impl Iterator<Item = &str> {
+        self.folded.split(' ').take(MAX_WORDS)
     }
 
     /// Matches a folded name, which may be empty, and a folded id.
     pub fn rank(&self, name: &str, id: &str) -> Option<Rank> {
         let query = self.folded.as_str();
-        let has_words = |text: &str| query.split(' ').take(MAX_WORDS).all(|word| has_word(text, word));
+        let has_words = |text: &str| self.words().all(|word| has_word(text, word));
         if self.matches_nothing {
             None
         } else if !name.is_empty() && name.starts_with(query) {
@@ -152,18 +134,6 @@ mod tests {
 
     fn rank(query: &str, name: &str, id: &str) -> Option<Rank> {
         Search::new(query).rank(&fold(name), &fold(id))
-    }
-
-    #[test]
-    fn the_prefix_filter_passes_every_match_and_skips_other_queries() {
-        let (name, id) = (fold("Seán O'Brien 王小明x Łoś"), fold("u-7f3a_b@example.org"));
-        let (filter, text) = (PrefixFilter::new(&name, &id), format!("{name} {id} obrien sean"));
-        let chars: Vec<char> = text.chars().collect();
-        for part in (1..=chars.len()).flat_map(|length| chars.windows(length)) {
-            let search = Search::new(&String::from_iter(part));
-            assert!(search.may_match(filter) || search.rank(&name, &id).is_none(), "{search:?}");
-        }
-        assert!(!Search::new("nora needle").may_match(filter));
     }
 
     #[test]
