@@ -51,7 +51,11 @@ impl App {
             app.rules = Arc::new(app.config.tokens.clone().unwrap_or_default());
         }
         if has_changed(AppPart::Integrations) || has_changed(AppPart::WordFilters) {
-            app.integrations = Arc::new(decode(parts, &[AppPart::Integrations])?);
+            let mut integrations: Integrations = decode(parts, &[AppPart::Integrations])?;
+            // Decoding reserves at least four of these large entries.
+            integrations.webhooks.shrink_to_fit();
+            integrations.bots.shrink_to_fit();
+            app.integrations = Arc::new(integrations);
             app.with_filters = Arc::default();
             let id = AppId::new(name).ok()?;
             let bots = app.integrations.bots.iter().filter_map(|stored| Caller::of_bot(&id, stored));
