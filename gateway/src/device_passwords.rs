@@ -22,6 +22,7 @@ impl Core {
         user: &UserId,
         password: &str,
     ) -> Result<Caller, Refusal> {
+        self.keys().check_not_paused(app.as_str())?;
         let found = Handlers::new(self.clone()).find_password(app, user, password).await?;
         let (expires_s, stored) =
             found.ok_or_else(|| Reason::Unauthenticated.with("the user or the password is wrong"))?;

@@ -437,6 +437,18 @@ impl Rows for Cache {
         self.seqs.raise_app(app, floor);
     }
 
+    fn is_app_frozen(&self, app: &str) -> bool {
+        self.seqs.frozen_apps.contains(app)
+    }
+
+    fn set_app_frozen(&mut self, app: &str, frozen: bool) {
+        if frozen {
+            Arc::make_mut(&mut self.seqs.frozen_apps).insert(app.to_owned());
+        } else {
+            Arc::make_mut(&mut self.seqs.frozen_apps).remove(app);
+        }
+    }
+
     fn first_slot(&self) -> u16 {
         self.bounds.slots.start
     }

@@ -1,6 +1,9 @@
 //! What a shard knows about the seqs of all its conversations and users together. It is part of the `AppliedRow`.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use stentor_engine::rows::Row;
 
@@ -12,6 +15,8 @@ pub(crate) struct Seqs {
     pub(crate) floor: u64,
     /// See `Rows::app_floor`. Each is above `floor`.
     pub(crate) app_floors: Arc<BTreeMap<String, u64>>,
+    /// The apps that get no seqs; see `Rows::is_app_frozen`.
+    pub(crate) frozen_apps: Arc<BTreeSet<String>>,
     /// The highest counter of a row that was put as a whole, which is how counters skip ahead. `apply` never reads it:
     /// older releases do not record it, so it can differ between replicas.
     pub(crate) highest: u64,

@@ -99,7 +99,7 @@ pub(crate) async fn carry_out(core: &Arc<ShardCore>, parts: &Parts) -> Result<()
     index(core.clone(), parts.clone(), row, open)
 }
 
-/// The child has the parent's members, clock and seq floor.
+/// The child has the parent's members, clock, seq floors and frozen apps.
 fn first_checkpoint(parent: &AppliedRow, slots: &Range<u16>) -> AppliedRow {
     AppliedRow {
         term: 0,

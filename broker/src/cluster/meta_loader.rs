@@ -147,7 +147,14 @@ impl Loader {
         view.backup_ms = row.backup_ms;
         view.lineage = row.lineage;
         view.restoring = row.restoring;
+        for app in view.restoring_apps.keys().chain(&view.frozen_apps) {
+            view.settings.set_bytes(app, AppPart::Paused, None);
+        }
         view.restoring_apps = row.restoring_apps;
+        view.frozen_apps = row.frozen_apps.into_iter().collect();
+        for app in view.restoring_apps.keys().chain(&view.frozen_apps) {
+            view.settings.set_bytes(app, AppPart::Paused, Some(Bytes::new()));
+        }
         view.rescues = row.rescues;
         self.has_cluster = true;
     }

@@ -83,6 +83,8 @@ pub(crate) struct MetaView {
     pub(crate) restoring: u64,
     /// The same for single apps.
     pub(crate) restoring_apps: BTreeMap<String, u64>,
+    /// The apps with a write freeze.
+    pub(crate) frozen_apps: BTreeSet<String>,
     /// Of this shard's log, that the picture shows at least.
     pub(crate) position: u64,
     /// The number of completed rescues.
@@ -120,6 +122,11 @@ impl MetaView {
     /// Whether a restore of the cluster or of this app is unfinished.
     pub(crate) fn is_restoring(&self, app: &[u8]) -> bool {
         self.restoring != 0 || str::from_utf8(app).is_ok_and(|app| self.restoring_apps.contains_key(app))
+    }
+
+    /// Whether an app's background work waits, because of a restore or a freeze.
+    pub(crate) fn is_paused(&self, app: &[u8]) -> bool {
+        self.is_restoring(app) || str::from_utf8(app).is_ok_and(|app| self.frozen_apps.contains(app))
     }
 
     /// The placement's version, that fences callers.
@@ -231,9 +238,9 @@ impl Meta {
         self.0.borrow().as_ref().is_some_and(|view| view.restoring != 0)
     }
 
-    /// The same for one app.
-    pub(crate) fn is_restoring_app(&self, app: &[u8]) -> bool {
-        self.0.borrow().as_ref().is_some_and(|view| view.is_restoring(app))
+    /// See [`MetaView::is_paused`].
+    pub(crate) fn is_paused(&self, app: &[u8]) -> bool {
+        self.0.borrow().as_ref().is_some_and(|view| view.is_paused(app))
     }
 
     pub(crate) fn watch(&self) -> watch::Receiver<Option<Arc<MetaView>>> {

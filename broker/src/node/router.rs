@@ -12,7 +12,7 @@ use stentor_engine::{
 };
 use stentor_proto::{
     Bytes,
-    ids::{BrokerId, ShardId},
+    ids::{BrokerId, META_SHARD, ShardId},
     internal::{
         Command, Heads, HeadsDone, Lookup, LookupDone, NotLeader, Propose, Read, ReadDone, broker_frame::Frame as In,
         gateway_frame::Frame as Out, lookup_done, proposed, read_done,
@@ -122,6 +122,10 @@ pub(crate) async fn propose_run(node: &Node, shard: ShardId, command: Bytes) -> 
             continue;
         }
         let hint = match attempt.map_err(|refusal| fate.tell(refusal))? {
+            // The app is frozen. As an outcome, a task could take the refusal for final.
+            Ok(outcomes) if shard != META_SHARD && outcomes.first() == Some(&Outcome::refused(Reason::Unavailable)) => {
+                return Err(fate.tell(Reason::Unavailable.refusal()));
+            }
             Ok(outcomes) => return Ok(outcomes),
             Err(NotProposed::Overloaded) => return Err(fate.tell(Reason::Overloaded.refusal())),
             Err(NotProposed::NotLeader { leader, .. }) => leader,

@@ -38,10 +38,7 @@ async fn expire_one(node: &Node, hosted: &HostedShard, app: &AppId, bot: &UserId
     let (entity, cutoff_ms) =
         (Entity::user(app.as_str(), bot.as_str()), node.time().reached_ms.saturating_sub(KEPT_MS));
     let (prefix, mut after) = (entity.key(Kind::BotUpdate, &[]), None);
-    while hosted.ready()
-        && !node.meta.is_restoring_app(app.as_str().as_bytes())
-        && hosted.has(app.as_str(), bot.as_str())
-    {
+    while hosted.ready() && !node.meta.is_paused(app.as_str().as_bytes()) && hosted.has(app.as_str(), bot.as_str()) {
         let rows = hosted.reader.scan(prefix.as_bytes(), after.as_ref(), PAGE).await?;
         let is_old = |row: &Row| matches!(row, Row::BotUpdate(update) if update.time_ms < cutoff_ms);
         let Some((last, _)) = rows.into_iter().take_while(|(_, row)| is_old(row)).last() else { break };

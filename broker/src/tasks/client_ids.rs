@@ -72,7 +72,7 @@ async fn conversation(node: &Node, hosted: &HostedShard, entity: &Entity, now_ms
 /// Proposes commands until the scope has no expired id, or one has changed nothing.
 async fn scope(node: &Node, hosted: &HostedShard, key: &RowKey, now_ms: u64) -> Option<()> {
     let (app, mut last) = (app_of(key.as_bytes())?, None);
-    while !node.meta.is_restoring_app(app) {
+    while !node.meta.is_paused(app) {
         let row = hosted.reader.rows(vec![key.clone()]).await.ok()?.pop()?;
         let next = row.and_then(|row| next_command(key, &row, now_ms)).as_ref().map(command::encode);
         let Some(next) = next.filter(|next| last.as_ref() != Some(next)) else { return Some(()) };

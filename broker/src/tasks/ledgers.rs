@@ -37,7 +37,7 @@ async fn expire_one(
     let entity = ledger.entity(app.as_str());
     let prefix = entity.key(ledger.kind(), &[]);
     let mut after = ledger::entry_key(&entity, ledger.kind(), ledger::first_id(cutoff_ms));
-    while hosted.ready() && !node.meta.is_restoring_app(app.as_str().as_bytes()) {
+    while hosted.ready() && !node.meta.is_paused(app.as_str().as_bytes()) {
         let mut rows = hosted.reader.scan(prefix.as_bytes(), Some(&after), AT_ONCE).await?;
         let expired = rows.iter().filter(|(_, row)| upkeep::is_expired(row, cutoff_ms));
         let ids: Vec<u64> = expired.filter_map(|(_, row)| upkeep::id_of(row)).collect();

@@ -79,7 +79,7 @@ async fn conversation(node: &Node, hosted: &HostedShard, head: RowKey) {
 async fn step(node: &Node, hosted: &HostedShard, head: &RowKey) -> Result<bool, NotRead> {
     let meta = node.meta.view().ok_or(Reason::Unavailable)?;
     let parts = Parts::of(head.as_bytes()).ok_or(Reason::Internal)?;
-    if meta.is_restoring(parts.app) {
+    if meta.is_paused(parts.app) {
         return Ok(false);
     }
     let (app, id) = (AppId::new(parts.app).map_err(bad_id)?, ConversationId::new(parts.id).map_err(bad_id)?);

@@ -94,9 +94,9 @@ async fn lead(node: &Node, hosted: &HostedShard) {
     }
 }
 
-/// Whether a task waits for the end of a restore.
+/// Whether a task waits for the end of a restore or a freeze.
 fn is_paused(node: &Node, task: &Task) -> bool {
-    owner(task).is_some_and(|(app, _)| node.meta.is_restoring_app(app))
+    owner(task).is_some_and(|(app, _)| node.meta.is_paused(app))
 }
 
 /// The first `limit` due tasks that are not paused. It sets `scanned` if it skips a long backlog.

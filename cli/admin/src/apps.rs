@@ -1,4 +1,4 @@
-//! `stentor admin apps` and `remove-app`.
+//! `stentor admin apps`, `freeze-app` and `remove-app`.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use stentor_proto::{
     ids::AppId,
     method::admin,
     reason::Reason,
-    v1::{App, ListAppsRequest, RemoveAppRequest},
+    v1::{App, FreezeAppRequest, ListAppsRequest, RemoveAppRequest},
 };
 
 /// Passes over all shards before a removal gives up.
@@ -50,4 +50,12 @@ pub(super) async fn remove(api: &Api, app: String, output: Output) -> Result<(),
         }
     }
     Err(Failure::failed(format_args!("the app still receives data after {MAX_PASSES} passes: stop its writers first")))
+}
+
+/// Starts or ends an app's write freeze.
+pub(super) async fn freeze(api: &Api, app: String, undo: bool, output: Output) -> Result<(), Failure> {
+    AppId::new(&app)?;
+    api.call::<admin::FreezeApp>(FreezeAppRequest { app: app.clone(), undo }).await?;
+    let state = if undo { "not frozen" } else { "frozen" };
+    output.result(&json!({ "app": app, "frozen": !undo }), &format!("the app `{app}` is {state}"))
 }

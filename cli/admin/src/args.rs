@@ -95,6 +95,17 @@ pub enum AdminVerb {
     },
     /// List the apps and the ids of their signing keys
     Apps(ContextArgs),
+    /// Stop an app's writes before it is moved or restored; its clients get a retryable error
+    FreezeApp {
+        #[command(flatten)]
+        context: ContextArgs,
+        /// The app: any for the operator; the caller's own in a cluster without one
+        #[arg(value_name = "APP")]
+        frozen: String,
+        /// End the freeze
+        #[arg(long)]
+        undo: bool,
+    },
     /// Permanently remove an app with its conversations, users and settings
     RemoveApp {
         #[command(flatten)]

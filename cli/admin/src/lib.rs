@@ -102,6 +102,7 @@ async fn execute(AdminArgs { for_app, verb }: AdminArgs, drill: RunDrill, output
             placement::remove_from(&context, &prefix, least, output).await
         }
         AdminVerb::Apps(args) => apps::list(&api(&args)?, output).await,
+        AdminVerb::FreezeApp { context, frozen, undo } => apps::freeze(&api(&context)?, frozen, undo, output).await,
         AdminVerb::RemoveApp { context, removed } => apps::remove(&api(&context)?, removed, output).await,
         AdminVerb::Config(verb) => Box::pin(app_config::run(verb, for_app, output)).await,
         AdminVerb::Push(verb) => Box::pin(push::run(verb, for_app, output)).await,

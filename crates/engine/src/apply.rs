@@ -118,6 +118,10 @@ pub fn apply_command(
         return Ok(());
     }
     match &command.op {
+        Some(op) if rows.is_app_frozen(command::text(&command.app)) && !crate::meta::freeze_app::is_exempt(op) => {
+            out.outcomes.extend(refused(Reason::Unavailable));
+            Ok(())
+        }
         Some(op) if operation::kind(op).1 <= ctx.level => {
             let mut txn = Txn { rows, ctx, records, effects: &mut out.effects, command: &command, feed: None };
             txn.begin_feed(operation::kind(op).0)?;

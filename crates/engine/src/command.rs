@@ -54,6 +54,7 @@ pub use crate::{
     meta::{
         change_broker::{put_broker_state, put_zone},
         fence_brokers::fence_brokers,
+        freeze_app::{freeze_app, mark_frozen},
         join_broker::join_broker,
         mark_initialized::mark_initialized,
         note_backup::note_backup,

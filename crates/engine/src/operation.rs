@@ -191,7 +191,7 @@ operations! {
     NoteBackup
     FenceBrokers RaiseSeqFloor
     Split FinishSplit PutAutoSplit
-    SetRestoreState
+    SetRestoreState FreezeApp
     Receive
     ExpireClientIds
     SetView UpdateProfile Block BlockTold Blocked

@@ -2,7 +2,7 @@
 //! cache, the simulation, or a map in tests). Access never does I/O: a row that is not in memory yields [`NotLoaded`],
 //! and the store loads it and applies the command again.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use stentor_proto::{
     ids::Seq,
@@ -232,6 +232,12 @@ pub trait Rows {
     }
     /// Raises [`Self::app_floor`].
     fn raise_app_floor(&mut self, _app: &str, _: u64) {}
+    /// Whether the shard refuses an app's writes.
+    fn is_app_frozen(&self, _app: &str) -> bool {
+        false
+    }
+    /// Changes [`Self::is_app_frozen`].
+    fn set_app_frozen(&mut self, _app: &str, _: bool) {}
     /// The shard's first slot, under which its feeds are stored.
     fn first_slot(&self) -> u16 {
         0
@@ -255,6 +261,8 @@ pub struct MemoryRows {
     pub seq_floor: u64,
     /// See [`Rows::app_floor`].
     pub app_floors: BTreeMap<String, u64>,
+    /// See [`Rows::is_app_frozen`].
+    pub frozen_apps: BTreeSet<String>,
 }
 
 impl Rows for MemoryRows {
@@ -292,6 +300,18 @@ impl Rows for MemoryRows {
 
     fn raise_seq_floor(&mut self, floor: u64) {
         self.seq_floor = self.seq_floor.max(floor);
+    }
+
+    fn is_app_frozen(&self, app: &str) -> bool {
+        self.frozen_apps.contains(app)
+    }
+
+    fn set_app_frozen(&mut self, app: &str, frozen: bool) {
+        if frozen {
+            self.frozen_apps.insert(app.to_owned());
+        } else {
+            self.frozen_apps.remove(app);
+        }
     }
 
     fn app_floor(&self, app: &str) -> u64 {

@@ -33,7 +33,8 @@ fn name(command: &Command) -> String {
 }
 
 fn is_for_meta_shard(command: &Command) -> bool {
-    command.app.is_empty() && !matches!(command.op, Some(Op::RaiseSeqFloor(_) | Op::Split(_)))
+    let is_freeze = matches!(&command.op, Some(Op::FreezeApp(freeze)) if freeze.in_data_shard);
+    command.app.is_empty() && !is_freeze && !matches!(command.op, Some(Op::RaiseSeqFloor(_) | Op::Split(_)))
 }
 
 fn apply_in_memory(rows: &mut MemoryRows, command: &Command, now_ms: u64) -> Applied {

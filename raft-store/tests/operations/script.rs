@@ -88,6 +88,7 @@ pub fn commands() -> Vec<Command> {
         ("a", "/audit", audit()),
         ("", "", meta()),
         ("", "", vec![op!(RaiseSeqFloor { floor: 1 << 32 })]),
+        ("", "", vec![op!(FreezeApp { app: "b".into(), frozen: true, in_data_shard: true })]),
         ("a", "c", vec![op!(Hold { actor: actor("admin") })]),
         ("", "", vec![op!(Split { child: 2, slot: 8_192 })]),
     ];
@@ -413,6 +414,7 @@ fn meta() -> Vec<Op> {
         op!(NoteBackup { begun_ms: 1 }),
         op!(SetRestoreState { source: 1 }),
         op!(SetRestoreState { source: 1, app: "app".into() }),
+        op!(FreezeApp { app: "b".into(), frozen: true }),
         op!(PutAppConfig { app: "a".into(), config: Some(Box::default()) }),
         op!(PutAppConfig { app: "b".into(), config: Some(Box::default()), restored: true }),
         op!(PutIntegrations { app: "a".into(), integrations: Some(Box::new(message!(Integrations { version: 1 }))) }),

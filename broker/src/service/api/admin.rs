@@ -92,6 +92,7 @@ admin_table! { |api, node, admin, metadata, request|
     PutApp for AppAdmin at meta_leader =>
         apps::put(node, &admin, api.is_confined(&metadata), request.app.unwrap_or_default()).await.map(|()| v1::PutAppResponse {}),
     RemoveApp for AppAdmin => super::remove_app::run(api, &admin, api.is_operator(&metadata), request).await,
+    FreezeApp for Operator => Box::pin(backup::freeze::set(api, &admin, &metadata, request)).await,
     Revoke for AppAdmin => super::push::revoke(api, &admin, request).await,
     RotateGossipKey for Operator =>
         gossip_key::rotate_key(node, &request.client_id).await.map(|()| v1::RotateGossipKeyResponse {}),
@@ -261,6 +262,9 @@ impl Api {
             && let Some(leader) = self.other_meta_leader(&mut metadata)?
         {
             return unary::call_encoded(leader, entry.path, metadata, request).await;
+        }
+        if entry.level == Level::AppAdmin && entry.retry != Retry::Read && entry.path != admin::RemoveApp::PATH {
+            backup::freeze::check_not_frozen(&self.node, &admin.app).map_err(refused)?;
         }
         let call = self.begin_call(&metadata, entry.level, (method, entry.retry), &request);
         let result = (entry.handle)(self, admin, metadata, request).await;

@@ -1,5 +1,6 @@
 //! Exports a shard's rows and restores them. An export contains everything acknowledged before the request.
 
+pub(super) mod freeze;
 pub(super) mod pages;
 pub(super) mod state;
 

@@ -267,6 +267,7 @@ fn merged(view: &MetaView, told: &[Told]) -> StatusResponse {
         backup_ms: view.backup_ms,
         restoring: view.restoring != 0,
         restoring_apps: view.restoring_apps.keys().cloned().collect(),
+        frozen_apps: view.frozen_apps.iter().cloned().collect(),
         cluster_id: view.cluster_id.clone(),
         placement_version: view.version(),
         nodes: nodes.collect(),

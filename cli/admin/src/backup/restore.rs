@@ -168,6 +168,10 @@ pub(super) async fn all(
     if plan.has_gone_on && !words.is_empty() {
         output.notice(&format!("adding {words}"));
     }
+    // Files can take long, and the app's clients must not give up meanwhile.
+    if manifest.app.is_some() && !plan.has_gone_on {
+        cluster.pause_app(manifest.source()).await?;
+    }
     let copied = if mode.wants_files { files::restore((place, manifest), store, None, output).await? } else { None };
     let lacked_keys = plan.state.missing_keys(manifest).next().is_some();
     let own_rules = plan.take_own_rules(cluster);

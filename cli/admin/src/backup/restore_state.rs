@@ -50,6 +50,12 @@ impl Cluster {
         }
     }
 
+    /// Marks the app as being restored, so that its tokens get a retryable error.
+    pub(super) async fn pause_app(&self, source: u64) -> Result<(), Failure> {
+        let request = SetRestoreStateRequest { source, app: self.app.clone(), ..Default::default() };
+        self.api().call::<admin::SetRestoreState>(request).await.map(drop)
+    }
+
     /// Makes all shards skip the seqs that devices may have seen. Unless `source` is 0, it also pauses background work and
     /// waits until all brokers know. False if the cluster is below apply level 5 and can do neither.
     pub(super) async fn begin_restore(&self, source: u64) -> Result<bool, Failure> {

@@ -45,6 +45,7 @@ pub(super) async fn look(args: &ContextArgs) -> Vec<Finding> {
     findings.extend(super::faults::check(&cluster));
     findings.extend(cluster.restoring.then(unfinished_restore));
     findings.extend(cluster.restoring_apps.iter().map(|app| unfinished_app_restore(app)));
+    findings.extend(cluster.frozen_apps.iter().map(|app| frozen_app(app)));
     // It answered somewhere between the two moments.
     findings.push(clocks(&cluster, began + start.elapsed().as_millis() as i64 / 2, start.elapsed()));
     if cluster.shards.iter().any(|shard| shard.shard == META_SHARD.0 && shard.quorum) {
@@ -95,8 +96,15 @@ fn unfinished_restore() -> Finding {
 
 fn unfinished_app_restore(app: &str) -> Finding {
     Finding::new("restore", State::Problem, format!("the restore of the app `{app}` is unfinished")).explained(
-        "The app's timers, list updates and retention wait for its end, and no backups are pruned.",
+        "The app's clients, timers, list updates and retention wait for its end, and no backups are pruned.",
         format!("let it finish, or run it again: stentor admin restore URL --for-app {app}"),
+    )
+}
+
+fn frozen_app(app: &str) -> Finding {
+    Finding::new("freeze", State::Warning, format!("the app `{app}` is frozen")).explained(
+        "Its clients get UNAVAILABLE, and its timers and retention wait.",
+        format!("when its move is complete or cancelled: stentor admin freeze-app {app} --undo"),
     )
 }
 

@@ -15,7 +15,7 @@ use stentor_proto::{
 };
 use stentor_transport::{
     prefix_route::Prefix,
-    token::{Caller, Claims},
+    token::{BadToken, Caller, Claims},
 };
 
 use super::Handlers;
@@ -72,7 +72,11 @@ impl Handlers {
     pub async fn open_slack_address(&self, address: &str) -> Result<(Caller, String), Refusal> {
         let unknown = || Reason::UnknownBot.with("the address names no bot");
         let (number, conversation, mac) = parse(address).ok_or_else(unknown)?;
-        let (app, user) = self.cluster.keys().bot_by_number(number).ok_or_else(unknown)?;
+        let keys = self.cluster.keys();
+        let Some((app, user)) = keys.bot_by_number(number) else {
+            return Err(if keys.has_paused_apps() { BadToken::Paused.into() } else { unknown() });
+        };
+        keys.check_not_paused(app.as_str())?;
         let stored = self.stored_bot(&app, user.as_str())?;
         if stored.signing_key.is_empty() || hmac::verify(&key(&stored), &signed(&conversation), &mac).is_err() {
             return Err(Reason::Unauthenticated.with("the address is altered, or the bot's token was replaced"));

@@ -187,6 +187,7 @@ impl Handlers {
         let unsigned =
             || Reason::Unauthenticated.with("the signature is not the provider's, or its timestamp is not current");
         let app = AppId::new(app).map_err(|_| unsigned())?;
+        self.cluster.keys().check_not_paused(app.as_str())?;
         let (integrations, now_ms) = (self.cluster.integrations(&app), self.cluster.host().wall_ms());
         if !integrations.payment_provider.as_ref().is_some_and(|provider| callback.is_signed_by(provider, now_ms)) {
             return Err(unsigned());

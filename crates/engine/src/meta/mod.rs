@@ -4,6 +4,7 @@
 pub mod access;
 pub(crate) mod change_broker;
 pub(crate) mod fence_brokers;
+pub(crate) mod freeze_app;
 pub(crate) mod join_broker;
 pub(crate) mod mark_initialized;
 pub(crate) mod note_backup;

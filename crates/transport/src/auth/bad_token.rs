@@ -62,6 +62,9 @@ pub enum BadToken {
     /// No broker has returned its user's revocations.
     #[error("the token's revocations cannot be read right now")]
     Unchecked,
+    /// Its app is frozen or being restored.
+    #[error("the app is being moved or restored; try again later")]
+    Paused,
     /// It has the form of a bot's token, and no bot has it.
     #[error("no bot has this token; it may have been replaced")]
     UnknownBot,
@@ -116,7 +119,7 @@ impl From<BadToken> for Refusal {
             BadToken::ScopeRemoved => Reason::MissingScope,
             BadToken::WrongApp => Reason::WrongApp,
             BadToken::Suspended(until_ms) => return Reason::UserSuspended.until(until_ms),
-            BadToken::RulesChanged | BadToken::Unchecked => Reason::Unavailable,
+            BadToken::RulesChanged | BadToken::Unchecked | BadToken::Paused => Reason::Unavailable,
             _ => Reason::Unauthenticated,
         };
         reason.with(bad.to_string())

@@ -5,6 +5,7 @@ mod apps;
 pub mod bot;
 pub mod grant;
 pub mod password;
+mod paused;
 
 use std::{
     ops::{Deref, RangeInclusive},
@@ -149,6 +150,8 @@ pub struct Keys {
     no_app: Arc<apps::App>,
     by_issuer: apps::Index<Arc<str>>,
     by_bot: apps::Index<u64>,
+    /// The number of apps that are frozen or being restored.
+    paused_apps: usize,
     /// Devices come back with the token that they had, and to check it again was a tenth of what that costs a gateway.
     signed: Arc<Signed>,
     development: bool,
@@ -172,6 +175,14 @@ impl Keys {
 
     /// Who the token's bearer is. `now_s` is the wall clock in seconds since the Unix epoch.
     pub fn verify(&self, token: &str, now_s: u64) -> Result<Caller, BadToken> {
+        match self.verify_unpaused(token, now_s) {
+            Ok(caller) => self.check_caller_not_paused(&caller).map(|()| caller),
+            Err(why) if self.may_be_paused(token, why) => Err(BadToken::Paused),
+            Err(why) => Err(why),
+        }
+    }
+
+    fn verify_unpaused(&self, token: &str, now_s: u64) -> Result<Caller, BadToken> {
         if let Some(number) = bot::number_of(token) {
             return self.verify_bot(number, token, now_s);
         }
@@ -197,6 +208,7 @@ impl Keys {
 
     /// Whether a token that was good still is.
     pub fn check(&self, caller: &Caller, now_s: u64) -> Result<(), BadToken> {
+        self.check_caller_not_paused(caller)?;
         if let Some(then) = &caller.bot {
             let now = self.check_bot(caller, &caller.mark.token, now_s)?;
             let has_scopes = then.scopes.iter().all(|scope| now.scopes.contains(scope));

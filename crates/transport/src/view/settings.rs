@@ -62,7 +62,8 @@ impl Settings {
 
     /// The sorted names of all apps, including those of which a restore has added only settings.
     pub fn names(&self) -> Vec<&str> {
-        let mut names: Vec<&str> = self.0.iter().map(|(name, _)| &**name).collect();
+        let apps = self.0.iter().filter(|(_, parts)| parts.keys().any(|part| *part != AppPart::Paused));
+        let mut names: Vec<&str> = apps.map(|(name, _)| &**name).collect();
         names.sort_unstable();
         names
     }

@@ -107,10 +107,19 @@ async fn set_app_restore(
             return Err(Reason::WrongVersion.with(format!("the restores of {MAX_RESTORING_APPS} apps are unfinished")));
         }
     }
+    let is_frozen = view.frozen_apps.contains(app.as_str());
+    if is_frozen && begins && source == 0 {
+        return Err(Reason::WrongVersion.with(format!("the app `{app}` is frozen, so nothing can be merged into it")));
+    }
     if request.skip_seqs {
         Box::pin(skip_seqs(api, Some(app))).await?;
     }
-    router::commit(&api.node, META_SHARD, &command::set_app_restore_state(app, source)).await
+    router::commit(&api.node, META_SHARD, &command::set_app_restore_state(app, source)).await?;
+    // The restore keeps the app's tokens paused from here on.
+    if is_frozen && source != 0 {
+        Box::pin(super::freeze::end(api, app)).await?;
+    }
+    Ok(())
 }
 
 /// The feed's consumers that an app's settings name.

@@ -42,7 +42,11 @@ impl Handlers {
     pub(crate) async fn verify_group_token(&self, token: &str, group: &str) -> Result<AppId, Refusal> {
         let invalid =
             || Reason::Unauthenticated.with("the group's token is wrong or replaced, or the group is deleted");
-        names(token).ok_or_else(invalid)?;
+        let (claimed, name) = names(token).ok_or_else(invalid)?;
+        // The groups of a frozen app still read its feed to the end.
+        if self.group(&claimed, &name).is_none() {
+            self.cluster.keys().check_not_paused(claimed.as_str())?;
+        }
         // A node that does not know the placement yet knows no token either.
         self.feed_shards()?;
         self.feed_instance()?;

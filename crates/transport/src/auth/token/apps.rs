@@ -121,6 +121,8 @@ impl Keys {
         }
         let mut keys = Self { settings: settings.clone(), ..self.clone() };
         for name in changed {
+            let paused = |settings: &Settings| usize::from(settings.bytes(&name, AppPart::Paused).is_some());
+            keys.paused_apps = keys.paused_apps + paused(settings) - paused(&self.settings);
             let (old, parts) = (self.app(&name), settings.0.get(&*name).filter(|it| it.contains_key(&AppPart::Keys)));
             let new = parts.and_then(|parts| old.updated(&name, parts, self.development));
             if parts.is_some() && new.is_none() {

@@ -142,6 +142,24 @@ mod tests {
     }
 
     #[test]
+    fn the_token_of_a_paused_app_is_retryable_also_while_its_bot_is_missing() {
+        let paused = |keys: &Keys, app: &str| {
+            let mut settings = keys.settings().clone();
+            settings.set_bytes(app, stentor_proto::internal::AppPart::Paused, Some(Bytes::new()));
+            keys.updated(&settings).unwrap()
+        };
+        let (token, known, empty) = (token(NUMBER, b"salt", "first"), keys(app("first", |_| {})), Keys::default());
+        let caller = paused(&known, "other").verify(&token, 1).unwrap();
+        assert_eq!(paused(&known, "other").verify(&format!("{token}x"), 1), Err(BadToken::UnknownBot));
+        for keys in [paused(&known, "shop"), paused(&empty, "shop")] {
+            assert_eq!(keys.verify(&token, 1), Err(BadToken::Paused));
+            assert_eq!(keys.check(&caller, 1), Err(BadToken::Paused));
+            assert_eq!(keys.updated(empty.settings()).unwrap().verify(&token, 1), Err(BadToken::UnknownBot));
+        }
+        assert!(paused(&empty, "shop").settings().names().is_empty());
+    }
+
+    #[test]
     fn a_waiting_call_and_a_signed_address_end_with_the_token() {
         let caller = keys(app("first", |_| {})).verify(&token(NUMBER, b"salt", "first"), 1).unwrap();
         let signed = SignedGrant::parse(&grant::sign(&caller, (100, false), "c", "id", b"key")).unwrap();

@@ -122,6 +122,9 @@ impl Keys {
     /// The caller from whose token a verified grant was made, if [`Self::check`] accepts it.
     pub fn grant_caller(&self, signed: &SignedGrant, now_s: u64) -> Result<Caller, BadToken> {
         let (grant, claims) = (&signed.grant, signed.claims.clone());
+        if grant.backend.is_none() && !claims.admin {
+            self.check_not_paused(claims.app.as_str())?;
+        }
         if let Some(bot) = self.bot_of(&claims).filter(|_| grant.backend.is_none()) {
             let has_scope = self.check_bot(&claims, &grant.token, now_s)?.scopes.contains(&BotScope::Files.into());
             return if has_scope { Ok(Caller::clone(bot)) } else { Err(BadToken::ScopeRemoved) };
