@@ -24,6 +24,7 @@ use crate::{
     files::{self, FilesCopied},
     incremental,
     lineage::Lineage,
+    listing,
     manifest::{App, Cursor, Hex, Manifest, Piece, Shard, Totals, What},
     place::{BackupError, Place},
     run::{Store, Writer, entity_of, is_staged, parts_of},
@@ -35,7 +36,7 @@ const SHARDS_AT_ONCE: usize = 4;
 /// How often a shard is tried: its leader may change.
 pub(crate) const ATTEMPTS: u32 = 5;
 pub(crate) const RETRY_DELAY: Duration = Duration::from_secs(1);
-const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+pub(crate) const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 /// A full read puts the events of each finished period into a run of their own, so that the next one finds it unchanged.
 const PERIOD_MS: u64 = 32 * DAY_MS;
 /// The most unfinished conversations that a cursor lists, which is the most that a broker accepts.
@@ -171,6 +172,7 @@ pub async fn create<S: Leaders>(
 ) -> Result<Created, BackupError> {
     let began = Instant::now();
     let lineage = lineage(place, &about).await?;
+    let manifests = place.manifests().await?;
     let (base, foreign) = previous(place, lineage).await?;
     let mut base = base.filter(|base| base.encrypted == place.key.is_some()).unwrap_or_default();
     if options.full || !lineage.made(&base) {
@@ -183,9 +185,7 @@ pub async fn create<S: Leaders>(
     // Below level 6, a rollback to 0.3.0 is possible, which must be able to restore the backup.
     let is_level_6 = !about.access.version.0.is_empty();
     base.cursors.retain(|it| unchanged.contains(&it.shard) && (it.has_push_tokens == is_level_6 || !it.users));
-    let there = place.chunks().await?;
-    let known = base.chunks().filter(|chunk| there.contains_key(*chunk)).cloned().collect();
-    drop(there);
+    let known = listing::reusable(place, &base, (options.full, now_ms)).await?;
     let (stored_bytes, read_bytes) = (AtomicU64::new(0), AtomicU64::new(0));
     let store = Store { place, known: &known, stored_bytes: &stored_bytes };
     let reading = Reading { source, store, base: &base, read_bytes: &read_bytes, now_ms, with_push_tokens: is_level_6 };
@@ -218,10 +218,9 @@ pub async fn create<S: Leaders>(
     // Not this machine's clock: `now_ms` may be the brokers' time.
     manifest.done_ms = now_ms.saturating_add(began.elapsed().as_millis() as u64);
     // Content may have been erased from the backups meanwhile.
-    let there = place.chunks().await?;
-    if let Some(gone) = manifest.chunks().find(|chunk| !there.contains_key(*chunk)) {
+    if let Some(gone) = listing::find_removed(place, &manifest, &known, &manifests).await? {
         let what = "it was removed while the backup was made: make another one".into();
-        return Err(BackupError::Damaged { object: place.chunk(gone).to_string(), what });
+        return Err(BackupError::Damaged { object: place.chunk(&gone).to_string(), what });
     }
     settings::put_manifest(place, &mut manifest).await?;
     Ok(Created { manifest, stored_bytes: stored_bytes.into_inner(), read_bytes: read_bytes.into_inner(), files })

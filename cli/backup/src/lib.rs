@@ -16,6 +16,7 @@ mod files;
 mod forget;
 mod incremental;
 mod lineage;
+mod listing;
 mod manifest;
 mod one_app;
 mod pairs;

@@ -15,6 +15,7 @@ use crate::{
 
 const BACKUPS: &str = "backups";
 const CHUNKS: &str = "chunks";
+const NOTES: &str = "notes";
 pub(crate) const FILE_COPIES: &str = "file-copies";
 /// For one request about a file.
 const FILE_TIMEOUT: Duration = Duration::from_secs(120);
@@ -59,6 +60,8 @@ pub struct Place {
     pub(crate) app: Option<String>,
     /// The copies of files.
     pub(crate) copies: stentor_files::Store,
+    /// Up to this many chunks, every backup lists them.
+    pub(crate) few_chunks: usize,
 }
 
 impl Place {
@@ -73,7 +76,15 @@ impl Place {
             location.map_err(|error| BackupError::Place(error.to_string()))?;
         let copies = stentor_files::Store::open(at).map_err(|error| BackupError::Place(error.to_string()))?;
         let copies = copies.within(FILE_COPIES).with_timeout(FILE_TIMEOUT);
-        Ok(Self { store, prefix, key: None, is_dry_run: false, app: None, copies })
+        Ok(Self {
+            store,
+            prefix,
+            key: None,
+            is_dry_run: false,
+            app: None,
+            copies,
+            few_chunks: crate::listing::FEW_CHUNKS,
+        })
     }
 
     /// False for a folder in which no backup has ever copied a file.
@@ -110,6 +121,19 @@ impl Place {
     /// Where a chunk lies: few files in many folders, for stores that are folders.
     pub(crate) fn chunk(&self, name: &str) -> Path {
         self.path(&[CHUNKS, name.get(..2).unwrap_or_default(), name])
+    }
+
+    /// The path of a note that one command leaves for later ones.
+    pub(crate) fn note(&self, name: &str) -> Path {
+        self.path(&[NOTES, name])
+    }
+
+    pub(crate) async fn exists(&self, at: &Path) -> Result<bool, BackupError> {
+        match self.store.head(at).await {
+            Ok(_) => Ok(true),
+            Err(object_store::Error::NotFound { .. }) => Ok(false),
+            Err(error) => Err(refused(at, &error)),
+        }
     }
 
     pub(crate) async fn put(&self, at: &Path, bytes: Bytes) -> Result<(), BackupError> {

@@ -8,6 +8,7 @@ use std::{
 
 use crate::{
     lineage::Lineage,
+    listing,
     place::{BackupError, Place},
 };
 
@@ -70,13 +71,8 @@ pub async fn prune(
         place.delete(at).await?;
     }
     pruned.removed.dedup();
-    for (name, (at, age)) in place.chunks().await? {
-        if age > UNDER_WAY && !needed.contains(&name) && pruned.damaged.is_empty() {
-            place.delete(&at).await?;
-            pruned.chunks += 1;
-        }
-    }
     if pruned.damaged.is_empty() {
+        pruned.chunks = remove_chunks(place, &needed).await?;
         match Box::pin(crate::files::prune(place, UNDER_WAY)).await {
             // A damaged chunk may be the one that names a copy.
             Ok(_) | Err(BackupError::Damaged { .. }) => {}
@@ -86,7 +82,25 @@ pub async fn prune(
     Ok(pruned)
 }
 
-/// Removes one backup, whoever made it. The next [`prune`] removes its chunks.
+/// Removes the old chunks that are not needed, and returns their number. Many chunks are listed only once a day.
+async fn remove_chunks(place: &Place, needed: &HashSet<String>) -> Result<usize, BackupError> {
+    let (has_many, mut removed) = (needed.len() > place.few_chunks, 0);
+    if has_many && listing::was_pruned_today(place).await? {
+        return Ok(0);
+    }
+    for (name, (at, age)) in place.chunks().await? {
+        if age > UNDER_WAY && !needed.contains(&name) {
+            place.delete(&at).await?;
+            removed += 1;
+        }
+    }
+    if has_many {
+        listing::note_pruned(place).await?;
+    }
+    Ok(removed)
+}
+
+/// Removes one backup, whoever made it. A later [`prune`] removes its chunks.
 ///
 /// # Errors
 /// [`BackupError::Place`] when there is no such backup.

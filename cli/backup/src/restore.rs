@@ -172,9 +172,14 @@ pub(crate) async fn read(place: &Place, piece: &Piece) -> Result<Vec<u8>, Backup
 /// All rows of a chunk, also in a place that is limited to one app.
 pub(crate) async fn read_chunk(place: &Place, name: &str) -> Result<Vec<u8>, BackupError> {
     let at = place.chunk(name);
-    let stored = place.get(&at).await?;
-    chunk::open(place.key.as_deref(), name, &stored)
-        .map_err(|what| BackupError::Damaged { object: at.to_string(), what })
+    let rows = place.get(&at).await.and_then(|stored| {
+        chunk::open(place.key.as_deref(), name, &stored)
+            .map_err(|what| BackupError::Damaged { object: at.to_string(), what })
+    });
+    if matches!(rows, Err(BackupError::Damaged { .. })) {
+        Box::pin(crate::listing::note_damage(place)).await;
+    }
+    rows
 }
 
 /// A conversation or a user whose rows are being read.

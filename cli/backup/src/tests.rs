@@ -186,6 +186,31 @@ async fn old_backups_go_and_what_the_others_need_stays() {
 }
 
 #[tokio::test]
+async fn many_chunks_are_listed_only_daily_or_after_damage_or_an_erasure() {
+    let ((_folder, mut place), model) = (place(), Model::of(&["tea"]));
+    place.few_chunks = 0;
+    let first = back_up(&place, &model, 1_000).await.manifest;
+    let lost = place.chunk(&first.pieces[0].chunk);
+    place.delete(&lost).await.unwrap();
+    assert_eq!(back_up(&place, &model, 2_000).await.stored_bytes, 0);
+
+    let (manifests, reused) = (place.manifests().await.unwrap(), first.chunks().cloned().collect());
+    assert!(listing::find_removed(&place, &first, &reused, &manifests).await.unwrap().is_none());
+    assert!(listing::find_removed(&place, &first, &reused, &[]).await.unwrap().is_some());
+    let none = std::collections::HashSet::new();
+    assert!(listing::find_removed(&place, &first, &none, &manifests).await.unwrap().is_some());
+
+    assert_eq!(verify(&place, &first).await.unwrap().findings.len(), 1);
+    let healed = back_up(&place, &model, 3_000).await.manifest;
+    assert_eq!(verify(&place, &healed).await.unwrap().findings, []);
+    place.delete(&lost).await.unwrap();
+    place.put(&place.note("damaged"), "1".into()).await.unwrap();
+    assert_eq!(back_up(&place, &model, 4_000).await.stored_bytes, 0);
+    let healed = back_up(&place, &model, crate::create::DAY_MS).await.manifest;
+    assert_eq!(verify(&place, &healed).await.unwrap().findings, []);
+}
+
+#[tokio::test]
 async fn a_chunk_that_was_lost_or_damaged_is_stored_again() {
     let ((_folder, place), mut model) = (place(), Model::of(&["tea"]));
     let first = back_up(&place, &model, 1_000).await;
