@@ -6,7 +6,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
-import { type Browser, expect } from "@playwright/test";
+import { type BrowserContext, expect } from "@playwright/test";
 import { test } from "./support/chat.js";
 import { packSdk, ROOT } from "./support/docs.js";
 import { PushBrowser } from "./support/push/browser.js";
@@ -49,16 +49,17 @@ async function follow(files: Record<string, string>): Promise<string> {
 
 const today: Record<string, string> = { "project.sh": project, "start.sh": start, ...Object.fromEntries(printed) };
 for (const { suffix, files } of editions(today, "guide"))
-  test(`the guide's messenger${suffix} has an inbox, files and push notifications`, ({ browser }) =>
-    expectMessenger(browser, files));
+  test(`the guide's messenger${suffix} has an inbox, files and push notifications`, async ({ browser }) => {
+    const context = await browser.newContext({ httpCredentials: { username: "ann", password: "secret" } });
+    await expectMessenger(context, files).finally(() => context.close());
+  });
 
-async function expectMessenger(browser: Browser, files: Record<string, string>): Promise<void> {
+async function expectMessenger(context: BrowserContext, files: Record<string, string>): Promise<void> {
   world = new World();
   await world.up();
   const address = await follow(files);
   expect((await fetch(`${address}session?device=d`)).status).toBe(401);
 
-  const context = await browser.newContext({ httpCredentials: { username: "ann", password: "secret" } });
   const ann = await context.newPage();
   bob = await new PushBrowser(world, address).start({ httpCredentials: { username: "bob", password: "secret" } });
   const page = await bob.context.newPage();

@@ -1,6 +1,6 @@
 // A webhook receiver on loopback. It records each request, and verifies it with npm's `standardwebhooks`.
 
-import { createServer, type Server } from "node:http";
+import { createServer, type IncomingMessage, type Server } from "node:http";
 import { Webhook } from "standardwebhooks";
 import { listen } from "./loopback.js";
 
@@ -33,6 +33,15 @@ export function verifies(secret: string, { body, headers }: Received): boolean {
   }
 }
 
+/** A request without JSON fails the running test, and names its sender. */
+function parse({ method, url, headers }: IncomingMessage, body: string): Payload {
+  try {
+    return JSON.parse(body);
+  } catch {
+    throw new Error(`no JSON in ${method} ${url} from ${headers["user-agent"]}: ${body}`);
+  }
+}
+
 export class Receiver {
   url = "";
   readonly requests: Received[] = [];
@@ -40,7 +49,7 @@ export class Receiver {
   respond: (payload: Payload) => [number, Record<string, string>?] = () => [204];
   readonly #server: Server = createServer(async (request, response) => {
     const body = Buffer.concat(await request.toArray()).toString();
-    const payload: Payload = JSON.parse(body);
+    const payload = parse(request, body);
     const [status, headers] = this.respond(payload);
     this.requests.push({ ...payload, body, headers: request.headers as Received["headers"], atMs: Date.now(), status });
     if (status) response.writeHead(status, headers).end();
