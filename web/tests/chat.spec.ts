@@ -227,7 +227,10 @@ test("nothing that was written is lost: drafts, refusals, a text that is too lon
   await expect(lea.box).toHaveValue("");
 });
 
-test("a message elsewhere is notified, until it is read, unless it is muted", async ({ cluster, visit }) => {
+test("a message elsewhere is notified, until it is read, unless it is muted", { tag: "@full-browser" }, async ({
+  cluster,
+  visit,
+}) => {
   for (const id of ["loud", "quiet", "here"]) await group(cluster, id, "nia", "oli");
   const nia = await visit("nia", { permissions: ["notifications"] });
   await nia.room("quiet").click();

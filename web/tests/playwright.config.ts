@@ -1,5 +1,10 @@
 import { defineConfig } from "@playwright/test";
-import { LAUNCH } from "./support/chromium.js";
+import { HEADLESS_SHELL, LAUNCH } from "./support/chromium.js";
+
+// Notifications, media permissions and profiles need the full browser. So do the documented figures.
+const FULL_BROWSER = process.env.STENTOR_FIGURES
+  ? /./
+  : /@full-browser|\b(calls|guide|media|mini-apps|offline|push|ring|rtc[\w-]*|team)\.spec/;
 
 export default defineConfig({
   testMatch: "*.spec.ts",
@@ -11,8 +16,11 @@ export default defineConfig({
   forbidOnly: true,
   reporter: "list",
   outputDir: process.env.STENTOR_RESULTS ?? "../../test-results",
+  projects: [
+    { name: "full", grep: FULL_BROWSER, use: { launchOptions: LAUNCH } },
+    { name: "shell", grepInvert: FULL_BROWSER, use: { launchOptions: HEADLESS_SHELL } },
+  ],
   use: {
-    launchOptions: LAUNCH,
     actionTimeout: 30_000,
     locale: "en-GB",
     timezoneId: "UTC",

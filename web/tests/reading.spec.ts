@@ -72,7 +72,11 @@ test("a conversation opens at its first unread message, and is read as far as it
   expect(await unread(phone, "news")).toBeGreaterThan(10);
 });
 
-test("nothing is read without the focus, or behind a dialog or a panel", async ({ cluster, connect, visit }) => {
+test("nothing is read without the focus, or behind a dialog or a panel", { tag: "@full-browser" }, async ({
+  cluster,
+  connect,
+  visit,
+}) => {
   await group(cluster, "desk", "writer", "otto");
   const [phone, writer] = [await connect("otto"), await connect("writer")];
   const otto = await visit("otto", { permissions: ["notifications"] });

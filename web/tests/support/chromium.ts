@@ -4,9 +4,13 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import type { LaunchOptions } from "@playwright/test";
 
-function chromium(): string {
+function onPath(program: string): string | undefined {
   const folders = (process.env.PATH ?? "").split(delimiter);
-  const found = folders.map((folder) => join(folder, "chromium")).find((path) => existsSync(path));
+  return folders.map((folder) => join(folder, program)).find((path) => existsSync(path));
+}
+
+function chromium(): string {
+  const found = onPath("chromium");
   if (!found) throw new Error("chromium is not on PATH; on Debian: apt-get install chromium");
   return found;
 }
@@ -41,4 +45,10 @@ export const LAUNCH: LaunchOptions = {
     "--use-fake-device-for-media-stream",
     `--disable-features=${[...PLAYWRIGHT_DISABLED, ...PRELOADS].join(",")}`,
   ],
+};
+
+/** Chromium without its user interface, where it is installed. It needs a third less CPU time. */
+export const HEADLESS_SHELL: LaunchOptions = {
+  ...LAUNCH,
+  executablePath: onPath("chromium-headless-shell") ?? chromium(),
 };

@@ -30,10 +30,12 @@ export async function watch(context: BrowserContext): Promise<string[]> {
 
 /** Fails on what axe-core calls serious or critical, in the light and in the dark scheme. */
 export async function expectAccessible(page: Page): Promise<void> {
-  await page.evaluate(axe.source);
+  if (!(await page.evaluate("'axe' in globalThis"))) await page.evaluate(axe.source);
+  // All rules run. Describing and transferring the elements that pass would take longer than the rules.
+  const run = "axe.run({ preload: false, resultTypes: ['violations'] }).then((results) => results.violations)";
   for (const colorScheme of ["dark", "light"] as const) {
     await page.emulateMedia({ colorScheme });
-    const { violations } = await page.evaluate<axe.AxeResults>("axe.run({ preload: false })");
+    const violations = await page.evaluate<axe.Result[]>(run);
     const serious = violations.filter(({ impact }) => impact === "serious" || impact === "critical");
     const found = serious.flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html} ${node.failureSummary}`));
     expect(found, colorScheme).toEqual([]);
