@@ -1,10 +1,10 @@
 //! Assembles the routes of a node's API port: gRPC, HTTP with JSON, health checks and reflection.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use stentor_proto::DESCRIPTORS;
 use stentor_transport::{
-    connect::{self, BadDescriptors},
+    connect::{self, BadDescriptors, Descriptors},
     grpc::Routes,
 };
 use thiserror::Error;
@@ -48,15 +48,27 @@ fn health_names() -> impl Iterator<Item = &'static str> {
 }
 
 /// Services that cannot be served: a fault of this build.
-#[derive(Debug, Error)]
+#[derive(Debug, Clone, Error)]
 pub enum BadServices {
     /// For HTTP with JSON.
     #[error(transparent)]
     Connect(#[from] BadDescriptors),
     /// For reflection.
     #[error("reflection cannot be served: {0}")]
-    Reflection(#[from] tonic_reflection::server::Error),
+    Reflection(#[from] Arc<tonic_reflection::server::Error>),
 }
+
+/// The reflection services and the descriptors. Decoding is slow, so all nodes of a process share them.
+static SCHEMA: LazyLock<Result<(Routes, Descriptors), BadServices>> = LazyLock::new(|| {
+    let sets = [DESCRIPTORS, tonic_health::pb::FILE_DESCRIPTOR_SET];
+    let reflection = || {
+        let builder = tonic_reflection::server::Builder::configure();
+        sets.iter().fold(builder, |builder, &set| builder.register_encoded_file_descriptor_set(set))
+    };
+    let v1 = reflection().build_v1().map_err(Arc::new)?;
+    let v1alpha = reflection().build_v1alpha().map_err(Arc::new)?;
+    Ok((Routes::new(v1).add_service(v1alpha), Descriptors::decode(&sets)?))
+});
 
 /// What an API port serves: the calls, what the node has beside them, health and reflection; and who reports the health.
 ///
@@ -64,12 +76,9 @@ pub enum BadServices {
 /// See [`BadServices`].
 pub fn routes(handlers: Handlers, beside: impl FnOnce(Routes) -> Routes) -> Result<(Routes, Health), BadServices> {
     let (reporter, health) = tonic_health::server::health_reporter();
-    let sets = [DESCRIPTORS, tonic_health::pb::FILE_DESCRIPTOR_SET];
-    let reflection = || {
-        let builder = tonic_reflection::server::Builder::configure();
-        sets.iter().fold(builder, |builder, &set| builder.register_encoded_file_descriptor_set(set))
-    };
-    let routes = Routes::new(Api::<0>(handlers.clone()))
+    let (reflection, descriptors) = SCHEMA.clone()?;
+    let routes = reflection
+        .add_service(Api::<0>(handlers.clone()))
         .add_service(Api::<1>(handlers.clone()))
         .add_service(Api::<2>(handlers.clone()))
         .add_service(Api::<3>(handlers.clone()))
@@ -84,8 +93,6 @@ pub fn routes(handlers: Handlers, beside: impl FnOnce(Routes) -> Routes) -> Resu
         .add_service(Api::<12>(handlers.clone()))
         .add_service(Api::<13>(handlers.clone()))
         .add_service(Api::<{ SERVICES.len() - 1 }>(handlers.clone()))
-        .add_service(health)
-        .add_service(reflection().build_v1()?)
-        .add_service(reflection().build_v1alpha()?);
-    Ok((connect::in_front_of(beside(routes), &sets, PAGES, Arc::new(handlers))?, Health(reporter)))
+        .add_service(health);
+    Ok((connect::in_front_of(beside(routes), descriptors, PAGES, Arc::new(handlers)), Health(reporter)))
 }

@@ -59,22 +59,33 @@ const JSON_LINES: &str = "application/jsonl";
 pub struct ReadsJson;
 
 /// Descriptors that cannot be used: whoever made them is at fault.
-#[derive(Debug, Error)]
+#[derive(Debug, Clone, Error)]
 #[error("service descriptors cannot be used: {0}")]
 pub struct BadDescriptors(String);
 
-/// Puts the protocol in front of gRPC services. `descriptors` are encoded sets of files that have them all. `pages` are calls that
-/// are also a plain GET, with the path of each: its query has the fields of the request.
+/// Decoded service descriptors; cheap to clone.
+#[derive(Clone)]
+pub struct Descriptors(DescriptorPool);
+
+impl Descriptors {
+    /// Decodes file descriptor sets.
+    pub fn decode(sets: &[&[u8]]) -> Result<Self, BadDescriptors> {
+        let mut pool = DescriptorPool::new();
+        for &set in sets {
+            pool.decode_file_descriptor_set(set).map_err(|error| BadDescriptors(error.to_string()))?;
+        }
+        Ok(Self(pool))
+    }
+}
+
+/// Puts the protocol in front of gRPC services, which must all be in the descriptors. `pages` are calls that are also a plain
+/// GET, with the path of each: its query has the fields of the request.
 pub fn in_front_of(
     routes: Routes,
-    descriptors: &[&[u8]],
+    Descriptors(pool): Descriptors,
     pages: &[(&str, &'static str)],
     gate: Arc<dyn Gate>,
-) -> Result<Routes, BadDescriptors> {
-    let mut pool = DescriptorPool::new();
-    for &set in descriptors {
-        pool.decode_file_descriptor_set(set).map_err(|error| BadDescriptors(error.to_string()))?;
-    }
+) -> Routes {
     let methods = pool.services().flat_map(|service| service.methods().collect::<Vec<_>>());
     let methods = Arc::new(methods.map(|method| (path(&method), method)).collect());
     let connect = Connect { grpc: routes.prepare().into_axum_router(), methods, gate };
@@ -88,7 +99,7 @@ pub fn in_front_of(
         let connect = connect.clone();
         router = router.route(path, get(move |page: Request<Body>| connect.clone().call(as_call(page, call))));
     }
-    Ok(Routes::from(router.fallback_service(connect)))
+    Routes::from(router.fallback_service(connect))
 }
 
 /// The call that a page stands for.

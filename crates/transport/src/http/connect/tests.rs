@@ -54,10 +54,8 @@ fn health() -> (HealthReporter, Routes) {
 
 fn health_within(budget: MemoryBudget) -> (HealthReporter, Routes) {
     let (reporter, health) = health_reporter();
-    (
-        reporter,
-        in_front_of(Routes::new(health), &[FILE_DESCRIPTOR_SET], &[("/health", CHECK)], Arc::new(budget)).unwrap(),
-    )
+    let descriptors = Descriptors::decode(&[FILE_DESCRIPTOR_SET]).unwrap();
+    (reporter, in_front_of(Routes::new(health), descriptors, &[("/health", CHECK)], Arc::new(budget)))
 }
 
 fn post(path: &str, headers: &[(&str, &str)], body: impl Into<Body>) -> Request<Body> {
