@@ -23,14 +23,15 @@ pub use self::{
 /// How long a condition may take. Only a fault reaches it, also on a small and busy machine.
 pub const DEADLINE: Duration = Duration::from_secs(120);
 
-/// Waits for a condition.
+/// Waits for a condition. A slow one, such as a command, is polled less often, which leaves CPU time to the cluster.
 pub fn eventually<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + 2 * DEADLINE;
     loop {
+        let began = Instant::now();
         if let Some(value) = condition() {
             return value;
         }
         assert!(Instant::now() < deadline, "never: {what}");
-        std::thread::sleep(Duration::from_millis(20));
+        std::thread::sleep((2 * began.elapsed()).clamp(Duration::from_millis(20), Duration::from_millis(250)));
     }
 }

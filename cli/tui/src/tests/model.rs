@@ -319,8 +319,12 @@ fn what_is_kept_of_a_conversation_is_bounded_and_comes_again() {
     assert_eq!(window(&chat), (301, 400));
     chat.model.open(&id("c"));
     // Somebody scrolls up while more comes than is kept: the end is let go.
-    for seq in 401..=30_000 {
-        streamed(&mut chat, seq, "bob", false);
+    for seq in 401..=30_000_u64 {
+        chat.model.conversations.get_mut("c").unwrap().streamed(message(seq, "bob", &format!("m{seq}")), false);
+        // Each tick lays out the screen, which is slow.
+        if seq <= 500 || seq.is_multiple_of(100) {
+            chat.online();
+        }
         if seq == 500 {
             chat.press(KeyCode::PageUp);
         }
