@@ -6,8 +6,8 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . scripts/env.sh || exit 1
-log=$(mktemp) aside=$(mktemp) times=$(mktemp)
-trap 'rm -f "$log" "$aside" "$times"' EXIT
+log=$(mktemp) aside=$(mktemp) lints=$(mktemp) clippy=$(mktemp) times=$(mktemp)
+trap 'rm -f "$log" "$aside" "$lints" "$clippy" "$times"' EXIT
 part=${1:-all}
 
 stages_ok=0
@@ -34,12 +34,11 @@ rust_tests() {
   return "$status"
 }
 
-# Tests of documented deadlines run alone. Without root, the tests that need it count as skipped.
+# Without root, the tests that need it count as skipped. They are first, since Clippy later holds Cargo's lock.
 tests_in_parallel() {
-  local status
-  rust_tests -E 'not test(_in_time)'
-  status=$?
+  local status=0
   [ "$(id -u)" != 0 ] || rust_tests --run-ignored only -E 'test(_as_root)' || status=1
+  rust_tests -E 'not test(_in_time)' || status=1
   return "$status"
 }
 
@@ -59,19 +58,22 @@ demo() {
 }
 
 builds_and_lints() {
+  local status=0
   nice -n 19 tests/released.sh build
-  nice -n 19 tests/phones.sh kotlin >/dev/null
-  nice -n 19 scripts/verify.sh
+  nice -n 19 scripts/cargo.sh test --doc || status=1
+  nice -n 19 scripts/cargo.sh test --quiet --test cli -- --ignored --exact api::cases::write_table >/dev/null || status=1
+  nice -n 19 tests/phones.sh kotlin >/dev/null || status=1
+  nice -n 19 scripts/verify.sh without-clippy || status=1
+  return "$status"
 }
 
-# The tests often wait, so the lints and two more builds use the idle CPU.
-tests_and_lints() {
-  { [ "$part" != all ] || builds_and_lints; } >"$aside" 2>&1 &
-  local job=$! status=0
-  tests_in_parallel || status=1
-  wait "$job" || status=1
-  cat "$aside"
-  return "$status"
+wait_for() { while kill -0 "$1" 2>/dev/null; do sleep 1; done; }
+
+# join_job NAME PID OUTPUT: the rest of a background job as a stage.
+join_job() {
+  stage "$1" wait_for "$2"
+  wait "$2" || stages_ok=1
+  tee -a "$log" <"$3"
 }
 
 # Each of these stages leaves a core idle, so they run in two lanes. Those that write the TypeScript SDK share one.
@@ -81,12 +83,12 @@ sdks_and_deploy_files() {
     stage "deploy files" tests/deploy-check.sh
     stage XMPP tests/xmpp.sh scenarios --ignore test_operations.py
     stage "other languages" tests/clients.sh
+    stage demo demo
+    stage reference scripts/reference.sh check
+    stage "soak driver" tests/soak.sh
     exit "$stages_ok"
   } >"$aside" 2>&1 &
   local job=$!
-  stage demo demo
-  stage reference scripts/reference.sh check
-  stage "soak driver" tests/soak.sh
   stage "uploads and downloads" tests/files.sh --small
   stage "backend SDKs" tests/backends.sh test
   stage "OpenID Connect" tests/oidc.sh
@@ -96,18 +98,41 @@ sdks_and_deploy_files() {
   tee -a "$log" <"$aside"
 }
 
-if stage build scripts/cargo.sh test --tests --no-run; then
-  if [ "$part" != clients ]; then
-    stage "Rust tests and lints" tests_and_lints
-    stage "deadline tests" rust_tests -E 'test(_in_time)'
-    stage "fsync counter" fsync_counter
-    stage "doc tests" scripts/cargo.sh test --doc
-  fi
-  if [ "$part" != rust ]; then
-    sdks_and_deploy_files
-    stage browser scripts/web.sh test
-  fi
-fi
+# Tests of documented deadlines run alone, after the build's files have reached the disk.
+tests_alone() {
+  sync
+  stage "deadline tests" rust_tests -E 'test(_in_time)'
+  stage "fsync counter" fsync_counter
+}
+
+test_rust() {
+  tests_alone
+  stage "Rust tests" tests_in_parallel
+  stage "doc tests" scripts/cargo.sh test --doc
+}
+
+test_clients() {
+  sdks_and_deploy_files
+  stage browser scripts/web.sh test
+}
+
+# Tests often wait, so the other builds and the lints use the idle CPU. Clippy may continue until the last test ends.
+test_all() {
+  tests_alone
+  builds_and_lints >"$lints" 2>&1 &
+  local lints_job=$!
+  { wait_for "$lints_job" && nice -n 19 scripts/verify.sh clippy; } >"$clippy" 2>&1 &
+  local clippy_job=$!
+  stage "Rust tests" tests_in_parallel
+  join_job "rest of the doc tests and lints" "$lints_job" "$lints"
+  # With these paths, no client test waits for Cargo's lock.
+  export STENTOR_BIN=${STENTOR_BIN:-$CARGO_TARGET_DIR/debug/stentor} STENTOR_CASES=$CARGO_TARGET_DIR/tmp/cases.json
+  export STENTOR_FFI=${STENTOR_FFI:-$CARGO_TARGET_DIR/debug/libstentor_ffi.so}
+  test_clients
+  join_job "rest of Clippy" "$clippy_job" "$clippy"
+}
+
+if stage build scripts/cargo.sh test --tests --no-run; then "test_$part"; fi
 
 [ "$part" = clients ] || echo "The slowest Rust tests:"
 sed -nE 's/^ +PASS \[ *([0-9.]+)s\] +(\([ 0-9/]+\) )?/\1 s  /p' "$log" | sort -rn | head -n 20

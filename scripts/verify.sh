@@ -1,21 +1,22 @@
 #!/usr/bin/env bash
 # Read-only checks of the source: format, lints, dependencies. Prints one `ok` or `FAILED` line for each and ends with
-# the count of those that failed as its exit code.
+# the count of those that failed as its exit code. The argument `clippy` or `without-clippy` selects a part.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . scripts/env.sh || exit 1
 . scripts/steps.sh
 
-step format cargo fmt --all --check
-step "format, lints and types of TypeScript" scripts/web.sh check
-step "WebAssembly module is current" scripts/wasm.sh check
-step "one feature set" scripts/features.sh
-step "Dockerfile's Rust version" scripts/oldest-rust.sh tag
-step "ignored tests and features have soak steps" python3 tests/soak/covered.py
-step "lints of C" cc -c -o /dev/null -O1 -Wall -Wextra -Werror chaos/src/cluster/table/shim.c
-scripts/lint-scripts.sh || failed=$((failed + 1))
-scripts/phones.sh check || failed=$((failed + 1))
-step dependencies scripts/deny.sh
-# Clippy is last: in `make test`, the last step outlasts the Rust tests, and Clippy keeps every core busy.
-step lints scripts/cargo.sh clippy --all-targets --quiet -- -D warnings
+if [ "${1:-}" != clippy ]; then
+  step format cargo fmt --all --check
+  step "format, lints and types of TypeScript" scripts/web.sh check
+  step "WebAssembly module is current" scripts/wasm.sh check
+  step "one feature set" scripts/features.sh
+  step "Dockerfile's Rust version" scripts/oldest-rust.sh tag
+  step "ignored tests and features have soak steps" python3 tests/soak/covered.py
+  step "lints of C" cc -c -o /dev/null -O1 -Wall -Wextra -Werror chaos/src/cluster/table/shim.c
+  scripts/lint-scripts.sh || failed=$((failed + 1))
+  scripts/phones.sh check || failed=$((failed + 1))
+  step dependencies scripts/deny.sh
+fi
+[ "${1:-}" = without-clippy ] || step lints scripts/cargo.sh clippy --all-targets --quiet -- -D warnings
 exit "$failed"
