@@ -222,6 +222,10 @@ fn is_fully_replicated(cluster: &Processes) {
     cluster.run(&["admin", "rebalance"], b"").well();
 }
 
+fn is_found(cluster: &Processes, word: &str) -> bool {
+    cluster.run(&["search", word, "--user", "bob", "--json"], b"").stdout.contains(word)
+}
+
 fn five_brokers() -> Processes {
     Processes::with(&["--brokers", "5", "--gateways", "1", "--shards", &SHARDS.to_string()])
 }
@@ -237,8 +241,11 @@ async fn two_of_three_brokers_are_lost_with_messages_that_the_survivor_lacks() {
     const LOST: &[&str] = &["broker-2", "broker-3"];
     let cluster = Processes::up(1, SHARDS);
     let mut load = Load::start(&cluster).await;
+    let talk = load.conversations[0].clone();
+    let seq = send(&load.ann, &load.seen, &talk, "original".into()).await.unwrap();
+    wait_until("the message is indexed", || is_found(&cluster, "original"));
     assert_eq!(refusal(&cluster, "broker-2"), "BROKER_IN_USE");
-    // From here on everything is lost: messages, a conversation, a session, cursors and a change of the meta shard.
+    // From here on everything is lost: messages, an edit, a conversation, a session, cursors and a change of the meta shard.
     cluster.run(&["cluster", "kill", "broker-1"], b"").well();
     load.continues();
     load.create("late").await;
@@ -247,6 +254,8 @@ async fn two_of_three_brokers_are_lost_with_messages_that_the_survivor_lacks() {
     load.is_received("late", lost_seq);
     cluster.run(&["admin", "rotate-gossip-key"], b"").well();
     load.continues();
+    cluster.run(&["message", "edit", &talk, &seq.to_string(), "edited", "--user", "ann"], b"").well();
+    wait_until("the edit is indexed", || is_found(&cluster, "edited"));
     destroy(&cluster, LOST);
 
     let survivor = start(&cluster, "broker-1");
@@ -275,6 +284,7 @@ async fn two_of_three_brokers_are_lost_with_messages_that_the_survivor_lacks() {
 
     old_directories_are_fenced(&cluster, LOST);
     is_fully_replicated(&cluster);
+    wait_until("search has undone the lost edit", || is_found(&cluster, "original"));
     // The new replicas have the data, the votes and the floor.
     cluster.run(&["cluster", "stop", "broker-1"], b"").well();
     load.continues();

@@ -146,6 +146,7 @@ pub struct ShardFeed {
     progress: Progress,
     position: u64,
     with_content: bool,
+    expires_at_floor: bool,
     round_ms: Option<NonZeroU64>,
     /// Whether the last read has moved the position.
     has_advanced: bool,
@@ -163,6 +164,7 @@ impl ShardFeed {
             progress,
             position: saved,
             with_content: false,
+            expires_at_floor: false,
             round_ms: None,
             has_advanced: false,
             caught_up: None,
@@ -225,6 +227,12 @@ impl ShardFeed {
         self.with_content = on;
     }
 
+    /// Makes [`Self::next`] fail with `FEED_EXPIRED` at a position from before a rescue or a restore, which can have undone
+    /// entries that the consumer has handled.
+    pub fn expire_at_seq_floor(&mut self) {
+        self.expires_at_floor = true;
+    }
+
     /// Makes [`Self::next`] read new entries only once per interval, together with the node's other shards. Their requests then
     /// share wake-ups and writes. A backlog is read without waiting.
     pub fn read_in_rounds(&mut self, interval: Duration) {
@@ -260,7 +268,10 @@ impl ShardFeed {
                     None => sleep_until(read_at + LINGER).await,
                 }
             }
-            let FeedBatch { mut items, next, head, .. } = self.read(Some(self.position), max_entries.max(1)).await?;
+            let FeedBatch { mut items, next, head, seq_floor, .. } = self.read(Some(self.position), max_entries.max(1)).await?;
+            if self.expires_at_floor && self.position < seq_floor {
+                return Err(Reason::FeedExpired.with("the shard was rescued or restored"));
+            }
             let before = self.position;
             (self.position, self.has_advanced) = (next.max(before), next > before);
             self.caught_up = (self.position >= head || self.position == before).then(Instant::now);

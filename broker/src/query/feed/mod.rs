@@ -44,6 +44,7 @@ pub(crate) struct Feed<'a> {
     pub(crate) row: FeedRow,
     pub(crate) consumers: FeedConsumersRow,
     head: u64,
+    floor: u64,
 }
 
 impl<'a> Feed<'a> {
@@ -56,7 +57,7 @@ impl<'a> Feed<'a> {
         let mut rows = hosted.reader.rows(vec![keys.head(), keys.consumers()]).await?.into_iter();
         let row = if let Some(Some(Row::Feed(row))) = rows.next() { *row } else { FeedRow::default() };
         let consumers = if let Some(Some(Row::FeedConsumers(row))) = rows.next() { row } else { Default::default() };
-        Ok(Feed { hosted, app, slots, keys, head: feed::head(&row, floor), row, consumers })
+        Ok(Feed { hosted, app, slots, keys, head: feed::head(&row, floor), floor, row, consumers })
     }
 
     fn consumer(&self, name: &str) -> Result<&FeedConsumerRow, NotRead> {
@@ -216,6 +217,7 @@ impl Query for FeedRead {
             first_slot: feed.slots.start.into(),
             end_slot: feed.slots.end.into(),
             version,
+            seq_floor: feed.floor,
         };
         if self.max_entries > 0 {
             let (spans, next) = feed.spans(cx.router, batch.next, self.max_entries.min(MAX_ITEMS).into()).await?;

@@ -37,7 +37,7 @@ pub(super) async fn change(
         return Err(Reason::Malformed.with("`enabled` or `rebuild` must be set"));
     }
     integrations::change(api, app, |all| {
-        let settings = changed(all.search.clone().unwrap_or_default(), request)?;
+        let settings = changed(all.search.clone().unwrap_or_default(), request, api.node.wall_ms())?;
         all.search = Some(settings).filter(|settings| *settings != SearchSettings::default());
         Ok(())
     })
@@ -49,14 +49,15 @@ pub(super) async fn change(
     Ok(ChangeSearchResponse {})
 }
 
-fn changed(mut settings: SearchSettings, request: &ChangeSearchRequest) -> Result<SearchSettings, Refusal> {
+fn changed(mut settings: SearchSettings, request: &ChangeSearchRequest, now_ms: u64) -> Result<SearchSettings, Refusal> {
     let off = request.enabled.map_or(settings.off, |enabled| !enabled);
     if off && request.rebuild {
         return Err(Reason::SearchOff.refusal());
     }
     let is_repeat = !request.client_id.is_empty() && request.client_id == settings.client_id;
     if (settings.off && !off) || (request.rebuild && !is_repeat) {
-        settings.generation = settings.generation.saturating_add(1);
+        // The clock keeps it above a generation that the index has and a rescue has lost.
+        settings.generation = settings.generation.saturating_add(1).max(now_ms);
         settings.client_id.clone_from(&request.client_id);
     }
     Ok(SearchSettings { off, ..settings })
@@ -71,12 +72,12 @@ mod tests {
         let mut settings = SearchSettings::default();
         let mut step = |enabled, rebuild, client_id: &str| {
             let request = ChangeSearchRequest { enabled, rebuild, client_id: client_id.into() };
-            settings = changed(settings.clone(), &request).ok()?;
+            settings = changed(settings.clone(), &request, 100).ok()?;
             Some((settings.off, settings.generation))
         };
         assert_eq!(step(Some(true), false, "a"), Some((false, 0)));
-        assert_eq!([step(None, true, "b"), step(None, true, "b")], [Some((false, 1)); 2]);
-        assert_eq!([step(Some(false), false, "c"), step(None, true, "d")], [Some((true, 1)), None]);
-        assert_eq!([step(Some(true), false, "e"), step(Some(true), false, "f")], [Some((false, 2)); 2]);
+        assert_eq!([step(None, true, "b"), step(None, true, "b")], [Some((false, 100)); 2]);
+        assert_eq!([step(Some(false), false, "c"), step(None, true, "d")], [Some((true, 100)), None]);
+        assert_eq!([step(Some(true), false, "e"), step(Some(true), false, "f")], [Some((false, 101)); 2]);
     }
 }

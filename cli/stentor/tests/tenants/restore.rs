@@ -27,6 +27,10 @@ fn listed(cluster: &Processes, app: &str, user: &str) -> usize {
     signed(cluster, app, &format!("conversation list --user {user} --json")).well().rows().len()
 }
 
+fn is_found(cluster: &Processes, app: &str, word: &str) -> bool {
+    signed(cluster, app, &format!("search {word} --user bob --json")).stdout.contains(word)
+}
+
 /// The stored bytes of an app's conversations and users.
 async fn rows(cluster: &Processes, app: &str) -> Vec<u8> {
     let (mut admin, mut rows) = (AdminClient::new(cluster.channel("broker-1")), Vec::new());
@@ -138,10 +142,13 @@ async fn one_of_three_apps_is_restored_under_load_and_the_others_are_unchanged()
         signed(&cluster, app, "admin suspend mallory").well();
     }
     let [quiet, busy, oops] = apps.map(|app| token_of(&cluster, app, "--admin"));
+    let seq = first(&cluster, "oops", "send tea original --user bob")["seq"].take();
     first(&cluster, "operator", &format!("admin backup create {place}"));
+    signed(&cluster, "oops", &format!("message edit tea {seq} edited --user bob")).well();
     first(&cluster, "oops", "conversation create --id later");
     let lost = [send(&cluster, &oops, "tea").await, send(&cluster, &oops, "later").await];
     let (quiet_seq, mut busy_seq) = (send(&cluster, &quiet, "tea").await, send(&cluster, &busy, "tea").await);
+    wait_until("the edit is indexed", || is_found(&cluster, "oops", "edited"));
     let bob = token_of(&cluster, "oops", "--user bob --device phone");
     let (mut device, welcome) = greeted(&cluster, "gateway-1", bob.clone()).await;
     welcome.unwrap();
@@ -180,5 +187,6 @@ async fn one_of_three_apps_is_restored_under_load_and_the_others_are_unchanged()
     assert_eq!(send(&cluster, &quiet, "tea").await, quiet_seq + 2);
 
     Box::pin(an_unfinished_restore_pauses_only_its_app(&cluster, &place)).await;
+    wait_until("search has undone the lost edit", || is_found(&cluster, "oops", "original"));
     Box::pin(the_app_moves_and_leaves_the_backups(&cluster, &place)).await;
 }

@@ -59,6 +59,7 @@ pub(super) async fn run(node: Arc<SearchNode>, mut feed: ShardFeed) -> Result<()
     let mut opening = node.index.subscribe();
     let index =
         opening.wait_for(Option::is_some).await.ok().and_then(|index| (*index).clone()).ok_or(Reason::Internal)?;
+    feed.expire_at_seq_floor();
     let known = node.app(feed.app());
     let mut marks = known.mark.subscribe();
     loop {
@@ -136,7 +137,9 @@ impl<'a> Indexer<'a> {
         let positions = feed.positions().await?;
         let mut mark = node.mark(index, &*cluster, &app, None).await.map_err(unavailable)?;
         let mut before = splits::find(index, mark.epoch, &app, &lineage).await.map_err(unavailable)?;
-        let readable = positions.first..=positions.head;
+        // At a position below the floor, the index can have changes that a rescue has lost.
+        let first = positions.first.max(positions.seq_floor);
+        let readable = first..=positions.head;
         if before.take_if(|state| state.token != token || !readable.contains(&state.position)).is_some() {
             mark = node.mark(index, &*cluster, &app, Some(mark.build)).await.map_err(unavailable)?;
         }
@@ -148,7 +151,7 @@ impl<'a> Indexer<'a> {
             Some(state) if state.build == mark.build => state,
             before => {
                 // Documents of an earlier build may have been written late, so no entry after them may be skipped.
-                let position = before.map_or(positions.saved.max(positions.first), |state| state.position);
+                let position = before.map_or(positions.saved.max(first), |state| state.position);
                 let end_slot = feed.slots().end.into();
                 SearchShard { build: mark.build, token, position, end_slot, ..SearchShard::default() }
             }
