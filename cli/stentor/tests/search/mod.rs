@@ -152,6 +152,7 @@ async fn search_obeys_access_and_changes_and_its_index_is_kept_right() {
     results_are_right(&setup).await;
     Box::pin(upkeep::erasure(&setup)).await;
     Box::pin(upkeep::absence_and_damage(&setup)).await;
+    Box::pin(upkeep::empty_app(&setup)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

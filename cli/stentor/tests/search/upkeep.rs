@@ -62,6 +62,25 @@ pub(super) async fn erasure(setup: &Setup) {
     assert!(is_on_disk(setup, "xkept"));
 }
 
+/// An app is ready without a build, and gets one with its first conversation.
+pub(super) async fn empty_app(setup: &Setup) {
+    let rebuilds = || setup.metric("rebuilds_total") as u64;
+    let (before, (private, public)) = (rebuilds(), stentor_transport::token::generate_key().unwrap());
+    let key = json!({ "kid": "new", "algorithm": "EdDSA", "publicKeyPem": public });
+    setup.way("admin").call("Admin/PutApp", &json!({ "app": { "app": "new", "keys": [key] } })).await.unwrap();
+    let path = setup.cluster.dir.join("keys/new.key");
+    fs::write(&path, private).unwrap();
+    let run = |command: &str| setup.run(&format!("{command} --json --app new --signing-key {}", path.display()));
+    wait_until("the consumer is open", || run("admin feed list").stdout.contains("search"));
+    wait_until("the app is ready", || run("admin search status").stdout.contains("ready"));
+    assert_eq!(rebuilds(), before);
+    run("conversation create --id first --user ann").well();
+    run("send first premiere --user ann").well();
+    wait_until("the message is found", || run("search premiere --user ann").stdout.contains("premiere"));
+    run("admin search status --wait").well();
+    assert_eq!(rebuilds(), before + 1);
+}
+
 /// Without the holder only search fails. A damaged index is built again, with what has happened meanwhile.
 pub(super) async fn absence_and_damage(setup: &Setup) {
     setup.run("cluster kill gateway-1").well();

@@ -3,6 +3,8 @@
 //! The index can only remove a whole app, and with OpenSearch several nodes write to it. So each removal is followed by a new
 //! random build id, and a shard's scan of history counts only for the build in which it began. An indexer that learns of
 //! another build scans again.
+//!
+//! A shard has no state before the app's first conversation there, and an app without conversations has no build.
 
 use std::{
     sync::{
@@ -13,7 +15,8 @@ use std::{
 };
 
 use crate::{Change, Epoch, Index, IndexError};
-use stentor_api::Cluster;
+use futures_util::{StreamExt, stream};
+use stentor_api::{Cluster, Handlers};
 use stentor_engine::health::NEWS;
 use stentor_proto::{
     Message,
@@ -22,7 +25,7 @@ use stentor_proto::{
 };
 use tokio::{
     sync::{Mutex, watch},
-    time::Instant,
+    time::{Instant, timeout},
 };
 
 use super::SearchNode;
@@ -30,6 +33,9 @@ use super::SearchNode;
 const BUILD_KEY: &str = "build";
 /// How long a node waits for the build that follows another node's removal. That node may have crashed.
 const BUILD_TIMEOUT: Duration = Duration::from_secs(10);
+/// Shards that are asked at the same time whether they are empty, and the timeout of each.
+const LOOKUPS_AT_ONCE: usize = 32;
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The build of one app in one epoch of the index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,8 +50,10 @@ pub(super) struct AppIndex {
     /// Held from reading the build until it is published. It holds the time since which the build is missing.
     deciding: Mutex<Option<Instant>>,
     pub(super) mark: watch::Sender<Option<Mark>>,
-    /// All shards have been scanned for `mark`.
-    pub(super) is_built: AtomicBool,
+    /// A search has found that the build of `mark` is complete.
+    is_built: AtomicBool,
+    /// A scan may be running, so the next check reads the shards' states.
+    is_scanning: AtomicBool,
 }
 
 pub(super) fn shard_key(shard: ShardId) -> String {
@@ -65,28 +73,68 @@ fn generation_of(cluster: &dyn Cluster, app: &AppId) -> u64 {
     cluster.integrations(app).search.as_ref().map_or(0, |search| search.generation)
 }
 
-/// The shards that are scanned for a build of at least this generation, and all shards.
-pub(super) async fn progress(
-    index: &Index,
-    cluster: &dyn Cluster,
-    app: &AppId,
-    generation: u64,
-) -> Result<(usize, usize), IndexError> {
-    let shards = cluster.slots().shard_slots();
-    let build = stored::<SearchBuild>(index, app, BUILD_KEY).await?;
-    let Some(build) = build.filter(|build| build.instance == cluster.instance() && build.generation >= generation)
-    else {
-        return Ok((0, shards.len()));
-    };
-    let mut built = 0;
-    for (shard, slots) in &shards {
-        let state = stored::<SearchShard>(index, app, &shard_key(*shard)).await?;
-        // The placement may not list the child of a split yet.
-        let state = state.filter(|state| state.end_slot >= u32::from(slots.end));
-        built +=
-            usize::from(state.is_some_and(|state| state.built && state.ranges.is_empty() && state.build == build.id));
+/// An app's shards by their state in the index.
+#[derive(Default)]
+pub(super) struct BuildProgress {
+    has_build: bool,
+    pub(super) shards: usize,
+    pub(super) built: usize,
+    scanning: usize,
+    /// They are empty, or their indexer has not started.
+    without_state: Vec<ShardId>,
+}
+
+impl BuildProgress {
+    /// Only a build of at least this generation counts.
+    pub(super) async fn read(
+        index: &Index,
+        cluster: &dyn Cluster,
+        app: &AppId,
+        generation: u64,
+    ) -> Result<Self, IndexError> {
+        let shards = cluster.slots().shard_slots();
+        let build = stored::<SearchBuild>(index, app, BUILD_KEY).await?;
+        let build = build.filter(|build| build.instance == cluster.instance() && build.generation >= generation);
+        let mut progress = Self { has_build: build.is_some(), shards: shards.len(), ..Self::default() };
+        for (shard, slots) in shards {
+            let state = if build.is_some() { stored::<SearchShard>(index, app, &shard_key(shard)).await? } else { None };
+            let (Some(build), Some(state)) = (&build, state) else {
+                progress.without_state.push(shard);
+                continue;
+            };
+            // The placement may not list the child of a split yet.
+            let covers_shard = state.end_slot >= u32::from(slots.end);
+            if covers_shard && state.built && state.ranges.is_empty() && state.build == build.id {
+                progress.built += 1;
+            } else {
+                progress.scanning += 1;
+            }
+        }
+        Ok(progress)
     }
-    Ok((built, shards.len()))
+
+    /// Whether each shard is built or has no conversations. False if one without a state does not respond.
+    pub(super) async fn is_complete(&self, handlers: &Handlers, app: &AppId) -> bool {
+        let Ok(claims) = Handlers::indexer_claims(app) else { return false };
+        if self.shards == 0 || self.scanning > 0 {
+            return false;
+        }
+        let mut lookups = Vec::new();
+        for &shard in &self.without_state {
+            let claims = &claims;
+            lookups.push(async move {
+                let listed = timeout(LOOKUP_TIMEOUT, Box::pin(handlers.conversations_in(claims, shard, ""))).await;
+                matches!(listed, Ok(Ok(conversations)) if conversations.is_empty())
+            });
+        }
+        let mut results = stream::iter(lookups).buffer_unordered(LOOKUPS_AT_ONCE);
+        while let Some(is_empty) = results.next().await {
+            if !is_empty {
+                return false;
+            }
+        }
+        true
+    }
 }
 
 impl SearchNode {
@@ -113,7 +161,7 @@ impl SearchNode {
             && missing_since.get_or_insert_with(Instant::now).elapsed() < BUILD_TIMEOUT
         {
             known.is_built.store(false, Ordering::Relaxed);
-            self.check_soon(app);
+            self.watch_scans(app);
             if Some(previous.build) == broken {
                 return Err(IndexError::Unavailable("another node is removing the app".to_owned()));
             }
@@ -145,30 +193,64 @@ impl SearchNode {
             known.is_built.store(false, Ordering::Relaxed);
             known.mark.send_replace(Some(mark));
             self.requested_runs.lock().insert(app.clone());
-            self.unchecked.lock().insert(app.clone());
+            self.watch_scans(app);
         }
         Ok(mark)
     }
 
-    /// Begins a build if the app needs one, and returns the number of shards that it still lacks.
+    /// Makes the checks count the app's scans until none is left.
+    pub(super) fn watch_scans(&self, app: &AppId) {
+        self.app(app).is_scanning.store(true, Ordering::Relaxed);
+        self.unchecked.lock().insert(app.clone());
+    }
+
+    /// Begins a build if the app needs one, and returns the number of shards that are being scanned.
     pub(super) async fn check_build(
         &self,
         index: &Index,
         cluster: &dyn Cluster,
         app: &AppId,
     ) -> Result<usize, IndexError> {
-        let (mark, known) = (self.mark(index, cluster, app, None).await?, self.app(app));
-        if known.is_built.load(Ordering::Relaxed) {
+        let is_known = self.apps.lock().contains_key(app);
+        // The first build is left to the indexer that finds a conversation.
+        if !is_known && generation_of(cluster, app) == 0 && index.state(app, BUILD_KEY).await?.is_none() {
             return Ok(0);
         }
-        let (built, all) = progress(index, cluster, app, 0).await?;
-        let _deciding = known.deciding.lock().await;
-        if built == all && all > 0 && *known.mark.borrow() == Some(mark) {
-            known.is_built.store(true, Ordering::Relaxed);
-            tracing::debug!(app = app.as_str(), "the index has the app's history");
-        } else {
-            self.unchecked.lock().insert(app.clone());
+        self.mark(index, cluster, app, None).await?;
+        if !self.app(app).is_scanning.swap(false, Ordering::Relaxed) {
+            return Ok(0);
         }
-        Ok(all - built)
+        let progress = BuildProgress::read(index, cluster, app, 0).await.inspect_err(|_| self.watch_scans(app))?;
+        let scanning = if progress.has_build { progress.scanning } else { progress.shards };
+        if scanning > 0 {
+            self.watch_scans(app);
+        }
+        Ok(scanning)
+    }
+
+    /// Whether the index has the app's history. A positive result is cached until the next build.
+    pub(super) async fn is_built(&self, index: &Index, handlers: &Handlers, app: &AppId) -> bool {
+        let known = self.apps.lock().get(app).cloned().unwrap_or_default();
+        if known.is_built.load(Ordering::Relaxed) {
+            return true;
+        }
+        // With OpenSearch, each shard's state costs a request.
+        if !index.is_embedded() && known.is_scanning.load(Ordering::Relaxed) {
+            return false;
+        }
+        let mark = *known.mark.borrow();
+        let Ok(progress) = BuildProgress::read(index, &**handlers.cluster(), app, 0).await else { return false };
+        if progress.scanning > 0 {
+            self.watch_scans(app);
+        }
+        let is_complete = progress.is_complete(handlers, app).await;
+        if is_complete
+            && mark.is_some()
+            && let Ok(_deciding) = known.deciding.try_lock()
+            && *known.mark.borrow() == mark
+        {
+            known.is_built.store(true, Ordering::Relaxed);
+        }
+        is_complete
     }
 }

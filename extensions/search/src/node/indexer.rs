@@ -9,6 +9,7 @@ use crate::{Change, Index};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use stentor_api::Handlers;
+use stentor_engine::feed::wakeups;
 use stentor_proto::{
     Bytes, Message,
     ids::{ConversationId, ShardId},
@@ -28,7 +29,7 @@ use super::{
     changes::{Plan, put, refresh},
     splits, unavailable,
 };
-use stentor_worker::{Progress, ShardFeed};
+use stentor_worker::{Progress, ShardFeed, retried};
 
 /// Entries of the feed, and events of a changed range, that are written together.
 const BATCH: u32 = 1_000;
@@ -59,6 +60,7 @@ pub(super) async fn run(node: Arc<SearchNode>, mut feed: ShardFeed) -> Result<()
     let mut opening = node.index.subscribe();
     let index =
         opening.wait_for(Option::is_some).await.ok().and_then(|index| (*index).clone()).ok_or(Reason::Internal)?;
+    Box::pin(wait_until_used(&index, &mut feed)).await?;
     feed.expire_at_seq_floor();
     let known = node.app(feed.app());
     let mut marks = known.mark.subscribe();
@@ -79,6 +81,32 @@ pub(super) async fn run(node: Arc<SearchNode>, mut feed: ShardFeed) -> Result<()
             return Err(failure);
         }
     }
+}
+
+/// Waits for the first entry if the app was never indexed in this shard and has no conversation there. Until then the indexer is
+/// idle, and stores nothing.
+async fn wait_until_used(index: &Index, feed: &mut ShardFeed) -> Result<(), Refusal> {
+    let (handlers, claims, shard) = (feed.handlers().clone(), Handlers::indexer_claims(feed.app())?, feed.shard());
+    // Nodes of 0.3.0 that share the index expect a state for each shard.
+    if feed.cluster().level() < wakeups::SINCE {
+        return Ok(());
+    }
+    // The child of a split can have only notes, and a rescued shard only a state.
+    if index.state(&claims.app, &shard_key(shard)).await.map_err(unavailable)?.is_some()
+        || !feed.notes(b"").await?.is_empty()
+    {
+        return Ok(());
+    }
+    // In this order, so that each conversation is listed or has an entry after `head`.
+    let head = feed.positions().await?.head;
+    if retried(|| handlers.conversations_in(&claims, shard, "")).await?.is_empty() {
+        feed.seek(head);
+        feed.progress().done(head);
+        feed.stop_when_idle(|_| true);
+        feed.next(1).await?;
+        feed.stop_when_idle(|_| false);
+    }
+    Ok(())
 }
 
 async fn replaced(marks: &mut watch::Receiver<Option<Mark>>, mark: Mark) {
@@ -173,6 +201,9 @@ impl<'a> Indexer<'a> {
         };
         if stored.as_ref() != Some(&indexer.state) || lineage.len() > 1 {
             indexer.store(Vec::new()).await?;
+        }
+        if !indexer.state.built {
+            node.watch_scans(&app);
         }
         indexer.progress.done(indexer.state.position);
         let complete_at = Arc::downgrade(&indexer.complete_at);

@@ -27,7 +27,7 @@ impl Metrics {
         let registry = registry.sub_registry_with_prefix("search");
         let [available, building_shards, documents, unpurged_documents, index_bytes] = [
             ("available", "1 while the search index can be used"),
-            ("building_shards", "Shards whose history is not in the index yet, once per app"),
+            ("building_shards", "Shards whose history is being indexed, once per app"),
             ("documents", "Messages in the index, and records of deleted ones"),
             ("unpurged_documents", "Deleted or replaced messages whose words are still on disk"),
             ("index_bytes", "The size of the index on disk"),

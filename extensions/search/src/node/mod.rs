@@ -43,7 +43,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use self::{apps::Apps, builds::AppIndex, metrics::Metrics, pace::Pace};
+use self::{apps::Apps, builds::{AppIndex, BuildProgress}, metrics::Metrics, pace::Pace};
 use stentor_worker::{Consumer, ShardFeed};
 
 /// The pause between two checks of the embedded index, and of OpenSearch.
@@ -180,7 +180,7 @@ impl SearchNode {
             What::Status(generation) => {
                 let engine = if self.config.folder.is_some() { "embedded" } else { "opensearch" }.to_owned();
                 let status =
-                    self.status(&**handlers.cluster(), &claims.app, generation).await.unwrap_or_else(|error| {
+                    self.status(handlers, &claims.app, generation).await.unwrap_or_else(|error| {
                         SearchStatus { state: "unavailable".into(), problem: error.to_string(), ..Default::default() }
                     });
                 reply.status = Some(SearchStatus { engine, ..status });
@@ -208,17 +208,19 @@ impl SearchNode {
         self.opened().ok_or_else(|| IndexError::Unavailable(why()))
     }
 
-    async fn status(&self, cluster: &dyn Cluster, app: &AppId, generation: u64) -> Result<SearchStatus, IndexError> {
+    async fn status(&self, handlers: &Handlers, app: &AppId, generation: u64) -> Result<SearchStatus, IndexError> {
         let index = self.index_now()?;
         let epoch = index.epoch().await?;
         if index.is_embedded() {
             index.write(epoch, app, Vec::new()).await?;
         }
-        let (built, all) = builds::progress(&index, cluster, app, generation).await?;
+        let progress = BuildProgress::read(&index, &**handlers.cluster(), app, generation).await?;
+        let is_complete = progress.is_complete(handlers, app).await;
+        let built = if is_complete { progress.shards } else { progress.built };
         let stats = index.stats().await?;
         Ok(SearchStatus {
-            state: if built == all && all > 0 { "ready" } else { "building" }.into(),
-            shards: all as u32,
+            state: if is_complete { "ready" } else { "building" }.into(),
+            shards: progress.shards as u32,
             built_shards: built as u32,
             documents: stats.documents,
             bytes: stats.bytes,

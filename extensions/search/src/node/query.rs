@@ -1,10 +1,7 @@
 //! Serves one search: asks the index for references within what the caller sees, and reads each of them from the brokers as
 //! the caller.
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    sync::atomic::Ordering,
-};
+use std::collections::{BTreeMap, VecDeque};
 
 use crate::{Cursor, Hit, Index, MAX_HITS, Order, Query, Scope, Search, Visible, queues::THREADS};
 use futures_util::{StreamExt, stream};
@@ -47,7 +44,6 @@ pub(super) async fn run(
     let sealer = Sealer::new(&cluster.gossip().keys(), claims, request);
     let stale = || Reason::Malformed.with("`after` is not the `next` of an earlier page of the same search");
     let after = if request.after.is_empty() { None } else { Some(sealer.open(&request.after).ok_or_else(stale)?) };
-    let is_built = node.apps.lock().get(&claims.app).is_some_and(|known| known.is_built.load(Ordering::Relaxed));
     let (scope, hidden) = scope_of(handlers, claims, &request.conversation).await?;
     let search = Search {
         owner: queue_owner(claims),
@@ -60,6 +56,8 @@ pub(super) async fn run(
         ..Search::new(claims.app.clone(), scope, Query::parse(&request.query, false))
     };
     let index = node.opened().ok_or(Reason::SearchUnavailable)?;
+    let is_nowhere = matches!(&search.scope, Scope::Conversations(visible) if visible.is_empty());
+    let is_built = is_nowhere || Box::pin(node.is_built(&index, handlers, &claims.app)).await;
     let mut finder =
         Finder { node, handlers, claims, index, search, hidden, queue: VecDeque::new(), pages: 0, more: true };
     let (hits, next) = finder.page(limit, max_bytes.saturating_sub(TRAILER_BYTES)).await?;
