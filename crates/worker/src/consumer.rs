@@ -268,7 +268,8 @@ impl ShardFeed {
                     None => sleep_until(read_at + LINGER).await,
                 }
             }
-            let FeedBatch { mut items, next, head, seq_floor, .. } = self.read(Some(self.position), max_entries.max(1)).await?;
+            let FeedBatch { mut items, next, head, seq_floor, .. } =
+                self.read(Some(self.position), max_entries.max(1)).await?;
             if self.expires_at_floor && self.position < seq_floor {
                 return Err(Reason::FeedExpired.with("the shard was rescued or restored"));
             }

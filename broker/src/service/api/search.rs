@@ -49,7 +49,11 @@ pub(super) async fn change(
     Ok(ChangeSearchResponse {})
 }
 
-fn changed(mut settings: SearchSettings, request: &ChangeSearchRequest, now_ms: u64) -> Result<SearchSettings, Refusal> {
+fn changed(
+    mut settings: SearchSettings,
+    request: &ChangeSearchRequest,
+    now_ms: u64,
+) -> Result<SearchSettings, Refusal> {
     let off = request.enabled.map_or(settings.off, |enabled| !enabled);
     if off && request.rebuild {
         return Err(Reason::SearchOff.refusal());

@@ -1,6 +1,6 @@
 //! tantivy's memory-mapped directory, with other rules for fsync.
 //!
-//! tantivy rewrites and syncs a list of its files whenever it creates one. This folder holds nothing else, so its listing
+//! tantivy rewrites and syncs a list of its files whenever it creates one. The folder's listing
 //! serves as that list, which halves the fsyncs of a commit.
 
 use std::{
@@ -13,6 +13,8 @@ use tantivy::directory::{
     Directory, DirectoryLock, FileHandle, INDEX_WRITER_LOCK, Lock, MmapDirectory, WatchCallback, WatchHandle, WritePtr,
     error::{DeleteError, LockError, OpenReadError, OpenWriteError},
 };
+
+use super::states::CHECKPOINT_SUFFIX;
 
 const FILE_LIST: &str = ".managed.json";
 
@@ -67,7 +69,9 @@ impl Directory for Folder {
         if path != Path::new(FILE_LIST) {
             return self.inner.atomic_read(path);
         }
-        let names = list(&self.path).map_err(|error| OpenReadError::wrap_io_error(error, path.to_owned()))?;
+        let mut names = list(&self.path).map_err(|error| OpenReadError::wrap_io_error(error, path.to_owned()))?;
+        // tantivy deletes the listed files that no segment needs.
+        names.retain(|name| !name.ends_with(CHECKPOINT_SUFFIX));
         Ok(serde_json::Value::from(names).to_string().into_bytes())
     }
 

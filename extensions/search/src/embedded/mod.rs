@@ -6,6 +6,7 @@ mod find;
 mod merges;
 mod schema;
 mod snapshot;
+mod states;
 mod store;
 #[cfg(test)]
 mod tests;
@@ -19,7 +20,8 @@ use tokio::sync::{Notify, oneshot};
 
 use self::{
     snapshot::Snapshot,
-    store::{States, classify},
+    states::States,
+    store::classify,
     writer::{Writer, guarded},
 };
 use crate::{Change, EmbeddedConfig, Epoch, IndexError, Page, Search, Stats, queues::THREADS};
@@ -108,10 +110,7 @@ impl Inner {
         self.queue.since.get_or_insert(now);
         if let Change::State { key, value } = change {
             let values = Arc::make_mut(self.states.entry(app.clone()).or_default());
-            match value {
-                Some(value) => values.insert(key, value),
-                None => values.remove(&key),
-            };
+            values.set(key, value);
             if values.is_empty() {
                 self.states.remove(app);
             }
@@ -183,7 +182,7 @@ impl Embedded {
     }
 
     pub(crate) fn state(&self, app: &AppId, key: &str) -> Result<Option<Vec<u8>>, IndexError> {
-        self.read(|inner| inner.states.get(app)?.get(key).cloned())
+        self.read(|inner| inner.states.get(app)?.get(key))
     }
 
     pub(crate) fn apps(&self) -> Result<Vec<AppId>, IndexError> {

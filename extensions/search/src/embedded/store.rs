@@ -1,15 +1,13 @@
 //! The index on disk: opening and verifying it, commits with the consumer's state, and merges. Everything here blocks.
 
 use std::{
-    collections::{BTreeMap, HashSet},
+    collections::HashSet,
     fs, io,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
-use base64::{Engine, prelude::BASE64_STANDARD};
 use futures_util::FutureExt;
-use serde_json::Value;
 use stentor_proto::ids::AppId;
 use tantivy::{
     Directory, FutureResult, Index, IndexSettings, IndexWriter, SegmentMeta, TantivyDocument, TantivyError,
@@ -23,22 +21,18 @@ use super::{
     directory::{Folder, list},
     schema::{Prefixes, TOKENIZER, schema},
     snapshot::{Segment, Snapshot, corrupt, files},
+    states::{Checkpoint, States},
 };
-use crate::{
-    Change, IndexError,
-    keys::{self, FORMAT},
-};
+use crate::{Change, IndexError};
 
 const META: &str = "meta.json";
 /// The writer starts another segment when it has used this much memory.
 const WRITER_BYTES: usize = 48 * 1024 * 1024;
 
-/// The consumer's state by app and key. A commit's copy shares the apps that have not changed.
-pub(super) type States = BTreeMap<AppId, Arc<BTreeMap<String, Vec<u8>>>>;
-
 pub(super) struct Store {
     path: PathBuf,
     index: Index,
+    checkpoint: Checkpoint,
     /// Exists only while the index is written to, since it has three threads.
     writer: Option<IndexWriter>,
     merge: Option<FutureResult<Option<SegmentMeta>>>,
@@ -65,21 +59,25 @@ impl Store {
         let index = Index::open(Folder::open(path)?)?;
         index.tokenizers().register(TOKENIZER, Prefixes);
         let meta = index.load_metas()?;
-        let states = match &meta.payload {
-            Some(payload) => decode(payload)?,
-            None if meta.segments.is_empty() => States::new(),
+        let (checkpoint, states) = match &meta.payload {
+            Some(payload) => Checkpoint::load(path, payload)?,
+            None if meta.segments.is_empty() => (Checkpoint::default(), States::new()),
             None => return Err(corrupt("the last commit has no payload")),
         };
         if meta.schema != schema() {
             return Err(corrupt("the index has another schema"));
         }
-        let mut store = Self { path: path.to_owned(), index, writer: None, merge: None, snapshot: Arc::default() };
+        let mut store =
+            Self { path: path.to_owned(), index, checkpoint, writer: None, merge: None, snapshot: Arc::default() };
         let live: HashSet<PathBuf> = meta.segments.iter().flat_map(files).collect();
         if verify {
             live.iter().try_for_each(|file| store.verify(file))?;
         }
         store.reload()?;
-        for name in list(path)?.iter().filter(|name| *name != META && !live.contains(Path::new(name))) {
+        for name in list(path)?
+            .iter()
+            .filter(|name| *name != META && **name != store.checkpoint.file && !live.contains(Path::new(name)))
+        {
             fs::remove_file(path.join(name))?;
         }
         Ok((store, states))
@@ -122,13 +120,18 @@ impl Store {
 
     pub(super) fn commit(&mut self, changes: &[(AppId, Change)], states: &States) -> tantivy::Result<()> {
         let committed = self.snapshot.clone();
+        let previous = self.checkpoint.file.clone();
+        let payload = self.checkpoint.payload(&self.path, states)?;
         let writer = self.writer()?;
         let applied = batch::apply(writer, &committed, changes);
         // If the writer's thread has failed, only this call tells why.
         let mut commit = writer.prepare_commit()?;
         applied?;
-        commit.set_payload(&encode(states));
+        commit.set_payload(&payload);
         commit.commit()?;
+        if !previous.is_empty() && previous != self.checkpoint.file {
+            fs::remove_file(self.path.join(previous))?;
+        }
         self.reload()
     }
 
@@ -172,33 +175,6 @@ impl Drop for Store {
     fn drop(&mut self) {
         self.close_writer();
     }
-}
-
-/// The commit's payload: the format, a checksum and JSON.
-fn encode(states: &States) -> String {
-    // App by app, since a JSON tree of all takes several times the memory.
-    let mut json = String::from("{");
-    for (app, values) in states {
-        let values: Value = values.iter().map(|(key, value)| (key.as_str(), BASE64_STANDARD.encode(value))).collect();
-        let separator = if json.len() > 1 { "," } else { "" };
-        json += &format!("{separator}{}:{values}", Value::from(app.as_str()));
-    }
-    json.push('}');
-    format!("{FORMAT} {:x} {json}", keys::hash(&[json.as_str()]))
-}
-
-fn decode(payload: &str) -> tantivy::Result<States> {
-    let rest = payload.strip_prefix(&format!("{FORMAT} ")).ok_or_else(|| corrupt("the index has another format"))?;
-    let parse = || -> Option<States> {
-        let (_, json) = rest.split_once(' ').filter(|&(sum, json)| sum == format!("{:x}", keys::hash(&[json])))?;
-        let mut states = States::new();
-        for (app, values) in serde_json::from_str::<BTreeMap<String, BTreeMap<String, String>>>(json).ok()? {
-            let values = values.into_iter().map(|(key, value)| Some((key, BASE64_STANDARD.decode(value).ok()?)));
-            states.insert(AppId::new(app).ok()?, Arc::new(values.collect::<Option<_>>()?));
-        }
-        Some(states)
-    };
-    parse().ok_or_else(|| corrupt("the consumer's state has a wrong checksum"))
 }
 
 /// Tells damage from conditions that pass, for an error while reading.

@@ -8,6 +8,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use stentor_proto::{Message, internal::SearchShard};
+
 use super::{directory::list, schema::TEXT, writer::guarded};
 use crate::{
     Change, Document, EmbeddedConfig, Index, IndexError, Query, Scope, Search, Visible,
@@ -79,6 +81,47 @@ async fn writes_share_commits_and_segments_are_merged() {
     until("8 segments are one", async || index.stats().await.unwrap().segments == 1).await;
     assert_eq!(files(folder.path(), ".term").len(), 1);
     assert_eq!(seqs(&index, search("app", "word")).await.len(), 106);
+}
+
+#[tokio::test]
+async fn idle_apps_are_in_a_checkpoint_and_not_in_each_commit() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let has = |ending: &str, text: &str| {
+        files(folder, ending).iter().any(|file| fs::read_to_string(file).unwrap().contains(text))
+    };
+    let index = open(folder, HOUR).await;
+    let epoch = index.epoch().await.unwrap();
+    for number in 10..50 {
+        index.write(epoch, &app(&format!("idle{number}")), vec![state("at", b"1")]).await.unwrap();
+    }
+    let scan = SearchShard { conversation: "direct/zoe/zed".into(), ..SearchShard::default() };
+    apply(&index, "scanning", vec![state("at", &scan.encode_to_vec())]).await;
+    assert!(has(".checkpoint", "idle12") && !has(".checkpoint", "scanning"));
+    index.close().await;
+
+    let index = open(folder, HOUR).await;
+    let checkpoint = files(folder, ".checkpoint");
+    apply(&index, "idle10", vec![put("room", 1, "word"), state("at", b"2")]).await;
+    assert!(has(".json", "idle10") && !has(".json", "idle11") && files(folder, ".checkpoint") == checkpoint);
+    // The commit fails after its checkpoint is written, and is retried.
+    fs::write(folder.join("disk-full"), "meta.json").unwrap();
+    index.write(epoch, &app("idle12"), vec![Change::RemoveApp]).await.unwrap();
+    index.flush().await.unwrap_err();
+    fs::remove_file(folder.join("disk-full")).unwrap();
+    until("the commit is retried", async || index.flush().await.is_ok()).await;
+    assert!(!has(".checkpoint", "idle12"));
+    apply(&index, "idle11", vec![state("at", b"3")]).await;
+    index.close().await;
+
+    let index = open(folder, HOUR).await;
+    assert_eq!(index.apps().await.unwrap().len(), 40);
+    for (name, value) in [("idle10", b"2"), ("idle11", b"3"), ("idle13", b"1")] {
+        assert_eq!(index.state(&app(name), "at").await.unwrap().unwrap(), value);
+    }
+    index.close().await;
+    replace(&files(folder, ".checkpoint")[0], "idle13", "idle99");
+    assert!(matches!(open(folder, HOUR).await.epoch().await, Err(IndexError::Damaged(_))));
 }
 
 fn rewrite(file: &Path, change: impl FnOnce(&mut Vec<u8>)) {

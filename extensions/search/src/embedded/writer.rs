@@ -14,7 +14,8 @@ use stentor_proto::ids::AppId;
 use super::{
     Inner, Queue, Shared,
     merges::Planner,
-    store::{States, Store, classify},
+    states::States,
+    store::{Store, classify},
 };
 use crate::{Change, EmbeddedConfig, IndexError};
 

@@ -97,7 +97,8 @@ impl BuildProgress {
         let build = build.filter(|build| build.instance == cluster.instance() && build.generation >= generation);
         let mut progress = Self { has_build: build.is_some(), shards: shards.len(), ..Self::default() };
         for (shard, slots) in shards {
-            let state = if build.is_some() { stored::<SearchShard>(index, app, &shard_key(shard)).await? } else { None };
+            let state =
+                if build.is_some() { stored::<SearchShard>(index, app, &shard_key(shard)).await? } else { None };
             let (Some(build), Some(state)) = (&build, state) else {
                 progress.without_state.push(shard);
                 continue;

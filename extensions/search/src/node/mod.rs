@@ -43,7 +43,12 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use self::{apps::Apps, builds::{AppIndex, BuildProgress}, metrics::Metrics, pace::Pace};
+use self::{
+    apps::Apps,
+    builds::{AppIndex, BuildProgress},
+    metrics::Metrics,
+    pace::Pace,
+};
 use stentor_worker::{Consumer, ShardFeed};
 
 /// The pause between two checks of the embedded index, and of OpenSearch.
@@ -179,10 +184,9 @@ impl SearchNode {
             }
             What::Status(generation) => {
                 let engine = if self.config.folder.is_some() { "embedded" } else { "opensearch" }.to_owned();
-                let status =
-                    self.status(handlers, &claims.app, generation).await.unwrap_or_else(|error| {
-                        SearchStatus { state: "unavailable".into(), problem: error.to_string(), ..Default::default() }
-                    });
+                let status = self.status(handlers, &claims.app, generation).await.unwrap_or_else(|error| {
+                    SearchStatus { state: "unavailable".into(), problem: error.to_string(), ..Default::default() }
+                });
                 reply.status = Some(SearchStatus { engine, ..status });
             }
             What::Purge(_) => {
