@@ -111,6 +111,7 @@ fn circumstances(node: &Node, app: &str) -> crate::query::screen::Circumstances 
     let config = node.meta.view().zip(app).map(|(view, app)| view.keys.config(&app));
     let list_subscribers = config.and_then(|config| Some(config.policy.as_ref()?.list_subscribers()));
     crate::query::screen::Circumstances {
+        level: node.levels.active(),
         now: StampMs(node.wall_ms()),
         list_subscribers: list_subscribers.unwrap_or_default(),
     }

@@ -161,7 +161,7 @@ pub(crate) async fn lookup(
     at: Circumstances,
 ) -> Result<Done, NotRead> {
     UserId::check(lookup.user.as_bytes()).map_err(bad_id)?;
-    let cx = Context { router, hosted, lookup, now: at.now, list_subscribers: at.list_subscribers };
+    let cx = Context { router, hosted, lookup, now: at.now, list_subscribers: at.list_subscribers, level: at.level };
     Ok(match lookup.what.as_ref().ok_or(Reason::Malformed)? {
         // Nodes use these themselves, so they have typed fields.
         What::Show(query) => Done::Show(run(cx, Some(&query.conversation), query).await?.into()),

@@ -49,8 +49,8 @@ impl Digest {
         }
         let row = match Row::decode(key, value).map_err(|error| error.to_string())? {
             Row::Conversation(mut head) => {
-                // No call survives a restore.
-                head.call = 0;
+                // No call survives a restore, and the next command raises the version, even if it is refused.
+                (head.call, head.version) = (0, 0);
                 self.head = Some(head);
                 return Ok(());
             }

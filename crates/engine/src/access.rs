@@ -79,6 +79,11 @@ impl View {
         self
     }
 
+    /// See [`crate::rescue::floor::version`].
+    pub fn version(&self, floor: u64, level: stentor_proto::ids::ApplyLevel) -> u64 {
+        crate::rescue::floor::version(&self.conversation, floor, level)
+    }
+
     /// The view of an outsider of a conversation that is public from this seq on. The reader's own row no longer counts.
     #[must_use]
     pub fn into_outsider(self, public_from: u64) -> Self {

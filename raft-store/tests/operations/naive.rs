@@ -139,6 +139,8 @@ pub(super) type Place = (String, String, String);
 #[derive(Debug, Clone, Default)]
 pub(super) struct Naive {
     pub(super) now: u64,
+    /// The seq floor, from which a new conversation counts its versions.
+    pub(super) floor: u64,
     pub(super) conversations: BTreeMap<String, Conversation>,
     pub(super) sends: BTreeMap<Place, Sends>,
     /// What was asked for under a client id, and the first answer.

@@ -1,4 +1,4 @@
-//! Plays the model's commands in a shard that is rescued twice. The model knows nothing of it: apart from their numbering,
+//! Plays the model's commands in a shard that is rescued twice. Versions skip to the floor. Apart from their numbering,
 //! the events and all answers must be the same.
 
 use std::collections::BTreeMap;
@@ -81,6 +81,8 @@ async fn play(seed: u64) {
             let raise = if is_own { raise_app_floor(&own, floor) } else { command::raise_seq_floor(floor) };
             let raised = replicas.apply(&[raise, raise_app_floor(&other, 2 * floor)], naive.now, Then::Nothing).await;
             assert_eq!(raised, [Outcome::Done, Outcome::Done]);
+            naive.floor = floor;
+            naive.conversations.values_mut().for_each(|there| there.shown.version = floor);
             CONVERSATIONS
                 .iter()
                 .for_each(|(id, _)| numbering.0.entry((*id).into()).or_default().push((naive.head(id), floor)));

@@ -26,7 +26,8 @@ impl Naive {
     pub(super) fn create(&mut self, id: &str, op: &Create) -> Answer {
         let (actor, kind) = (op.actor.as_ref().unwrap(), op.kind());
         let is_direct = kind == ConversationKind::Direct;
-        self.conversations.entry(id.into()).or_default();
+        let shown = &mut self.conversations.entry(id.into()).or_default().shown;
+        shown.version = shown.version.max(self.floor);
         let what = format!("create {kind:?} {} {:?} {:?}", op.history_full, op.participants, op.setup);
         let setup = op.setup.as_deref().cloned().unwrap_or_default();
         self.keyed(id, (actor, op.client_key.as_ref()), what, |there, now| {

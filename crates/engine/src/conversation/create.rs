@@ -108,7 +108,7 @@ impl Operation for Create {
             created_ms: txn.ctx.stamp.0,
             first_seq: first.0,
             next_seq: first.0,
-            version: deleted.version,
+            version: rescue::floor::version(&deleted, txn.seq_floor(), txn.ctx.level),
             deletion: deleted.deletion,
             created_floor: created_floor(txn, &deleted),
             epoch: deleted.epoch,

@@ -178,7 +178,8 @@ fn write<R: Rows>(
 mod tests {
     use stentor_proto::{
         ids::{DeviceId, UserId},
-        internal::{RestoredRow, Send},
+        internal::{ChangeDetails, RestoredRow, Send},
+        v1::Details,
     };
 
     use super::*;
@@ -278,6 +279,31 @@ mod tests {
             seq.0
         });
         assert!(seqs[0] > rescue::floor::choose(now_ms, 0) && seqs[1] - seqs[0] == 1 << 24, "{seqs:?}");
+    }
+
+    #[test]
+    fn a_lost_version_never_recurs() {
+        let (rescued, events, rows) = backed_up();
+        let floor = rescue::floor::for_restore(1_800_000_000_000);
+        let mut restored = MemoryRows { seq_floor: floor, ..MemoryRows::default() };
+        apply(&mut restored, &part(1, &events));
+        apply(&mut restored, &end(rows, true));
+        let rename = |expect_version| {
+            let actor = Some(command::actor(&UserId::new("ann").unwrap(), None, false));
+            let details = Some(Details { title: Some("Tea".into()), ..Details::default() });
+            let change = ChangeDetails { actor, details, expect_version, ..ChangeDetails::default() };
+            command::change_details(&app(), &id("tea"), change)
+        };
+        for mut rows in [restored, MemoryRows { seq_floor: floor, ..rescued }] {
+            assert_eq!(rows.clone().result(5, ApplyLevel(5), &rename(Some(2))), Ok(()));
+            let key = Entity::conversation("app", "tea").head();
+            let head = *state::read::<ConversationRow>(&mut rows, &key).unwrap().unwrap();
+            let shown = View::admin(head).version(floor, LEVEL);
+            assert_eq!(rows.result(5, LEVEL, &rename(Some(shown))), Ok(()));
+            // A lost change had version 3.
+            assert_eq!(rows.result(5, LEVEL, &rename(Some(3))), Err(Reason::WrongVersion));
+            assert_eq!(rows.result(5, LEVEL, &rename(Some(floor + 1))), Ok(()));
+        }
     }
 
     /// A head from which nobody could count on.

@@ -15,7 +15,7 @@ use crate::{
     key::Entity,
     operation::{self, Operation, Scope, Stop},
     rows::{MOST, Rows},
-    rules::Rules,
+    rules::{LEVEL_6, Rules},
     seq_floor, state,
 };
 
@@ -94,12 +94,28 @@ pub(crate) fn skip_lost_seqs<R: Rows>(op: &Op, txn: &mut Txn<'_, R>) -> Result<(
     }
     let entity = Entity::conversation(txn.app(), txn.target());
     let head = state::read::<ConversationRow>(txn.rows, &entity.head())?.copied();
-    let Some(mut head) = head.filter(|head| head.next_seq < floor && !is_under_way(head)) else { return Ok(()) };
-    let mut gaps = state::read::<GapsRow>(txn.rows, &entity.gaps())?.cloned().unwrap_or_default();
-    leap(&mut head, &mut gaps.gaps, floor);
-    txn.rows.put(entity.gaps(), gaps.into());
-    txn.rows.put(entity.head(), head.into());
+    let Some(before) = head.filter(|head| !is_under_way(head)) else { return Ok(()) };
+    let mut head = ConversationRow { version: version(&before, floor, txn.ctx.level), ..before };
+    if head.next_seq < floor {
+        let mut gaps = state::read::<GapsRow>(txn.rows, &entity.gaps())?.cloned().unwrap_or_default();
+        leap(&mut head, &mut gaps.gaps, floor);
+        txn.rows.put(entity.gaps(), gaps.into());
+    }
+    if head != before {
+        txn.rows.put(entity.head(), head.into());
+    }
     Ok(())
+}
+
+/// A conversation's version for readers and for its next command. Each change of a version takes a seq, so the result
+/// exceeds all lost versions.
+pub fn version(head: &ConversationRow, floor: u64, level: ApplyLevel) -> u64 {
+    if floor == 0 || level < LEVEL_6 {
+        return head.version;
+    }
+    // A conversation that was already above the floor is restored into its next era.
+    let era_start = head.next_seq - head.next_seq % Seq(0).next_era().0;
+    head.version.max(floor).max(era_start)
 }
 
 /// Records the seqs between the head and the floor as a gap.
