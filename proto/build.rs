@@ -64,6 +64,8 @@ fn builder() -> tonic_prost_build::Builder {
         .boxed(".stentor.internal.v1.AppendImported.change.send")
         .boxed(".stentor.internal.v1.AppendImported.change.relate")
         .boxed(".stentor.internal.v1.AppendImported.change.participant")
+        .boxed(".stentor.internal.v1.AppendImported.change.details")
+        .boxed(".stentor.internal.v1.AppendImported.change.restrict")
         .boxed(".stentor.internal.v1.CreateFile.file")
         .boxed(".stentor.internal.v1.CompleteFile.file")
         .boxed(".stentor.internal.v1.PutDevicePassword.password")

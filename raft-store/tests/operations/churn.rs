@@ -360,7 +360,7 @@ impl Churn {
 }
 
 #[derive(Default)]
-struct Unchecked;
+pub(super) struct Unchecked;
 
 impl Invariant for Unchecked {
     fn check(&mut self, _: &Transition<'_>) -> Result<(), String> {

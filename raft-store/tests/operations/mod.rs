@@ -14,6 +14,7 @@ mod feed;
 mod files;
 mod general;
 mod guard;
+mod imported;
 mod inbox;
 mod keys;
 mod lifetime;

@@ -2,17 +2,20 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use stentor_engine::command;
+use stentor_engine::{command, conversation::relate::poll::OPTIONS};
 use stentor_proto::{
-    Bytes,
+    Bytes, Message,
     ids::UserId,
-    internal::{Actor, ChangeParticipant, Relate, RunItem, SendRun, append_imported::Change, change_participant},
+    internal::{
+        Actor, ChangeDetails, ChangeParticipant, PollRules, Relate, Restrict, RunItem, SendRun,
+        append_imported::Change, change_participant,
+    },
     record::MAX_BODY_BYTES,
-    v1::{EventHeader, EventKind, Relation, Role},
+    v1::{AccessChange, Details, EventHeader, EventKind, Relation, Restriction, Role},
 };
 
 use super::{
-    delta::{Delta, Entry, user_hash},
+    delta::{Delta, Entry, contains, user_hash},
     warnings::{Caveat, Warnings},
 };
 
@@ -20,32 +23,66 @@ use super::{
 const MIN_VANISH_MS: u64 = 5_000;
 const MAX_VANISH_MS: u64 = 366 * 24 * 3_600_000;
 
-/// The input's seqs of the events to add.
-pub(super) fn events(delta: &Delta<'_>, is_converted: bool, warnings: &mut Warnings) -> BTreeSet<u64> {
-    use Relation::{Deleted, Edit, Pinned, ReactionAdded, ReactionRemoved, Unpinned};
+pub(super) const OUTDATED: &str = "a change is left out, because it could undo one in the cluster";
+
+fn is_supported(entry: &Entry, details: Option<&Details>) -> bool {
+    use Relation::{Deleted, Edit, Pinned, PollEnded, ReactionAdded, ReactionRemoved, Unpinned, Voted};
+    match entry.relation {
+        Deleted | Edit | Pinned | PollEnded | ReactionAdded | ReactionRemoved | Unpinned | Voted => true,
+        Relation::Details => details.is_some_and(|it| it.title.is_some() || it.description.is_some()),
+        Relation::Restricted => {
+            entry.restriction != Restriction::Unspecified && ![0, entry.sender].contains(&entry.subject)
+        }
+        _ => entry.is_message() || entry.is_membership(),
+    }
+}
+
+/// A ban removes its user, so both events are added or left out together. That of an erased moderator only removes.
+fn is_part_of_ban(delta: &Delta<'_>, entry: &Entry) -> bool {
+    let is_its_ban = |ban: &Entry| {
+        (ban.restriction, ban.subject, ban.time_ms) == (Restriction::Ban, entry.subject, entry.time_ms)
+            && ban.sender != 0
+            && !delta.erased_users.contains(&ban.sender)
+    };
+    entry.kind == EventKind::ParticipantRemoved && delta.input.get(entry.seq - 1).is_some_and(is_its_ban)
+}
+
+/// The input's seqs of the events to add. `now` has the conversation's details in the cluster.
+pub(super) fn events(delta: &Delta<'_>, now: &Details, is_converted: bool, warnings: &mut Warnings) -> BTreeSet<u64> {
+    use Relation::{Deleted, Edit};
     let mut added = BTreeSet::new();
-    for entry in delta.input.entries.iter().filter(|entry| !delta.seqs.contains_key(&entry.seq)) {
-        let is_supported = entry.is_message()
-            || entry.is_membership()
-            || matches!(entry.relation, Deleted | Edit | Pinned | ReactionAdded | ReactionRemoved | Unpinned);
+    let is_new = |entry: &&Entry| match entry.relation {
+        Relation::Details if is_converted => !delta.has_details(entry, now),
+        _ => !delta.seqs.contains_key(&entry.seq) && !is_part_of_ban(delta, entry),
+    };
+    for entry in delta.input.entries.iter().filter(is_new) {
+        let details = delta.input.details.get(&entry.seq);
+        let is_supported = is_supported(entry, details);
         let is_target = |known: &Entry| !known.is_deleted && (entry.relation != Edit || known.sender == entry.sender);
         let has_target = added.contains(&entry.about_seq) || delta.known(entry.about_seq).is_some_and(is_target);
         let user = if entry.is_membership() { entry.subject } else { entry.sender };
-        // A conversion makes up the events for creation, title and visibility anew each time.
+        // A conversion makes up the events for creation and visibility anew each time.
         if entry.is_deleted || user == 0 || entry.is_annotation() && !has_target || is_converted && !is_supported {
             continue;
         }
         let warning = if !entry.is_annotation() && entry.time_ms < delta.existing.cutoff_ms() {
             "an event from before the start of the remaining history is left out"
         } else if !is_supported {
-            "a new event that a repeated import cannot add, such as a vote, a ban or a setting, is left out"
-        } else if delta.erased_users.contains(&user) {
+            "a new event that a repeated import cannot add, such as a call or a setting, is left out"
+        } else if delta.erased_users.contains(&user)
+            || entry.subject != 0 && delta.erased_users.contains(&entry.subject)
+        {
             "an event of an erased user is left out"
         } else if delta.is_outdated(entry) {
-            "an edit, a pin or a change of a participant is left out, because the cluster has a later one"
+            OUTDATED
+        } else if is_converted && details.is_some() && contains(now, &delta.new_details(entry)) {
+            "a title or description is left out, because it was changed in Stentor"
         } else {
             added.insert(entry.seq);
-            continue;
+            if details.is_none_or(|given| *given == delta.new_details(entry)) {
+                continue;
+            }
+            "a change of details is added without its settings, and without what was changed in Stentor"
         };
         warnings.add(Caveat::LeftOut, warning);
     }
@@ -99,12 +136,22 @@ fn actor(user: &Bytes) -> Option<Actor> {
 }
 
 /// The command for an event that [`events`] has chosen. `target` is the cluster's seq for its `about_seq`, or 0.
-pub(super) fn change(delta: &Delta<'_>, header: EventHeader, body: Bytes, target: u64) -> Change {
+/// `version` is the conversation's version, up to which `delta` knows the changes of details.
+pub(super) fn change(delta: &Delta<'_>, header: EventHeader, body: Bytes, (target, version): (u64, u64)) -> Change {
     let membership = match header.kind() {
         EventKind::Message | EventKind::Action => return send(header, body, target),
         EventKind::ParticipantAdded => change_participant::Change::Add,
         EventKind::ParticipantRemoved => change_participant::Change::Remove,
         EventKind::RoleChanged => change_participant::Change::Role,
+        _ if header.relation() == Relation::Restricted => return restrict(&header, body),
+        _ if header.relation() == Relation::Details => {
+            return Change::Details(Box::new(ChangeDetails {
+                actor: actor(&header.sender),
+                details: delta.input.get(header.seq).map(|entry| delta.new_details(entry)),
+                expect_version: Some(version),
+                ..ChangeDetails::default()
+            }));
+        }
         _ => return relate(delta, header, body, target),
     };
     let is_erased = header.sender.is_empty() || delta.erased_users.contains(&user_hash(&header.sender));
@@ -114,6 +161,18 @@ pub(super) fn change(delta: &Delta<'_>, header: EventHeader, body: Bytes, target
         change: membership.into(),
         role: header.role,
         ..ChangeParticipant::default()
+    }))
+}
+
+fn restrict(header: &EventHeader, body: Bytes) -> Change {
+    let AccessChange { restriction, lifted, until_ms, .. } = AccessChange::decode(body).unwrap_or_default();
+    Change::Restrict(Box::new(Restrict {
+        actor: actor(&header.sender),
+        user: header.subject.clone(),
+        restriction,
+        lift: lifted,
+        for_ms: if until_ms == 0 { 0 } else { until_ms.saturating_sub(header.shown_ms()).max(1) },
+        client_key: None,
     }))
 }
 
@@ -145,11 +204,16 @@ fn send(header: EventHeader, body: Bytes, reply_to: u64) -> Change {
 fn relate(delta: &Delta<'_>, header: EventHeader, body: Bytes, seq: u64) -> Change {
     let added_parent = || delta.seqs.get(&delta.input.get(header.about_seq)?.about_seq).copied();
     let parent = delta.existing.get(seq).map(|known| known.about_seq).or_else(added_parent);
+    let is_of_poll = matches!(header.relation(), Relation::Voted | Relation::PollEnded);
     Change::Relate(Box::new(Relate {
         actor: actor(&header.sender),
         seq,
         answers: parent.unwrap_or_default(),
         has_files: header.relation() == Relation::Edit && body.is_empty(),
+        // The poll's own rules applied where the vote was cast.
+        poll: is_of_poll.then_some(PollRules { options: OPTIONS, choices: OPTIONS, ends_ms: 0 }),
+        edited_seq: (header.relation() == Relation::Voted).then(|| delta.poll_version(&header)),
+        choices: header.choices,
         relation: header.relation,
         reaction: header.reaction,
         author: header.sender,

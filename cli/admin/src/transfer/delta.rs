@@ -6,12 +6,27 @@
 use std::collections::{HashMap, HashSet};
 
 use stentor_engine::fields::SOURCE_ID;
-use stentor_proto::v1::{EventHeader, EventKind, Relation};
+use stentor_proto::{
+    Message,
+    v1::{AccessChange, Details, EventHeader, EventKind, Relation, Restriction},
+};
 use twox_hash::XxHash3_64;
 
 /// A hash of a user id; 0 for an erased user.
 pub(super) fn user_hash(user: &[u8]) -> u64 {
     if user.is_empty() { 0 } else { XxHash3_64::oneshot(user) }
+}
+
+/// A piece of state that events overwrite. Messages are named by the cluster's seq, and users by their hash.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum Topic {
+    Text(u64),
+    Pin(u64),
+    Membership(u64),
+    Vote { poll: u64, user: u64 },
+    Restriction(Restriction, u64),
+    Title,
+    Description,
 }
 
 /// What the comparison keeps of an event.
@@ -25,7 +40,10 @@ pub(super) struct Entry {
     content: u64,
     pub(super) kind: EventKind,
     pub(super) relation: Relation,
+    pub(super) restriction: Restriction,
     pub(super) is_deleted: bool,
+    /// Every API call gives its event a client id. Conversions and repeated imports do not.
+    has_client_id: bool,
 }
 
 impl Entry {
@@ -46,12 +64,20 @@ impl Entry {
         self.is_deleted || self.sender == 0
     }
 
-    /// The state that it overwrites: a message's text, its pin, or a user's membership.
-    fn topic(&self, target: u64) -> Option<(Relation, u64)> {
+    /// Whether a user's change of the same state in the cluster takes precedence, whatever its time.
+    pub(super) fn yields_to_users(&self) -> bool {
+        matches!(self.relation, Relation::Details | Relation::Voted | Relation::Restricted)
+    }
+
+    fn topic(&self, target: u64) -> Option<Topic> {
         match self.relation {
-            Relation::Edit => Some((Relation::Edit, target)),
-            Relation::Pinned | Relation::Unpinned => Some((Relation::Pinned, target)),
-            _ => self.is_membership().then_some((Relation::Unspecified, self.subject)),
+            Relation::Edit => Some(Topic::Text(target)),
+            Relation::Pinned | Relation::Unpinned => Some(Topic::Pin(target)),
+            Relation::Voted => {
+                Some(Topic::Vote { poll: target, user: if self.subject == 0 { self.sender } else { self.subject } })
+            }
+            Relation::Restricted => Some(Topic::Restriction(self.restriction, self.subject)),
+            _ => self.is_membership().then_some(Topic::Membership(self.subject)),
         }
     }
 }
@@ -62,6 +88,10 @@ pub(super) struct History {
     pub(super) entries: Vec<Entry>,
     /// The conversation's id in another product.
     pub(super) source_id: Option<String>,
+    /// The changes of details, by seq.
+    pub(super) details: HashMap<u64, Details>,
+    /// The seqs of each message's edits.
+    edits: HashMap<u64, Vec<u64>>,
 }
 
 impl History {
@@ -70,16 +100,28 @@ impl History {
             self.source_id = header.fields.get(SOURCE_ID).cloned();
         }
         let subject = user_hash(&header.subject);
+        let mut content = [&header.reaction[..], body].into_iter().fold(subject, XxHash3_64::oneshot_with_seed);
+        let mut restriction = Restriction::Unspecified;
+        match header.relation() {
+            Relation::Details => drop(self.details.insert(header.seq, Details::decode(body).unwrap_or_default())),
+            Relation::Edit => self.edits.entry(header.about_seq).or_default().push(header.seq),
+            Relation::Restricted => restriction = AccessChange::decode(body).unwrap_or_default().restriction(),
+            // Only Stentor's format has votes, so their times are exact.
+            Relation::Voted => content ^= header.shown_ms(),
+            _ => {}
+        }
         self.entries.push(Entry {
             seq: header.seq,
             time_ms: header.shown_ms(),
             about_seq: header.about_seq,
             sender: user_hash(&header.sender),
             subject,
-            content: [&header.reaction[..], body].into_iter().fold(subject, XxHash3_64::oneshot_with_seed),
+            content,
             kind: header.kind(),
             relation: header.relation(),
+            restriction,
             is_deleted: header.erased,
+            has_client_id: !header.client_id.is_empty(),
         });
     }
 
@@ -127,20 +169,45 @@ pub(super) struct Delta<'a> {
     pub(super) seqs: HashMap<u64, u64>,
     /// Senders of the input whom the cluster has erased.
     pub(super) erased_users: HashSet<u64>,
-    /// The time of the cluster's last change of each topic.
-    changed_ms: HashMap<(Relation, u64), u64>,
+    /// The time of the cluster's last change of each topic; `u64::MAX` if no import may overwrite it.
+    changed_ms: HashMap<Topic, u64>,
 }
 
 impl<'a> Delta<'a> {
     pub(super) fn new(input: &'a History, existing: History) -> Self {
-        let changed_ms = existing.entries.iter().filter_map(|it| Some((it.topic(it.about_seq)?, it.time_ms))).collect();
-        let mut delta = Self { input, existing, seqs: HashMap::new(), erased_users: HashSet::new(), changed_ms };
+        let mut delta =
+            Self { input, existing, seqs: HashMap::new(), erased_users: HashSet::new(), changed_ms: HashMap::new() };
         let mut is_paired = vec![false; delta.existing.entries.len()];
         for annotations in [false, true] {
             Rule::ALL.into_iter().for_each(|rule| delta.pair(rule, annotations, &mut is_paired));
         }
+        is_paired.into_iter().enumerate().for_each(|(index, is_paired)| delta.note_change(index, is_paired));
         let erased = delta.messages().filter(|(_, known)| known.sender == 0).map(|(given, _)| given.sender).collect();
         Self { erased_users: erased, ..delta }
+    }
+
+    /// Takes account of the cluster's events from this index on, which were read after the comparison.
+    pub(super) fn note_changes(&mut self, from: usize) {
+        (from..self.existing.entries.len()).for_each(|index| self.note_change(index, false));
+    }
+
+    fn note_change(&mut self, index: usize, is_paired: bool) {
+        let entry = self.existing.entries[index];
+        let is_local =
+            !is_paired && (entry.has_client_id || entry.is_blank()) && entry.time_ms >= self.input.cutoff_ms();
+        let is_final = is_local && entry.yields_to_users();
+        let details = self.existing.details.get(&entry.seq);
+        let is_admitted = matches!(entry.kind, EventKind::ParticipantAdded | EventKind::RoleChanged);
+        let topics = [
+            entry.topic(entry.about_seq),
+            details.filter(|it| it.title.is_some()).map(|_| Topic::Title),
+            details.filter(|it| it.description.is_some()).map(|_| Topic::Description),
+            is_admitted.then_some(Topic::Restriction(Restriction::Ban, entry.subject)),
+        ];
+        for topic in topics.into_iter().flatten() {
+            let changed_ms = self.changed_ms.entry(topic).or_default();
+            *changed_ms = if is_final { u64::MAX } else { entry.time_ms.max(*changed_ms) };
+        }
     }
 
     fn pair(&mut self, rule: Rule, annotations: bool, is_paired: &mut [bool]) {
@@ -186,8 +253,36 @@ impl<'a> Delta<'a> {
         both.filter(|(given, known)| !is_same(given, known)).map(|(given, _)| given)
     }
 
-    /// Whether the cluster has a later change of what this event of the input would change.
+    /// Whether the cluster has the title and the description of this event of the input, now or as the same event.
+    pub(super) fn has_details(&self, entry: &Entry, now: &Details) -> bool {
+        let Some(given) = self.input.details.get(&entry.seq) else { return true };
+        self.known(entry.seq).is_some_and(|known| known.content == entry.content) || contains(now, given)
+    }
+
+    /// The title and the description of this event of the input, as far as they may be overwritten.
+    pub(super) fn new_details(&self, entry: &Entry) -> Details {
+        let Some(given) = self.input.details.get(&entry.seq) else { return Details::default() };
+        // A conversion does not know when a title was set, and a user's later change may have expired.
+        let is_unknown = self.input.source_id.is_some() && self.existing.cutoff_ms() > 0;
+        let is_free = |topic| self.changed_ms.get(&topic).map_or(!is_unknown, |&time_ms| time_ms <= entry.time_ms);
+        Details {
+            title: given.title.clone().filter(|_| is_free(Topic::Title)),
+            description: given.description.clone().filter(|_| is_free(Topic::Description)),
+            ..Details::default()
+        }
+    }
+
+    /// The cluster's seq of the edit that a voter of the input saw: 0 for the original, `u64::MAX` if the cluster lacks it.
+    pub(super) fn poll_version(&self, vote: &EventHeader) -> u64 {
+        let edit = self.input.edits.get(&vote.about_seq).and_then(|edits| edits.iter().rfind(|&&seq| seq < vote.seq));
+        edit.map_or(0, |seq| self.seqs.get(seq).copied().unwrap_or(u64::MAX))
+    }
+
+    /// Whether a change in the cluster takes precedence over this event of the input.
     pub(super) fn is_outdated(&self, entry: &Entry) -> bool {
+        if entry.relation == Relation::Details {
+            return self.new_details(entry) == Details::default();
+        }
         let topic = entry.topic(self.seqs.get(&entry.about_seq).copied().unwrap_or_default());
         topic.and_then(|topic| self.changed_ms.get(&topic)).is_some_and(|&time_ms| time_ms > entry.time_ms)
     }
@@ -208,6 +303,12 @@ impl<'a> Delta<'a> {
         firsts.into_iter().flatten().any(|first| self.seqs.contains_key(&first.seq))
             && events().any(|given| self.known(given.seq).is_some_and(|known| is_same(given, known)))
     }
+}
+
+/// Whether a change would leave the title and the description as they are.
+pub(super) fn contains(now: &Details, change: &Details) -> bool {
+    (change.title.is_none() || change.title == now.title)
+        && (change.description.is_none() || change.description == now.description)
 }
 
 fn is_same(given: &Entry, known: &Entry) -> bool {

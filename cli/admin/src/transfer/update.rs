@@ -22,7 +22,7 @@ use stentor_proto::{
 use super::{
     additions,
     conversation::Taken,
-    delta::{Delta, History},
+    delta::{Delta, Entry, History},
     import::changed,
     people::{People, participants},
     survey::Survey,
@@ -33,11 +33,13 @@ use crate::pages::Pages;
 /// How often one conversation is compared, if responses are lost or another import interferes.
 const ATTEMPTS: usize = 10;
 /// Refusals of one event after which the next ones can still be added.
-const SKIPPED: [Reason; 11] = [
+const SKIPPED: [Reason; 13] = [
     Reason::UnknownEvent,
     Reason::TooManyReactions,
     Reason::TooManyPins,
     Reason::PollHasVotes,
+    Reason::PollChanged,
+    Reason::PollEnded,
     Reason::AlreadyParticipant,
     Reason::NotAParticipant,
     Reason::Banned,
@@ -70,6 +72,8 @@ struct Attempt<'a> {
     survey: &'a Survey,
     delta: Delta<'a>,
     after_seq: u64,
+    /// The conversation's version before its history was last read.
+    version: u64,
     added: &'a mut Added,
 }
 
@@ -110,12 +114,12 @@ impl Updater<'_> {
         for _ in 0..ATTEMPTS {
             added.warnings = Warnings::default();
             survey.name().clone_into(&mut added.warnings.part);
-            let show = ShowRequest { conversation: survey.name().to_owned(), linearizable: true };
-            let shown = self.reader.call::<conversations::Show>(show).await?;
-            let existing = self.read_existing(survey).await?;
+            let mut existing = History::default();
+            let shown = self.read_existing(survey, &mut existing).await?;
             let after_seq = existing.entries.last().map_or(0, |last| last.seq);
             let delta = Delta::new(&input, existing);
-            let mut attempt = Attempt { updater: self, survey, delta, after_seq, added: &mut *added };
+            let mut attempt =
+                Attempt { updater: self, survey, delta, after_seq, version: shown.version, added: &mut *added };
             let result = Box::pin(attempt.run(&shown, &listed)).await;
             if !is_refused(&result, &[Reason::WrongVersion, Reason::OutcomeUnknown]) {
                 return result;
@@ -124,8 +128,11 @@ impl Updater<'_> {
         Err(refused(Reason::WrongVersion, "another import writes to it, or requests time out; run the command again"))
     }
 
-    async fn read_existing(&self, survey: &Survey) -> Result<History, Failure> {
-        let (mut history, mut pages) = (History::default(), Pages::new(self.reader, survey.name(), 0));
+    /// Reads the conversation, and then the events that `history` lacks.
+    async fn read_existing(&self, survey: &Survey, history: &mut History) -> Result<Conversation, Failure> {
+        let show = ShowRequest { conversation: survey.name().to_owned(), linearizable: true };
+        let shown = self.reader.call::<conversations::Show>(show).await?;
+        let mut pages = Pages::new(self.reader, survey.name(), history.entries.last().map_or(0, |last| last.seq));
         while let Some(page) = pages.next().await? {
             for item in page.items {
                 let Some(item::Item::Record(bytes)) = item.item else { continue };
@@ -133,7 +140,7 @@ impl Updater<'_> {
                 history.push(&event.header, &event.body);
             }
         }
-        Ok(history)
+        Ok(shown)
     }
 }
 
@@ -142,7 +149,8 @@ impl Attempt<'_> {
         let (updater, survey) = (self.updater, self.survey);
         self.check_identity()?;
         let present = participants(updater.reader, survey.name()).await?;
-        let events = additions::events(&self.delta, survey.is_converted(), &mut self.added.warnings);
+        let details = shown.details.clone().unwrap_or_default();
+        let events = additions::events(&self.delta, &details, survey.is_converted(), &mut self.added.warnings);
         let joiners = match shown.kind() {
             ConversationKind::Direct => Vec::new(),
             _ => additions::joiners((&self.delta, &events), (listed, &present), &mut self.added.warnings),
@@ -202,7 +210,7 @@ impl Attempt<'_> {
         while let Some((_, taken)) = reading.next().map_err(changed)? {
             let Taken::Event { header, body, .. } = taken.map_err(changed)? else { continue };
             let seq = header.seq;
-            if !events.contains(&seq) {
+            if !events.contains(&seq) || Box::pin(self.is_overtaken(seq)).await? {
                 continue;
             }
             let target = self.delta.seqs.get(&header.about_seq).or_else(|| by_time.get(orphans?.get(&seq)?));
@@ -214,6 +222,19 @@ impl Attempt<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Whether a user has changed the same title, vote or ban while the import was running.
+    async fn is_overtaken(&mut self, seq: u64) -> Result<bool, Failure> {
+        let Some(entry) = self.delta.input.get(seq).copied().filter(Entry::yields_to_users) else { return Ok(false) };
+        let known = self.delta.existing.entries.len();
+        self.version = self.updater.read_existing(self.survey, &mut self.delta.existing).await?.version;
+        self.delta.note_changes(known);
+        let is_outdated = self.delta.is_outdated(&entry);
+        if is_outdated {
+            self.added.warnings.add(Caveat::LeftOut, additions::OUTDATED);
+        }
+        Ok(is_outdated)
     }
 
     /// Returns the event's seq in the cluster, unless it is skipped or changes nothing.
@@ -258,7 +279,7 @@ impl Attempt<'_> {
             after_seq: self.after_seq,
             time_ms: header.shown_ms(),
             files: files.to_vec(),
-            change: Some(additions::change(&self.delta, header.clone(), body.clone(), target)),
+            change: Some(additions::change(&self.delta, header.clone(), body.clone(), (target, self.version))),
         };
         let (conversation, command) = (self.survey.name().to_owned(), append.encode_to_vec().into());
         Ok(self.updater.admin.call::<admin::AppendImported>(AppendImportedRequest { conversation, command }).await?.seq)

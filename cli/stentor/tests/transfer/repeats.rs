@@ -76,12 +76,47 @@ fn a_repeated_import_adds_only_what_is_new() {
     until_listed(&cluster, "ann (U4)", "tea");
     fs::rename(folder.join("tea"), folder.join("renamed")).unwrap();
     write(&folder.join("channels.json"), &json!([{ "id": "C1", "name": "renamed", "members": ["U1", "U4"] }]));
+    assert_eq!(told(&import(&cluster, folder).well()), [0, 0, 0]);
+    assert_eq!(run(&cluster, "conversation show tea --user eve")[0]["details"]["title"], "renamed");
     assert_eq!(told(&import(&cluster, folder).well()), [0, 1, 0]);
     write_export(folder, "C2", &users, &[message(998, "U3", "erased"), message(999, "U2", "same name")]);
     assert_eq!(told(&import(&cluster, folder).well()), [1, 0, 0]);
     assert_eq!(texts(&cluster, "tea (C2)"), ["bob: same name"]);
     assert!(!export(&cluster, &[]).stdout.contains("cleo") && !profile("cleo").contains("Dr"));
+    titles_votes_and_bans_yield_to_users(&cluster, &folder.join("copy.jsonl"));
     run(&cluster, "admin verify");
+}
+
+/// `original` stands for the conversation in another cluster.
+fn titles_votes_and_bans_yield_to_users(cluster: &Cluster, path: &Path) {
+    let ann = |line: &str| run(cluster, &format!("{line} --user ann"));
+    let copy = || {
+        let exported = export(cluster, &["--conversation", "original"]).stdout;
+        fs::write(path, exported.replace("\"original\"", "\"copy\"")).unwrap();
+        import(cluster, path).well()
+    };
+    ann("conversation create --id original");
+    ann("conversation add original bob");
+    ann("conversation add original dan");
+    let poll = ann("message poll original Tea? yes no")[0]["seq"].clone();
+    copy();
+    ann("conversation update copy --description ours");
+    ann(&format!("message vote copy {poll} 1"));
+    ann("conversation ban copy fay");
+    ann("conversation unban copy fay");
+
+    ann("conversation update original --title Theirs --description theirs");
+    ann(&format!("message vote original {poll} 2"));
+    run(cluster, &format!("message vote original {poll} 2 --user bob"));
+    ann("conversation ban original fay");
+    ann("conversation ban original dan");
+    assert_eq!(copy().rows().pop().unwrap()["events"], 3);
+    assert_eq!(told(&copy()), [0, 1, 0]);
+    let shown = ann("conversation show copy").remove(0);
+    assert_eq!(json!([shown["details"]["title"], shown["details"]["description"]]), json!(["Theirs", "ours"]));
+    assert_eq!(ann(&format!("history copy --seqs {poll}"))[0]["poll"]["votes"], json!([1, 1]));
+    let banned: Vec<Value> = ann("conversation bans copy").iter().map(|ban| ban["user"].clone()).collect();
+    assert_eq!(banned, ["dan"]);
 }
 
 fn an_interrupted_period_continues(cluster: &Cluster, folder: &Path, users: &[(&str, &str)]) {

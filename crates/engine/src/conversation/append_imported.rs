@@ -38,6 +38,8 @@ fn inner(append: &AppendImported) -> Option<(Op, &[u8])> {
         Change::Send(run) => (Op::SendRun((**run).clone()), &run.actor, &run.items.first()?.client_key),
         Change::Relate(relate) => (Op::Relate((**relate).clone()), &relate.actor, &relate.client_key),
         Change::Participant(change) => (Op::ChangeParticipant((**change).clone()), &change.actor, &change.client_key),
+        Change::Details(change) => (Op::ChangeDetails((**change).clone()), &change.actor, &change.client_key),
+        Change::Restrict(change) => (Op::Restrict((**change).clone()), &change.actor, &change.client_key),
     };
     key.is_none().then_some((op, &actor.as_ref()?.user[..]))
 }
