@@ -129,9 +129,13 @@ async fn conversations_of(replica: &Replica, user: &str) -> Vec<String> {
 
 /// The conversations that a round of retention visits.
 async fn visited(replica: &Replica, app_retention_ms: u64, now_ms: u64) -> Vec<String> {
-    let retentions = [(Bytes::from("app"), app_retention_ms)].into();
+    let idle = (0..2_000).map(|number| (Bytes::from(format!("z{number}")), 1));
+    let retentions = idle.chain([(Bytes::from("app"), app_retention_ms)]).collect();
+    let mut empty_pages = 0;
     let (mut expiring, mut ids) = (replica.shard.reader.expiring(&retentions, now_ms), BTreeSet::new());
     while let Some(heads) = expiring.next_page().await.unwrap() {
+        empty_pages += usize::from(heads.is_empty());
+        assert!(empty_pages < 10, "apps without events are read one by one");
         ids.extend(heads.iter().map(|key| Parts::of(key.as_bytes()).unwrap().id.escape_ascii().to_string()));
     }
     ids.into_iter().collect()

@@ -175,11 +175,11 @@ impl Loader {
             (Kind::SignedOut, Some(Row::Revoked(row))) => settings.set(app, AppPart::SignedOut, Some(row)),
             (Kind::SignedOut, _) => settings.set_bytes(app, AppPart::SignedOut, None),
             (_, Some(Row::Retention(row))) => {
-                Arc::make_mut(retentions).insert(Bytes::copy_from_slice(app.as_bytes()), row.retention_ms);
+                retentions.set(Bytes::copy_from_slice(app.as_bytes()), Some(row.retention_ms));
                 settings.set(app, AppPart::Retention, Some(row));
             }
             (Kind::Retention, _) => {
-                Arc::make_mut(retentions).remove(app.as_bytes());
+                retentions.set(Bytes::copy_from_slice(app.as_bytes()), None);
                 settings.set_bytes(app, AppPart::Retention, None);
             }
             (_, Some(Row::Suspended(row))) => {

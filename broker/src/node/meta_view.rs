@@ -90,7 +90,7 @@ pub(crate) struct MetaView {
     /// The number of completed rescues.
     pub(crate) rescues: u32,
     /// The age in ms at which events are removed, by app.
-    pub(crate) retentions: Arc<BTreeMap<Bytes, u64>>,
+    pub(crate) retentions: SharedMap<Bytes, u64>,
     /// The latest changes of revocations and suspensions.
     pub(crate) access: Arc<AccessJournalRow>,
     /// The lists of level 5 by app, each ordered by user. Some may have ended.

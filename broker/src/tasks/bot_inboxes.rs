@@ -1,13 +1,15 @@
 //! Expires the updates that bots have not confirmed in time. It reads the local replica, so a shard with nothing to expire
 //! stays parked.
 
+use std::sync::Arc;
+
 use stentor_engine::{
     bot::inbox::{self, KEPT_MS},
     key::{Entity, Kind},
     rows::Row,
 };
 use stentor_proto::{
-    ids::{AppId, UserId},
+    ids::{AppId, Slot, UserId},
     internal::change_bot_inbox::Step,
 };
 
@@ -20,14 +22,15 @@ use crate::{
 /// Updates that one scan reads. Most scans end at the first.
 const PAGE: usize = 128;
 
-/// Visits the inboxes that lie in this shard.
-pub(super) async fn expire(node: &Node, hosted: &HostedShard) {
+/// Visits the inboxes once. `led` returns a slot's shard if this broker leads it.
+pub(super) async fn expire(node: &Node, led: impl Fn(Slot) -> Option<Arc<HostedShard>>) {
     let Some(view) = node.meta.view() else { return };
     let apps: Vec<_> = view.keys.all_integrations().collect();
     for (app, settings) in apps {
         for bot in settings.bots.iter().filter_map(|stored| stored.bot.as_ref()) {
+            let Some(hosted) = led(Slot::of(app, &bot.user)) else { continue };
             let (Ok(app), Ok(user)) = (AppId::new(app), UserId::new(&bot.user)) else { continue };
-            if let Err(why) = expire_one(node, hosted, &app, &user).await {
+            if let Err(why) = expire_one(node, &hosted, &app, &user).await {
                 tracing::warn!(event = "expiry_failed", shard = %hosted.shard, ?why, "old updates stay until the next round");
             }
         }

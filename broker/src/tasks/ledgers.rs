@@ -1,5 +1,7 @@
 //! Expires audit records and resolved reports. It reads the local replica, so a shard with nothing to expire stays parked.
 
+use std::sync::Arc;
+
 use stentor_engine::ledger::{self, AT_ONCE, CLUSTER_APP, DEFAULT_RETENTION_MS, Ledger, upkeep};
 use stentor_proto::ids::{AppId, Slot};
 
@@ -9,19 +11,18 @@ use crate::{
     replica::shard::HostedShard,
 };
 
-/// Visits the ledgers that lie in this shard.
-pub(super) async fn expire(node: &Node, hosted: &HostedShard) {
+/// Visits the ledgers once. `led` returns a slot's shard if this broker leads it.
+pub(super) async fn expire(node: &Node, led: impl Fn(Slot) -> Option<Arc<HostedShard>>) {
     let Some(view) = node.meta.view() else { return };
     let mut ledgers = vec![(CLUSTER_APP, Ledger::Cluster, DEFAULT_RETENTION_MS)];
     for (app, settings) in view.keys.all_integrations() {
         let retention_ms = ledger::retention_ms(settings);
         ledgers.extend(Ledger::OF_APP.map(|ledger| (app, ledger, retention_ms)));
     }
-    ledgers.retain(|(app, ledger, _)| hosted.slots().contains(&Slot::of(app, ledger.id()).0));
     for (app, ledger, retention_ms) in ledgers {
-        let Ok(app) = AppId::new(app) else { continue };
+        let (Some(hosted), Ok(app)) = (led(Slot::of(app, ledger.id())), AppId::new(app)) else { continue };
         if let Err(why) =
-            expire_one(node, hosted, (&app, ledger), node.time().reached_ms.saturating_sub(retention_ms)).await
+            expire_one(node, &hosted, (&app, ledger), node.time().reached_ms.saturating_sub(retention_ms)).await
         {
             tracing::warn!(event = "expiry_failed", shard = %hosted.shard, ?why, "old records stay until the next round");
         }

@@ -1,6 +1,6 @@
 //! Expires events older than their retention in the shards led here. It removes only events whose time it has read.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::{StreamExt, stream};
 use stentor_engine::{
@@ -12,7 +12,8 @@ use stentor_engine::{
     rows::Row,
 };
 use stentor_proto::{
-    ids::{AppId, ConversationId, Seq},
+    Bytes,
+    ids::{AppId, ConversationId, Seq, Slot},
     internal::RowName,
     reason::Reason,
     record,
@@ -34,18 +35,23 @@ pub(crate) async fn run(node: Arc<Node>) {
     let every_ms = node.config.store.expire_every_ms.max(100);
     loop {
         crate::node::space::sleep_unless_low(&node, Duration::from_millis(every_ms - node.wall_ms() % every_ms)).await;
+        let Some(meta) = node.meta.view() else { continue };
+        let retentions: BTreeMap<_, _> = meta.retentions.iter().map(|(app, ms)| (app.clone(), *ms)).collect();
         for hosted in node.replicas.all().iter().filter(|hosted| hosted.ready() && !node.meta.is_restoring()) {
-            shard(&node, hosted).await;
-            Box::pin(super::bot_inboxes::expire(&node, hosted)).await;
-            Box::pin(super::ledgers::expire(&node, hosted)).await;
+            shard(&node, hosted, &retentions).await;
         }
+        let led = |slot: Slot| {
+            let hosted = node.replicas.get(node.meta.view()?.slots.shard_of(slot)?)?;
+            (hosted.ready() && hosted.slots().contains(&slot.0) && !node.meta.is_restoring()).then_some(hosted)
+        };
+        Box::pin(super::bot_inboxes::expire(&node, led)).await;
+        Box::pin(super::ledgers::expire(&node, led)).await;
     }
 }
 
 /// Visits only the conversations that the store's index reports as due.
-async fn shard(node: &Node, hosted: &HostedShard) {
-    let Some(meta) = node.meta.view() else { return };
-    let mut expiring = hosted.reader.expiring(&meta.retentions, node.time().reached_ms);
+async fn shard(node: &Node, hosted: &HostedShard, retentions: &BTreeMap<Bytes, u64>) {
+    let mut expiring = hosted.reader.expiring(retentions, node.time().reached_ms);
     while hosted.ready() {
         let heads = match expiring.next_page().await {
             Ok(Some(heads)) => heads,

@@ -116,7 +116,9 @@ impl ShardReader {
             Some(keys::app_expiry(app, 0)..keys::app_expiry(app, cutoff_ms([retention_ms, 0], now_ms)?))
         });
         let own = keys::own_expiry(0)..keys::own_expiry(now_ms.saturating_add(1));
-        Expiring { reader: self, retentions, unindexed, ranges: by_app.chain([own]).collect() }
+        let mut ranges: Vec<_> = by_app.chain([own]).collect();
+        ranges.sort_unstable_by(|a, b| b.start.cmp(&a.start));
+        Expiring { reader: self, retentions, unindexed, ranges }
     }
 }
 
@@ -126,13 +128,27 @@ pub struct Expiring<'a> {
     reader: &'a ShardReader,
     retentions: &'a BTreeMap<Bytes, u64>,
     unindexed: BTreeSet<RowKey>,
-    /// The unread entries. The end of each range is as long as the part of an entry before the head's key.
+    /// The unread entries, descending. The end of each range is as long as the part of an entry before the head's key.
     ranges: Vec<Range<Vec<u8>>>,
 }
 
 impl Expiring<'_> {
+    /// One read skips all apps up to the next one that has events in this shard.
+    async fn skip_empty_ranges(&mut self) -> Result<(), ReadError> {
+        while let (Some(next), Some(last)) = (self.ranges.last(), self.ranges.first()) {
+            let first = self.reader.index_entries(next.start.clone()..last.end.clone(), 1).await?.pop();
+            let left = first.map_or(0, |entry| self.ranges.partition_point(|range| range.end > entry));
+            if left == self.ranges.len() {
+                break;
+            }
+            self.ranges.truncate(left);
+        }
+        Ok(())
+    }
+
     /// The keys of the next heads, possibly none; `None` at the end.
     pub async fn next_page(&mut self) -> Result<Option<Vec<RowKey>>, ReadError> {
+        self.skip_empty_ranges().await?;
         if let Some(range) = self.ranges.pop() {
             let entries = self.reader.index_entries(range.clone(), EXPIRING_PAGE).await?;
             let head =
