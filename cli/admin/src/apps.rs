@@ -11,14 +11,32 @@ use stentor_proto::{
     v1::{App, FreezeAppRequest, ListAppsRequest, RemoveAppRequest},
 };
 
+const PAGE_SIZE: u32 = 200;
 /// Passes over all shards before a removal gives up.
 const MAX_PASSES: u32 = 20;
 /// Between two passes: gateways hear of withdrawn keys, and writes that are under way arrive.
 const PASS_DELAY: Duration = Duration::from_secs(1);
 
+/// All apps that the caller may see, read in pages.
+///
+/// # Errors
+/// A request has failed.
+pub async fn list_apps(api: &Api) -> Result<Vec<App>, Failure> {
+    let (mut apps, mut after) = (Vec::new(), String::new());
+    loop {
+        let page = api.call::<admin::ListApps>(ListAppsRequest { after: after.clone(), limit: PAGE_SIZE }).await?;
+        // A broker of 0.3.0 returns all apps.
+        apps.extend(page.apps.into_iter().filter(|app| app.app > after));
+        if page.next <= after {
+            return Ok(apps);
+        }
+        after = page.next;
+    }
+}
+
 /// Prints the apps that the caller may see.
 pub(super) async fn list(api: &Api, output: Output) -> Result<(), Failure> {
-    let apps = api.call::<admin::ListApps>(ListAppsRequest::default()).await?.apps;
+    let apps = list_apps(api).await?;
     let kids = |app: &App| app.keys.iter().map(|key| key.kid.clone()).collect::<Vec<_>>();
     if output.json() {
         return apps.iter().try_for_each(|app| output.value(&json!({ "app": app.app, "keys": kids(app) })));
@@ -30,7 +48,7 @@ pub(super) async fn list(api: &Api, output: Output) -> Result<(), Failure> {
 pub(super) async fn remove(api: &Api, app: String, output: Output) -> Result<(), Failure> {
     AppId::new(&app)?;
     // The call itself takes a misspelled app for one that is gone already.
-    if api.call::<admin::ListApps>(ListAppsRequest::default()).await?.apps.iter().all(|known| known.app != app) {
+    if list_apps(api).await?.iter().all(|known| known.app != app) {
         return Err(Failure::Refused(Reason::WrongApp.with(format!("`admin apps` lists no app `{app}`"))));
     }
     output.news(&format!("removing the app `{app}` with its conversations, users and settings"));

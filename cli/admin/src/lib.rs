@@ -54,6 +54,7 @@ use stentor_proto::{
 #[doc(hidden)]
 pub use self::transfer::fuzz;
 pub use self::{
+    apps::list_apps,
     args::{AdminArgs, AdminVerb},
     backup::{Drill, RunDrill},
     placement::remove_from_folder,

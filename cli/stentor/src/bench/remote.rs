@@ -31,8 +31,8 @@ use stentor_proto::{
     method::{Method, admin, conversations},
     reason::Reason,
     v1::{
-        App, AppConfig, AppLimits, ListAppsRequest, ListRequest, PutAppRequest, RatePreset, RemoveAppRequest,
-        RemoveAppResponse, SetAppConfigRequest, SigningKey, StatusRequest, UpgradeRequest,
+        App, AppConfig, AppLimits, ListRequest, PutAppRequest, RatePreset, RemoveAppRequest, RemoveAppResponse,
+        SetAppConfigRequest, SigningKey, StatusRequest, UpgradeRequest,
     },
 };
 use stentor_transport::{
@@ -176,7 +176,7 @@ impl Operator {
     /// The temporary apps of this signing key that exist.
     pub(super) async fn apps(&self) -> Result<Vec<String>, Failure> {
         let api = Api::new(&ApiContext { apis: self.addresses(), ..self.context.clone() })?;
-        let apps = api.call::<admin::ListApps>(ListAppsRequest::default()).await?.apps;
+        let apps = stentor_cli_admin::list_apps(&api).await?;
         let has_derived_key = |app: &App| {
             let derived = self.app_key(&app.app).map(|(_, public)| public).unwrap_or_default();
             app.keys.iter().any(|key| key.public_key_pem == derived)

@@ -1,7 +1,7 @@
 // Changes of who gets in: devices, tokens, apps and keys.
 
 import type { VNode } from "preact";
-import { admin, users } from "../api.js";
+import { admin, findApp, users } from "../api.js";
 import { type Keyed, newApp, withKey, withoutKey } from "../keys.js";
 import { useLive } from "../live.js";
 import { Input, Loaded } from "../parts/basic.js";
@@ -38,15 +38,15 @@ export function Revoke({ user, device }: { user: string; device?: string }): VNo
 }
 
 /** Starts from the keys of this moment: somebody else may have changed them since the dialog opened. */
-async function put(change: (apps: Keyed[]) => Keyed): Promise<void> {
-  await admin.putApp({ app: change((await admin.listApps({})).apps) });
+async function put(app: string, change: (apps: Keyed[]) => Keyed): Promise<void> {
+  await admin.putApp({ app: change(await findApp(app)) });
 }
 
 /** Without `app`, the key is the first of a new app. */
 export function AddKey({ app }: { app?: string }): VNode {
   async function act(field: (name: string) => string): Promise<string> {
     const key = { kid: field("kid"), algorithm: field("algorithm"), publicKeyPem: `${field("pem")}\n` };
-    await put((apps) => (app ? withKey(apps, app, key) : newApp(apps, field("app"), key)));
+    await put(app ?? field("app"), (apps) => (app ? withKey(apps, app, key) : newApp(apps, field("app"), key)));
     return `${app ?? field("app")} has the key ${key.kid}.`;
   }
   return (
@@ -76,9 +76,9 @@ export function AddKey({ app }: { app?: string }): VNode {
 
 export function RemoveKey({ kid }: { kid: string }): VNode {
   const { me } = useLive();
-  const left = usePoll(async (options) => withoutKey((await admin.listApps({}, options)).apps, me, kid), [kid]);
+  const left = usePoll(async (options) => withoutKey(await findApp(me.app, options), me, kid), [kid]);
   async function act(): Promise<string> {
-    await put((apps) => withoutKey(apps, me, kid));
+    await put(me.app, (apps) => withoutKey(apps, me, kid));
     return `The key ${kid} is removed.`;
   }
   return (

@@ -4,16 +4,28 @@ import type { App } from "@stentor/client/api";
 import type { VNode } from "preact";
 import { AddKey, RemoveKey } from "../actions/access.js";
 import { Encryption } from "../actions/encryption.js";
-import { admin } from "../api.js";
+import { admin, findApp } from "../api.js";
 import { useLive } from "../live.js";
 import { Badge, Card, Loaded, Title } from "../parts/basic.js";
 import { Action } from "../parts/confirm.js";
-import { Table } from "../parts/table.js";
+import { Pager, Table, usePages } from "../parts/table.js";
 import { usePoll } from "../poll.js";
 
+const PAGE_SIZE = 25;
+
 export function Apps(): VNode {
-  const { confined } = useLive();
-  const listed = usePoll((options) => admin.listApps({}, options), [], 1_000);
+  const { confined, me } = useLive();
+  const pages = usePages();
+  const listed = usePoll(
+    async (options) => {
+      const { apps, next } = await admin.listApps({ after: pages.after, limit: PAGE_SIZE }, options);
+      // The first page always has the only app whose keys the admin can change.
+      const lacksOwn = !pages.after && !apps.some(({ app }) => app === me.app);
+      return { apps: lacksOwn ? [...(await findApp(me.app, options)), ...apps] : apps, next };
+    },
+    [pages.after],
+    1_000,
+  );
   return (
     <>
       <Title text="Apps and keys">
@@ -24,6 +36,7 @@ export function Apps(): VNode {
         )}
       </Title>
       <Loaded from={listed}>{({ apps }) => apps.map((app) => <Keys key={app.app} of={app} />)}</Loaded>
+      <Pager pages={pages} next={listed.value?.next} />
       <Encryption />
     </>
   );
