@@ -73,7 +73,7 @@ pub(super) struct Supervisor {
     sweeps: VecDeque<(Instant, AppId)>,
     /// The head at which a consumer with external state became idle. Without an entry it must run.
     idle_heads: BTreeMap<(AppId, &'static str), u64>,
-    /// Such runs are paced, since a node's start needs one for every app.
+    /// Such runs are paced, since a node's start needs one for every app. So are those that only pass a rescue's gap.
     queued: BTreeSet<(Priority, Job)>,
     starting: VecDeque<(Instant, Job)>,
     /// The streams of [`Consumer::trigger`].
@@ -294,9 +294,9 @@ impl Supervisor {
                 (Some(consumer), Some(row)) => {
                     let has_updates = state.has_updates && !consumer.inboxes(&app, &integrations).is_empty();
                     let idle_head = self.idle_heads.get(&(app.clone(), job.kind)).copied();
-                    if row.saved < state.head || has_updates || consumer.has_work(row) {
+                    if row.saved < state.head.saturating_sub(state.gap) || has_updates || consumer.has_work(row) {
                         self.start(job, Work::Consume);
-                    } else if consumer.has_external_state() && idle_head != Some(state.head) {
+                    } else if row.saved < state.head || (consumer.has_external_state() && idle_head != Some(state.head)) {
                         self.queued
                             .insert((if state.head > 0 { Priority::UsedFeed } else { Priority::EmptyFeed }, job));
                     }
@@ -355,7 +355,7 @@ async fn states_at_level_5(shared: &Shared, shard: ShardId, checks: &[Check]) ->
     for (app, is_sweep) in checks {
         let open = if *is_sweep { retried(|| shared.handlers.list_consumers(app, shard)).await? } else { Vec::new() };
         let consumers = open.into_iter().map(|it| FeedConsumerRow { name: it.name, ..FeedConsumerRow::default() });
-        states.push(FeedState { head: UNKNOWN_HEAD, consumers: consumers.collect(), has_updates: false });
+        states.push(FeedState { head: UNKNOWN_HEAD, consumers: consumers.collect(), ..FeedState::default() });
     }
     Ok(states)
 }
