@@ -53,7 +53,10 @@ impl Query for FeedStatesRead {
             let mut state = FeedState::default();
             for row in rows.by_ref().take(count).flatten() {
                 match row {
-                    Row::Feed(row) => { state.head = feed::head(&row, floor); state.gap = state.head - feed::head(&row, 0); }
+                    Row::Feed(row) => {
+                        state.head = feed::head(&row, floor);
+                        state.gap = state.head - feed::head(&row, 0);
+                    }
                     Row::FeedConsumers(row) => state.consumers = row.consumers,
                     Row::BotInbox(row) => state.has_updates |= row.last > row.confirmed,
                     _ => {}

@@ -296,7 +296,8 @@ impl Supervisor {
                     let idle_head = self.idle_heads.get(&(app.clone(), job.kind)).copied();
                     if row.saved < state.head.saturating_sub(state.gap) || has_updates || consumer.has_work(row) {
                         self.start(job, Work::Consume);
-                    } else if row.saved < state.head || (consumer.has_external_state() && idle_head != Some(state.head)) {
+                    } else if row.saved < state.head || (consumer.has_external_state() && idle_head != Some(state.head))
+                    {
                         self.queued
                             .insert((if state.head > 0 { Priority::UsedFeed } else { Priority::EmptyFeed }, job));
                     }

@@ -53,7 +53,8 @@ async fn check_until_empty(state: Weak<Mutex<State>>, handlers: Handlers) {
         let Some(state) = state.upgrade() else { return };
         let bots = state.lock().bots.clone();
         for bot in bots {
-            if Box::pin(handlers.bot_caller(&bot.0, &bot.1)).await.is_err_and(|refusal| is_suspension(&refusal)) {
+            let caller = Box::pin(handlers.bot_caller(&bot.0, &bot.1)).await;
+            if caller.is_err_and(|refusal| refusal.retryable || is_suspension(&refusal)) {
                 continue;
             }
             let mut state = state.lock();
