@@ -75,7 +75,7 @@ impl Finding {
         }
         output.verdict(
             self.state <= State::Notice,
-            &format!("{:8}{:20}{}", self.state.name(), self.check.replace('_', " "), self.figure),
+            &format!("{:8}{:19} {}", self.state.name(), self.check.replace('_', " "), self.figure),
         )?;
         if self.state == State::Ok {
             return Ok(());
