@@ -263,7 +263,9 @@ impl Api {
         {
             return unary::call_encoded(leader, entry.path, metadata, request).await;
         }
-        if entry.level == Level::AppAdmin && entry.retry != Retry::Read && entry.path != admin::RemoveApp::PATH {
+        // New keys stop a leaked admin token. The data shard decides about a hold.
+        let ignores_freeze = [admin::RemoveApp::PATH, admin::PutApp::PATH, admin::Hold::PATH].contains(&entry.path);
+        if entry.level == Level::AppAdmin && entry.retry != Retry::Read && !ignores_freeze {
             backup::freeze::check_not_frozen(&self.node, &admin.app).map_err(refused)?;
         }
         let call = self.begin_call(&metadata, entry.level, (method, entry.retry), &request);

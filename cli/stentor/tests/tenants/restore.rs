@@ -96,6 +96,8 @@ async fn freeze_under_load(cluster: &Processes) -> Vec<String> {
     assert!(is_frozen.get());
     send(cluster, &token_of(cluster, "busy", "--admin"), "tea").await;
     assert_eq!(backend.call("Admin/SuspendUser", &json!({ "user": "bob" })).await, refused("UNAVAILABLE"));
+    assert_eq!(backend.call("Admin/Hold", &json!({ "conversation": "tea" })).await, refused("UNAVAILABLE"));
+    backend.call("Admin/Hold", &json!({ "conversation": "tea", "release": true })).await.unwrap();
     acknowledged
 }
 

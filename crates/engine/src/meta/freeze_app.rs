@@ -30,7 +30,9 @@ pub fn mark_frozen(app: &AppId, frozen: bool) -> Command {
 
 /// Whether a frozen app still accepts an operation: its removal, its audit log, and the delivery of earlier events.
 pub(crate) fn is_exempt(op: &Op) -> bool {
-    let is_removal = matches!(op, Op::RemoveConversation(_) | Op::ForgetUser(_) | Op::RemoveLedger(_));
+    // A legal hold would block the removal.
+    let is_removal = matches!(op, Op::RemoveConversation(_) | Op::ForgetUser(_) | Op::RemoveLedger(_))
+        || matches!(op, Op::Hold(hold) if hold.release);
     is_removal || matches!(op, Op::AppendAudit(_) | Op::ChangeBotInbox(_)) || operation::kind(op).0 == Scope::Feed
 }
 

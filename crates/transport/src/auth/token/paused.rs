@@ -37,11 +37,9 @@ impl Keys {
         }
         let Ok(jwt) = Jwt::parse(token) else { return false };
         // The paused app may share its issuer with others.
-        let selects_no_app = matches!(
-            why,
-            BadToken::Unverified | BadToken::NoApp | BadToken::WrongAudience | BadToken::AmbiguousAudience
-        );
+        let has_other_audience =
+            matches!(why, BadToken::WrongAudience | BadToken::AmbiguousAudience) && jwt.string("app").is_none();
         let apps = self.apps_of(&jwt);
-        apps.iter().any(|app| self.is_paused(app)) || (selects_no_app && jwt.string("app").is_none())
+        apps.is_empty() || has_other_audience || apps.iter().any(|app| self.is_paused(app))
     }
 }
