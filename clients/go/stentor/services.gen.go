@@ -533,8 +533,8 @@ func (s UsersService) WatchProfiles(ctx context.Context, request *stentorv1.Watc
 }
 
 // Search calls Users/Search. Searches the directory: finds users of the caller's app by name or id. The directory has
-// the users who have a profile or have signed in, except suspended ones. Refused with DIRECTORY_OFF, MALFORMED,
-// NOT_BUILT below apply level 5, or UNAVAILABLE while a shard loads its names.
+// the users who have a profile or have signed in, except suspended ones. Refused with DIRECTORY_OFF, MALFORMED, or
+// NOT_BUILT below apply level 5.
 func (s UsersService) Search(ctx context.Context, request *stentorv1.SearchUsersRequest) (*stentorv1.SearchUsersResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Users/Search", stentorv1.Retry_RETRY_READ, request, new(stentorv1.SearchUsersResponse))
 }
@@ -745,6 +745,13 @@ func (s AdminService) RemoveApp(ctx context.Context, request *stentorv1.RemoveAp
 // RemoveAppPages yields each response of RemoveApp, up to the last page.
 func (s AdminService) RemoveAppPages(ctx context.Context, request *stentorv1.RemoveAppRequest) iter.Seq2[*stentorv1.RemoveAppResponse, error] {
 	return pages(ctx, s.RemoveApp, request)
+}
+
+// FreezeApp calls Admin/FreezeApp. Stops or resumes an app's writes. A backup that begins after the response has every
+// acknowledged message. Refused with NOT_BUILT below apply level 6, OPERATOR_ONLY, WRONG_APP, or WRONG_VERSION (256
+// apps are frozen).
+func (s AdminService) FreezeApp(ctx context.Context, request *stentorv1.FreezeAppRequest) (*stentorv1.FreezeAppResponse, error) {
+	return call(ctx, s.client, "/stentor.v1.Admin/FreezeApp", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.FreezeAppResponse))
 }
 
 // Revoke calls Admin/Revoke. Revokes tokens of the caller's app and closes the connections that use them.

@@ -6087,6 +6087,95 @@ func (*PutAppResponse) Descriptor() ([]byte, []int) {
 	return file_stentor_v1_api_proto_rawDescGZIP(), []int{79}
 }
 
+// Refused with NOT_BUILT below apply level 6, OPERATOR_ONLY, WRONG_APP, or WRONG_VERSION (256 apps are frozen).
+type FreezeAppRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	App           string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	Undo          bool                   `protobuf:"varint,2,opt,name=undo,proto3" json:"undo,omitempty"` // end the freeze, also that of a removed app
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FreezeAppRequest) Reset() {
+	*x = FreezeAppRequest{}
+	mi := &file_stentor_v1_api_proto_msgTypes[80]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FreezeAppRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FreezeAppRequest) ProtoMessage() {}
+
+func (x *FreezeAppRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[80]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FreezeAppRequest.ProtoReflect.Descriptor instead.
+func (*FreezeAppRequest) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{80}
+}
+
+func (x *FreezeAppRequest) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *FreezeAppRequest) GetUndo() bool {
+	if x != nil {
+		return x.Undo
+	}
+	return false
+}
+
+type FreezeAppResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FreezeAppResponse) Reset() {
+	*x = FreezeAppResponse{}
+	mi := &file_stentor_v1_api_proto_msgTypes[81]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FreezeAppResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FreezeAppResponse) ProtoMessage() {}
+
+func (x *FreezeAppResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[81]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FreezeAppResponse.ProtoReflect.Descriptor instead.
+func (*FreezeAppResponse) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{81}
+}
+
 // Refused with WRONG_APP, PERMISSION_DENIED (the app is configured, or the only one), LEGAL_HOLD, WRONG_VERSION (a
 // conversation is being restored), or MALFORMED (`after` is invalid).
 type RemoveAppRequest struct {
@@ -6099,7 +6188,7 @@ type RemoveAppRequest struct {
 
 func (x *RemoveAppRequest) Reset() {
 	*x = RemoveAppRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[80]
+	mi := &file_stentor_v1_api_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6111,7 +6200,7 @@ func (x *RemoveAppRequest) String() string {
 func (*RemoveAppRequest) ProtoMessage() {}
 
 func (x *RemoveAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[80]
+	mi := &file_stentor_v1_api_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6124,7 +6213,7 @@ func (x *RemoveAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAppRequest.ProtoReflect.Descriptor instead.
 func (*RemoveAppRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{80}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *RemoveAppRequest) GetApp() string {
@@ -6154,7 +6243,7 @@ type RemoveAppResponse struct {
 
 func (x *RemoveAppResponse) Reset() {
 	*x = RemoveAppResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[81]
+	mi := &file_stentor_v1_api_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6166,7 +6255,7 @@ func (x *RemoveAppResponse) String() string {
 func (*RemoveAppResponse) ProtoMessage() {}
 
 func (x *RemoveAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[81]
+	mi := &file_stentor_v1_api_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6179,7 +6268,7 @@ func (x *RemoveAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAppResponse.ProtoReflect.Descriptor instead.
 func (*RemoveAppResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{81}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RemoveAppResponse) GetNext() []byte {
@@ -6224,7 +6313,7 @@ type RevokeRequest struct {
 
 func (x *RevokeRequest) Reset() {
 	*x = RevokeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[82]
+	mi := &file_stentor_v1_api_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6236,7 +6325,7 @@ func (x *RevokeRequest) String() string {
 func (*RevokeRequest) ProtoMessage() {}
 
 func (x *RevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[82]
+	mi := &file_stentor_v1_api_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6249,7 +6338,7 @@ func (x *RevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{82}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RevokeRequest) GetUser() string {
@@ -6289,7 +6378,7 @@ type RevokeResponse struct {
 
 func (x *RevokeResponse) Reset() {
 	*x = RevokeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[83]
+	mi := &file_stentor_v1_api_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6301,7 +6390,7 @@ func (x *RevokeResponse) String() string {
 func (*RevokeResponse) ProtoMessage() {}
 
 func (x *RevokeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[83]
+	mi := &file_stentor_v1_api_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6314,7 +6403,7 @@ func (x *RevokeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeResponse.ProtoReflect.Descriptor instead.
 func (*RevokeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{83}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RevokeResponse) GetUntilMs() uint64 {
@@ -6334,7 +6423,7 @@ type App struct {
 
 func (x *App) Reset() {
 	*x = App{}
-	mi := &file_stentor_v1_api_proto_msgTypes[84]
+	mi := &file_stentor_v1_api_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6346,7 +6435,7 @@ func (x *App) String() string {
 func (*App) ProtoMessage() {}
 
 func (x *App) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[84]
+	mi := &file_stentor_v1_api_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6359,7 +6448,7 @@ func (x *App) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use App.ProtoReflect.Descriptor instead.
 func (*App) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{84}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *App) GetApp() string {
@@ -6388,7 +6477,7 @@ type SigningKey struct {
 
 func (x *SigningKey) Reset() {
 	*x = SigningKey{}
-	mi := &file_stentor_v1_api_proto_msgTypes[85]
+	mi := &file_stentor_v1_api_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6400,7 +6489,7 @@ func (x *SigningKey) String() string {
 func (*SigningKey) ProtoMessage() {}
 
 func (x *SigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[85]
+	mi := &file_stentor_v1_api_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6413,7 +6502,7 @@ func (x *SigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningKey.ProtoReflect.Descriptor instead.
 func (*SigningKey) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{85}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SigningKey) GetKid() string {
@@ -6452,7 +6541,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[86]
+	mi := &file_stentor_v1_api_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6464,7 +6553,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[86]
+	mi := &file_stentor_v1_api_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6477,7 +6566,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{86}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{88}
 }
 
 type NodeStatus struct {
@@ -6503,7 +6592,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[87]
+	mi := &file_stentor_v1_api_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6515,7 +6604,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[87]
+	mi := &file_stentor_v1_api_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6528,7 +6617,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{87}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -6647,7 +6736,7 @@ type DiskStatus struct {
 
 func (x *DiskStatus) Reset() {
 	*x = DiskStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[88]
+	mi := &file_stentor_v1_api_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6659,7 +6748,7 @@ func (x *DiskStatus) String() string {
 func (*DiskStatus) ProtoMessage() {}
 
 func (x *DiskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[88]
+	mi := &file_stentor_v1_api_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6672,7 +6761,7 @@ func (x *DiskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskStatus.ProtoReflect.Descriptor instead.
 func (*DiskStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{88}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *DiskStatus) GetSizeBytes() uint64 {
@@ -6724,7 +6813,7 @@ type ShardStatus struct {
 
 func (x *ShardStatus) Reset() {
 	*x = ShardStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[89]
+	mi := &file_stentor_v1_api_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6736,7 +6825,7 @@ func (x *ShardStatus) String() string {
 func (*ShardStatus) ProtoMessage() {}
 
 func (x *ShardStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[89]
+	mi := &file_stentor_v1_api_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6749,7 +6838,7 @@ func (x *ShardStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatus.ProtoReflect.Descriptor instead.
 func (*ShardStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{89}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ShardStatus) GetShard() uint32 {
@@ -6903,7 +6992,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[90]
+	mi := &file_stentor_v1_api_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6915,7 +7004,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[90]
+	mi := &file_stentor_v1_api_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6928,7 +7017,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{90}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ReplicaStatus) GetBroker() string {
@@ -6961,6 +7050,7 @@ type StatusResponse struct {
 	BackupMs         uint64                 `protobuf:"varint,5,opt,name=backup_ms,json=backupMs,proto3" json:"backup_ms,omitempty"`                 // start time of the latest complete backup; 0: none
 	Restoring        bool                   `protobuf:"varint,75,opt,name=restoring,proto3" json:"restoring,omitempty"`                              // a restore is unfinished, so timers, list updates and retention wait
 	RestoringApps    []string               `protobuf:"bytes,640,rep,name=restoring_apps,json=restoringApps,proto3" json:"restoring_apps,omitempty"` // the same for single apps
+	FrozenApps       []string               `protobuf:"bytes,660,rep,name=frozen_apps,json=frozenApps,proto3" json:"frozen_apps,omitempty"`          // see FreezeApp
 	TimeMs           uint64                 `protobuf:"varint,6,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`                       // the responding broker's clock
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -6968,7 +7058,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[91]
+	mi := &file_stentor_v1_api_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6980,7 +7070,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[91]
+	mi := &file_stentor_v1_api_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6993,7 +7083,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{91}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *StatusResponse) GetClusterId() string {
@@ -7045,6 +7135,13 @@ func (x *StatusResponse) GetRestoringApps() []string {
 	return nil
 }
 
+func (x *StatusResponse) GetFrozenApps() []string {
+	if x != nil {
+		return x.FrozenApps
+	}
+	return nil
+}
+
 func (x *StatusResponse) GetTimeMs() uint64 {
 	if x != nil {
 		return x.TimeMs
@@ -7065,7 +7162,7 @@ type NodeFault struct {
 
 func (x *NodeFault) Reset() {
 	*x = NodeFault{}
-	mi := &file_stentor_v1_api_proto_msgTypes[92]
+	mi := &file_stentor_v1_api_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7077,7 +7174,7 @@ func (x *NodeFault) String() string {
 func (*NodeFault) ProtoMessage() {}
 
 func (x *NodeFault) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[92]
+	mi := &file_stentor_v1_api_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7090,7 +7187,7 @@ func (x *NodeFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFault.ProtoReflect.Descriptor instead.
 func (*NodeFault) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{92}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *NodeFault) GetKind() string {
@@ -7124,7 +7221,7 @@ type CordonRequest struct {
 
 func (x *CordonRequest) Reset() {
 	*x = CordonRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[93]
+	mi := &file_stentor_v1_api_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7136,7 +7233,7 @@ func (x *CordonRequest) String() string {
 func (*CordonRequest) ProtoMessage() {}
 
 func (x *CordonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[93]
+	mi := &file_stentor_v1_api_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7149,7 +7246,7 @@ func (x *CordonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonRequest.ProtoReflect.Descriptor instead.
 func (*CordonRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{93}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *CordonRequest) GetBroker() string {
@@ -7175,7 +7272,7 @@ type CordonResponse struct {
 
 func (x *CordonResponse) Reset() {
 	*x = CordonResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[94]
+	mi := &file_stentor_v1_api_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7187,7 +7284,7 @@ func (x *CordonResponse) String() string {
 func (*CordonResponse) ProtoMessage() {}
 
 func (x *CordonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[94]
+	mi := &file_stentor_v1_api_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7200,7 +7297,7 @@ func (x *CordonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonResponse.ProtoReflect.Descriptor instead.
 func (*CordonResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{94}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *CordonResponse) GetLeaders() uint32 {
@@ -7219,7 +7316,7 @@ type ShardsRequest struct {
 
 func (x *ShardsRequest) Reset() {
 	*x = ShardsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[95]
+	mi := &file_stentor_v1_api_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7231,7 +7328,7 @@ func (x *ShardsRequest) String() string {
 func (*ShardsRequest) ProtoMessage() {}
 
 func (x *ShardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[95]
+	mi := &file_stentor_v1_api_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7244,7 +7341,7 @@ func (x *ShardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardsRequest.ProtoReflect.Descriptor instead.
 func (*ShardsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{95}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ShardsRequest) GetBroker() string {
@@ -7266,7 +7363,7 @@ type ShardsResponse struct {
 
 func (x *ShardsResponse) Reset() {
 	*x = ShardsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[96]
+	mi := &file_stentor_v1_api_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7278,7 +7375,7 @@ func (x *ShardsResponse) String() string {
 func (*ShardsResponse) ProtoMessage() {}
 
 func (x *ShardsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[96]
+	mi := &file_stentor_v1_api_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7291,7 +7388,7 @@ func (x *ShardsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardsResponse.ProtoReflect.Descriptor instead.
 func (*ShardsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{96}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ShardsResponse) GetShards() []*ShardStatus {
@@ -7332,7 +7429,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[97]
+	mi := &file_stentor_v1_api_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7344,7 +7441,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[97]
+	mi := &file_stentor_v1_api_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7357,7 +7454,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{97}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *TransferLeaderRequest) GetShard() uint32 {
@@ -7383,7 +7480,7 @@ type TransferLeaderResponse struct {
 
 func (x *TransferLeaderResponse) Reset() {
 	*x = TransferLeaderResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[98]
+	mi := &file_stentor_v1_api_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7395,7 +7492,7 @@ func (x *TransferLeaderResponse) String() string {
 func (*TransferLeaderResponse) ProtoMessage() {}
 
 func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[98]
+	mi := &file_stentor_v1_api_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7408,7 +7505,7 @@ func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{98}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *TransferLeaderResponse) GetLeader() string {
@@ -7428,7 +7525,7 @@ type VerifyLocalRequest struct {
 
 func (x *VerifyLocalRequest) Reset() {
 	*x = VerifyLocalRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[99]
+	mi := &file_stentor_v1_api_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7440,7 +7537,7 @@ func (x *VerifyLocalRequest) String() string {
 func (*VerifyLocalRequest) ProtoMessage() {}
 
 func (x *VerifyLocalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[99]
+	mi := &file_stentor_v1_api_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7453,7 +7550,7 @@ func (x *VerifyLocalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyLocalRequest.ProtoReflect.Descriptor instead.
 func (*VerifyLocalRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{99}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *VerifyLocalRequest) GetAt() []*ShardPosition {
@@ -7482,7 +7579,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[100]
+	mi := &file_stentor_v1_api_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7494,7 +7591,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[100]
+	mi := &file_stentor_v1_api_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7507,7 +7604,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{100}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ScrubRequest) GetForce() bool {
@@ -7547,7 +7644,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[101]
+	mi := &file_stentor_v1_api_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7559,7 +7656,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[101]
+	mi := &file_stentor_v1_api_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7572,7 +7669,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{101}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ScrubResponse) GetBrokers() []*ScrubBacklog {
@@ -7596,7 +7693,7 @@ type ScrubBacklog struct {
 
 func (x *ScrubBacklog) Reset() {
 	*x = ScrubBacklog{}
-	mi := &file_stentor_v1_api_proto_msgTypes[102]
+	mi := &file_stentor_v1_api_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7608,7 +7705,7 @@ func (x *ScrubBacklog) String() string {
 func (*ScrubBacklog) ProtoMessage() {}
 
 func (x *ScrubBacklog) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[102]
+	mi := &file_stentor_v1_api_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7621,7 +7718,7 @@ func (x *ScrubBacklog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubBacklog.ProtoReflect.Descriptor instead.
 func (*ScrubBacklog) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{102}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ScrubBacklog) GetName() string {
@@ -7676,7 +7773,7 @@ type ShardPosition struct {
 
 func (x *ShardPosition) Reset() {
 	*x = ShardPosition{}
-	mi := &file_stentor_v1_api_proto_msgTypes[103]
+	mi := &file_stentor_v1_api_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7688,7 +7785,7 @@ func (x *ShardPosition) String() string {
 func (*ShardPosition) ProtoMessage() {}
 
 func (x *ShardPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[103]
+	mi := &file_stentor_v1_api_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7701,7 +7798,7 @@ func (x *ShardPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardPosition.ProtoReflect.Descriptor instead.
 func (*ShardPosition) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{103}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ShardPosition) GetShard() uint32 {
@@ -7732,7 +7829,7 @@ type ReplicaReport struct {
 
 func (x *ReplicaReport) Reset() {
 	*x = ReplicaReport{}
-	mi := &file_stentor_v1_api_proto_msgTypes[104]
+	mi := &file_stentor_v1_api_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7744,7 +7841,7 @@ func (x *ReplicaReport) String() string {
 func (*ReplicaReport) ProtoMessage() {}
 
 func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[104]
+	mi := &file_stentor_v1_api_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7757,7 +7854,7 @@ func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReport.ProtoReflect.Descriptor instead.
 func (*ReplicaReport) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{104}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ReplicaReport) GetShard() uint32 {
@@ -7814,7 +7911,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_stentor_v1_api_proto_msgTypes[105]
+	mi := &file_stentor_v1_api_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7826,7 +7923,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[105]
+	mi := &file_stentor_v1_api_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7839,7 +7936,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{105}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *Problem) GetKind() string {
@@ -7882,7 +7979,7 @@ type VerifyLocalResponse struct {
 
 func (x *VerifyLocalResponse) Reset() {
 	*x = VerifyLocalResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[106]
+	mi := &file_stentor_v1_api_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7894,7 +7991,7 @@ func (x *VerifyLocalResponse) String() string {
 func (*VerifyLocalResponse) ProtoMessage() {}
 
 func (x *VerifyLocalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[106]
+	mi := &file_stentor_v1_api_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7907,7 +8004,7 @@ func (x *VerifyLocalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyLocalResponse.ProtoReflect.Descriptor instead.
 func (*VerifyLocalResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{106}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *VerifyLocalResponse) GetNode() string {
@@ -7946,7 +8043,7 @@ type GetAppConfigRequest struct {
 
 func (x *GetAppConfigRequest) Reset() {
 	*x = GetAppConfigRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[107]
+	mi := &file_stentor_v1_api_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7958,7 +8055,7 @@ func (x *GetAppConfigRequest) String() string {
 func (*GetAppConfigRequest) ProtoMessage() {}
 
 func (x *GetAppConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[107]
+	mi := &file_stentor_v1_api_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7971,7 +8068,7 @@ func (x *GetAppConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAppConfigRequest.ProtoReflect.Descriptor instead.
 func (*GetAppConfigRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{107}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{109}
 }
 
 // Refused with MALFORMED, with OPERATOR_ONLY for a change of `limits`, and with NOT_BUILT below apply level 5.
@@ -7984,7 +8081,7 @@ type SetAppConfigRequest struct {
 
 func (x *SetAppConfigRequest) Reset() {
 	*x = SetAppConfigRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[108]
+	mi := &file_stentor_v1_api_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7996,7 +8093,7 @@ func (x *SetAppConfigRequest) String() string {
 func (*SetAppConfigRequest) ProtoMessage() {}
 
 func (x *SetAppConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[108]
+	mi := &file_stentor_v1_api_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8009,7 +8106,7 @@ func (x *SetAppConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAppConfigRequest.ProtoReflect.Descriptor instead.
 func (*SetAppConfigRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{108}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *SetAppConfigRequest) GetConfig() *AppConfig {
@@ -8032,7 +8129,7 @@ type AppConfig struct {
 
 func (x *AppConfig) Reset() {
 	*x = AppConfig{}
-	mi := &file_stentor_v1_api_proto_msgTypes[109]
+	mi := &file_stentor_v1_api_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8044,7 +8141,7 @@ func (x *AppConfig) String() string {
 func (*AppConfig) ProtoMessage() {}
 
 func (x *AppConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[109]
+	mi := &file_stentor_v1_api_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8057,7 +8154,7 @@ func (x *AppConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppConfig.ProtoReflect.Descriptor instead.
 func (*AppConfig) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{109}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *AppConfig) GetPolicy() *Policy {
@@ -8097,7 +8194,7 @@ type EncryptionPolicy struct {
 
 func (x *EncryptionPolicy) Reset() {
 	*x = EncryptionPolicy{}
-	mi := &file_stentor_v1_api_proto_msgTypes[110]
+	mi := &file_stentor_v1_api_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8109,7 +8206,7 @@ func (x *EncryptionPolicy) String() string {
 func (*EncryptionPolicy) ProtoMessage() {}
 
 func (x *EncryptionPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[110]
+	mi := &file_stentor_v1_api_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8122,7 +8219,7 @@ func (x *EncryptionPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncryptionPolicy.ProtoReflect.Descriptor instead.
 func (*EncryptionPolicy) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{110}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *EncryptionPolicy) GetMode() EncryptionMode {
@@ -8163,7 +8260,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_stentor_v1_api_proto_msgTypes[111]
+	mi := &file_stentor_v1_api_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8175,7 +8272,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[111]
+	mi := &file_stentor_v1_api_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8188,7 +8285,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{111}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Policy) GetBackendCreatesGroups() bool {
@@ -8341,7 +8438,7 @@ type TokenRules struct {
 
 func (x *TokenRules) Reset() {
 	*x = TokenRules{}
-	mi := &file_stentor_v1_api_proto_msgTypes[112]
+	mi := &file_stentor_v1_api_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8353,7 +8450,7 @@ func (x *TokenRules) String() string {
 func (*TokenRules) ProtoMessage() {}
 
 func (x *TokenRules) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[112]
+	mi := &file_stentor_v1_api_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8366,7 +8463,7 @@ func (x *TokenRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenRules.ProtoReflect.Descriptor instead.
 func (*TokenRules) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{112}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *TokenRules) GetIssuer() string {
@@ -8460,7 +8557,7 @@ type AppLimits struct {
 
 func (x *AppLimits) Reset() {
 	*x = AppLimits{}
-	mi := &file_stentor_v1_api_proto_msgTypes[113]
+	mi := &file_stentor_v1_api_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8472,7 +8569,7 @@ func (x *AppLimits) String() string {
 func (*AppLimits) ProtoMessage() {}
 
 func (x *AppLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[113]
+	mi := &file_stentor_v1_api_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8485,7 +8582,7 @@ func (x *AppLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppLimits.ProtoReflect.Descriptor instead.
 func (*AppLimits) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{113}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *AppLimits) GetStorageBytes() uint64 {
@@ -8534,7 +8631,7 @@ type Safeguards struct {
 
 func (x *Safeguards) Reset() {
 	*x = Safeguards{}
-	mi := &file_stentor_v1_api_proto_msgTypes[114]
+	mi := &file_stentor_v1_api_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8546,7 +8643,7 @@ func (x *Safeguards) String() string {
 func (*Safeguards) ProtoMessage() {}
 
 func (x *Safeguards) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[114]
+	mi := &file_stentor_v1_api_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8559,7 +8656,7 @@ func (x *Safeguards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safeguards.ProtoReflect.Descriptor instead.
 func (*Safeguards) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{114}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Safeguards) GetIsolateApps() bool {
@@ -8584,7 +8681,7 @@ type GetSafeguardsRequest struct {
 
 func (x *GetSafeguardsRequest) Reset() {
 	*x = GetSafeguardsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[115]
+	mi := &file_stentor_v1_api_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8596,7 +8693,7 @@ func (x *GetSafeguardsRequest) String() string {
 func (*GetSafeguardsRequest) ProtoMessage() {}
 
 func (x *GetSafeguardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[115]
+	mi := &file_stentor_v1_api_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8609,7 +8706,7 @@ func (x *GetSafeguardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSafeguardsRequest.ProtoReflect.Descriptor instead.
 func (*GetSafeguardsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{115}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{117}
 }
 
 // An unset field stays as it is. Refused with NO_OPERATOR, and with NOT_BUILT below apply level 5.
@@ -8623,7 +8720,7 @@ type SetSafeguardsRequest struct {
 
 func (x *SetSafeguardsRequest) Reset() {
 	*x = SetSafeguardsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[116]
+	mi := &file_stentor_v1_api_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8635,7 +8732,7 @@ func (x *SetSafeguardsRequest) String() string {
 func (*SetSafeguardsRequest) ProtoMessage() {}
 
 func (x *SetSafeguardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[116]
+	mi := &file_stentor_v1_api_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8648,7 +8745,7 @@ func (x *SetSafeguardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSafeguardsRequest.ProtoReflect.Descriptor instead.
 func (*SetSafeguardsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{116}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *SetSafeguardsRequest) GetIsolateApps() bool {
@@ -8678,7 +8775,7 @@ type SuspendUserRequest struct {
 
 func (x *SuspendUserRequest) Reset() {
 	*x = SuspendUserRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[117]
+	mi := &file_stentor_v1_api_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8690,7 +8787,7 @@ func (x *SuspendUserRequest) String() string {
 func (*SuspendUserRequest) ProtoMessage() {}
 
 func (x *SuspendUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[117]
+	mi := &file_stentor_v1_api_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8703,7 +8800,7 @@ func (x *SuspendUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspendUserRequest.ProtoReflect.Descriptor instead.
 func (*SuspendUserRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{117}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *SuspendUserRequest) GetUser() string {
@@ -8736,7 +8833,7 @@ type SuspendUserResponse struct {
 
 func (x *SuspendUserResponse) Reset() {
 	*x = SuspendUserResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[118]
+	mi := &file_stentor_v1_api_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8748,7 +8845,7 @@ func (x *SuspendUserResponse) String() string {
 func (*SuspendUserResponse) ProtoMessage() {}
 
 func (x *SuspendUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[118]
+	mi := &file_stentor_v1_api_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8761,7 +8858,7 @@ func (x *SuspendUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspendUserResponse.ProtoReflect.Descriptor instead.
 func (*SuspendUserResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{118}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *SuspendUserResponse) GetSuspension() *Suspension {
@@ -8782,7 +8879,7 @@ type Suspension struct {
 
 func (x *Suspension) Reset() {
 	*x = Suspension{}
-	mi := &file_stentor_v1_api_proto_msgTypes[119]
+	mi := &file_stentor_v1_api_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8794,7 +8891,7 @@ func (x *Suspension) String() string {
 func (*Suspension) ProtoMessage() {}
 
 func (x *Suspension) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[119]
+	mi := &file_stentor_v1_api_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8807,7 +8904,7 @@ func (x *Suspension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspension.ProtoReflect.Descriptor instead.
 func (*Suspension) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{119}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Suspension) GetUser() string {
@@ -8842,7 +8939,7 @@ type ListSuspensionsRequest struct {
 
 func (x *ListSuspensionsRequest) Reset() {
 	*x = ListSuspensionsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[120]
+	mi := &file_stentor_v1_api_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8854,7 +8951,7 @@ func (x *ListSuspensionsRequest) String() string {
 func (*ListSuspensionsRequest) ProtoMessage() {}
 
 func (x *ListSuspensionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[120]
+	mi := &file_stentor_v1_api_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8867,7 +8964,7 @@ func (x *ListSuspensionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSuspensionsRequest.ProtoReflect.Descriptor instead.
 func (*ListSuspensionsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{120}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ListSuspensionsRequest) GetUser() string {
@@ -8901,7 +8998,7 @@ type ListSuspensionsResponse struct {
 
 func (x *ListSuspensionsResponse) Reset() {
 	*x = ListSuspensionsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[121]
+	mi := &file_stentor_v1_api_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8913,7 +9010,7 @@ func (x *ListSuspensionsResponse) String() string {
 func (*ListSuspensionsResponse) ProtoMessage() {}
 
 func (x *ListSuspensionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[121]
+	mi := &file_stentor_v1_api_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8926,7 +9023,7 @@ func (x *ListSuspensionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSuspensionsResponse.ProtoReflect.Descriptor instead.
 func (*ListSuspensionsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{121}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ListSuspensionsResponse) GetSuspensions() []*Suspension {
@@ -8955,7 +9052,7 @@ type ListUsersRequest struct {
 
 func (x *ListUsersRequest) Reset() {
 	*x = ListUsersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[122]
+	mi := &file_stentor_v1_api_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8967,7 +9064,7 @@ func (x *ListUsersRequest) String() string {
 func (*ListUsersRequest) ProtoMessage() {}
 
 func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[122]
+	mi := &file_stentor_v1_api_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8980,7 +9077,7 @@ func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersRequest.ProtoReflect.Descriptor instead.
 func (*ListUsersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{122}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ListUsersRequest) GetPrefix() string {
@@ -9014,7 +9111,7 @@ type ListUsersResponse struct {
 
 func (x *ListUsersResponse) Reset() {
 	*x = ListUsersResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[123]
+	mi := &file_stentor_v1_api_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9026,7 +9123,7 @@ func (x *ListUsersResponse) String() string {
 func (*ListUsersResponse) ProtoMessage() {}
 
 func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[123]
+	mi := &file_stentor_v1_api_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9039,7 +9136,7 @@ func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersResponse.ProtoReflect.Descriptor instead.
 func (*ListUsersResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{123}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ListUsersResponse) GetUsers() []*ListedUser {
@@ -9067,7 +9164,7 @@ type ListedUser struct {
 
 func (x *ListedUser) Reset() {
 	*x = ListedUser{}
-	mi := &file_stentor_v1_api_proto_msgTypes[124]
+	mi := &file_stentor_v1_api_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9079,7 +9176,7 @@ func (x *ListedUser) String() string {
 func (*ListedUser) ProtoMessage() {}
 
 func (x *ListedUser) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[124]
+	mi := &file_stentor_v1_api_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9092,7 +9189,7 @@ func (x *ListedUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedUser.ProtoReflect.Descriptor instead.
 func (*ListedUser) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{124}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ListedUser) GetUser() string {
@@ -9126,7 +9223,7 @@ type GetHoldRequest struct {
 
 func (x *GetHoldRequest) Reset() {
 	*x = GetHoldRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[125]
+	mi := &file_stentor_v1_api_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9138,7 +9235,7 @@ func (x *GetHoldRequest) String() string {
 func (*GetHoldRequest) ProtoMessage() {}
 
 func (x *GetHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[125]
+	mi := &file_stentor_v1_api_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9151,7 +9248,7 @@ func (x *GetHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHoldRequest.ProtoReflect.Descriptor instead.
 func (*GetHoldRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{125}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *GetHoldRequest) GetConversation() string {
@@ -9172,7 +9269,7 @@ type GetHoldResponse struct {
 
 func (x *GetHoldResponse) Reset() {
 	*x = GetHoldResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[126]
+	mi := &file_stentor_v1_api_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9184,7 +9281,7 @@ func (x *GetHoldResponse) String() string {
 func (*GetHoldResponse) ProtoMessage() {}
 
 func (x *GetHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[126]
+	mi := &file_stentor_v1_api_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9197,7 +9294,7 @@ func (x *GetHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHoldResponse.ProtoReflect.Descriptor instead.
 func (*GetHoldResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{126}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *GetHoldResponse) GetHeld() bool {
@@ -9238,7 +9335,7 @@ type Rates struct {
 
 func (x *Rates) Reset() {
 	*x = Rates{}
-	mi := &file_stentor_v1_api_proto_msgTypes[127]
+	mi := &file_stentor_v1_api_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9250,7 +9347,7 @@ func (x *Rates) String() string {
 func (*Rates) ProtoMessage() {}
 
 func (x *Rates) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[127]
+	mi := &file_stentor_v1_api_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9263,7 +9360,7 @@ func (x *Rates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rates.ProtoReflect.Descriptor instead.
 func (*Rates) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{127}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *Rates) GetSends() *RateLimit {
@@ -9333,7 +9430,7 @@ type RateLimit struct {
 
 func (x *RateLimit) Reset() {
 	*x = RateLimit{}
-	mi := &file_stentor_v1_api_proto_msgTypes[128]
+	mi := &file_stentor_v1_api_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9345,7 +9442,7 @@ func (x *RateLimit) String() string {
 func (*RateLimit) ProtoMessage() {}
 
 func (x *RateLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[128]
+	mi := &file_stentor_v1_api_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9358,7 +9455,7 @@ func (x *RateLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RateLimit.ProtoReflect.Descriptor instead.
 func (*RateLimit) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{128}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *RateLimit) GetPerMinute() uint64 {
@@ -9384,7 +9481,7 @@ type GetAppUsageRequest struct {
 
 func (x *GetAppUsageRequest) Reset() {
 	*x = GetAppUsageRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[129]
+	mi := &file_stentor_v1_api_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9396,7 +9493,7 @@ func (x *GetAppUsageRequest) String() string {
 func (*GetAppUsageRequest) ProtoMessage() {}
 
 func (x *GetAppUsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[129]
+	mi := &file_stentor_v1_api_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9409,7 +9506,7 @@ func (x *GetAppUsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAppUsageRequest.ProtoReflect.Descriptor instead.
 func (*GetAppUsageRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{129}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{131}
 }
 
 type AppUsage struct {
@@ -9424,7 +9521,7 @@ type AppUsage struct {
 
 func (x *AppUsage) Reset() {
 	*x = AppUsage{}
-	mi := &file_stentor_v1_api_proto_msgTypes[130]
+	mi := &file_stentor_v1_api_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9436,7 +9533,7 @@ func (x *AppUsage) String() string {
 func (*AppUsage) ProtoMessage() {}
 
 func (x *AppUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[130]
+	mi := &file_stentor_v1_api_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9449,7 +9546,7 @@ func (x *AppUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppUsage.ProtoReflect.Descriptor instead.
 func (*AppUsage) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{130}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *AppUsage) GetStorageBytes() uint64 {
@@ -9493,7 +9590,7 @@ type RequestContactRequest struct {
 
 func (x *RequestContactRequest) Reset() {
 	*x = RequestContactRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[131]
+	mi := &file_stentor_v1_api_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9505,7 +9602,7 @@ func (x *RequestContactRequest) String() string {
 func (*RequestContactRequest) ProtoMessage() {}
 
 func (x *RequestContactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[131]
+	mi := &file_stentor_v1_api_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9518,7 +9615,7 @@ func (x *RequestContactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestContactRequest.ProtoReflect.Descriptor instead.
 func (*RequestContactRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{131}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *RequestContactRequest) GetUser() string {
@@ -9554,7 +9651,7 @@ type AnswerContactRequest struct {
 
 func (x *AnswerContactRequest) Reset() {
 	*x = AnswerContactRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[132]
+	mi := &file_stentor_v1_api_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9566,7 +9663,7 @@ func (x *AnswerContactRequest) String() string {
 func (*AnswerContactRequest) ProtoMessage() {}
 
 func (x *AnswerContactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[132]
+	mi := &file_stentor_v1_api_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9579,7 +9676,7 @@ func (x *AnswerContactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerContactRequest.ProtoReflect.Descriptor instead.
 func (*AnswerContactRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{132}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *AnswerContactRequest) GetUser() string {
@@ -9613,7 +9710,7 @@ type RemoveContactRequest struct {
 
 func (x *RemoveContactRequest) Reset() {
 	*x = RemoveContactRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[133]
+	mi := &file_stentor_v1_api_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9625,7 +9722,7 @@ func (x *RemoveContactRequest) String() string {
 func (*RemoveContactRequest) ProtoMessage() {}
 
 func (x *RemoveContactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[133]
+	mi := &file_stentor_v1_api_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9638,7 +9735,7 @@ func (x *RemoveContactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveContactRequest.ProtoReflect.Descriptor instead.
 func (*RemoveContactRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{133}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *RemoveContactRequest) GetUser() string {
@@ -9664,7 +9761,7 @@ type ContactResponse struct {
 
 func (x *ContactResponse) Reset() {
 	*x = ContactResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[134]
+	mi := &file_stentor_v1_api_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9676,7 +9773,7 @@ func (x *ContactResponse) String() string {
 func (*ContactResponse) ProtoMessage() {}
 
 func (x *ContactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[134]
+	mi := &file_stentor_v1_api_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9689,7 +9786,7 @@ func (x *ContactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContactResponse.ProtoReflect.Descriptor instead.
 func (*ContactResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{134}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{136}
 }
 
 type ListContactsRequest struct {
@@ -9704,7 +9801,7 @@ type ListContactsRequest struct {
 
 func (x *ListContactsRequest) Reset() {
 	*x = ListContactsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[135]
+	mi := &file_stentor_v1_api_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9716,7 +9813,7 @@ func (x *ListContactsRequest) String() string {
 func (*ListContactsRequest) ProtoMessage() {}
 
 func (x *ListContactsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[135]
+	mi := &file_stentor_v1_api_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9729,7 +9826,7 @@ func (x *ListContactsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListContactsRequest.ProtoReflect.Descriptor instead.
 func (*ListContactsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{135}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ListContactsRequest) GetOwner() string {
@@ -9770,7 +9867,7 @@ type ListContactsResponse struct {
 
 func (x *ListContactsResponse) Reset() {
 	*x = ListContactsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[136]
+	mi := &file_stentor_v1_api_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9782,7 +9879,7 @@ func (x *ListContactsResponse) String() string {
 func (*ListContactsResponse) ProtoMessage() {}
 
 func (x *ListContactsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[136]
+	mi := &file_stentor_v1_api_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9795,7 +9892,7 @@ func (x *ListContactsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListContactsResponse.ProtoReflect.Descriptor instead.
 func (*ListContactsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{136}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ListContactsResponse) GetContacts() []*Contact {
@@ -9823,7 +9920,7 @@ type Contact struct {
 
 func (x *Contact) Reset() {
 	*x = Contact{}
-	mi := &file_stentor_v1_api_proto_msgTypes[137]
+	mi := &file_stentor_v1_api_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9835,7 +9932,7 @@ func (x *Contact) String() string {
 func (*Contact) ProtoMessage() {}
 
 func (x *Contact) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[137]
+	mi := &file_stentor_v1_api_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9848,7 +9945,7 @@ func (x *Contact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contact.ProtoReflect.Descriptor instead.
 func (*Contact) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{137}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *Contact) GetUser() string {
@@ -9883,7 +9980,7 @@ type ListInvitationsRequest struct {
 
 func (x *ListInvitationsRequest) Reset() {
 	*x = ListInvitationsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[138]
+	mi := &file_stentor_v1_api_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9895,7 +9992,7 @@ func (x *ListInvitationsRequest) String() string {
 func (*ListInvitationsRequest) ProtoMessage() {}
 
 func (x *ListInvitationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[138]
+	mi := &file_stentor_v1_api_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9908,7 +10005,7 @@ func (x *ListInvitationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitationsRequest.ProtoReflect.Descriptor instead.
 func (*ListInvitationsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{138}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ListInvitationsRequest) GetAfter() string {
@@ -9943,7 +10040,7 @@ type ListInvitationsResponse struct {
 
 func (x *ListInvitationsResponse) Reset() {
 	*x = ListInvitationsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[139]
+	mi := &file_stentor_v1_api_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9955,7 +10052,7 @@ func (x *ListInvitationsResponse) String() string {
 func (*ListInvitationsResponse) ProtoMessage() {}
 
 func (x *ListInvitationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[139]
+	mi := &file_stentor_v1_api_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9968,7 +10065,7 @@ func (x *ListInvitationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitationsResponse.ProtoReflect.Descriptor instead.
 func (*ListInvitationsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{139}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ListInvitationsResponse) GetInvitations() []*ReceivedInvitation {
@@ -10004,7 +10101,7 @@ type ReceivedInvitation struct {
 
 func (x *ReceivedInvitation) Reset() {
 	*x = ReceivedInvitation{}
-	mi := &file_stentor_v1_api_proto_msgTypes[140]
+	mi := &file_stentor_v1_api_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10016,7 +10113,7 @@ func (x *ReceivedInvitation) String() string {
 func (*ReceivedInvitation) ProtoMessage() {}
 
 func (x *ReceivedInvitation) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[140]
+	mi := &file_stentor_v1_api_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10029,7 +10126,7 @@ func (x *ReceivedInvitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceivedInvitation.ProtoReflect.Descriptor instead.
 func (*ReceivedInvitation) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{140}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ReceivedInvitation) GetConversation() string {
@@ -10071,7 +10168,7 @@ type AnswerInvitationRequest struct {
 
 func (x *AnswerInvitationRequest) Reset() {
 	*x = AnswerInvitationRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[141]
+	mi := &file_stentor_v1_api_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10083,7 +10180,7 @@ func (x *AnswerInvitationRequest) String() string {
 func (*AnswerInvitationRequest) ProtoMessage() {}
 
 func (x *AnswerInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[141]
+	mi := &file_stentor_v1_api_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10096,7 +10193,7 @@ func (x *AnswerInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerInvitationRequest.ProtoReflect.Descriptor instead.
 func (*AnswerInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{141}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *AnswerInvitationRequest) GetConversation() string {
@@ -10122,7 +10219,7 @@ type AnswerInvitationResponse struct {
 
 func (x *AnswerInvitationResponse) Reset() {
 	*x = AnswerInvitationResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[142]
+	mi := &file_stentor_v1_api_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10134,7 +10231,7 @@ func (x *AnswerInvitationResponse) String() string {
 func (*AnswerInvitationResponse) ProtoMessage() {}
 
 func (x *AnswerInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[142]
+	mi := &file_stentor_v1_api_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10147,7 +10244,7 @@ func (x *AnswerInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerInvitationResponse.ProtoReflect.Descriptor instead.
 func (*AnswerInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{142}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *AnswerInvitationResponse) GetSeq() uint64 {
@@ -10168,7 +10265,7 @@ type WithdrawInvitationRequest struct {
 
 func (x *WithdrawInvitationRequest) Reset() {
 	*x = WithdrawInvitationRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[143]
+	mi := &file_stentor_v1_api_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10180,7 +10277,7 @@ func (x *WithdrawInvitationRequest) String() string {
 func (*WithdrawInvitationRequest) ProtoMessage() {}
 
 func (x *WithdrawInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[143]
+	mi := &file_stentor_v1_api_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10193,7 +10290,7 @@ func (x *WithdrawInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawInvitationRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{143}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *WithdrawInvitationRequest) GetConversation() string {
@@ -10218,7 +10315,7 @@ type WithdrawInvitationResponse struct {
 
 func (x *WithdrawInvitationResponse) Reset() {
 	*x = WithdrawInvitationResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[144]
+	mi := &file_stentor_v1_api_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10230,7 +10327,7 @@ func (x *WithdrawInvitationResponse) String() string {
 func (*WithdrawInvitationResponse) ProtoMessage() {}
 
 func (x *WithdrawInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[144]
+	mi := &file_stentor_v1_api_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10243,7 +10340,7 @@ func (x *WithdrawInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawInvitationResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{144}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{146}
 }
 
 // Needs the invite permission (PERMISSION_DENIED).
@@ -10258,7 +10355,7 @@ type ListInvitedRequest struct {
 
 func (x *ListInvitedRequest) Reset() {
 	*x = ListInvitedRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[145]
+	mi := &file_stentor_v1_api_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10270,7 +10367,7 @@ func (x *ListInvitedRequest) String() string {
 func (*ListInvitedRequest) ProtoMessage() {}
 
 func (x *ListInvitedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[145]
+	mi := &file_stentor_v1_api_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10283,7 +10380,7 @@ func (x *ListInvitedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitedRequest.ProtoReflect.Descriptor instead.
 func (*ListInvitedRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{145}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *ListInvitedRequest) GetConversation() string {
@@ -10317,7 +10414,7 @@ type ListInvitedResponse struct {
 
 func (x *ListInvitedResponse) Reset() {
 	*x = ListInvitedResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[146]
+	mi := &file_stentor_v1_api_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10329,7 +10426,7 @@ func (x *ListInvitedResponse) String() string {
 func (*ListInvitedResponse) ProtoMessage() {}
 
 func (x *ListInvitedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[146]
+	mi := &file_stentor_v1_api_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10342,7 +10439,7 @@ func (x *ListInvitedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitedResponse.ProtoReflect.Descriptor instead.
 func (*ListInvitedResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{146}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ListInvitedResponse) GetUsers() []*InvitedUser {
@@ -10372,7 +10469,7 @@ type InvitedUser struct {
 
 func (x *InvitedUser) Reset() {
 	*x = InvitedUser{}
-	mi := &file_stentor_v1_api_proto_msgTypes[147]
+	mi := &file_stentor_v1_api_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10384,7 +10481,7 @@ func (x *InvitedUser) String() string {
 func (*InvitedUser) ProtoMessage() {}
 
 func (x *InvitedUser) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[147]
+	mi := &file_stentor_v1_api_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10397,7 +10494,7 @@ func (x *InvitedUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvitedUser.ProtoReflect.Descriptor instead.
 func (*InvitedUser) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{147}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *InvitedUser) GetUser() string {
@@ -10446,7 +10543,7 @@ type AnswerMessageRequestRequest struct {
 
 func (x *AnswerMessageRequestRequest) Reset() {
 	*x = AnswerMessageRequestRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[148]
+	mi := &file_stentor_v1_api_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10458,7 +10555,7 @@ func (x *AnswerMessageRequestRequest) String() string {
 func (*AnswerMessageRequestRequest) ProtoMessage() {}
 
 func (x *AnswerMessageRequestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[148]
+	mi := &file_stentor_v1_api_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10471,7 +10568,7 @@ func (x *AnswerMessageRequestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerMessageRequestRequest.ProtoReflect.Descriptor instead.
 func (*AnswerMessageRequestRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{148}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *AnswerMessageRequestRequest) GetConversation() string {
@@ -10496,7 +10593,7 @@ type AnswerMessageRequestResponse struct {
 
 func (x *AnswerMessageRequestResponse) Reset() {
 	*x = AnswerMessageRequestResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[149]
+	mi := &file_stentor_v1_api_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10508,7 +10605,7 @@ func (x *AnswerMessageRequestResponse) String() string {
 func (*AnswerMessageRequestResponse) ProtoMessage() {}
 
 func (x *AnswerMessageRequestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[149]
+	mi := &file_stentor_v1_api_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10521,7 +10618,7 @@ func (x *AnswerMessageRequestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerMessageRequestResponse.ProtoReflect.Descriptor instead.
 func (*AnswerMessageRequestResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{149}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{151}
 }
 
 // Allowed for admins, owners and both users of a direct conversation (PERMISSION_DENIED). Refused with NOT_BUILT below
@@ -10535,7 +10632,7 @@ type ListPinsRequest struct {
 
 func (x *ListPinsRequest) Reset() {
 	*x = ListPinsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[150]
+	mi := &file_stentor_v1_api_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10547,7 +10644,7 @@ func (x *ListPinsRequest) String() string {
 func (*ListPinsRequest) ProtoMessage() {}
 
 func (x *ListPinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[150]
+	mi := &file_stentor_v1_api_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10560,7 +10657,7 @@ func (x *ListPinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPinsRequest.ProtoReflect.Descriptor instead.
 func (*ListPinsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{150}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ListPinsRequest) GetConversation() string {
@@ -10579,7 +10676,7 @@ type ListPinsResponse struct {
 
 func (x *ListPinsResponse) Reset() {
 	*x = ListPinsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[151]
+	mi := &file_stentor_v1_api_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10591,7 +10688,7 @@ func (x *ListPinsResponse) String() string {
 func (*ListPinsResponse) ProtoMessage() {}
 
 func (x *ListPinsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[151]
+	mi := &file_stentor_v1_api_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10604,7 +10701,7 @@ func (x *ListPinsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPinsResponse.ProtoReflect.Descriptor instead.
 func (*ListPinsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{151}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ListPinsResponse) GetPins() []*PinnedMessage {
@@ -10624,7 +10721,7 @@ type PinnedMessage struct {
 
 func (x *PinnedMessage) Reset() {
 	*x = PinnedMessage{}
-	mi := &file_stentor_v1_api_proto_msgTypes[152]
+	mi := &file_stentor_v1_api_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10636,7 +10733,7 @@ func (x *PinnedMessage) String() string {
 func (*PinnedMessage) ProtoMessage() {}
 
 func (x *PinnedMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[152]
+	mi := &file_stentor_v1_api_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10649,7 +10746,7 @@ func (x *PinnedMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PinnedMessage.ProtoReflect.Descriptor instead.
 func (*PinnedMessage) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{152}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *PinnedMessage) GetSeq() uint64 {
@@ -10689,7 +10786,7 @@ type InboxRequest struct {
 
 func (x *InboxRequest) Reset() {
 	*x = InboxRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[153]
+	mi := &file_stentor_v1_api_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10701,7 +10798,7 @@ func (x *InboxRequest) String() string {
 func (*InboxRequest) ProtoMessage() {}
 
 func (x *InboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[153]
+	mi := &file_stentor_v1_api_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10714,7 +10811,7 @@ func (x *InboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboxRequest.ProtoReflect.Descriptor instead.
 func (*InboxRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{153}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *InboxRequest) GetRequests() bool {
@@ -10792,7 +10889,7 @@ type InboxResponse struct {
 
 func (x *InboxResponse) Reset() {
 	*x = InboxResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[154]
+	mi := &file_stentor_v1_api_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10804,7 +10901,7 @@ func (x *InboxResponse) String() string {
 func (*InboxResponse) ProtoMessage() {}
 
 func (x *InboxResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[154]
+	mi := &file_stentor_v1_api_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10817,7 +10914,7 @@ func (x *InboxResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboxResponse.ProtoReflect.Descriptor instead.
 func (*InboxResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{154}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *InboxResponse) GetEntries() []*InboxEntry {
@@ -10864,7 +10961,7 @@ type InboxEntry struct {
 
 func (x *InboxEntry) Reset() {
 	*x = InboxEntry{}
-	mi := &file_stentor_v1_api_proto_msgTypes[155]
+	mi := &file_stentor_v1_api_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10876,7 +10973,7 @@ func (x *InboxEntry) String() string {
 func (*InboxEntry) ProtoMessage() {}
 
 func (x *InboxEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[155]
+	mi := &file_stentor_v1_api_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10889,7 +10986,7 @@ func (x *InboxEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboxEntry.ProtoReflect.Descriptor instead.
 func (*InboxEntry) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{155}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *InboxEntry) GetConversation() *Conversation {
@@ -10943,7 +11040,7 @@ type CountUnreadRequest struct {
 
 func (x *CountUnreadRequest) Reset() {
 	*x = CountUnreadRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[156]
+	mi := &file_stentor_v1_api_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10955,7 +11052,7 @@ func (x *CountUnreadRequest) String() string {
 func (*CountUnreadRequest) ProtoMessage() {}
 
 func (x *CountUnreadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[156]
+	mi := &file_stentor_v1_api_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10968,7 +11065,7 @@ func (x *CountUnreadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountUnreadRequest.ProtoReflect.Descriptor instead.
 func (*CountUnreadRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{156}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *CountUnreadRequest) GetAllowPartial() bool {
@@ -10992,7 +11089,7 @@ type UnreadTotal struct {
 
 func (x *UnreadTotal) Reset() {
 	*x = UnreadTotal{}
-	mi := &file_stentor_v1_api_proto_msgTypes[157]
+	mi := &file_stentor_v1_api_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11004,7 +11101,7 @@ func (x *UnreadTotal) String() string {
 func (*UnreadTotal) ProtoMessage() {}
 
 func (x *UnreadTotal) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[157]
+	mi := &file_stentor_v1_api_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11017,7 +11114,7 @@ func (x *UnreadTotal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreadTotal.ProtoReflect.Descriptor instead.
 func (*UnreadTotal) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{157}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *UnreadTotal) GetRequests() uint32 {
@@ -11066,7 +11163,7 @@ type DeleteConversationRequest struct {
 
 func (x *DeleteConversationRequest) Reset() {
 	*x = DeleteConversationRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[158]
+	mi := &file_stentor_v1_api_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11078,7 +11175,7 @@ func (x *DeleteConversationRequest) String() string {
 func (*DeleteConversationRequest) ProtoMessage() {}
 
 func (x *DeleteConversationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[158]
+	mi := &file_stentor_v1_api_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11091,7 +11188,7 @@ func (x *DeleteConversationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteConversationRequest.ProtoReflect.Descriptor instead.
 func (*DeleteConversationRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{158}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *DeleteConversationRequest) GetConversation() string {
@@ -11119,7 +11216,7 @@ type DeleteConversationResponse struct {
 
 func (x *DeleteConversationResponse) Reset() {
 	*x = DeleteConversationResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[159]
+	mi := &file_stentor_v1_api_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11131,7 +11228,7 @@ func (x *DeleteConversationResponse) String() string {
 func (*DeleteConversationResponse) ProtoMessage() {}
 
 func (x *DeleteConversationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[159]
+	mi := &file_stentor_v1_api_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11144,7 +11241,7 @@ func (x *DeleteConversationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteConversationResponse.ProtoReflect.Descriptor instead.
 func (*DeleteConversationResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{159}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *DeleteConversationResponse) GetFinished() bool {
@@ -11167,7 +11264,7 @@ type ClearRequest struct {
 
 func (x *ClearRequest) Reset() {
 	*x = ClearRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[160]
+	mi := &file_stentor_v1_api_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11179,7 +11276,7 @@ func (x *ClearRequest) String() string {
 func (*ClearRequest) ProtoMessage() {}
 
 func (x *ClearRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[160]
+	mi := &file_stentor_v1_api_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11192,7 +11289,7 @@ func (x *ClearRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearRequest.ProtoReflect.Descriptor instead.
 func (*ClearRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{160}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *ClearRequest) GetConversation() string {
@@ -11225,7 +11322,7 @@ type ClearResponse struct {
 
 func (x *ClearResponse) Reset() {
 	*x = ClearResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[161]
+	mi := &file_stentor_v1_api_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11237,7 +11334,7 @@ func (x *ClearResponse) String() string {
 func (*ClearResponse) ProtoMessage() {}
 
 func (x *ClearResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[161]
+	mi := &file_stentor_v1_api_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11250,7 +11347,7 @@ func (x *ClearResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearResponse.ProtoReflect.Descriptor instead.
 func (*ClearResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{161}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ClearResponse) GetClearedSeq() uint64 {
@@ -11272,7 +11369,7 @@ type DeleteForMeRequest struct {
 
 func (x *DeleteForMeRequest) Reset() {
 	*x = DeleteForMeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[162]
+	mi := &file_stentor_v1_api_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11284,7 +11381,7 @@ func (x *DeleteForMeRequest) String() string {
 func (*DeleteForMeRequest) ProtoMessage() {}
 
 func (x *DeleteForMeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[162]
+	mi := &file_stentor_v1_api_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11297,7 +11394,7 @@ func (x *DeleteForMeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteForMeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteForMeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{162}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *DeleteForMeRequest) GetConversation() string {
@@ -11322,7 +11419,7 @@ type DeleteForMeResponse struct {
 
 func (x *DeleteForMeResponse) Reset() {
 	*x = DeleteForMeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[163]
+	mi := &file_stentor_v1_api_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11334,7 +11431,7 @@ func (x *DeleteForMeResponse) String() string {
 func (*DeleteForMeResponse) ProtoMessage() {}
 
 func (x *DeleteForMeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[163]
+	mi := &file_stentor_v1_api_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11347,7 +11444,7 @@ func (x *DeleteForMeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteForMeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteForMeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{163}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{165}
 }
 
 type SignalResponse struct {
@@ -11358,7 +11455,7 @@ type SignalResponse struct {
 
 func (x *SignalResponse) Reset() {
 	*x = SignalResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[164]
+	mi := &file_stentor_v1_api_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11370,7 +11467,7 @@ func (x *SignalResponse) String() string {
 func (*SignalResponse) ProtoMessage() {}
 
 func (x *SignalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[164]
+	mi := &file_stentor_v1_api_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11383,7 +11480,7 @@ func (x *SignalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalResponse.ProtoReflect.Descriptor instead.
 func (*SignalResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{164}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{166}
 }
 
 // A batch has 1 to 500 items (MALFORMED) and is not atomic. It is refused with ADMIN_ONLY for a user's token, and with
@@ -11399,7 +11496,7 @@ type SendBatchRequest struct {
 
 func (x *SendBatchRequest) Reset() {
 	*x = SendBatchRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[165]
+	mi := &file_stentor_v1_api_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11411,7 +11508,7 @@ func (x *SendBatchRequest) String() string {
 func (*SendBatchRequest) ProtoMessage() {}
 
 func (x *SendBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[165]
+	mi := &file_stentor_v1_api_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11424,7 +11521,7 @@ func (x *SendBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendBatchRequest.ProtoReflect.Descriptor instead.
 func (*SendBatchRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{165}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *SendBatchRequest) GetSends() []*BatchSend {
@@ -11458,7 +11555,7 @@ type BatchSend struct {
 
 func (x *BatchSend) Reset() {
 	*x = BatchSend{}
-	mi := &file_stentor_v1_api_proto_msgTypes[166]
+	mi := &file_stentor_v1_api_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11470,7 +11567,7 @@ func (x *BatchSend) String() string {
 func (*BatchSend) ProtoMessage() {}
 
 func (x *BatchSend) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[166]
+	mi := &file_stentor_v1_api_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11483,7 +11580,7 @@ func (x *BatchSend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchSend.ProtoReflect.Descriptor instead.
 func (*BatchSend) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{166}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *BatchSend) GetMessage() *Send {
@@ -11511,7 +11608,7 @@ type DeleteBatchRequest struct {
 
 func (x *DeleteBatchRequest) Reset() {
 	*x = DeleteBatchRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[167]
+	mi := &file_stentor_v1_api_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11523,7 +11620,7 @@ func (x *DeleteBatchRequest) String() string {
 func (*DeleteBatchRequest) ProtoMessage() {}
 
 func (x *DeleteBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[167]
+	mi := &file_stentor_v1_api_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11536,7 +11633,7 @@ func (x *DeleteBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBatchRequest.ProtoReflect.Descriptor instead.
 func (*DeleteBatchRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{167}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *DeleteBatchRequest) GetMessages() []*BatchDelete {
@@ -11563,7 +11660,7 @@ type BatchDelete struct {
 
 func (x *BatchDelete) Reset() {
 	*x = BatchDelete{}
-	mi := &file_stentor_v1_api_proto_msgTypes[168]
+	mi := &file_stentor_v1_api_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11575,7 +11672,7 @@ func (x *BatchDelete) String() string {
 func (*BatchDelete) ProtoMessage() {}
 
 func (x *BatchDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[168]
+	mi := &file_stentor_v1_api_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11588,7 +11685,7 @@ func (x *BatchDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchDelete.ProtoReflect.Descriptor instead.
 func (*BatchDelete) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{168}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *BatchDelete) GetConversation() string {
@@ -11617,7 +11714,7 @@ type ChangeParticipantsRequest struct {
 
 func (x *ChangeParticipantsRequest) Reset() {
 	*x = ChangeParticipantsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[169]
+	mi := &file_stentor_v1_api_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11629,7 +11726,7 @@ func (x *ChangeParticipantsRequest) String() string {
 func (*ChangeParticipantsRequest) ProtoMessage() {}
 
 func (x *ChangeParticipantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[169]
+	mi := &file_stentor_v1_api_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11642,7 +11739,7 @@ func (x *ChangeParticipantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeParticipantsRequest.ProtoReflect.Descriptor instead.
 func (*ChangeParticipantsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{169}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ChangeParticipantsRequest) GetConversation() string {
@@ -11677,7 +11774,7 @@ type ParticipantChange struct {
 
 func (x *ParticipantChange) Reset() {
 	*x = ParticipantChange{}
-	mi := &file_stentor_v1_api_proto_msgTypes[170]
+	mi := &file_stentor_v1_api_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11689,7 +11786,7 @@ func (x *ParticipantChange) String() string {
 func (*ParticipantChange) ProtoMessage() {}
 
 func (x *ParticipantChange) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[170]
+	mi := &file_stentor_v1_api_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11702,7 +11799,7 @@ func (x *ParticipantChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParticipantChange.ProtoReflect.Descriptor instead.
 func (*ParticipantChange) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{170}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *ParticipantChange) GetUser() string {
@@ -11737,7 +11834,7 @@ type BatchResponse struct {
 
 func (x *BatchResponse) Reset() {
 	*x = BatchResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[171]
+	mi := &file_stentor_v1_api_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11749,7 +11846,7 @@ func (x *BatchResponse) String() string {
 func (*BatchResponse) ProtoMessage() {}
 
 func (x *BatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[171]
+	mi := &file_stentor_v1_api_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11762,7 +11859,7 @@ func (x *BatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResponse.ProtoReflect.Descriptor instead.
 func (*BatchResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{171}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *BatchResponse) GetResults() []*BatchResult {
@@ -11789,7 +11886,7 @@ type BatchResult struct {
 
 func (x *BatchResult) Reset() {
 	*x = BatchResult{}
-	mi := &file_stentor_v1_api_proto_msgTypes[172]
+	mi := &file_stentor_v1_api_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11801,7 +11898,7 @@ func (x *BatchResult) String() string {
 func (*BatchResult) ProtoMessage() {}
 
 func (x *BatchResult) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[172]
+	mi := &file_stentor_v1_api_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11814,7 +11911,7 @@ func (x *BatchResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResult.ProtoReflect.Descriptor instead.
 func (*BatchResult) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{172}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *BatchResult) GetSeq() uint64 {
@@ -11845,7 +11942,7 @@ type ListPublicRequest struct {
 
 func (x *ListPublicRequest) Reset() {
 	*x = ListPublicRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[173]
+	mi := &file_stentor_v1_api_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11857,7 +11954,7 @@ func (x *ListPublicRequest) String() string {
 func (*ListPublicRequest) ProtoMessage() {}
 
 func (x *ListPublicRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[173]
+	mi := &file_stentor_v1_api_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11870,7 +11967,7 @@ func (x *ListPublicRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPublicRequest.ProtoReflect.Descriptor instead.
 func (*ListPublicRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{173}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *ListPublicRequest) GetPrefix() string {
@@ -11919,7 +12016,7 @@ type ListPublicResponse struct {
 
 func (x *ListPublicResponse) Reset() {
 	*x = ListPublicResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[174]
+	mi := &file_stentor_v1_api_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11931,7 +12028,7 @@ func (x *ListPublicResponse) String() string {
 func (*ListPublicResponse) ProtoMessage() {}
 
 func (x *ListPublicResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[174]
+	mi := &file_stentor_v1_api_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11944,7 +12041,7 @@ func (x *ListPublicResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPublicResponse.ProtoReflect.Descriptor instead.
 func (*ListPublicResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{174}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *ListPublicResponse) GetConversations() []*PublicConversation {
@@ -11981,7 +12078,7 @@ type PublicConversation struct {
 
 func (x *PublicConversation) Reset() {
 	*x = PublicConversation{}
-	mi := &file_stentor_v1_api_proto_msgTypes[175]
+	mi := &file_stentor_v1_api_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11993,7 +12090,7 @@ func (x *PublicConversation) String() string {
 func (*PublicConversation) ProtoMessage() {}
 
 func (x *PublicConversation) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[175]
+	mi := &file_stentor_v1_api_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12006,7 +12103,7 @@ func (x *PublicConversation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublicConversation.ProtoReflect.Descriptor instead.
 func (*PublicConversation) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{175}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *PublicConversation) GetConversation() string {
@@ -12045,7 +12142,7 @@ func (x *PublicConversation) GetPicture() string {
 }
 
 // The directory has the users who have a profile or have signed in, except suspended ones. Refused with DIRECTORY_OFF,
-// MALFORMED, NOT_BUILT below apply level 5, or UNAVAILABLE while a shard loads its names.
+// MALFORMED, or NOT_BUILT below apply level 5.
 type SearchUsersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most 256 bytes; empty: everybody. Each word must begin a word of the name, or each a word of the id. Case, accents
@@ -12060,7 +12157,7 @@ type SearchUsersRequest struct {
 
 func (x *SearchUsersRequest) Reset() {
 	*x = SearchUsersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[176]
+	mi := &file_stentor_v1_api_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12072,7 +12169,7 @@ func (x *SearchUsersRequest) String() string {
 func (*SearchUsersRequest) ProtoMessage() {}
 
 func (x *SearchUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[176]
+	mi := &file_stentor_v1_api_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12085,7 +12182,7 @@ func (x *SearchUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchUsersRequest.ProtoReflect.Descriptor instead.
 func (*SearchUsersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{176}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *SearchUsersRequest) GetQuery() string {
@@ -12122,7 +12219,7 @@ type SearchUsersResponse struct {
 	Users         []*FoundUser `protobuf:"bytes,1,rep,name=users,proto3" json:"users,omitempty"`
 	Next          string       `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`                                     // empty on the last page; an earlier page can be short or empty
 	ExactIdOnly   bool         `protobuf:"varint,3,opt,name=exact_id_only,json=exactIdOnly,proto3" json:"exact_id_only,omitempty"` // the policy allows no search by name
-	Incomplete    bool         `protobuf:"varint,4,opt,name=incomplete,proto3" json:"incomplete,omitempty"`                        // a broker of 0.3.0 has more users than it can search; their exact ids still work
+	Incomplete    bool         `protobuf:"varint,4,opt,name=incomplete,proto3" json:"incomplete,omitempty"`                        // a shard gave up, so matches may be missing; exact ids still work
 	Partial       bool         `protobuf:"varint,670,opt,name=partial,proto3" json:"partial,omitempty"`                            // a shard was unavailable, so what is missing may still exist
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -12130,7 +12227,7 @@ type SearchUsersResponse struct {
 
 func (x *SearchUsersResponse) Reset() {
 	*x = SearchUsersResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[177]
+	mi := &file_stentor_v1_api_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12142,7 +12239,7 @@ func (x *SearchUsersResponse) String() string {
 func (*SearchUsersResponse) ProtoMessage() {}
 
 func (x *SearchUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[177]
+	mi := &file_stentor_v1_api_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12155,7 +12252,7 @@ func (x *SearchUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchUsersResponse.ProtoReflect.Descriptor instead.
 func (*SearchUsersResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{177}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *SearchUsersResponse) GetUsers() []*FoundUser {
@@ -12205,7 +12302,7 @@ type FoundUser struct {
 
 func (x *FoundUser) Reset() {
 	*x = FoundUser{}
-	mi := &file_stentor_v1_api_proto_msgTypes[178]
+	mi := &file_stentor_v1_api_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12217,7 +12314,7 @@ func (x *FoundUser) String() string {
 func (*FoundUser) ProtoMessage() {}
 
 func (x *FoundUser) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[178]
+	mi := &file_stentor_v1_api_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12230,7 +12327,7 @@ func (x *FoundUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundUser.ProtoReflect.Descriptor instead.
 func (*FoundUser) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{178}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *FoundUser) GetUser() string {
@@ -12273,7 +12370,7 @@ type WatchProfilesRequest struct {
 
 func (x *WatchProfilesRequest) Reset() {
 	*x = WatchProfilesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[179]
+	mi := &file_stentor_v1_api_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12285,7 +12382,7 @@ func (x *WatchProfilesRequest) String() string {
 func (*WatchProfilesRequest) ProtoMessage() {}
 
 func (x *WatchProfilesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[179]
+	mi := &file_stentor_v1_api_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12298,7 +12395,7 @@ func (x *WatchProfilesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchProfilesRequest.ProtoReflect.Descriptor instead.
 func (*WatchProfilesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{179}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *WatchProfilesRequest) GetUsers() []string {
@@ -12326,7 +12423,7 @@ type WatchProfilesResponse struct {
 
 func (x *WatchProfilesResponse) Reset() {
 	*x = WatchProfilesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[180]
+	mi := &file_stentor_v1_api_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12338,7 +12435,7 @@ func (x *WatchProfilesResponse) String() string {
 func (*WatchProfilesResponse) ProtoMessage() {}
 
 func (x *WatchProfilesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[180]
+	mi := &file_stentor_v1_api_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12351,7 +12448,7 @@ func (x *WatchProfilesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchProfilesResponse.ProtoReflect.Descriptor instead.
 func (*WatchProfilesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{180}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *WatchProfilesResponse) GetProfiles() []*UserProfile {
@@ -12387,7 +12484,7 @@ type SetUserAvatarRequest struct {
 
 func (x *SetUserAvatarRequest) Reset() {
 	*x = SetUserAvatarRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[181]
+	mi := &file_stentor_v1_api_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12399,7 +12496,7 @@ func (x *SetUserAvatarRequest) String() string {
 func (*SetUserAvatarRequest) ProtoMessage() {}
 
 func (x *SetUserAvatarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[181]
+	mi := &file_stentor_v1_api_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12412,7 +12509,7 @@ func (x *SetUserAvatarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUserAvatarRequest.ProtoReflect.Descriptor instead.
 func (*SetUserAvatarRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{181}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *SetUserAvatarRequest) GetUser() string {
@@ -12441,7 +12538,7 @@ type SetConversationAvatarRequest struct {
 
 func (x *SetConversationAvatarRequest) Reset() {
 	*x = SetConversationAvatarRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[182]
+	mi := &file_stentor_v1_api_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12453,7 +12550,7 @@ func (x *SetConversationAvatarRequest) String() string {
 func (*SetConversationAvatarRequest) ProtoMessage() {}
 
 func (x *SetConversationAvatarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[182]
+	mi := &file_stentor_v1_api_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12466,7 +12563,7 @@ func (x *SetConversationAvatarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetConversationAvatarRequest.ProtoReflect.Descriptor instead.
 func (*SetConversationAvatarRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{182}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *SetConversationAvatarRequest) GetConversation() string {
@@ -12499,7 +12596,7 @@ type SetAvatarResponse struct {
 
 func (x *SetAvatarResponse) Reset() {
 	*x = SetAvatarResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[183]
+	mi := &file_stentor_v1_api_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12511,7 +12608,7 @@ func (x *SetAvatarResponse) String() string {
 func (*SetAvatarResponse) ProtoMessage() {}
 
 func (x *SetAvatarResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[183]
+	mi := &file_stentor_v1_api_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12524,7 +12621,7 @@ func (x *SetAvatarResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAvatarResponse.ProtoReflect.Descriptor instead.
 func (*SetAvatarResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{183}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *SetAvatarResponse) GetPicture() string {
@@ -12544,7 +12641,7 @@ type GetUserAvatarRequest struct {
 
 func (x *GetUserAvatarRequest) Reset() {
 	*x = GetUserAvatarRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[184]
+	mi := &file_stentor_v1_api_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12556,7 +12653,7 @@ func (x *GetUserAvatarRequest) String() string {
 func (*GetUserAvatarRequest) ProtoMessage() {}
 
 func (x *GetUserAvatarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[184]
+	mi := &file_stentor_v1_api_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12569,7 +12666,7 @@ func (x *GetUserAvatarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUserAvatarRequest.ProtoReflect.Descriptor instead.
 func (*GetUserAvatarRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{184}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *GetUserAvatarRequest) GetUser() string {
@@ -12589,7 +12686,7 @@ type GetConversationAvatarRequest struct {
 
 func (x *GetConversationAvatarRequest) Reset() {
 	*x = GetConversationAvatarRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[185]
+	mi := &file_stentor_v1_api_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12601,7 +12698,7 @@ func (x *GetConversationAvatarRequest) String() string {
 func (*GetConversationAvatarRequest) ProtoMessage() {}
 
 func (x *GetConversationAvatarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[185]
+	mi := &file_stentor_v1_api_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12614,7 +12711,7 @@ func (x *GetConversationAvatarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConversationAvatarRequest.ProtoReflect.Descriptor instead.
 func (*GetConversationAvatarRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{185}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *GetConversationAvatarRequest) GetConversation() string {
@@ -12635,7 +12732,7 @@ type Avatar struct {
 
 func (x *Avatar) Reset() {
 	*x = Avatar{}
-	mi := &file_stentor_v1_api_proto_msgTypes[186]
+	mi := &file_stentor_v1_api_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12647,7 +12744,7 @@ func (x *Avatar) String() string {
 func (*Avatar) ProtoMessage() {}
 
 func (x *Avatar) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[186]
+	mi := &file_stentor_v1_api_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12660,7 +12757,7 @@ func (x *Avatar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Avatar.ProtoReflect.Descriptor instead.
 func (*Avatar) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{186}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *Avatar) GetPicture() string {
@@ -12695,7 +12792,7 @@ type SignOutRequest struct {
 
 func (x *SignOutRequest) Reset() {
 	*x = SignOutRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[187]
+	mi := &file_stentor_v1_api_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12707,7 +12804,7 @@ func (x *SignOutRequest) String() string {
 func (*SignOutRequest) ProtoMessage() {}
 
 func (x *SignOutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[187]
+	mi := &file_stentor_v1_api_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12720,7 +12817,7 @@ func (x *SignOutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignOutRequest.ProtoReflect.Descriptor instead.
 func (*SignOutRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{187}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *SignOutRequest) GetToken() string {
@@ -12738,7 +12835,7 @@ type SignOutResponse struct {
 
 func (x *SignOutResponse) Reset() {
 	*x = SignOutResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[188]
+	mi := &file_stentor_v1_api_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12750,7 +12847,7 @@ func (x *SignOutResponse) String() string {
 func (*SignOutResponse) ProtoMessage() {}
 
 func (x *SignOutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[188]
+	mi := &file_stentor_v1_api_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12763,7 +12860,7 @@ func (x *SignOutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignOutResponse.ProtoReflect.Descriptor instead.
 func (*SignOutResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{188}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{190}
 }
 
 // Refused with MALFORMED (`token` is not a valid token of the caller), BAD_TIME or NOT_BUILT. A user has up to 16 codes;
@@ -12779,7 +12876,7 @@ type CreateSignInCodeRequest struct {
 
 func (x *CreateSignInCodeRequest) Reset() {
 	*x = CreateSignInCodeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[189]
+	mi := &file_stentor_v1_api_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12791,7 +12888,7 @@ func (x *CreateSignInCodeRequest) String() string {
 func (*CreateSignInCodeRequest) ProtoMessage() {}
 
 func (x *CreateSignInCodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[189]
+	mi := &file_stentor_v1_api_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12804,7 +12901,7 @@ func (x *CreateSignInCodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSignInCodeRequest.ProtoReflect.Descriptor instead.
 func (*CreateSignInCodeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{189}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *CreateSignInCodeRequest) GetToken() string {
@@ -12837,7 +12934,7 @@ type CreateSignInCodeResponse struct {
 
 func (x *CreateSignInCodeResponse) Reset() {
 	*x = CreateSignInCodeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[190]
+	mi := &file_stentor_v1_api_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12849,7 +12946,7 @@ func (x *CreateSignInCodeResponse) String() string {
 func (*CreateSignInCodeResponse) ProtoMessage() {}
 
 func (x *CreateSignInCodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[190]
+	mi := &file_stentor_v1_api_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12862,7 +12959,7 @@ func (x *CreateSignInCodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSignInCodeResponse.ProtoReflect.Descriptor instead.
 func (*CreateSignInCodeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{190}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *CreateSignInCodeResponse) GetCode() string {
@@ -12883,7 +12980,7 @@ type RedeemSignInCodeRequest struct {
 
 func (x *RedeemSignInCodeRequest) Reset() {
 	*x = RedeemSignInCodeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[191]
+	mi := &file_stentor_v1_api_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12895,7 +12992,7 @@ func (x *RedeemSignInCodeRequest) String() string {
 func (*RedeemSignInCodeRequest) ProtoMessage() {}
 
 func (x *RedeemSignInCodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[191]
+	mi := &file_stentor_v1_api_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12908,7 +13005,7 @@ func (x *RedeemSignInCodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedeemSignInCodeRequest.ProtoReflect.Descriptor instead.
 func (*RedeemSignInCodeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{191}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *RedeemSignInCodeRequest) GetCode() string {
@@ -12934,7 +13031,7 @@ type RedeemSignInCodeResponse struct {
 
 func (x *RedeemSignInCodeResponse) Reset() {
 	*x = RedeemSignInCodeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[192]
+	mi := &file_stentor_v1_api_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12946,7 +13043,7 @@ func (x *RedeemSignInCodeResponse) String() string {
 func (*RedeemSignInCodeResponse) ProtoMessage() {}
 
 func (x *RedeemSignInCodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[192]
+	mi := &file_stentor_v1_api_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12959,7 +13056,7 @@ func (x *RedeemSignInCodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedeemSignInCodeResponse.ProtoReflect.Descriptor instead.
 func (*RedeemSignInCodeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{192}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *RedeemSignInCodeResponse) GetToken() string {
@@ -12996,7 +13093,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_stentor_v1_api_proto_msgTypes[193]
+	mi := &file_stentor_v1_api_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13008,7 +13105,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[193]
+	mi := &file_stentor_v1_api_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13021,7 +13118,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{193}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *File) GetId() string {
@@ -13156,7 +13253,7 @@ type FileKey struct {
 
 func (x *FileKey) Reset() {
 	*x = FileKey{}
-	mi := &file_stentor_v1_api_proto_msgTypes[194]
+	mi := &file_stentor_v1_api_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13168,7 +13265,7 @@ func (x *FileKey) String() string {
 func (*FileKey) ProtoMessage() {}
 
 func (x *FileKey) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[194]
+	mi := &file_stentor_v1_api_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13181,7 +13278,7 @@ func (x *FileKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileKey.ProtoReflect.Descriptor instead.
 func (*FileKey) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{194}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *FileKey) GetSecret() []byte {
@@ -13223,7 +13320,7 @@ type GetFilesRequest struct {
 
 func (x *GetFilesRequest) Reset() {
 	*x = GetFilesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[195]
+	mi := &file_stentor_v1_api_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13235,7 +13332,7 @@ func (x *GetFilesRequest) String() string {
 func (*GetFilesRequest) ProtoMessage() {}
 
 func (x *GetFilesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[195]
+	mi := &file_stentor_v1_api_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13248,7 +13345,7 @@ func (x *GetFilesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFilesRequest.ProtoReflect.Descriptor instead.
 func (*GetFilesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{195}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *GetFilesRequest) GetConversation() string {
@@ -13281,7 +13378,7 @@ type GetFilesResponse struct {
 
 func (x *GetFilesResponse) Reset() {
 	*x = GetFilesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[196]
+	mi := &file_stentor_v1_api_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13293,7 +13390,7 @@ func (x *GetFilesResponse) String() string {
 func (*GetFilesResponse) ProtoMessage() {}
 
 func (x *GetFilesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[196]
+	mi := &file_stentor_v1_api_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13306,7 +13403,7 @@ func (x *GetFilesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFilesResponse.ProtoReflect.Descriptor instead.
 func (*GetFilesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{196}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *GetFilesResponse) GetFiles() []*File {
@@ -13328,7 +13425,7 @@ type ListFilesRequest struct {
 
 func (x *ListFilesRequest) Reset() {
 	*x = ListFilesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[197]
+	mi := &file_stentor_v1_api_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13340,7 +13437,7 @@ func (x *ListFilesRequest) String() string {
 func (*ListFilesRequest) ProtoMessage() {}
 
 func (x *ListFilesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[197]
+	mi := &file_stentor_v1_api_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13353,7 +13450,7 @@ func (x *ListFilesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFilesRequest.ProtoReflect.Descriptor instead.
 func (*ListFilesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{197}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *ListFilesRequest) GetConversation() string {
@@ -13394,7 +13491,7 @@ type ListFilesResponse struct {
 
 func (x *ListFilesResponse) Reset() {
 	*x = ListFilesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[198]
+	mi := &file_stentor_v1_api_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13406,7 +13503,7 @@ func (x *ListFilesResponse) String() string {
 func (*ListFilesResponse) ProtoMessage() {}
 
 func (x *ListFilesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[198]
+	mi := &file_stentor_v1_api_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13419,7 +13516,7 @@ func (x *ListFilesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFilesResponse.ProtoReflect.Descriptor instead.
 func (*ListFilesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{198}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *ListFilesResponse) GetFiles() []*File {
@@ -13449,7 +13546,7 @@ type CopyFileRequest struct {
 
 func (x *CopyFileRequest) Reset() {
 	*x = CopyFileRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[199]
+	mi := &file_stentor_v1_api_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13461,7 +13558,7 @@ func (x *CopyFileRequest) String() string {
 func (*CopyFileRequest) ProtoMessage() {}
 
 func (x *CopyFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[199]
+	mi := &file_stentor_v1_api_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13474,7 +13571,7 @@ func (x *CopyFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFileRequest.ProtoReflect.Descriptor instead.
 func (*CopyFileRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{199}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *CopyFileRequest) GetConversation() string {
@@ -13525,7 +13622,7 @@ type FeedEntry struct {
 
 func (x *FeedEntry) Reset() {
 	*x = FeedEntry{}
-	mi := &file_stentor_v1_api_proto_msgTypes[200]
+	mi := &file_stentor_v1_api_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13537,7 +13634,7 @@ func (x *FeedEntry) String() string {
 func (*FeedEntry) ProtoMessage() {}
 
 func (x *FeedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[200]
+	mi := &file_stentor_v1_api_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13550,7 +13647,7 @@ func (x *FeedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedEntry.ProtoReflect.Descriptor instead.
 func (*FeedEntry) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{200}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *FeedEntry) GetId() string {
@@ -13627,7 +13724,7 @@ type GroupTokenRequest struct {
 
 func (x *GroupTokenRequest) Reset() {
 	*x = GroupTokenRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[201]
+	mi := &file_stentor_v1_api_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13639,7 +13736,7 @@ func (x *GroupTokenRequest) String() string {
 func (*GroupTokenRequest) ProtoMessage() {}
 
 func (x *GroupTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[201]
+	mi := &file_stentor_v1_api_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13652,7 +13749,7 @@ func (x *GroupTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTokenRequest.ProtoReflect.Descriptor instead.
 func (*GroupTokenRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{201}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *GroupTokenRequest) GetGroup() string {
@@ -13678,7 +13775,7 @@ type GroupTokenResponse struct {
 
 func (x *GroupTokenResponse) Reset() {
 	*x = GroupTokenResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[202]
+	mi := &file_stentor_v1_api_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13690,7 +13787,7 @@ func (x *GroupTokenResponse) String() string {
 func (*GroupTokenResponse) ProtoMessage() {}
 
 func (x *GroupTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[202]
+	mi := &file_stentor_v1_api_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13703,7 +13800,7 @@ func (x *GroupTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTokenResponse.ProtoReflect.Descriptor instead.
 func (*GroupTokenResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{202}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *GroupTokenResponse) GetToken() string {
@@ -13721,7 +13818,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[203]
+	mi := &file_stentor_v1_api_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13733,7 +13830,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[203]
+	mi := &file_stentor_v1_api_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13746,7 +13843,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{203}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{205}
 }
 
 type ListGroupsResponse struct {
@@ -13761,7 +13858,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[204]
+	mi := &file_stentor_v1_api_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13773,7 +13870,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[204]
+	mi := &file_stentor_v1_api_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13786,7 +13883,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{204}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*ConsumerStatus {
@@ -13830,7 +13927,7 @@ type ConsumerStatus struct {
 
 func (x *ConsumerStatus) Reset() {
 	*x = ConsumerStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[205]
+	mi := &file_stentor_v1_api_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13842,7 +13939,7 @@ func (x *ConsumerStatus) String() string {
 func (*ConsumerStatus) ProtoMessage() {}
 
 func (x *ConsumerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[205]
+	mi := &file_stentor_v1_api_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13855,7 +13952,7 @@ func (x *ConsumerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerStatus.ProtoReflect.Descriptor instead.
 func (*ConsumerStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{205}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *ConsumerStatus) GetName() string {
@@ -13904,7 +14001,7 @@ type ResetGroupRequest struct {
 
 func (x *ResetGroupRequest) Reset() {
 	*x = ResetGroupRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[206]
+	mi := &file_stentor_v1_api_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13916,7 +14013,7 @@ func (x *ResetGroupRequest) String() string {
 func (*ResetGroupRequest) ProtoMessage() {}
 
 func (x *ResetGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[206]
+	mi := &file_stentor_v1_api_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13929,7 +14026,7 @@ func (x *ResetGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetGroupRequest.ProtoReflect.Descriptor instead.
 func (*ResetGroupRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{206}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *ResetGroupRequest) GetGroup() string {
@@ -13954,7 +14051,7 @@ type ResetGroupResponse struct {
 
 func (x *ResetGroupResponse) Reset() {
 	*x = ResetGroupResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[207]
+	mi := &file_stentor_v1_api_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13966,7 +14063,7 @@ func (x *ResetGroupResponse) String() string {
 func (*ResetGroupResponse) ProtoMessage() {}
 
 func (x *ResetGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[207]
+	mi := &file_stentor_v1_api_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13979,7 +14076,7 @@ func (x *ResetGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetGroupResponse.ProtoReflect.Descriptor instead.
 func (*ResetGroupResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{207}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{209}
 }
 
 type DeleteGroupRequest struct {
@@ -13991,7 +14088,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[208]
+	mi := &file_stentor_v1_api_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14003,7 +14100,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[208]
+	mi := &file_stentor_v1_api_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14016,7 +14113,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{208}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *DeleteGroupRequest) GetGroup() string {
@@ -14035,7 +14132,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[209]
+	mi := &file_stentor_v1_api_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14047,7 +14144,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[209]
+	mi := &file_stentor_v1_api_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14060,7 +14157,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{209}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *DeleteGroupResponse) GetExisted() bool {
@@ -14088,7 +14185,7 @@ type PullRequest struct {
 
 func (x *PullRequest) Reset() {
 	*x = PullRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[210]
+	mi := &file_stentor_v1_api_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14100,7 +14197,7 @@ func (x *PullRequest) String() string {
 func (*PullRequest) ProtoMessage() {}
 
 func (x *PullRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[210]
+	mi := &file_stentor_v1_api_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14113,7 +14210,7 @@ func (x *PullRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullRequest.ProtoReflect.Descriptor instead.
 func (*PullRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{210}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *PullRequest) GetGroup() string {
@@ -14184,7 +14281,7 @@ type PullResponse struct {
 
 func (x *PullResponse) Reset() {
 	*x = PullResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[211]
+	mi := &file_stentor_v1_api_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14196,7 +14293,7 @@ func (x *PullResponse) String() string {
 func (*PullResponse) ProtoMessage() {}
 
 func (x *PullResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[211]
+	mi := &file_stentor_v1_api_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14209,7 +14306,7 @@ func (x *PullResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullResponse.ProtoReflect.Descriptor instead.
 func (*PullResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{211}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *PullResponse) GetEntries() []*FeedEntry {
@@ -14251,7 +14348,7 @@ type AckRequest struct {
 
 func (x *AckRequest) Reset() {
 	*x = AckRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[212]
+	mi := &file_stentor_v1_api_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14263,7 +14360,7 @@ func (x *AckRequest) String() string {
 func (*AckRequest) ProtoMessage() {}
 
 func (x *AckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[212]
+	mi := &file_stentor_v1_api_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14276,7 +14373,7 @@ func (x *AckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckRequest.ProtoReflect.Descriptor instead.
 func (*AckRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{212}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *AckRequest) GetGroup() string {
@@ -14301,7 +14398,7 @@ type AckResponse struct {
 
 func (x *AckResponse) Reset() {
 	*x = AckResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[213]
+	mi := &file_stentor_v1_api_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14313,7 +14410,7 @@ func (x *AckResponse) String() string {
 func (*AckResponse) ProtoMessage() {}
 
 func (x *AckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[213]
+	mi := &file_stentor_v1_api_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14326,7 +14423,7 @@ func (x *AckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckResponse.ProtoReflect.Descriptor instead.
 func (*AckResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{213}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{215}
 }
 
 // Selects entries of the feed. An entry must pass all three conditions.
@@ -14342,7 +14439,7 @@ type DeliveryFilter struct {
 
 func (x *DeliveryFilter) Reset() {
 	*x = DeliveryFilter{}
-	mi := &file_stentor_v1_api_proto_msgTypes[214]
+	mi := &file_stentor_v1_api_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14354,7 +14451,7 @@ func (x *DeliveryFilter) String() string {
 func (*DeliveryFilter) ProtoMessage() {}
 
 func (x *DeliveryFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[214]
+	mi := &file_stentor_v1_api_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14367,7 +14464,7 @@ func (x *DeliveryFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliveryFilter.ProtoReflect.Descriptor instead.
 func (*DeliveryFilter) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{214}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *DeliveryFilter) GetTypes() []string {
@@ -14407,7 +14504,7 @@ type WebhookSettings struct {
 
 func (x *WebhookSettings) Reset() {
 	*x = WebhookSettings{}
-	mi := &file_stentor_v1_api_proto_msgTypes[215]
+	mi := &file_stentor_v1_api_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14419,7 +14516,7 @@ func (x *WebhookSettings) String() string {
 func (*WebhookSettings) ProtoMessage() {}
 
 func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[215]
+	mi := &file_stentor_v1_api_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14432,7 +14529,7 @@ func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSettings.ProtoReflect.Descriptor instead.
 func (*WebhookSettings) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{215}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *WebhookSettings) GetUrl() string {
@@ -14498,7 +14595,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_stentor_v1_api_proto_msgTypes[216]
+	mi := &file_stentor_v1_api_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14510,7 +14607,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[216]
+	mi := &file_stentor_v1_api_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14523,7 +14620,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{216}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *Webhook) GetId() string {
@@ -14587,7 +14684,7 @@ type DeliveryStatus struct {
 
 func (x *DeliveryStatus) Reset() {
 	*x = DeliveryStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[217]
+	mi := &file_stentor_v1_api_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14599,7 +14696,7 @@ func (x *DeliveryStatus) String() string {
 func (*DeliveryStatus) ProtoMessage() {}
 
 func (x *DeliveryStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[217]
+	mi := &file_stentor_v1_api_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14612,7 +14709,7 @@ func (x *DeliveryStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliveryStatus.ProtoReflect.Descriptor instead.
 func (*DeliveryStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{217}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *DeliveryStatus) GetUnreadEntries() uint64 {
@@ -14696,7 +14793,7 @@ type CreateWebhookRequest struct {
 
 func (x *CreateWebhookRequest) Reset() {
 	*x = CreateWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[218]
+	mi := &file_stentor_v1_api_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14708,7 +14805,7 @@ func (x *CreateWebhookRequest) String() string {
 func (*CreateWebhookRequest) ProtoMessage() {}
 
 func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[218]
+	mi := &file_stentor_v1_api_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14721,7 +14818,7 @@ func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*CreateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{218}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *CreateWebhookRequest) GetSettings() *WebhookSettings {
@@ -14748,7 +14845,7 @@ type WebhookWithSecret struct {
 
 func (x *WebhookWithSecret) Reset() {
 	*x = WebhookWithSecret{}
-	mi := &file_stentor_v1_api_proto_msgTypes[219]
+	mi := &file_stentor_v1_api_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14760,7 +14857,7 @@ func (x *WebhookWithSecret) String() string {
 func (*WebhookWithSecret) ProtoMessage() {}
 
 func (x *WebhookWithSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[219]
+	mi := &file_stentor_v1_api_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14773,7 +14870,7 @@ func (x *WebhookWithSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookWithSecret.ProtoReflect.Descriptor instead.
 func (*WebhookWithSecret) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{219}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *WebhookWithSecret) GetWebhook() *Webhook {
@@ -14799,7 +14896,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[220]
+	mi := &file_stentor_v1_api_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14811,7 +14908,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[220]
+	mi := &file_stentor_v1_api_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14824,7 +14921,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{220}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *ListWebhooksRequest) GetWithStatus() bool {
@@ -14843,7 +14940,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[221]
+	mi := &file_stentor_v1_api_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14855,7 +14952,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[221]
+	mi := &file_stentor_v1_api_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14868,7 +14965,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{221}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -14890,7 +14987,7 @@ type UpdateWebhookRequest struct {
 
 func (x *UpdateWebhookRequest) Reset() {
 	*x = UpdateWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[222]
+	mi := &file_stentor_v1_api_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14902,7 +14999,7 @@ func (x *UpdateWebhookRequest) String() string {
 func (*UpdateWebhookRequest) ProtoMessage() {}
 
 func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[222]
+	mi := &file_stentor_v1_api_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14915,7 +15012,7 @@ func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*UpdateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{222}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *UpdateWebhookRequest) GetWebhook() string {
@@ -14948,7 +15045,7 @@ type RemoveWebhookRequest struct {
 
 func (x *RemoveWebhookRequest) Reset() {
 	*x = RemoveWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[223]
+	mi := &file_stentor_v1_api_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14960,7 +15057,7 @@ func (x *RemoveWebhookRequest) String() string {
 func (*RemoveWebhookRequest) ProtoMessage() {}
 
 func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[223]
+	mi := &file_stentor_v1_api_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14973,7 +15070,7 @@ func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookRequest.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{223}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *RemoveWebhookRequest) GetWebhook() string {
@@ -14992,7 +15089,7 @@ type RemoveWebhookResponse struct {
 
 func (x *RemoveWebhookResponse) Reset() {
 	*x = RemoveWebhookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[224]
+	mi := &file_stentor_v1_api_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15004,7 +15101,7 @@ func (x *RemoveWebhookResponse) String() string {
 func (*RemoveWebhookResponse) ProtoMessage() {}
 
 func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[224]
+	mi := &file_stentor_v1_api_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15017,7 +15114,7 @@ func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookResponse.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{224}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *RemoveWebhookResponse) GetRemoved() bool {
@@ -15038,7 +15135,7 @@ type RotateWebhookSecretRequest struct {
 
 func (x *RotateWebhookSecretRequest) Reset() {
 	*x = RotateWebhookSecretRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[225]
+	mi := &file_stentor_v1_api_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15050,7 +15147,7 @@ func (x *RotateWebhookSecretRequest) String() string {
 func (*RotateWebhookSecretRequest) ProtoMessage() {}
 
 func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[225]
+	mi := &file_stentor_v1_api_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15063,7 +15160,7 @@ func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecretRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{225}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *RotateWebhookSecretRequest) GetWebhook() string {
@@ -15096,7 +15193,7 @@ type TestWebhookRequest struct {
 
 func (x *TestWebhookRequest) Reset() {
 	*x = TestWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[226]
+	mi := &file_stentor_v1_api_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15108,7 +15205,7 @@ func (x *TestWebhookRequest) String() string {
 func (*TestWebhookRequest) ProtoMessage() {}
 
 func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[226]
+	mi := &file_stentor_v1_api_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15121,7 +15218,7 @@ func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookRequest.ProtoReflect.Descriptor instead.
 func (*TestWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{226}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *TestWebhookRequest) GetWebhook() string {
@@ -15143,7 +15240,7 @@ type TestWebhookResponse struct {
 
 func (x *TestWebhookResponse) Reset() {
 	*x = TestWebhookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[227]
+	mi := &file_stentor_v1_api_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15155,7 +15252,7 @@ func (x *TestWebhookResponse) String() string {
 func (*TestWebhookResponse) ProtoMessage() {}
 
 func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[227]
+	mi := &file_stentor_v1_api_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15168,7 +15265,7 @@ func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookResponse.ProtoReflect.Descriptor instead.
 func (*TestWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{227}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *TestWebhookResponse) GetDelivered() bool {
@@ -15215,7 +15312,7 @@ type DeadLetter struct {
 
 func (x *DeadLetter) Reset() {
 	*x = DeadLetter{}
-	mi := &file_stentor_v1_api_proto_msgTypes[228]
+	mi := &file_stentor_v1_api_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15227,7 +15324,7 @@ func (x *DeadLetter) String() string {
 func (*DeadLetter) ProtoMessage() {}
 
 func (x *DeadLetter) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[228]
+	mi := &file_stentor_v1_api_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15240,7 +15337,7 @@ func (x *DeadLetter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeadLetter.ProtoReflect.Descriptor instead.
 func (*DeadLetter) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{228}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *DeadLetter) GetId() string {
@@ -15303,7 +15400,7 @@ type ListDeadLettersRequest struct {
 
 func (x *ListDeadLettersRequest) Reset() {
 	*x = ListDeadLettersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[229]
+	mi := &file_stentor_v1_api_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15315,7 +15412,7 @@ func (x *ListDeadLettersRequest) String() string {
 func (*ListDeadLettersRequest) ProtoMessage() {}
 
 func (x *ListDeadLettersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[229]
+	mi := &file_stentor_v1_api_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15328,7 +15425,7 @@ func (x *ListDeadLettersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadLettersRequest.ProtoReflect.Descriptor instead.
 func (*ListDeadLettersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{229}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *ListDeadLettersRequest) GetWebhook() string {
@@ -15362,7 +15459,7 @@ type ListDeadLettersResponse struct {
 
 func (x *ListDeadLettersResponse) Reset() {
 	*x = ListDeadLettersResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[230]
+	mi := &file_stentor_v1_api_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15374,7 +15471,7 @@ func (x *ListDeadLettersResponse) String() string {
 func (*ListDeadLettersResponse) ProtoMessage() {}
 
 func (x *ListDeadLettersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[230]
+	mi := &file_stentor_v1_api_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15387,7 +15484,7 @@ func (x *ListDeadLettersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadLettersResponse.ProtoReflect.Descriptor instead.
 func (*ListDeadLettersResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{230}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *ListDeadLettersResponse) GetDeadLetters() []*DeadLetter {
@@ -15415,7 +15512,7 @@ type ResolveDeadLettersRequest struct {
 
 func (x *ResolveDeadLettersRequest) Reset() {
 	*x = ResolveDeadLettersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[231]
+	mi := &file_stentor_v1_api_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15427,7 +15524,7 @@ func (x *ResolveDeadLettersRequest) String() string {
 func (*ResolveDeadLettersRequest) ProtoMessage() {}
 
 func (x *ResolveDeadLettersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[231]
+	mi := &file_stentor_v1_api_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15440,7 +15537,7 @@ func (x *ResolveDeadLettersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveDeadLettersRequest.ProtoReflect.Descriptor instead.
 func (*ResolveDeadLettersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{231}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *ResolveDeadLettersRequest) GetWebhook() string {
@@ -15473,7 +15570,7 @@ type ResolveDeadLettersResponse struct {
 
 func (x *ResolveDeadLettersResponse) Reset() {
 	*x = ResolveDeadLettersResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[232]
+	mi := &file_stentor_v1_api_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15485,7 +15582,7 @@ func (x *ResolveDeadLettersResponse) String() string {
 func (*ResolveDeadLettersResponse) ProtoMessage() {}
 
 func (x *ResolveDeadLettersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[232]
+	mi := &file_stentor_v1_api_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15498,7 +15595,7 @@ func (x *ResolveDeadLettersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveDeadLettersResponse.ProtoReflect.Descriptor instead.
 func (*ResolveDeadLettersResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{232}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *ResolveDeadLettersResponse) GetResolved() uint32 {
@@ -15525,7 +15622,7 @@ type KafkaSink struct {
 
 func (x *KafkaSink) Reset() {
 	*x = KafkaSink{}
-	mi := &file_stentor_v1_api_proto_msgTypes[233]
+	mi := &file_stentor_v1_api_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15537,7 +15634,7 @@ func (x *KafkaSink) String() string {
 func (*KafkaSink) ProtoMessage() {}
 
 func (x *KafkaSink) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[233]
+	mi := &file_stentor_v1_api_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15550,7 +15647,7 @@ func (x *KafkaSink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaSink.ProtoReflect.Descriptor instead.
 func (*KafkaSink) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{233}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *KafkaSink) GetBrokers() []string {
@@ -15625,7 +15722,7 @@ type GetKafkaSinkRequest struct {
 
 func (x *GetKafkaSinkRequest) Reset() {
 	*x = GetKafkaSinkRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[234]
+	mi := &file_stentor_v1_api_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15637,7 +15734,7 @@ func (x *GetKafkaSinkRequest) String() string {
 func (*GetKafkaSinkRequest) ProtoMessage() {}
 
 func (x *GetKafkaSinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[234]
+	mi := &file_stentor_v1_api_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15650,7 +15747,7 @@ func (x *GetKafkaSinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKafkaSinkRequest.ProtoReflect.Descriptor instead.
 func (*GetKafkaSinkRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{234}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *GetKafkaSinkRequest) GetWithStatus() bool {
@@ -15670,7 +15767,7 @@ type GetKafkaSinkResponse struct {
 
 func (x *GetKafkaSinkResponse) Reset() {
 	*x = GetKafkaSinkResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[235]
+	mi := &file_stentor_v1_api_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15682,7 +15779,7 @@ func (x *GetKafkaSinkResponse) String() string {
 func (*GetKafkaSinkResponse) ProtoMessage() {}
 
 func (x *GetKafkaSinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[235]
+	mi := &file_stentor_v1_api_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15695,7 +15792,7 @@ func (x *GetKafkaSinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKafkaSinkResponse.ProtoReflect.Descriptor instead.
 func (*GetKafkaSinkResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{235}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *GetKafkaSinkResponse) GetSink() *KafkaSink {
@@ -15722,7 +15819,7 @@ type SetKafkaSinkRequest struct {
 
 func (x *SetKafkaSinkRequest) Reset() {
 	*x = SetKafkaSinkRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[236]
+	mi := &file_stentor_v1_api_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15734,7 +15831,7 @@ func (x *SetKafkaSinkRequest) String() string {
 func (*SetKafkaSinkRequest) ProtoMessage() {}
 
 func (x *SetKafkaSinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[236]
+	mi := &file_stentor_v1_api_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15747,7 +15844,7 @@ func (x *SetKafkaSinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKafkaSinkRequest.ProtoReflect.Descriptor instead.
 func (*SetKafkaSinkRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{236}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *SetKafkaSinkRequest) GetSink() *KafkaSink {
@@ -15772,7 +15869,7 @@ type SetKafkaSinkResponse struct {
 
 func (x *SetKafkaSinkResponse) Reset() {
 	*x = SetKafkaSinkResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[237]
+	mi := &file_stentor_v1_api_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15784,7 +15881,7 @@ func (x *SetKafkaSinkResponse) String() string {
 func (*SetKafkaSinkResponse) ProtoMessage() {}
 
 func (x *SetKafkaSinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[237]
+	mi := &file_stentor_v1_api_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15797,7 +15894,7 @@ func (x *SetKafkaSinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKafkaSinkResponse.ProtoReflect.Descriptor instead.
 func (*SetKafkaSinkResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{237}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{239}
 }
 
 type PushToken struct {
@@ -15814,7 +15911,7 @@ type PushToken struct {
 
 func (x *PushToken) Reset() {
 	*x = PushToken{}
-	mi := &file_stentor_v1_api_proto_msgTypes[238]
+	mi := &file_stentor_v1_api_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15826,7 +15923,7 @@ func (x *PushToken) String() string {
 func (*PushToken) ProtoMessage() {}
 
 func (x *PushToken) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[238]
+	mi := &file_stentor_v1_api_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15839,7 +15936,7 @@ func (x *PushToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushToken.ProtoReflect.Descriptor instead.
 func (*PushToken) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{238}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *PushToken) GetProvider() PushProvider {
@@ -15897,7 +15994,7 @@ type PushPreferences struct {
 
 func (x *PushPreferences) Reset() {
 	*x = PushPreferences{}
-	mi := &file_stentor_v1_api_proto_msgTypes[239]
+	mi := &file_stentor_v1_api_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15909,7 +16006,7 @@ func (x *PushPreferences) String() string {
 func (*PushPreferences) ProtoMessage() {}
 
 func (x *PushPreferences) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[239]
+	mi := &file_stentor_v1_api_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15922,7 +16019,7 @@ func (x *PushPreferences) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushPreferences.ProtoReflect.Descriptor instead.
 func (*PushPreferences) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{239}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *PushPreferences) GetLevel() PushLevel {
@@ -15964,7 +16061,7 @@ type QuietHours struct {
 
 func (x *QuietHours) Reset() {
 	*x = QuietHours{}
-	mi := &file_stentor_v1_api_proto_msgTypes[240]
+	mi := &file_stentor_v1_api_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15976,7 +16073,7 @@ func (x *QuietHours) String() string {
 func (*QuietHours) ProtoMessage() {}
 
 func (x *QuietHours) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[240]
+	mi := &file_stentor_v1_api_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15989,7 +16086,7 @@ func (x *QuietHours) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuietHours.ProtoReflect.Descriptor instead.
 func (*QuietHours) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{240}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *QuietHours) GetStartMinute() uint32 {
@@ -16017,7 +16114,7 @@ type PushSettings struct {
 
 func (x *PushSettings) Reset() {
 	*x = PushSettings{}
-	mi := &file_stentor_v1_api_proto_msgTypes[241]
+	mi := &file_stentor_v1_api_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16029,7 +16126,7 @@ func (x *PushSettings) String() string {
 func (*PushSettings) ProtoMessage() {}
 
 func (x *PushSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[241]
+	mi := &file_stentor_v1_api_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16042,7 +16139,7 @@ func (x *PushSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushSettings.ProtoReflect.Descriptor instead.
 func (*PushSettings) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{241}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *PushSettings) GetPreferences() *PushPreferences {
@@ -16079,7 +16176,7 @@ type PushDevice struct {
 
 func (x *PushDevice) Reset() {
 	*x = PushDevice{}
-	mi := &file_stentor_v1_api_proto_msgTypes[242]
+	mi := &file_stentor_v1_api_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16091,7 +16188,7 @@ func (x *PushDevice) String() string {
 func (*PushDevice) ProtoMessage() {}
 
 func (x *PushDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[242]
+	mi := &file_stentor_v1_api_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16104,7 +16201,7 @@ func (x *PushDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushDevice.ProtoReflect.Descriptor instead.
 func (*PushDevice) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{242}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *PushDevice) GetDevice() string {
@@ -16150,7 +16247,7 @@ type GetPushKeyRequest struct {
 
 func (x *GetPushKeyRequest) Reset() {
 	*x = GetPushKeyRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[243]
+	mi := &file_stentor_v1_api_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16162,7 +16259,7 @@ func (x *GetPushKeyRequest) String() string {
 func (*GetPushKeyRequest) ProtoMessage() {}
 
 func (x *GetPushKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[243]
+	mi := &file_stentor_v1_api_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16175,7 +16272,7 @@ func (x *GetPushKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushKeyRequest.ProtoReflect.Descriptor instead.
 func (*GetPushKeyRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{243}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{245}
 }
 
 type GetPushKeyResponse struct {
@@ -16187,7 +16284,7 @@ type GetPushKeyResponse struct {
 
 func (x *GetPushKeyResponse) Reset() {
 	*x = GetPushKeyResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[244]
+	mi := &file_stentor_v1_api_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16199,7 +16296,7 @@ func (x *GetPushKeyResponse) String() string {
 func (*GetPushKeyResponse) ProtoMessage() {}
 
 func (x *GetPushKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[244]
+	mi := &file_stentor_v1_api_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16212,7 +16309,7 @@ func (x *GetPushKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushKeyResponse.ProtoReflect.Descriptor instead.
 func (*GetPushKeyResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{244}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *GetPushKeyResponse) GetVapidKey() string {
@@ -16237,7 +16334,7 @@ type RegisterPushRequest struct {
 
 func (x *RegisterPushRequest) Reset() {
 	*x = RegisterPushRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[245]
+	mi := &file_stentor_v1_api_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16249,7 +16346,7 @@ func (x *RegisterPushRequest) String() string {
 func (*RegisterPushRequest) ProtoMessage() {}
 
 func (x *RegisterPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[245]
+	mi := &file_stentor_v1_api_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16262,7 +16359,7 @@ func (x *RegisterPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterPushRequest.ProtoReflect.Descriptor instead.
 func (*RegisterPushRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{245}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *RegisterPushRequest) GetUser() string {
@@ -16310,7 +16407,7 @@ type UnregisterPushRequest struct {
 
 func (x *UnregisterPushRequest) Reset() {
 	*x = UnregisterPushRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[246]
+	mi := &file_stentor_v1_api_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16322,7 +16419,7 @@ func (x *UnregisterPushRequest) String() string {
 func (*UnregisterPushRequest) ProtoMessage() {}
 
 func (x *UnregisterPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[246]
+	mi := &file_stentor_v1_api_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16335,7 +16432,7 @@ func (x *UnregisterPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterPushRequest.ProtoReflect.Descriptor instead.
 func (*UnregisterPushRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{246}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *UnregisterPushRequest) GetUser() string {
@@ -16362,7 +16459,7 @@ type GetPushSettingsRequest struct {
 
 func (x *GetPushSettingsRequest) Reset() {
 	*x = GetPushSettingsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[247]
+	mi := &file_stentor_v1_api_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16374,7 +16471,7 @@ func (x *GetPushSettingsRequest) String() string {
 func (*GetPushSettingsRequest) ProtoMessage() {}
 
 func (x *GetPushSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[247]
+	mi := &file_stentor_v1_api_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16387,7 +16484,7 @@ func (x *GetPushSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetPushSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{247}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *GetPushSettingsRequest) GetUser() string {
@@ -16419,7 +16516,7 @@ type SetPushPreferencesRequest struct {
 
 func (x *SetPushPreferencesRequest) Reset() {
 	*x = SetPushPreferencesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[248]
+	mi := &file_stentor_v1_api_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16431,7 +16528,7 @@ func (x *SetPushPreferencesRequest) String() string {
 func (*SetPushPreferencesRequest) ProtoMessage() {}
 
 func (x *SetPushPreferencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[248]
+	mi := &file_stentor_v1_api_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16444,7 +16541,7 @@ func (x *SetPushPreferencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPushPreferencesRequest.ProtoReflect.Descriptor instead.
 func (*SetPushPreferencesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{248}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *SetPushPreferencesRequest) GetUser() string {
@@ -16494,7 +16591,7 @@ type ExplainPushRequest struct {
 
 func (x *ExplainPushRequest) Reset() {
 	*x = ExplainPushRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[249]
+	mi := &file_stentor_v1_api_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16506,7 +16603,7 @@ func (x *ExplainPushRequest) String() string {
 func (*ExplainPushRequest) ProtoMessage() {}
 
 func (x *ExplainPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[249]
+	mi := &file_stentor_v1_api_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16519,7 +16616,7 @@ func (x *ExplainPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPushRequest.ProtoReflect.Descriptor instead.
 func (*ExplainPushRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{249}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *ExplainPushRequest) GetUser() string {
@@ -16552,7 +16649,7 @@ type ExplainPushResponse struct {
 
 func (x *ExplainPushResponse) Reset() {
 	*x = ExplainPushResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[250]
+	mi := &file_stentor_v1_api_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16564,7 +16661,7 @@ func (x *ExplainPushResponse) String() string {
 func (*ExplainPushResponse) ProtoMessage() {}
 
 func (x *ExplainPushResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[250]
+	mi := &file_stentor_v1_api_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16577,7 +16674,7 @@ func (x *ExplainPushResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPushResponse.ProtoReflect.Descriptor instead.
 func (*ExplainPushResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{250}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *ExplainPushResponse) GetDevices() []*PushDecision {
@@ -16601,7 +16698,7 @@ type PushDecision struct {
 
 func (x *PushDecision) Reset() {
 	*x = PushDecision{}
-	mi := &file_stentor_v1_api_proto_msgTypes[251]
+	mi := &file_stentor_v1_api_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16613,7 +16710,7 @@ func (x *PushDecision) String() string {
 func (*PushDecision) ProtoMessage() {}
 
 func (x *PushDecision) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[251]
+	mi := &file_stentor_v1_api_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16626,7 +16723,7 @@ func (x *PushDecision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushDecision.ProtoReflect.Descriptor instead.
 func (*PushDecision) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{251}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *PushDecision) GetDevice() string {
@@ -16685,7 +16782,7 @@ type PushAttempt struct {
 
 func (x *PushAttempt) Reset() {
 	*x = PushAttempt{}
-	mi := &file_stentor_v1_api_proto_msgTypes[252]
+	mi := &file_stentor_v1_api_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16697,7 +16794,7 @@ func (x *PushAttempt) String() string {
 func (*PushAttempt) ProtoMessage() {}
 
 func (x *PushAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[252]
+	mi := &file_stentor_v1_api_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16710,7 +16807,7 @@ func (x *PushAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushAttempt.ProtoReflect.Descriptor instead.
 func (*PushAttempt) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{252}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *PushAttempt) GetDevice() string {
@@ -16759,7 +16856,7 @@ type TestPushRequest struct {
 
 func (x *TestPushRequest) Reset() {
 	*x = TestPushRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[253]
+	mi := &file_stentor_v1_api_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16771,7 +16868,7 @@ func (x *TestPushRequest) String() string {
 func (*TestPushRequest) ProtoMessage() {}
 
 func (x *TestPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[253]
+	mi := &file_stentor_v1_api_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16784,7 +16881,7 @@ func (x *TestPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestPushRequest.ProtoReflect.Descriptor instead.
 func (*TestPushRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{253}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *TestPushRequest) GetUser() string {
@@ -16810,7 +16907,7 @@ type TestPushResponse struct {
 
 func (x *TestPushResponse) Reset() {
 	*x = TestPushResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[254]
+	mi := &file_stentor_v1_api_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16822,7 +16919,7 @@ func (x *TestPushResponse) String() string {
 func (*TestPushResponse) ProtoMessage() {}
 
 func (x *TestPushResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[254]
+	mi := &file_stentor_v1_api_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16835,7 +16932,7 @@ func (x *TestPushResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestPushResponse.ProtoReflect.Descriptor instead.
 func (*TestPushResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{254}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *TestPushResponse) GetAttempts() []*PushAttempt {
@@ -16876,7 +16973,7 @@ type PushPayload struct {
 
 func (x *PushPayload) Reset() {
 	*x = PushPayload{}
-	mi := &file_stentor_v1_api_proto_msgTypes[255]
+	mi := &file_stentor_v1_api_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16888,7 +16985,7 @@ func (x *PushPayload) String() string {
 func (*PushPayload) ProtoMessage() {}
 
 func (x *PushPayload) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[255]
+	mi := &file_stentor_v1_api_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16901,7 +16998,7 @@ func (x *PushPayload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushPayload.ProtoReflect.Descriptor instead.
 func (*PushPayload) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{255}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *PushPayload) GetApp() string {
@@ -17045,7 +17142,7 @@ type GetPushDeliveryRequest struct {
 
 func (x *GetPushDeliveryRequest) Reset() {
 	*x = GetPushDeliveryRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[256]
+	mi := &file_stentor_v1_api_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17057,7 +17154,7 @@ func (x *GetPushDeliveryRequest) String() string {
 func (*GetPushDeliveryRequest) ProtoMessage() {}
 
 func (x *GetPushDeliveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[256]
+	mi := &file_stentor_v1_api_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17070,7 +17167,7 @@ func (x *GetPushDeliveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushDeliveryRequest.ProtoReflect.Descriptor instead.
 func (*GetPushDeliveryRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{256}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{258}
 }
 
 // Unset fields are unchanged. Refused with BAD_TIME, MALFORMED or ADDRESS_DENIED.
@@ -17086,7 +17183,7 @@ type SetPushDeliveryRequest struct {
 
 func (x *SetPushDeliveryRequest) Reset() {
 	*x = SetPushDeliveryRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[257]
+	mi := &file_stentor_v1_api_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17098,7 +17195,7 @@ func (x *SetPushDeliveryRequest) String() string {
 func (*SetPushDeliveryRequest) ProtoMessage() {}
 
 func (x *SetPushDeliveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[257]
+	mi := &file_stentor_v1_api_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17111,7 +17208,7 @@ func (x *SetPushDeliveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPushDeliveryRequest.ProtoReflect.Descriptor instead.
 func (*SetPushDeliveryRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{257}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *SetPushDeliveryRequest) GetDelayMs() uint32 {
@@ -17148,7 +17245,7 @@ type PushDelivery struct {
 
 func (x *PushDelivery) Reset() {
 	*x = PushDelivery{}
-	mi := &file_stentor_v1_api_proto_msgTypes[258]
+	mi := &file_stentor_v1_api_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17160,7 +17257,7 @@ func (x *PushDelivery) String() string {
 func (*PushDelivery) ProtoMessage() {}
 
 func (x *PushDelivery) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[258]
+	mi := &file_stentor_v1_api_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17173,7 +17270,7 @@ func (x *PushDelivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushDelivery.ProtoReflect.Descriptor instead.
 func (*PushDelivery) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{258}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *PushDelivery) GetActive() bool {
@@ -17219,7 +17316,7 @@ type GetPushProvidersRequest struct {
 
 func (x *GetPushProvidersRequest) Reset() {
 	*x = GetPushProvidersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[259]
+	mi := &file_stentor_v1_api_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17231,7 +17328,7 @@ func (x *GetPushProvidersRequest) String() string {
 func (*GetPushProvidersRequest) ProtoMessage() {}
 
 func (x *GetPushProvidersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[259]
+	mi := &file_stentor_v1_api_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17244,7 +17341,7 @@ func (x *GetPushProvidersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushProvidersRequest.ProtoReflect.Descriptor instead.
 func (*GetPushProvidersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{259}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{261}
 }
 
 // A section that is not set stays as it is.
@@ -17261,7 +17358,7 @@ type SetPushProvidersRequest struct {
 
 func (x *SetPushProvidersRequest) Reset() {
 	*x = SetPushProvidersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[260]
+	mi := &file_stentor_v1_api_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17273,7 +17370,7 @@ func (x *SetPushProvidersRequest) String() string {
 func (*SetPushProvidersRequest) ProtoMessage() {}
 
 func (x *SetPushProvidersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[260]
+	mi := &file_stentor_v1_api_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17286,7 +17383,7 @@ func (x *SetPushProvidersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPushProvidersRequest.ProtoReflect.Descriptor instead.
 func (*SetPushProvidersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{260}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *SetPushProvidersRequest) GetVapid() *SetVapid {
@@ -17336,7 +17433,7 @@ type SetVapid struct {
 
 func (x *SetVapid) Reset() {
 	*x = SetVapid{}
-	mi := &file_stentor_v1_api_proto_msgTypes[261]
+	mi := &file_stentor_v1_api_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17348,7 +17445,7 @@ func (x *SetVapid) String() string {
 func (*SetVapid) ProtoMessage() {}
 
 func (x *SetVapid) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[261]
+	mi := &file_stentor_v1_api_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17361,7 +17458,7 @@ func (x *SetVapid) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVapid.ProtoReflect.Descriptor instead.
 func (*SetVapid) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{261}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *SetVapid) GetSubject() string {
@@ -17399,7 +17496,7 @@ type SetApns struct {
 
 func (x *SetApns) Reset() {
 	*x = SetApns{}
-	mi := &file_stentor_v1_api_proto_msgTypes[262]
+	mi := &file_stentor_v1_api_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17411,7 +17508,7 @@ func (x *SetApns) String() string {
 func (*SetApns) ProtoMessage() {}
 
 func (x *SetApns) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[262]
+	mi := &file_stentor_v1_api_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17424,7 +17521,7 @@ func (x *SetApns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetApns.ProtoReflect.Descriptor instead.
 func (*SetApns) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{262}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *SetApns) GetTeamId() string {
@@ -17480,7 +17577,7 @@ type SetFcm struct {
 
 func (x *SetFcm) Reset() {
 	*x = SetFcm{}
-	mi := &file_stentor_v1_api_proto_msgTypes[263]
+	mi := &file_stentor_v1_api_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17492,7 +17589,7 @@ func (x *SetFcm) String() string {
 func (*SetFcm) ProtoMessage() {}
 
 func (x *SetFcm) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[263]
+	mi := &file_stentor_v1_api_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17505,7 +17602,7 @@ func (x *SetFcm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFcm.ProtoReflect.Descriptor instead.
 func (*SetFcm) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{263}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *SetFcm) GetServiceAccount() string {
@@ -17541,7 +17638,7 @@ type PushProviders struct {
 
 func (x *PushProviders) Reset() {
 	*x = PushProviders{}
-	mi := &file_stentor_v1_api_proto_msgTypes[264]
+	mi := &file_stentor_v1_api_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17553,7 +17650,7 @@ func (x *PushProviders) String() string {
 func (*PushProviders) ProtoMessage() {}
 
 func (x *PushProviders) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[264]
+	mi := &file_stentor_v1_api_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17566,7 +17663,7 @@ func (x *PushProviders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushProviders.ProtoReflect.Descriptor instead.
 func (*PushProviders) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{264}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *PushProviders) GetWebPush() *WebPushProvider {
@@ -17600,7 +17697,7 @@ type WebPushProvider struct {
 
 func (x *WebPushProvider) Reset() {
 	*x = WebPushProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[265]
+	mi := &file_stentor_v1_api_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17612,7 +17709,7 @@ func (x *WebPushProvider) String() string {
 func (*WebPushProvider) ProtoMessage() {}
 
 func (x *WebPushProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[265]
+	mi := &file_stentor_v1_api_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17625,7 +17722,7 @@ func (x *WebPushProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebPushProvider.ProtoReflect.Descriptor instead.
 func (*WebPushProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{265}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *WebPushProvider) GetPublicKey() string {
@@ -17655,7 +17752,7 @@ type ApnsProvider struct {
 
 func (x *ApnsProvider) Reset() {
 	*x = ApnsProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[266]
+	mi := &file_stentor_v1_api_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17667,7 +17764,7 @@ func (x *ApnsProvider) String() string {
 func (*ApnsProvider) ProtoMessage() {}
 
 func (x *ApnsProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[266]
+	mi := &file_stentor_v1_api_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17680,7 +17777,7 @@ func (x *ApnsProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApnsProvider.ProtoReflect.Descriptor instead.
 func (*ApnsProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{266}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *ApnsProvider) GetTeamId() string {
@@ -17731,7 +17828,7 @@ type FcmProvider struct {
 
 func (x *FcmProvider) Reset() {
 	*x = FcmProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[267]
+	mi := &file_stentor_v1_api_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17743,7 +17840,7 @@ func (x *FcmProvider) String() string {
 func (*FcmProvider) ProtoMessage() {}
 
 func (x *FcmProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[267]
+	mi := &file_stentor_v1_api_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17756,7 +17853,7 @@ func (x *FcmProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FcmProvider.ProtoReflect.Descriptor instead.
 func (*FcmProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{267}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *FcmProvider) GetProjectId() string {
@@ -17813,7 +17910,7 @@ type SearchRequest struct {
 
 func (x *SearchRequest) Reset() {
 	*x = SearchRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[268]
+	mi := &file_stentor_v1_api_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17825,7 +17922,7 @@ func (x *SearchRequest) String() string {
 func (*SearchRequest) ProtoMessage() {}
 
 func (x *SearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[268]
+	mi := &file_stentor_v1_api_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17838,7 +17935,7 @@ func (x *SearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchRequest.ProtoReflect.Descriptor instead.
 func (*SearchRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{268}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *SearchRequest) GetQuery() string {
@@ -17923,7 +18020,7 @@ type SearchResponse struct {
 
 func (x *SearchResponse) Reset() {
 	*x = SearchResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[269]
+	mi := &file_stentor_v1_api_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17935,7 +18032,7 @@ func (x *SearchResponse) String() string {
 func (*SearchResponse) ProtoMessage() {}
 
 func (x *SearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[269]
+	mi := &file_stentor_v1_api_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17948,7 +18045,7 @@ func (x *SearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResponse.ProtoReflect.Descriptor instead.
 func (*SearchResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{269}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *SearchResponse) GetHits() []*SearchHit {
@@ -17992,7 +18089,7 @@ type SearchHit struct {
 
 func (x *SearchHit) Reset() {
 	*x = SearchHit{}
-	mi := &file_stentor_v1_api_proto_msgTypes[270]
+	mi := &file_stentor_v1_api_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18004,7 +18101,7 @@ func (x *SearchHit) String() string {
 func (*SearchHit) ProtoMessage() {}
 
 func (x *SearchHit) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[270]
+	mi := &file_stentor_v1_api_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18017,7 +18114,7 @@ func (x *SearchHit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchHit.ProtoReflect.Descriptor instead.
 func (*SearchHit) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{270}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *SearchHit) GetConversation() string {
@@ -18066,7 +18163,7 @@ type Highlight struct {
 
 func (x *Highlight) Reset() {
 	*x = Highlight{}
-	mi := &file_stentor_v1_api_proto_msgTypes[271]
+	mi := &file_stentor_v1_api_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18078,7 +18175,7 @@ func (x *Highlight) String() string {
 func (*Highlight) ProtoMessage() {}
 
 func (x *Highlight) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[271]
+	mi := &file_stentor_v1_api_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18091,7 +18188,7 @@ func (x *Highlight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Highlight.ProtoReflect.Descriptor instead.
 func (*Highlight) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{271}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *Highlight) GetStart() uint32 {
@@ -18116,7 +18213,7 @@ type GetSearchStatusRequest struct {
 
 func (x *GetSearchStatusRequest) Reset() {
 	*x = GetSearchStatusRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[272]
+	mi := &file_stentor_v1_api_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18128,7 +18225,7 @@ func (x *GetSearchStatusRequest) String() string {
 func (*GetSearchStatusRequest) ProtoMessage() {}
 
 func (x *GetSearchStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[272]
+	mi := &file_stentor_v1_api_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18141,7 +18238,7 @@ func (x *GetSearchStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSearchStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetSearchStatusRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{272}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{274}
 }
 
 // While apps are isolated, an app's admin gets only `state`.
@@ -18162,7 +18259,7 @@ type SearchStatus struct {
 
 func (x *SearchStatus) Reset() {
 	*x = SearchStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[273]
+	mi := &file_stentor_v1_api_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18174,7 +18271,7 @@ func (x *SearchStatus) String() string {
 func (*SearchStatus) ProtoMessage() {}
 
 func (x *SearchStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[273]
+	mi := &file_stentor_v1_api_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18187,7 +18284,7 @@ func (x *SearchStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchStatus.ProtoReflect.Descriptor instead.
 func (*SearchStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{273}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{275}
 }
 
 func (x *SearchStatus) GetState() string {
@@ -18265,7 +18362,7 @@ type ChangeSearchRequest struct {
 
 func (x *ChangeSearchRequest) Reset() {
 	*x = ChangeSearchRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[274]
+	mi := &file_stentor_v1_api_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18277,7 +18374,7 @@ func (x *ChangeSearchRequest) String() string {
 func (*ChangeSearchRequest) ProtoMessage() {}
 
 func (x *ChangeSearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[274]
+	mi := &file_stentor_v1_api_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18290,7 +18387,7 @@ func (x *ChangeSearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSearchRequest.ProtoReflect.Descriptor instead.
 func (*ChangeSearchRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{274}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *ChangeSearchRequest) GetEnabled() bool {
@@ -18322,7 +18419,7 @@ type ChangeSearchResponse struct {
 
 func (x *ChangeSearchResponse) Reset() {
 	*x = ChangeSearchResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[275]
+	mi := &file_stentor_v1_api_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18334,7 +18431,7 @@ func (x *ChangeSearchResponse) String() string {
 func (*ChangeSearchResponse) ProtoMessage() {}
 
 func (x *ChangeSearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[275]
+	mi := &file_stentor_v1_api_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18347,7 +18444,7 @@ func (x *ChangeSearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSearchResponse.ProtoReflect.Descriptor instead.
 func (*ChangeSearchResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{275}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{277}
 }
 
 type GetContentChecksRequest struct {
@@ -18358,7 +18455,7 @@ type GetContentChecksRequest struct {
 
 func (x *GetContentChecksRequest) Reset() {
 	*x = GetContentChecksRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[276]
+	mi := &file_stentor_v1_api_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18370,7 +18467,7 @@ func (x *GetContentChecksRequest) String() string {
 func (*GetContentChecksRequest) ProtoMessage() {}
 
 func (x *GetContentChecksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[276]
+	mi := &file_stentor_v1_api_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18383,7 +18480,7 @@ func (x *GetContentChecksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContentChecksRequest.ProtoReflect.Descriptor instead.
 func (*GetContentChecksRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{276}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{278}
 }
 
 // What users' messages must pass. Admin tokens are exempt.
@@ -18397,7 +18494,7 @@ type ContentChecks struct {
 
 func (x *ContentChecks) Reset() {
 	*x = ContentChecks{}
-	mi := &file_stentor_v1_api_proto_msgTypes[277]
+	mi := &file_stentor_v1_api_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18409,7 +18506,7 @@ func (x *ContentChecks) String() string {
 func (*ContentChecks) ProtoMessage() {}
 
 func (x *ContentChecks) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[277]
+	mi := &file_stentor_v1_api_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18422,7 +18519,7 @@ func (x *ContentChecks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentChecks.ProtoReflect.Descriptor instead.
 func (*ContentChecks) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{277}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{279}
 }
 
 func (x *ContentChecks) GetFilters() []*WordFilter {
@@ -18451,7 +18548,7 @@ type WordFilter struct {
 
 func (x *WordFilter) Reset() {
 	*x = WordFilter{}
-	mi := &file_stentor_v1_api_proto_msgTypes[278]
+	mi := &file_stentor_v1_api_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18463,7 +18560,7 @@ func (x *WordFilter) String() string {
 func (*WordFilter) ProtoMessage() {}
 
 func (x *WordFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[278]
+	mi := &file_stentor_v1_api_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18476,7 +18573,7 @@ func (x *WordFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WordFilter.ProtoReflect.Descriptor instead.
 func (*WordFilter) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{278}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{280}
 }
 
 func (x *WordFilter) GetName() string {
@@ -18510,7 +18607,7 @@ type PutWordFilterRequest struct {
 
 func (x *PutWordFilterRequest) Reset() {
 	*x = PutWordFilterRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[279]
+	mi := &file_stentor_v1_api_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18522,7 +18619,7 @@ func (x *PutWordFilterRequest) String() string {
 func (*PutWordFilterRequest) ProtoMessage() {}
 
 func (x *PutWordFilterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[279]
+	mi := &file_stentor_v1_api_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18535,7 +18632,7 @@ func (x *PutWordFilterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWordFilterRequest.ProtoReflect.Descriptor instead.
 func (*PutWordFilterRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{279}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{281}
 }
 
 func (x *PutWordFilterRequest) GetFilter() *WordFilter {
@@ -18556,7 +18653,7 @@ type SendHook struct {
 
 func (x *SendHook) Reset() {
 	*x = SendHook{}
-	mi := &file_stentor_v1_api_proto_msgTypes[280]
+	mi := &file_stentor_v1_api_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18568,7 +18665,7 @@ func (x *SendHook) String() string {
 func (*SendHook) ProtoMessage() {}
 
 func (x *SendHook) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[280]
+	mi := &file_stentor_v1_api_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18581,7 +18678,7 @@ func (x *SendHook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendHook.ProtoReflect.Descriptor instead.
 func (*SendHook) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{280}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{282}
 }
 
 func (x *SendHook) GetUrl() string {
@@ -18617,7 +18714,7 @@ type SetSendHookRequest struct {
 
 func (x *SetSendHookRequest) Reset() {
 	*x = SetSendHookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[281]
+	mi := &file_stentor_v1_api_proto_msgTypes[283]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18629,7 +18726,7 @@ func (x *SetSendHookRequest) String() string {
 func (*SetSendHookRequest) ProtoMessage() {}
 
 func (x *SetSendHookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[281]
+	mi := &file_stentor_v1_api_proto_msgTypes[283]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18642,7 +18739,7 @@ func (x *SetSendHookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSendHookRequest.ProtoReflect.Descriptor instead.
 func (*SetSendHookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{281}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{283}
 }
 
 func (x *SetSendHookRequest) GetHook() *SendHook {
@@ -18675,7 +18772,7 @@ type SetSendHookResponse struct {
 
 func (x *SetSendHookResponse) Reset() {
 	*x = SetSendHookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[282]
+	mi := &file_stentor_v1_api_proto_msgTypes[284]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18687,7 +18784,7 @@ func (x *SetSendHookResponse) String() string {
 func (*SetSendHookResponse) ProtoMessage() {}
 
 func (x *SetSendHookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[282]
+	mi := &file_stentor_v1_api_proto_msgTypes[284]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18700,7 +18797,7 @@ func (x *SetSendHookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSendHookResponse.ProtoReflect.Descriptor instead.
 func (*SetSendHookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{282}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{284}
 }
 
 func (x *SetSendHookResponse) GetSecret() string {
@@ -18726,7 +18823,7 @@ type ReportRequest struct {
 
 func (x *ReportRequest) Reset() {
 	*x = ReportRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[283]
+	mi := &file_stentor_v1_api_proto_msgTypes[285]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18738,7 +18835,7 @@ func (x *ReportRequest) String() string {
 func (*ReportRequest) ProtoMessage() {}
 
 func (x *ReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[283]
+	mi := &file_stentor_v1_api_proto_msgTypes[285]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18751,7 +18848,7 @@ func (x *ReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
 func (*ReportRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{283}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{285}
 }
 
 func (x *ReportRequest) GetConversation() string {
@@ -18804,7 +18901,7 @@ type ReportResponse struct {
 
 func (x *ReportResponse) Reset() {
 	*x = ReportResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[284]
+	mi := &file_stentor_v1_api_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18816,7 +18913,7 @@ func (x *ReportResponse) String() string {
 func (*ReportResponse) ProtoMessage() {}
 
 func (x *ReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[284]
+	mi := &file_stentor_v1_api_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18829,7 +18926,7 @@ func (x *ReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportResponse.ProtoReflect.Descriptor instead.
 func (*ReportResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{284}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{286}
 }
 
 // One call of Moderation/Report.
@@ -18846,7 +18943,7 @@ type Complaint struct {
 
 func (x *Complaint) Reset() {
 	*x = Complaint{}
-	mi := &file_stentor_v1_api_proto_msgTypes[285]
+	mi := &file_stentor_v1_api_proto_msgTypes[287]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18858,7 +18955,7 @@ func (x *Complaint) String() string {
 func (*Complaint) ProtoMessage() {}
 
 func (x *Complaint) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[285]
+	mi := &file_stentor_v1_api_proto_msgTypes[287]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18871,7 +18968,7 @@ func (x *Complaint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Complaint.ProtoReflect.Descriptor instead.
 func (*Complaint) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{285}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{287}
 }
 
 func (x *Complaint) GetReporter() string {
@@ -18924,7 +19021,7 @@ type Resolution struct {
 
 func (x *Resolution) Reset() {
 	*x = Resolution{}
-	mi := &file_stentor_v1_api_proto_msgTypes[286]
+	mi := &file_stentor_v1_api_proto_msgTypes[288]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18936,7 +19033,7 @@ func (x *Resolution) String() string {
 func (*Resolution) ProtoMessage() {}
 
 func (x *Resolution) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[286]
+	mi := &file_stentor_v1_api_proto_msgTypes[288]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18949,7 +19046,7 @@ func (x *Resolution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resolution.ProtoReflect.Descriptor instead.
 func (*Resolution) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{286}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{288}
 }
 
 func (x *Resolution) GetRemoveMessage() bool {
@@ -19013,7 +19110,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_stentor_v1_api_proto_msgTypes[287]
+	mi := &file_stentor_v1_api_proto_msgTypes[289]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19025,7 +19122,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[287]
+	mi := &file_stentor_v1_api_proto_msgTypes[289]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19038,7 +19135,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{287}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{289}
 }
 
 func (x *Report) GetId() uint64 {
@@ -19127,7 +19224,7 @@ type ListReportsRequest struct {
 
 func (x *ListReportsRequest) Reset() {
 	*x = ListReportsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[288]
+	mi := &file_stentor_v1_api_proto_msgTypes[290]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19139,7 +19236,7 @@ func (x *ListReportsRequest) String() string {
 func (*ListReportsRequest) ProtoMessage() {}
 
 func (x *ListReportsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[288]
+	mi := &file_stentor_v1_api_proto_msgTypes[290]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19152,7 +19249,7 @@ func (x *ListReportsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReportsRequest.ProtoReflect.Descriptor instead.
 func (*ListReportsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{288}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{290}
 }
 
 func (x *ListReportsRequest) GetResolved() bool {
@@ -19215,7 +19312,7 @@ type ListReportsResponse struct {
 
 func (x *ListReportsResponse) Reset() {
 	*x = ListReportsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[289]
+	mi := &file_stentor_v1_api_proto_msgTypes[291]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19227,7 +19324,7 @@ func (x *ListReportsResponse) String() string {
 func (*ListReportsResponse) ProtoMessage() {}
 
 func (x *ListReportsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[289]
+	mi := &file_stentor_v1_api_proto_msgTypes[291]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19240,7 +19337,7 @@ func (x *ListReportsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReportsResponse.ProtoReflect.Descriptor instead.
 func (*ListReportsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{289}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{291}
 }
 
 func (x *ListReportsResponse) GetReports() []*Report {
@@ -19272,7 +19369,7 @@ type CountReportsRequest struct {
 
 func (x *CountReportsRequest) Reset() {
 	*x = CountReportsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[290]
+	mi := &file_stentor_v1_api_proto_msgTypes[292]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19284,7 +19381,7 @@ func (x *CountReportsRequest) String() string {
 func (*CountReportsRequest) ProtoMessage() {}
 
 func (x *CountReportsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[290]
+	mi := &file_stentor_v1_api_proto_msgTypes[292]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19297,7 +19394,7 @@ func (x *CountReportsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountReportsRequest.ProtoReflect.Descriptor instead.
 func (*CountReportsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{290}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{292}
 }
 
 type CountReportsResponse struct {
@@ -19309,7 +19406,7 @@ type CountReportsResponse struct {
 
 func (x *CountReportsResponse) Reset() {
 	*x = CountReportsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[291]
+	mi := &file_stentor_v1_api_proto_msgTypes[293]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19321,7 +19418,7 @@ func (x *CountReportsResponse) String() string {
 func (*CountReportsResponse) ProtoMessage() {}
 
 func (x *CountReportsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[291]
+	mi := &file_stentor_v1_api_proto_msgTypes[293]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19334,7 +19431,7 @@ func (x *CountReportsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountReportsResponse.ProtoReflect.Descriptor instead.
 func (*CountReportsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{291}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{293}
 }
 
 func (x *CountReportsResponse) GetOpen() uint32 {
@@ -19354,7 +19451,7 @@ type GetReportRequest struct {
 
 func (x *GetReportRequest) Reset() {
 	*x = GetReportRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[292]
+	mi := &file_stentor_v1_api_proto_msgTypes[294]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19366,7 +19463,7 @@ func (x *GetReportRequest) String() string {
 func (*GetReportRequest) ProtoMessage() {}
 
 func (x *GetReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[292]
+	mi := &file_stentor_v1_api_proto_msgTypes[294]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19379,7 +19476,7 @@ func (x *GetReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReportRequest.ProtoReflect.Descriptor instead.
 func (*GetReportRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{292}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{294}
 }
 
 func (x *GetReportRequest) GetId() uint64 {
@@ -19402,7 +19499,7 @@ type GetReportResponse struct {
 
 func (x *GetReportResponse) Reset() {
 	*x = GetReportResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[293]
+	mi := &file_stentor_v1_api_proto_msgTypes[295]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19414,7 +19511,7 @@ func (x *GetReportResponse) String() string {
 func (*GetReportResponse) ProtoMessage() {}
 
 func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[293]
+	mi := &file_stentor_v1_api_proto_msgTypes[295]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19427,7 +19524,7 @@ func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReportResponse.ProtoReflect.Descriptor instead.
 func (*GetReportResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{293}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{295}
 }
 
 func (x *GetReportResponse) GetReport() *Report {
@@ -19466,7 +19563,7 @@ type ResolveReportRequest struct {
 
 func (x *ResolveReportRequest) Reset() {
 	*x = ResolveReportRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[294]
+	mi := &file_stentor_v1_api_proto_msgTypes[296]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19478,7 +19575,7 @@ func (x *ResolveReportRequest) String() string {
 func (*ResolveReportRequest) ProtoMessage() {}
 
 func (x *ResolveReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[294]
+	mi := &file_stentor_v1_api_proto_msgTypes[296]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19491,7 +19588,7 @@ func (x *ResolveReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveReportRequest.ProtoReflect.Descriptor instead.
 func (*ResolveReportRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{294}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{296}
 }
 
 func (x *ResolveReportRequest) GetId() uint64 {
@@ -19558,7 +19655,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_stentor_v1_api_proto_msgTypes[295]
+	mi := &file_stentor_v1_api_proto_msgTypes[297]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19570,7 +19667,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[295]
+	mi := &file_stentor_v1_api_proto_msgTypes[297]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19583,7 +19680,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{295}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{297}
 }
 
 func (x *AuditRecord) GetId() uint64 {
@@ -19695,7 +19792,7 @@ type ListAuditRecordsRequest struct {
 
 func (x *ListAuditRecordsRequest) Reset() {
 	*x = ListAuditRecordsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[296]
+	mi := &file_stentor_v1_api_proto_msgTypes[298]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19707,7 +19804,7 @@ func (x *ListAuditRecordsRequest) String() string {
 func (*ListAuditRecordsRequest) ProtoMessage() {}
 
 func (x *ListAuditRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[296]
+	mi := &file_stentor_v1_api_proto_msgTypes[298]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19720,7 +19817,7 @@ func (x *ListAuditRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditRecordsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{296}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{298}
 }
 
 func (x *ListAuditRecordsRequest) GetCluster() bool {
@@ -19797,7 +19894,7 @@ type ListAuditRecordsResponse struct {
 
 func (x *ListAuditRecordsResponse) Reset() {
 	*x = ListAuditRecordsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[297]
+	mi := &file_stentor_v1_api_proto_msgTypes[299]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19809,7 +19906,7 @@ func (x *ListAuditRecordsResponse) String() string {
 func (*ListAuditRecordsResponse) ProtoMessage() {}
 
 func (x *ListAuditRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[297]
+	mi := &file_stentor_v1_api_proto_msgTypes[299]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19822,7 +19919,7 @@ func (x *ListAuditRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditRecordsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{297}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{299}
 }
 
 func (x *ListAuditRecordsResponse) GetRecords() []*AuditRecord {
@@ -19856,7 +19953,7 @@ type SetAuditRetentionRequest struct {
 
 func (x *SetAuditRetentionRequest) Reset() {
 	*x = SetAuditRetentionRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[298]
+	mi := &file_stentor_v1_api_proto_msgTypes[300]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19868,7 +19965,7 @@ func (x *SetAuditRetentionRequest) String() string {
 func (*SetAuditRetentionRequest) ProtoMessage() {}
 
 func (x *SetAuditRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[298]
+	mi := &file_stentor_v1_api_proto_msgTypes[300]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19881,7 +19978,7 @@ func (x *SetAuditRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuditRetentionRequest.ProtoReflect.Descriptor instead.
 func (*SetAuditRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{298}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{300}
 }
 
 func (x *SetAuditRetentionRequest) GetRetentionMs() uint64 {
@@ -19899,7 +19996,7 @@ type SetAuditRetentionResponse struct {
 
 func (x *SetAuditRetentionResponse) Reset() {
 	*x = SetAuditRetentionResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[299]
+	mi := &file_stentor_v1_api_proto_msgTypes[301]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19911,7 +20008,7 @@ func (x *SetAuditRetentionResponse) String() string {
 func (*SetAuditRetentionResponse) ProtoMessage() {}
 
 func (x *SetAuditRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[299]
+	mi := &file_stentor_v1_api_proto_msgTypes[301]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19924,7 +20021,7 @@ func (x *SetAuditRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuditRetentionResponse.ProtoReflect.Descriptor instead.
 func (*SetAuditRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{299}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{301}
 }
 
 // A running call.
@@ -19947,7 +20044,7 @@ type CallState struct {
 
 func (x *CallState) Reset() {
 	*x = CallState{}
-	mi := &file_stentor_v1_api_proto_msgTypes[300]
+	mi := &file_stentor_v1_api_proto_msgTypes[302]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19959,7 +20056,7 @@ func (x *CallState) String() string {
 func (*CallState) ProtoMessage() {}
 
 func (x *CallState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[300]
+	mi := &file_stentor_v1_api_proto_msgTypes[302]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19972,7 +20069,7 @@ func (x *CallState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallState.ProtoReflect.Descriptor instead.
 func (*CallState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{300}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{302}
 }
 
 func (x *CallState) GetCall() uint64 {
@@ -20063,7 +20160,7 @@ type CallDevice struct {
 
 func (x *CallDevice) Reset() {
 	*x = CallDevice{}
-	mi := &file_stentor_v1_api_proto_msgTypes[301]
+	mi := &file_stentor_v1_api_proto_msgTypes[303]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20075,7 +20172,7 @@ func (x *CallDevice) String() string {
 func (*CallDevice) ProtoMessage() {}
 
 func (x *CallDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[301]
+	mi := &file_stentor_v1_api_proto_msgTypes[303]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20088,7 +20185,7 @@ func (x *CallDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallDevice.ProtoReflect.Descriptor instead.
 func (*CallDevice) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{301}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{303}
 }
 
 func (x *CallDevice) GetUser() string {
@@ -20130,7 +20227,7 @@ type StartCallRequest struct {
 
 func (x *StartCallRequest) Reset() {
 	*x = StartCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[302]
+	mi := &file_stentor_v1_api_proto_msgTypes[304]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20142,7 +20239,7 @@ func (x *StartCallRequest) String() string {
 func (*StartCallRequest) ProtoMessage() {}
 
 func (x *StartCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[302]
+	mi := &file_stentor_v1_api_proto_msgTypes[304]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20155,7 +20252,7 @@ func (x *StartCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartCallRequest.ProtoReflect.Descriptor instead.
 func (*StartCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{302}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{304}
 }
 
 func (x *StartCallRequest) GetConversation() string {
@@ -20228,7 +20325,7 @@ type JoinCallRequest struct {
 
 func (x *JoinCallRequest) Reset() {
 	*x = JoinCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[303]
+	mi := &file_stentor_v1_api_proto_msgTypes[305]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20240,7 +20337,7 @@ func (x *JoinCallRequest) String() string {
 func (*JoinCallRequest) ProtoMessage() {}
 
 func (x *JoinCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[303]
+	mi := &file_stentor_v1_api_proto_msgTypes[305]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20253,7 +20350,7 @@ func (x *JoinCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinCallRequest.ProtoReflect.Descriptor instead.
 func (*JoinCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{303}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{305}
 }
 
 func (x *JoinCallRequest) GetConversation() string {
@@ -20298,7 +20395,7 @@ type JoinCallResponse struct {
 
 func (x *JoinCallResponse) Reset() {
 	*x = JoinCallResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[304]
+	mi := &file_stentor_v1_api_proto_msgTypes[306]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20310,7 +20407,7 @@ func (x *JoinCallResponse) String() string {
 func (*JoinCallResponse) ProtoMessage() {}
 
 func (x *JoinCallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[304]
+	mi := &file_stentor_v1_api_proto_msgTypes[306]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20323,7 +20420,7 @@ func (x *JoinCallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinCallResponse.ProtoReflect.Descriptor instead.
 func (*JoinCallResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{304}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{306}
 }
 
 func (x *JoinCallResponse) GetCall() *CallState {
@@ -20380,7 +20477,7 @@ type IceServer struct {
 
 func (x *IceServer) Reset() {
 	*x = IceServer{}
-	mi := &file_stentor_v1_api_proto_msgTypes[305]
+	mi := &file_stentor_v1_api_proto_msgTypes[307]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20392,7 +20489,7 @@ func (x *IceServer) String() string {
 func (*IceServer) ProtoMessage() {}
 
 func (x *IceServer) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[305]
+	mi := &file_stentor_v1_api_proto_msgTypes[307]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20405,7 +20502,7 @@ func (x *IceServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IceServer.ProtoReflect.Descriptor instead.
 func (*IceServer) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{305}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{307}
 }
 
 func (x *IceServer) GetUrls() []string {
@@ -20439,7 +20536,7 @@ type LiveKitAccess struct {
 
 func (x *LiveKitAccess) Reset() {
 	*x = LiveKitAccess{}
-	mi := &file_stentor_v1_api_proto_msgTypes[306]
+	mi := &file_stentor_v1_api_proto_msgTypes[308]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20451,7 +20548,7 @@ func (x *LiveKitAccess) String() string {
 func (*LiveKitAccess) ProtoMessage() {}
 
 func (x *LiveKitAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[306]
+	mi := &file_stentor_v1_api_proto_msgTypes[308]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20464,7 +20561,7 @@ func (x *LiveKitAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveKitAccess.ProtoReflect.Descriptor instead.
 func (*LiveKitAccess) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{306}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{308}
 }
 
 func (x *LiveKitAccess) GetUrl() string {
@@ -20493,7 +20590,7 @@ type DeclineCallRequest struct {
 
 func (x *DeclineCallRequest) Reset() {
 	*x = DeclineCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[307]
+	mi := &file_stentor_v1_api_proto_msgTypes[309]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20505,7 +20602,7 @@ func (x *DeclineCallRequest) String() string {
 func (*DeclineCallRequest) ProtoMessage() {}
 
 func (x *DeclineCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[307]
+	mi := &file_stentor_v1_api_proto_msgTypes[309]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20518,7 +20615,7 @@ func (x *DeclineCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclineCallRequest.ProtoReflect.Descriptor instead.
 func (*DeclineCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{307}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{309}
 }
 
 func (x *DeclineCallRequest) GetConversation() string {
@@ -20555,7 +20652,7 @@ type LeaveCallRequest struct {
 
 func (x *LeaveCallRequest) Reset() {
 	*x = LeaveCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[308]
+	mi := &file_stentor_v1_api_proto_msgTypes[310]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20567,7 +20664,7 @@ func (x *LeaveCallRequest) String() string {
 func (*LeaveCallRequest) ProtoMessage() {}
 
 func (x *LeaveCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[308]
+	mi := &file_stentor_v1_api_proto_msgTypes[310]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20580,7 +20677,7 @@ func (x *LeaveCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveCallRequest.ProtoReflect.Descriptor instead.
 func (*LeaveCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{308}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{310}
 }
 
 func (x *LeaveCallRequest) GetConversation() string {
@@ -20622,7 +20719,7 @@ type EndCallRequest struct {
 
 func (x *EndCallRequest) Reset() {
 	*x = EndCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[309]
+	mi := &file_stentor_v1_api_proto_msgTypes[311]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20634,7 +20731,7 @@ func (x *EndCallRequest) String() string {
 func (*EndCallRequest) ProtoMessage() {}
 
 func (x *EndCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[309]
+	mi := &file_stentor_v1_api_proto_msgTypes[311]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20647,7 +20744,7 @@ func (x *EndCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndCallRequest.ProtoReflect.Descriptor instead.
 func (*EndCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{309}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{311}
 }
 
 func (x *EndCallRequest) GetConversation() string {
@@ -20677,7 +20774,7 @@ type RenewCallRequest struct {
 
 func (x *RenewCallRequest) Reset() {
 	*x = RenewCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[310]
+	mi := &file_stentor_v1_api_proto_msgTypes[312]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20689,7 +20786,7 @@ func (x *RenewCallRequest) String() string {
 func (*RenewCallRequest) ProtoMessage() {}
 
 func (x *RenewCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[310]
+	mi := &file_stentor_v1_api_proto_msgTypes[312]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20702,7 +20799,7 @@ func (x *RenewCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCallRequest.ProtoReflect.Descriptor instead.
 func (*RenewCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{310}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{312}
 }
 
 func (x *RenewCallRequest) GetConversation() string {
@@ -20742,7 +20839,7 @@ type GetCallRequest struct {
 
 func (x *GetCallRequest) Reset() {
 	*x = GetCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[311]
+	mi := &file_stentor_v1_api_proto_msgTypes[313]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20754,7 +20851,7 @@ func (x *GetCallRequest) String() string {
 func (*GetCallRequest) ProtoMessage() {}
 
 func (x *GetCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[311]
+	mi := &file_stentor_v1_api_proto_msgTypes[313]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20767,7 +20864,7 @@ func (x *GetCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCallRequest.ProtoReflect.Descriptor instead.
 func (*GetCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{311}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{313}
 }
 
 func (x *GetCallRequest) GetConversation() string {
@@ -20787,7 +20884,7 @@ type CallResponse struct {
 
 func (x *CallResponse) Reset() {
 	*x = CallResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[312]
+	mi := &file_stentor_v1_api_proto_msgTypes[314]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20799,7 +20896,7 @@ func (x *CallResponse) String() string {
 func (*CallResponse) ProtoMessage() {}
 
 func (x *CallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[312]
+	mi := &file_stentor_v1_api_proto_msgTypes[314]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20812,7 +20909,7 @@ func (x *CallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallResponse.ProtoReflect.Descriptor instead.
 func (*CallResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{312}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{314}
 }
 
 func (x *CallResponse) GetCall() *CallState {
@@ -20841,7 +20938,7 @@ type EnableEncryptionRequest struct {
 
 func (x *EnableEncryptionRequest) Reset() {
 	*x = EnableEncryptionRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[313]
+	mi := &file_stentor_v1_api_proto_msgTypes[315]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20853,7 +20950,7 @@ func (x *EnableEncryptionRequest) String() string {
 func (*EnableEncryptionRequest) ProtoMessage() {}
 
 func (x *EnableEncryptionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[313]
+	mi := &file_stentor_v1_api_proto_msgTypes[315]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20866,7 +20963,7 @@ func (x *EnableEncryptionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableEncryptionRequest.ProtoReflect.Descriptor instead.
 func (*EnableEncryptionRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{313}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{315}
 }
 
 func (x *EnableEncryptionRequest) GetConversation() string {
@@ -20902,7 +20999,7 @@ type CommitRequest struct {
 
 func (x *CommitRequest) Reset() {
 	*x = CommitRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[314]
+	mi := &file_stentor_v1_api_proto_msgTypes[316]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20914,7 +21011,7 @@ func (x *CommitRequest) String() string {
 func (*CommitRequest) ProtoMessage() {}
 
 func (x *CommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[314]
+	mi := &file_stentor_v1_api_proto_msgTypes[316]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20927,7 +21024,7 @@ func (x *CommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRequest.ProtoReflect.Descriptor instead.
 func (*CommitRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{314}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{316}
 }
 
 func (x *CommitRequest) GetConversation() string {
@@ -20989,7 +21086,7 @@ type CommitResponse struct {
 
 func (x *CommitResponse) Reset() {
 	*x = CommitResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[315]
+	mi := &file_stentor_v1_api_proto_msgTypes[317]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21001,7 +21098,7 @@ func (x *CommitResponse) String() string {
 func (*CommitResponse) ProtoMessage() {}
 
 func (x *CommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[315]
+	mi := &file_stentor_v1_api_proto_msgTypes[317]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21014,7 +21111,7 @@ func (x *CommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResponse.ProtoReflect.Descriptor instead.
 func (*CommitResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{315}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{317}
 }
 
 func (x *CommitResponse) GetSeq() uint64 {
@@ -21047,7 +21144,7 @@ type AnnotateRequest struct {
 
 func (x *AnnotateRequest) Reset() {
 	*x = AnnotateRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[316]
+	mi := &file_stentor_v1_api_proto_msgTypes[318]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21059,7 +21156,7 @@ func (x *AnnotateRequest) String() string {
 func (*AnnotateRequest) ProtoMessage() {}
 
 func (x *AnnotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[316]
+	mi := &file_stentor_v1_api_proto_msgTypes[318]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21072,7 +21169,7 @@ func (x *AnnotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnotateRequest.ProtoReflect.Descriptor instead.
 func (*AnnotateRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{316}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{318}
 }
 
 func (x *AnnotateRequest) GetConversation() string {
@@ -21130,7 +21227,7 @@ type GetGroupRequest struct {
 
 func (x *GetGroupRequest) Reset() {
 	*x = GetGroupRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[317]
+	mi := &file_stentor_v1_api_proto_msgTypes[319]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21142,7 +21239,7 @@ func (x *GetGroupRequest) String() string {
 func (*GetGroupRequest) ProtoMessage() {}
 
 func (x *GetGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[317]
+	mi := &file_stentor_v1_api_proto_msgTypes[319]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21155,7 +21252,7 @@ func (x *GetGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupRequest.ProtoReflect.Descriptor instead.
 func (*GetGroupRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{317}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{319}
 }
 
 func (x *GetGroupRequest) GetConversation() string {
@@ -21196,7 +21293,7 @@ type GetGroupResponse struct {
 
 func (x *GetGroupResponse) Reset() {
 	*x = GetGroupResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[318]
+	mi := &file_stentor_v1_api_proto_msgTypes[320]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21208,7 +21305,7 @@ func (x *GetGroupResponse) String() string {
 func (*GetGroupResponse) ProtoMessage() {}
 
 func (x *GetGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[318]
+	mi := &file_stentor_v1_api_proto_msgTypes[320]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21221,7 +21318,7 @@ func (x *GetGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupResponse.ProtoReflect.Descriptor instead.
 func (*GetGroupResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{318}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{320}
 }
 
 func (x *GetGroupResponse) GetEncryptedSeq() uint64 {
@@ -21292,7 +21389,7 @@ type WelcomeRequest struct {
 
 func (x *WelcomeRequest) Reset() {
 	*x = WelcomeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[319]
+	mi := &file_stentor_v1_api_proto_msgTypes[321]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21304,7 +21401,7 @@ func (x *WelcomeRequest) String() string {
 func (*WelcomeRequest) ProtoMessage() {}
 
 func (x *WelcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[319]
+	mi := &file_stentor_v1_api_proto_msgTypes[321]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21317,7 +21414,7 @@ func (x *WelcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WelcomeRequest.ProtoReflect.Descriptor instead.
 func (*WelcomeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{319}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{321}
 }
 
 func (x *WelcomeRequest) GetConversation() string {
@@ -21343,7 +21440,7 @@ type GetWelcomeResponse struct {
 
 func (x *GetWelcomeResponse) Reset() {
 	*x = GetWelcomeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[320]
+	mi := &file_stentor_v1_api_proto_msgTypes[322]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21355,7 +21452,7 @@ func (x *GetWelcomeResponse) String() string {
 func (*GetWelcomeResponse) ProtoMessage() {}
 
 func (x *GetWelcomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[320]
+	mi := &file_stentor_v1_api_proto_msgTypes[322]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21368,7 +21465,7 @@ func (x *GetWelcomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWelcomeResponse.ProtoReflect.Descriptor instead.
 func (*GetWelcomeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{320}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{322}
 }
 
 func (x *GetWelcomeResponse) GetWelcome() []byte {
@@ -21386,7 +21483,7 @@ type ConfirmWelcomeResponse struct {
 
 func (x *ConfirmWelcomeResponse) Reset() {
 	*x = ConfirmWelcomeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[321]
+	mi := &file_stentor_v1_api_proto_msgTypes[323]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21398,7 +21495,7 @@ func (x *ConfirmWelcomeResponse) String() string {
 func (*ConfirmWelcomeResponse) ProtoMessage() {}
 
 func (x *ConfirmWelcomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[321]
+	mi := &file_stentor_v1_api_proto_msgTypes[323]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21411,7 +21508,7 @@ func (x *ConfirmWelcomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmWelcomeResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmWelcomeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{321}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{323}
 }
 
 type ListGroupKeysRequest struct {
@@ -21423,7 +21520,7 @@ type ListGroupKeysRequest struct {
 
 func (x *ListGroupKeysRequest) Reset() {
 	*x = ListGroupKeysRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[322]
+	mi := &file_stentor_v1_api_proto_msgTypes[324]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21435,7 +21532,7 @@ func (x *ListGroupKeysRequest) String() string {
 func (*ListGroupKeysRequest) ProtoMessage() {}
 
 func (x *ListGroupKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[322]
+	mi := &file_stentor_v1_api_proto_msgTypes[324]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21448,7 +21545,7 @@ func (x *ListGroupKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupKeysRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupKeysRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{322}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{324}
 }
 
 func (x *ListGroupKeysRequest) GetConversation() string {
@@ -21468,7 +21565,7 @@ type ListGroupKeysResponse struct {
 
 func (x *ListGroupKeysResponse) Reset() {
 	*x = ListGroupKeysResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[323]
+	mi := &file_stentor_v1_api_proto_msgTypes[325]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21480,7 +21577,7 @@ func (x *ListGroupKeysResponse) String() string {
 func (*ListGroupKeysResponse) ProtoMessage() {}
 
 func (x *ListGroupKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[323]
+	mi := &file_stentor_v1_api_proto_msgTypes[325]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21493,7 +21590,7 @@ func (x *ListGroupKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupKeysResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupKeysResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{323}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{325}
 }
 
 func (x *ListGroupKeysResponse) GetChanges() uint64 {
@@ -21521,7 +21618,7 @@ type UserKeys struct {
 
 func (x *UserKeys) Reset() {
 	*x = UserKeys{}
-	mi := &file_stentor_v1_api_proto_msgTypes[324]
+	mi := &file_stentor_v1_api_proto_msgTypes[326]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21533,7 +21630,7 @@ func (x *UserKeys) String() string {
 func (*UserKeys) ProtoMessage() {}
 
 func (x *UserKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[324]
+	mi := &file_stentor_v1_api_proto_msgTypes[326]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21546,7 +21643,7 @@ func (x *UserKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserKeys.ProtoReflect.Descriptor instead.
 func (*UserKeys) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{324}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{326}
 }
 
 func (x *UserKeys) GetUser() string {
@@ -21583,7 +21680,7 @@ type DeviceKey struct {
 
 func (x *DeviceKey) Reset() {
 	*x = DeviceKey{}
-	mi := &file_stentor_v1_api_proto_msgTypes[325]
+	mi := &file_stentor_v1_api_proto_msgTypes[327]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21595,7 +21692,7 @@ func (x *DeviceKey) String() string {
 func (*DeviceKey) ProtoMessage() {}
 
 func (x *DeviceKey) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[325]
+	mi := &file_stentor_v1_api_proto_msgTypes[327]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21608,7 +21705,7 @@ func (x *DeviceKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceKey.ProtoReflect.Descriptor instead.
 func (*DeviceKey) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{325}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{327}
 }
 
 func (x *DeviceKey) GetDevice() string {
@@ -21658,7 +21755,7 @@ type ClaimKeyPackagesRequest struct {
 
 func (x *ClaimKeyPackagesRequest) Reset() {
 	*x = ClaimKeyPackagesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[326]
+	mi := &file_stentor_v1_api_proto_msgTypes[328]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21670,7 +21767,7 @@ func (x *ClaimKeyPackagesRequest) String() string {
 func (*ClaimKeyPackagesRequest) ProtoMessage() {}
 
 func (x *ClaimKeyPackagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[326]
+	mi := &file_stentor_v1_api_proto_msgTypes[328]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21683,7 +21780,7 @@ func (x *ClaimKeyPackagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimKeyPackagesRequest.ProtoReflect.Descriptor instead.
 func (*ClaimKeyPackagesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{326}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{328}
 }
 
 func (x *ClaimKeyPackagesRequest) GetConversation() string {
@@ -21718,7 +21815,7 @@ type ClaimKeyPackagesResponse struct {
 
 func (x *ClaimKeyPackagesResponse) Reset() {
 	*x = ClaimKeyPackagesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[327]
+	mi := &file_stentor_v1_api_proto_msgTypes[329]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21730,7 +21827,7 @@ func (x *ClaimKeyPackagesResponse) String() string {
 func (*ClaimKeyPackagesResponse) ProtoMessage() {}
 
 func (x *ClaimKeyPackagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[327]
+	mi := &file_stentor_v1_api_proto_msgTypes[329]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21743,7 +21840,7 @@ func (x *ClaimKeyPackagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimKeyPackagesResponse.ProtoReflect.Descriptor instead.
 func (*ClaimKeyPackagesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{327}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{329}
 }
 
 func (x *ClaimKeyPackagesResponse) GetDevices() []*DeviceKeyPackage {
@@ -21764,7 +21861,7 @@ type DeviceKeyPackage struct {
 
 func (x *DeviceKeyPackage) Reset() {
 	*x = DeviceKeyPackage{}
-	mi := &file_stentor_v1_api_proto_msgTypes[328]
+	mi := &file_stentor_v1_api_proto_msgTypes[330]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21776,7 +21873,7 @@ func (x *DeviceKeyPackage) String() string {
 func (*DeviceKeyPackage) ProtoMessage() {}
 
 func (x *DeviceKeyPackage) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[328]
+	mi := &file_stentor_v1_api_proto_msgTypes[330]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21789,7 +21886,7 @@ func (x *DeviceKeyPackage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceKeyPackage.ProtoReflect.Descriptor instead.
 func (*DeviceKeyPackage) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{328}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{330}
 }
 
 func (x *DeviceKeyPackage) GetUser() string {
@@ -21822,7 +21919,7 @@ type GetKeysRequest struct {
 
 func (x *GetKeysRequest) Reset() {
 	*x = GetKeysRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[329]
+	mi := &file_stentor_v1_api_proto_msgTypes[331]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21834,7 +21931,7 @@ func (x *GetKeysRequest) String() string {
 func (*GetKeysRequest) ProtoMessage() {}
 
 func (x *GetKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[329]
+	mi := &file_stentor_v1_api_proto_msgTypes[331]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21847,7 +21944,7 @@ func (x *GetKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKeysRequest.ProtoReflect.Descriptor instead.
 func (*GetKeysRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{329}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{331}
 }
 
 func (x *GetKeysRequest) GetUser() string {
@@ -21870,7 +21967,7 @@ type GetKeysResponse struct {
 
 func (x *GetKeysResponse) Reset() {
 	*x = GetKeysResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[330]
+	mi := &file_stentor_v1_api_proto_msgTypes[332]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21882,7 +21979,7 @@ func (x *GetKeysResponse) String() string {
 func (*GetKeysResponse) ProtoMessage() {}
 
 func (x *GetKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[330]
+	mi := &file_stentor_v1_api_proto_msgTypes[332]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21895,7 +21992,7 @@ func (x *GetKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKeysResponse.ProtoReflect.Descriptor instead.
 func (*GetKeysResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{330}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{332}
 }
 
 func (x *GetKeysResponse) GetKeys() *UserKeys {
@@ -21943,7 +22040,7 @@ type PublishKeysRequest struct {
 
 func (x *PublishKeysRequest) Reset() {
 	*x = PublishKeysRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[331]
+	mi := &file_stentor_v1_api_proto_msgTypes[333]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21955,7 +22052,7 @@ func (x *PublishKeysRequest) String() string {
 func (*PublishKeysRequest) ProtoMessage() {}
 
 func (x *PublishKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[331]
+	mi := &file_stentor_v1_api_proto_msgTypes[333]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21968,7 +22065,7 @@ func (x *PublishKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishKeysRequest.ProtoReflect.Descriptor instead.
 func (*PublishKeysRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{331}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{333}
 }
 
 func (x *PublishKeysRequest) GetExpectUserKey() []byte {
@@ -22021,7 +22118,7 @@ type PublishKeysResponse struct {
 
 func (x *PublishKeysResponse) Reset() {
 	*x = PublishKeysResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[332]
+	mi := &file_stentor_v1_api_proto_msgTypes[334]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22033,7 +22130,7 @@ func (x *PublishKeysResponse) String() string {
 func (*PublishKeysResponse) ProtoMessage() {}
 
 func (x *PublishKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[332]
+	mi := &file_stentor_v1_api_proto_msgTypes[334]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22046,7 +22143,7 @@ func (x *PublishKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishKeysResponse.ProtoReflect.Descriptor instead.
 func (*PublishKeysResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{332}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{334}
 }
 
 // Refused with WRONG_USER_KEY, UNKNOWN_DEVICE (no such device awaits approval), or BODY_TOO_LARGE above 1 KiB.
@@ -22061,7 +22158,7 @@ type ShareSecretsRequest struct {
 
 func (x *ShareSecretsRequest) Reset() {
 	*x = ShareSecretsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[333]
+	mi := &file_stentor_v1_api_proto_msgTypes[335]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22073,7 +22170,7 @@ func (x *ShareSecretsRequest) String() string {
 func (*ShareSecretsRequest) ProtoMessage() {}
 
 func (x *ShareSecretsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[333]
+	mi := &file_stentor_v1_api_proto_msgTypes[335]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22086,7 +22183,7 @@ func (x *ShareSecretsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareSecretsRequest.ProtoReflect.Descriptor instead.
 func (*ShareSecretsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{333}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{335}
 }
 
 func (x *ShareSecretsRequest) GetExpectUserKey() []byte {
@@ -22118,7 +22215,7 @@ type ShareSecretsResponse struct {
 
 func (x *ShareSecretsResponse) Reset() {
 	*x = ShareSecretsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[334]
+	mi := &file_stentor_v1_api_proto_msgTypes[336]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22130,7 +22227,7 @@ func (x *ShareSecretsResponse) String() string {
 func (*ShareSecretsResponse) ProtoMessage() {}
 
 func (x *ShareSecretsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[334]
+	mi := &file_stentor_v1_api_proto_msgTypes[336]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22143,7 +22240,7 @@ func (x *ShareSecretsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareSecretsResponse.ProtoReflect.Descriptor instead.
 func (*ShareSecretsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{334}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{336}
 }
 
 // Refused with WRONG_USER_KEY, BODY_TOO_LARGE above 256 KiB, or ARCHIVE_FULL above 64 MiB or 20,000 parts.
@@ -22158,7 +22255,7 @@ type PutArchivePartRequest struct {
 
 func (x *PutArchivePartRequest) Reset() {
 	*x = PutArchivePartRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[335]
+	mi := &file_stentor_v1_api_proto_msgTypes[337]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22170,7 +22267,7 @@ func (x *PutArchivePartRequest) String() string {
 func (*PutArchivePartRequest) ProtoMessage() {}
 
 func (x *PutArchivePartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[335]
+	mi := &file_stentor_v1_api_proto_msgTypes[337]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22183,7 +22280,7 @@ func (x *PutArchivePartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutArchivePartRequest.ProtoReflect.Descriptor instead.
 func (*PutArchivePartRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{335}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{337}
 }
 
 func (x *PutArchivePartRequest) GetExpectUserKey() []byte {
@@ -22215,7 +22312,7 @@ type PutArchivePartResponse struct {
 
 func (x *PutArchivePartResponse) Reset() {
 	*x = PutArchivePartResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[336]
+	mi := &file_stentor_v1_api_proto_msgTypes[338]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22227,7 +22324,7 @@ func (x *PutArchivePartResponse) String() string {
 func (*PutArchivePartResponse) ProtoMessage() {}
 
 func (x *PutArchivePartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[336]
+	mi := &file_stentor_v1_api_proto_msgTypes[338]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22240,7 +22337,7 @@ func (x *PutArchivePartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutArchivePartResponse.ProtoReflect.Descriptor instead.
 func (*PutArchivePartResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{336}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{338}
 }
 
 type ListArchivePartsRequest struct {
@@ -22252,7 +22349,7 @@ type ListArchivePartsRequest struct {
 
 func (x *ListArchivePartsRequest) Reset() {
 	*x = ListArchivePartsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[337]
+	mi := &file_stentor_v1_api_proto_msgTypes[339]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22264,7 +22361,7 @@ func (x *ListArchivePartsRequest) String() string {
 func (*ListArchivePartsRequest) ProtoMessage() {}
 
 func (x *ListArchivePartsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[337]
+	mi := &file_stentor_v1_api_proto_msgTypes[339]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22277,7 +22374,7 @@ func (x *ListArchivePartsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListArchivePartsRequest.ProtoReflect.Descriptor instead.
 func (*ListArchivePartsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{337}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{339}
 }
 
 func (x *ListArchivePartsRequest) GetAfter() []byte {
@@ -22297,7 +22394,7 @@ type ListArchivePartsResponse struct {
 
 func (x *ListArchivePartsResponse) Reset() {
 	*x = ListArchivePartsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[338]
+	mi := &file_stentor_v1_api_proto_msgTypes[340]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22309,7 +22406,7 @@ func (x *ListArchivePartsResponse) String() string {
 func (*ListArchivePartsResponse) ProtoMessage() {}
 
 func (x *ListArchivePartsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[338]
+	mi := &file_stentor_v1_api_proto_msgTypes[340]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22322,7 +22419,7 @@ func (x *ListArchivePartsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListArchivePartsResponse.ProtoReflect.Descriptor instead.
 func (*ListArchivePartsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{338}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{340}
 }
 
 func (x *ListArchivePartsResponse) GetParts() []*ArchivePart {
@@ -22349,7 +22446,7 @@ type ArchivePart struct {
 
 func (x *ArchivePart) Reset() {
 	*x = ArchivePart{}
-	mi := &file_stentor_v1_api_proto_msgTypes[339]
+	mi := &file_stentor_v1_api_proto_msgTypes[341]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22361,7 +22458,7 @@ func (x *ArchivePart) String() string {
 func (*ArchivePart) ProtoMessage() {}
 
 func (x *ArchivePart) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[339]
+	mi := &file_stentor_v1_api_proto_msgTypes[341]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22374,7 +22471,7 @@ func (x *ArchivePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchivePart.ProtoReflect.Descriptor instead.
 func (*ArchivePart) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{339}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{341}
 }
 
 func (x *ArchivePart) GetId() []byte {
@@ -22400,7 +22497,7 @@ type GetArchivePartRequest struct {
 
 func (x *GetArchivePartRequest) Reset() {
 	*x = GetArchivePartRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[340]
+	mi := &file_stentor_v1_api_proto_msgTypes[342]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22412,7 +22509,7 @@ func (x *GetArchivePartRequest) String() string {
 func (*GetArchivePartRequest) ProtoMessage() {}
 
 func (x *GetArchivePartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[340]
+	mi := &file_stentor_v1_api_proto_msgTypes[342]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22425,7 +22522,7 @@ func (x *GetArchivePartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetArchivePartRequest.ProtoReflect.Descriptor instead.
 func (*GetArchivePartRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{340}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{342}
 }
 
 func (x *GetArchivePartRequest) GetId() []byte {
@@ -22444,7 +22541,7 @@ type GetArchivePartResponse struct {
 
 func (x *GetArchivePartResponse) Reset() {
 	*x = GetArchivePartResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[341]
+	mi := &file_stentor_v1_api_proto_msgTypes[343]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22456,7 +22553,7 @@ func (x *GetArchivePartResponse) String() string {
 func (*GetArchivePartResponse) ProtoMessage() {}
 
 func (x *GetArchivePartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[341]
+	mi := &file_stentor_v1_api_proto_msgTypes[343]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22469,7 +22566,7 @@ func (x *GetArchivePartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetArchivePartResponse.ProtoReflect.Descriptor instead.
 func (*GetArchivePartResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{341}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{343}
 }
 
 func (x *GetArchivePartResponse) GetData() []byte {
@@ -22494,7 +22591,7 @@ type Bot struct {
 
 func (x *Bot) Reset() {
 	*x = Bot{}
-	mi := &file_stentor_v1_api_proto_msgTypes[342]
+	mi := &file_stentor_v1_api_proto_msgTypes[344]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22506,7 +22603,7 @@ func (x *Bot) String() string {
 func (*Bot) ProtoMessage() {}
 
 func (x *Bot) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[342]
+	mi := &file_stentor_v1_api_proto_msgTypes[344]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22519,7 +22616,7 @@ func (x *Bot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bot.ProtoReflect.Descriptor instead.
 func (*Bot) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{342}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{344}
 }
 
 func (x *Bot) GetUser() string {
@@ -22585,7 +22682,7 @@ type CreateBotRequest struct {
 
 func (x *CreateBotRequest) Reset() {
 	*x = CreateBotRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[343]
+	mi := &file_stentor_v1_api_proto_msgTypes[345]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22597,7 +22694,7 @@ func (x *CreateBotRequest) String() string {
 func (*CreateBotRequest) ProtoMessage() {}
 
 func (x *CreateBotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[343]
+	mi := &file_stentor_v1_api_proto_msgTypes[345]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22610,7 +22707,7 @@ func (x *CreateBotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBotRequest.ProtoReflect.Descriptor instead.
 func (*CreateBotRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{343}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{345}
 }
 
 func (x *CreateBotRequest) GetUser() string {
@@ -22658,7 +22755,7 @@ type BotWithToken struct {
 
 func (x *BotWithToken) Reset() {
 	*x = BotWithToken{}
-	mi := &file_stentor_v1_api_proto_msgTypes[344]
+	mi := &file_stentor_v1_api_proto_msgTypes[346]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22670,7 +22767,7 @@ func (x *BotWithToken) String() string {
 func (*BotWithToken) ProtoMessage() {}
 
 func (x *BotWithToken) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[344]
+	mi := &file_stentor_v1_api_proto_msgTypes[346]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22683,7 +22780,7 @@ func (x *BotWithToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotWithToken.ProtoReflect.Descriptor instead.
 func (*BotWithToken) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{344}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{346}
 }
 
 func (x *BotWithToken) GetBot() *Bot {
@@ -22709,7 +22806,7 @@ type ListBotsRequest struct {
 
 func (x *ListBotsRequest) Reset() {
 	*x = ListBotsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[345]
+	mi := &file_stentor_v1_api_proto_msgTypes[347]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22721,7 +22818,7 @@ func (x *ListBotsRequest) String() string {
 func (*ListBotsRequest) ProtoMessage() {}
 
 func (x *ListBotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[345]
+	mi := &file_stentor_v1_api_proto_msgTypes[347]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22734,7 +22831,7 @@ func (x *ListBotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBotsRequest.ProtoReflect.Descriptor instead.
 func (*ListBotsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{345}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{347}
 }
 
 func (x *ListBotsRequest) GetWithInboxes() bool {
@@ -22754,7 +22851,7 @@ type ListBotsResponse struct {
 
 func (x *ListBotsResponse) Reset() {
 	*x = ListBotsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[346]
+	mi := &file_stentor_v1_api_proto_msgTypes[348]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22766,7 +22863,7 @@ func (x *ListBotsResponse) String() string {
 func (*ListBotsResponse) ProtoMessage() {}
 
 func (x *ListBotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[346]
+	mi := &file_stentor_v1_api_proto_msgTypes[348]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22779,7 +22876,7 @@ func (x *ListBotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBotsResponse.ProtoReflect.Descriptor instead.
 func (*ListBotsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{346}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{348}
 }
 
 func (x *ListBotsResponse) GetBots() []*Bot {
@@ -22810,7 +22907,7 @@ type UpdateBotRequest struct {
 
 func (x *UpdateBotRequest) Reset() {
 	*x = UpdateBotRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[347]
+	mi := &file_stentor_v1_api_proto_msgTypes[349]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22822,7 +22919,7 @@ func (x *UpdateBotRequest) String() string {
 func (*UpdateBotRequest) ProtoMessage() {}
 
 func (x *UpdateBotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[347]
+	mi := &file_stentor_v1_api_proto_msgTypes[349]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22835,7 +22932,7 @@ func (x *UpdateBotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateBotRequest.ProtoReflect.Descriptor instead.
 func (*UpdateBotRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{347}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{349}
 }
 
 func (x *UpdateBotRequest) GetUser() string {
@@ -22883,7 +22980,7 @@ type ReplaceBotTokenRequest struct {
 
 func (x *ReplaceBotTokenRequest) Reset() {
 	*x = ReplaceBotTokenRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[348]
+	mi := &file_stentor_v1_api_proto_msgTypes[350]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22895,7 +22992,7 @@ func (x *ReplaceBotTokenRequest) String() string {
 func (*ReplaceBotTokenRequest) ProtoMessage() {}
 
 func (x *ReplaceBotTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[348]
+	mi := &file_stentor_v1_api_proto_msgTypes[350]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22908,7 +23005,7 @@ func (x *ReplaceBotTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceBotTokenRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceBotTokenRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{348}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{350}
 }
 
 func (x *ReplaceBotTokenRequest) GetUser() string {
@@ -22934,7 +23031,7 @@ type RemoveBotRequest struct {
 
 func (x *RemoveBotRequest) Reset() {
 	*x = RemoveBotRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[349]
+	mi := &file_stentor_v1_api_proto_msgTypes[351]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22946,7 +23043,7 @@ func (x *RemoveBotRequest) String() string {
 func (*RemoveBotRequest) ProtoMessage() {}
 
 func (x *RemoveBotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[349]
+	mi := &file_stentor_v1_api_proto_msgTypes[351]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22959,7 +23056,7 @@ func (x *RemoveBotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveBotRequest.ProtoReflect.Descriptor instead.
 func (*RemoveBotRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{349}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{351}
 }
 
 func (x *RemoveBotRequest) GetUser() string {
@@ -22977,7 +23074,7 @@ type RemoveBotResponse struct {
 
 func (x *RemoveBotResponse) Reset() {
 	*x = RemoveBotResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[350]
+	mi := &file_stentor_v1_api_proto_msgTypes[352]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22989,7 +23086,7 @@ func (x *RemoveBotResponse) String() string {
 func (*RemoveBotResponse) ProtoMessage() {}
 
 func (x *RemoveBotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[350]
+	mi := &file_stentor_v1_api_proto_msgTypes[352]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23002,7 +23099,7 @@ func (x *RemoveBotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveBotResponse.ProtoReflect.Descriptor instead.
 func (*RemoveBotResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{350}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{352}
 }
 
 // Refused with UNKNOWN_BOT, or with NOT_A_PARTICIPANT unless the bot is in the conversation.
@@ -23016,7 +23113,7 @@ type GetBotAddressRequest struct {
 
 func (x *GetBotAddressRequest) Reset() {
 	*x = GetBotAddressRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[351]
+	mi := &file_stentor_v1_api_proto_msgTypes[353]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23028,7 +23125,7 @@ func (x *GetBotAddressRequest) String() string {
 func (*GetBotAddressRequest) ProtoMessage() {}
 
 func (x *GetBotAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[351]
+	mi := &file_stentor_v1_api_proto_msgTypes[353]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23041,7 +23138,7 @@ func (x *GetBotAddressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBotAddressRequest.ProtoReflect.Descriptor instead.
 func (*GetBotAddressRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{351}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{353}
 }
 
 func (x *GetBotAddressRequest) GetUser() string {
@@ -23068,7 +23165,7 @@ type BotAddress struct {
 
 func (x *BotAddress) Reset() {
 	*x = BotAddress{}
-	mi := &file_stentor_v1_api_proto_msgTypes[352]
+	mi := &file_stentor_v1_api_proto_msgTypes[354]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23080,7 +23177,7 @@ func (x *BotAddress) String() string {
 func (*BotAddress) ProtoMessage() {}
 
 func (x *BotAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[352]
+	mi := &file_stentor_v1_api_proto_msgTypes[354]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23093,7 +23190,7 @@ func (x *BotAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotAddress.ProtoReflect.Descriptor instead.
 func (*BotAddress) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{352}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{354}
 }
 
 func (x *BotAddress) GetSlackPath() string {
@@ -23122,7 +23219,7 @@ type BotInbox struct {
 
 func (x *BotInbox) Reset() {
 	*x = BotInbox{}
-	mi := &file_stentor_v1_api_proto_msgTypes[353]
+	mi := &file_stentor_v1_api_proto_msgTypes[355]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23134,7 +23231,7 @@ func (x *BotInbox) String() string {
 func (*BotInbox) ProtoMessage() {}
 
 func (x *BotInbox) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[353]
+	mi := &file_stentor_v1_api_proto_msgTypes[355]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23147,7 +23244,7 @@ func (x *BotInbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotInbox.ProtoReflect.Descriptor instead.
 func (*BotInbox) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{353}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{355}
 }
 
 func (x *BotInbox) GetPending() uint64 {
@@ -23189,7 +23286,7 @@ type BotCommand struct {
 
 func (x *BotCommand) Reset() {
 	*x = BotCommand{}
-	mi := &file_stentor_v1_api_proto_msgTypes[354]
+	mi := &file_stentor_v1_api_proto_msgTypes[356]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23201,7 +23298,7 @@ func (x *BotCommand) String() string {
 func (*BotCommand) ProtoMessage() {}
 
 func (x *BotCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[354]
+	mi := &file_stentor_v1_api_proto_msgTypes[356]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23214,7 +23311,7 @@ func (x *BotCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotCommand.ProtoReflect.Descriptor instead.
 func (*BotCommand) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{354}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{356}
 }
 
 func (x *BotCommand) GetName() string {
@@ -23247,7 +23344,7 @@ type ListConversationBotsRequest struct {
 
 func (x *ListConversationBotsRequest) Reset() {
 	*x = ListConversationBotsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[355]
+	mi := &file_stentor_v1_api_proto_msgTypes[357]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23259,7 +23356,7 @@ func (x *ListConversationBotsRequest) String() string {
 func (*ListConversationBotsRequest) ProtoMessage() {}
 
 func (x *ListConversationBotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[355]
+	mi := &file_stentor_v1_api_proto_msgTypes[357]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23272,7 +23369,7 @@ func (x *ListConversationBotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConversationBotsRequest.ProtoReflect.Descriptor instead.
 func (*ListConversationBotsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{355}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{357}
 }
 
 func (x *ListConversationBotsRequest) GetConversation() string {
@@ -23291,7 +23388,7 @@ type ListConversationBotsResponse struct {
 
 func (x *ListConversationBotsResponse) Reset() {
 	*x = ListConversationBotsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[356]
+	mi := &file_stentor_v1_api_proto_msgTypes[358]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23303,7 +23400,7 @@ func (x *ListConversationBotsResponse) String() string {
 func (*ListConversationBotsResponse) ProtoMessage() {}
 
 func (x *ListConversationBotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[356]
+	mi := &file_stentor_v1_api_proto_msgTypes[358]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23316,7 +23413,7 @@ func (x *ListConversationBotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConversationBotsResponse.ProtoReflect.Descriptor instead.
 func (*ListConversationBotsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{356}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{358}
 }
 
 func (x *ListConversationBotsResponse) GetBots() []*ConversationBot {
@@ -23337,7 +23434,7 @@ type ConversationBot struct {
 
 func (x *ConversationBot) Reset() {
 	*x = ConversationBot{}
-	mi := &file_stentor_v1_api_proto_msgTypes[357]
+	mi := &file_stentor_v1_api_proto_msgTypes[359]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23349,7 +23446,7 @@ func (x *ConversationBot) String() string {
 func (*ConversationBot) ProtoMessage() {}
 
 func (x *ConversationBot) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[357]
+	mi := &file_stentor_v1_api_proto_msgTypes[359]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23362,7 +23459,7 @@ func (x *ConversationBot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConversationBot.ProtoReflect.Descriptor instead.
 func (*ConversationBot) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{357}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{359}
 }
 
 func (x *ConversationBot) GetUser() string {
@@ -23400,7 +23497,7 @@ type PressButtonRequest struct {
 
 func (x *PressButtonRequest) Reset() {
 	*x = PressButtonRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[358]
+	mi := &file_stentor_v1_api_proto_msgTypes[360]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23412,7 +23509,7 @@ func (x *PressButtonRequest) String() string {
 func (*PressButtonRequest) ProtoMessage() {}
 
 func (x *PressButtonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[358]
+	mi := &file_stentor_v1_api_proto_msgTypes[360]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23425,7 +23522,7 @@ func (x *PressButtonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PressButtonRequest.ProtoReflect.Descriptor instead.
 func (*PressButtonRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{358}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{360}
 }
 
 func (x *PressButtonRequest) GetConversation() string {
@@ -23469,7 +23566,7 @@ type InvokeRequest struct {
 
 func (x *InvokeRequest) Reset() {
 	*x = InvokeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[359]
+	mi := &file_stentor_v1_api_proto_msgTypes[361]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23481,7 +23578,7 @@ func (x *InvokeRequest) String() string {
 func (*InvokeRequest) ProtoMessage() {}
 
 func (x *InvokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[359]
+	mi := &file_stentor_v1_api_proto_msgTypes[361]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23494,7 +23591,7 @@ func (x *InvokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvokeRequest.ProtoReflect.Descriptor instead.
 func (*InvokeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{359}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{361}
 }
 
 func (x *InvokeRequest) GetConversation() string {
@@ -23534,7 +23631,7 @@ type QueuedUpdate struct {
 
 func (x *QueuedUpdate) Reset() {
 	*x = QueuedUpdate{}
-	mi := &file_stentor_v1_api_proto_msgTypes[360]
+	mi := &file_stentor_v1_api_proto_msgTypes[362]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23546,7 +23643,7 @@ func (x *QueuedUpdate) String() string {
 func (*QueuedUpdate) ProtoMessage() {}
 
 func (x *QueuedUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[360]
+	mi := &file_stentor_v1_api_proto_msgTypes[362]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23559,7 +23656,7 @@ func (x *QueuedUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueuedUpdate.ProtoReflect.Descriptor instead.
 func (*QueuedUpdate) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{360}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{362}
 }
 
 func (x *QueuedUpdate) GetUpdate() uint64 {
@@ -23582,7 +23679,7 @@ type LaunchMiniAppRequest struct {
 
 func (x *LaunchMiniAppRequest) Reset() {
 	*x = LaunchMiniAppRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[361]
+	mi := &file_stentor_v1_api_proto_msgTypes[363]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23594,7 +23691,7 @@ func (x *LaunchMiniAppRequest) String() string {
 func (*LaunchMiniAppRequest) ProtoMessage() {}
 
 func (x *LaunchMiniAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[361]
+	mi := &file_stentor_v1_api_proto_msgTypes[363]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23607,7 +23704,7 @@ func (x *LaunchMiniAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchMiniAppRequest.ProtoReflect.Descriptor instead.
 func (*LaunchMiniAppRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{361}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{363}
 }
 
 func (x *LaunchMiniAppRequest) GetConversation() string {
@@ -23648,7 +23745,7 @@ type LaunchMiniAppResponse struct {
 
 func (x *LaunchMiniAppResponse) Reset() {
 	*x = LaunchMiniAppResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[362]
+	mi := &file_stentor_v1_api_proto_msgTypes[364]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23660,7 +23757,7 @@ func (x *LaunchMiniAppResponse) String() string {
 func (*LaunchMiniAppResponse) ProtoMessage() {}
 
 func (x *LaunchMiniAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[362]
+	mi := &file_stentor_v1_api_proto_msgTypes[364]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23673,7 +23770,7 @@ func (x *LaunchMiniAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchMiniAppResponse.ProtoReflect.Descriptor instead.
 func (*LaunchMiniAppResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{362}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{364}
 }
 
 func (x *LaunchMiniAppResponse) GetUrl() string {
@@ -23704,7 +23801,7 @@ type MiniAppResultRequest struct {
 
 func (x *MiniAppResultRequest) Reset() {
 	*x = MiniAppResultRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[363]
+	mi := &file_stentor_v1_api_proto_msgTypes[365]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23716,7 +23813,7 @@ func (x *MiniAppResultRequest) String() string {
 func (*MiniAppResultRequest) ProtoMessage() {}
 
 func (x *MiniAppResultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[363]
+	mi := &file_stentor_v1_api_proto_msgTypes[365]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23729,7 +23826,7 @@ func (x *MiniAppResultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MiniAppResultRequest.ProtoReflect.Descriptor instead.
 func (*MiniAppResultRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{363}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{365}
 }
 
 func (x *MiniAppResultRequest) GetConversation() string {
@@ -23775,7 +23872,7 @@ type GetMeRequest struct {
 
 func (x *GetMeRequest) Reset() {
 	*x = GetMeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[364]
+	mi := &file_stentor_v1_api_proto_msgTypes[366]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23787,7 +23884,7 @@ func (x *GetMeRequest) String() string {
 func (*GetMeRequest) ProtoMessage() {}
 
 func (x *GetMeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[364]
+	mi := &file_stentor_v1_api_proto_msgTypes[366]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23800,7 +23897,7 @@ func (x *GetMeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMeRequest.ProtoReflect.Descriptor instead.
 func (*GetMeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{364}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{366}
 }
 
 type GetMeResponse struct {
@@ -23815,7 +23912,7 @@ type GetMeResponse struct {
 
 func (x *GetMeResponse) Reset() {
 	*x = GetMeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[365]
+	mi := &file_stentor_v1_api_proto_msgTypes[367]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23827,7 +23924,7 @@ func (x *GetMeResponse) String() string {
 func (*GetMeResponse) ProtoMessage() {}
 
 func (x *GetMeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[365]
+	mi := &file_stentor_v1_api_proto_msgTypes[367]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23840,7 +23937,7 @@ func (x *GetMeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMeResponse.ProtoReflect.Descriptor instead.
 func (*GetMeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{365}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{367}
 }
 
 func (x *GetMeResponse) GetBot() *Bot {
@@ -23884,7 +23981,7 @@ type GetUpdatesRequest struct {
 
 func (x *GetUpdatesRequest) Reset() {
 	*x = GetUpdatesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[366]
+	mi := &file_stentor_v1_api_proto_msgTypes[368]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23896,7 +23993,7 @@ func (x *GetUpdatesRequest) String() string {
 func (*GetUpdatesRequest) ProtoMessage() {}
 
 func (x *GetUpdatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[366]
+	mi := &file_stentor_v1_api_proto_msgTypes[368]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23909,7 +24006,7 @@ func (x *GetUpdatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpdatesRequest.ProtoReflect.Descriptor instead.
 func (*GetUpdatesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{366}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{368}
 }
 
 func (x *GetUpdatesRequest) GetAfter() uint64 {
@@ -23949,7 +24046,7 @@ type GetUpdatesResponse struct {
 
 func (x *GetUpdatesResponse) Reset() {
 	*x = GetUpdatesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[367]
+	mi := &file_stentor_v1_api_proto_msgTypes[369]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23961,7 +24058,7 @@ func (x *GetUpdatesResponse) String() string {
 func (*GetUpdatesResponse) ProtoMessage() {}
 
 func (x *GetUpdatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[367]
+	mi := &file_stentor_v1_api_proto_msgTypes[369]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23974,7 +24071,7 @@ func (x *GetUpdatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpdatesResponse.ProtoReflect.Descriptor instead.
 func (*GetUpdatesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{367}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{369}
 }
 
 func (x *GetUpdatesResponse) GetUpdates() []*BotUpdate {
@@ -24007,7 +24104,7 @@ type BotUpdate struct {
 
 func (x *BotUpdate) Reset() {
 	*x = BotUpdate{}
-	mi := &file_stentor_v1_api_proto_msgTypes[368]
+	mi := &file_stentor_v1_api_proto_msgTypes[370]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24019,7 +24116,7 @@ func (x *BotUpdate) String() string {
 func (*BotUpdate) ProtoMessage() {}
 
 func (x *BotUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[368]
+	mi := &file_stentor_v1_api_proto_msgTypes[370]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24032,7 +24129,7 @@ func (x *BotUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotUpdate.ProtoReflect.Descriptor instead.
 func (*BotUpdate) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{368}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{370}
 }
 
 func (x *BotUpdate) GetNumber() uint64 {
@@ -24143,7 +24240,7 @@ type SetCommandsRequest struct {
 
 func (x *SetCommandsRequest) Reset() {
 	*x = SetCommandsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[369]
+	mi := &file_stentor_v1_api_proto_msgTypes[371]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24155,7 +24252,7 @@ func (x *SetCommandsRequest) String() string {
 func (*SetCommandsRequest) ProtoMessage() {}
 
 func (x *SetCommandsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[369]
+	mi := &file_stentor_v1_api_proto_msgTypes[371]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24168,7 +24265,7 @@ func (x *SetCommandsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetCommandsRequest.ProtoReflect.Descriptor instead.
 func (*SetCommandsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{369}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{371}
 }
 
 func (x *SetCommandsRequest) GetCommands() []*BotCommand {
@@ -24186,7 +24283,7 @@ type SetCommandsResponse struct {
 
 func (x *SetCommandsResponse) Reset() {
 	*x = SetCommandsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[370]
+	mi := &file_stentor_v1_api_proto_msgTypes[372]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24198,7 +24295,7 @@ func (x *SetCommandsResponse) String() string {
 func (*SetCommandsResponse) ProtoMessage() {}
 
 func (x *SetCommandsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[370]
+	mi := &file_stentor_v1_api_proto_msgTypes[372]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24211,7 +24308,7 @@ func (x *SetCommandsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetCommandsResponse.ProtoReflect.Descriptor instead.
 func (*SetCommandsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{370}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{372}
 }
 
 // Refused with ADDRESS_DENIED or MALFORMED.
@@ -24229,7 +24326,7 @@ type SetBotWebhookRequest struct {
 
 func (x *SetBotWebhookRequest) Reset() {
 	*x = SetBotWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[371]
+	mi := &file_stentor_v1_api_proto_msgTypes[373]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24241,7 +24338,7 @@ func (x *SetBotWebhookRequest) String() string {
 func (*SetBotWebhookRequest) ProtoMessage() {}
 
 func (x *SetBotWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[371]
+	mi := &file_stentor_v1_api_proto_msgTypes[373]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24254,7 +24351,7 @@ func (x *SetBotWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBotWebhookRequest.ProtoReflect.Descriptor instead.
 func (*SetBotWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{371}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{373}
 }
 
 func (x *SetBotWebhookRequest) GetUrl() string {
@@ -24302,7 +24399,7 @@ type AllowedUpdates struct {
 
 func (x *AllowedUpdates) Reset() {
 	*x = AllowedUpdates{}
-	mi := &file_stentor_v1_api_proto_msgTypes[372]
+	mi := &file_stentor_v1_api_proto_msgTypes[374]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24314,7 +24411,7 @@ func (x *AllowedUpdates) String() string {
 func (*AllowedUpdates) ProtoMessage() {}
 
 func (x *AllowedUpdates) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[372]
+	mi := &file_stentor_v1_api_proto_msgTypes[374]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24327,7 +24424,7 @@ func (x *AllowedUpdates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowedUpdates.ProtoReflect.Descriptor instead.
 func (*AllowedUpdates) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{372}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{374}
 }
 
 func (x *AllowedUpdates) GetTypes() []string {
@@ -24345,7 +24442,7 @@ type SetBotWebhookResponse struct {
 
 func (x *SetBotWebhookResponse) Reset() {
 	*x = SetBotWebhookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[373]
+	mi := &file_stentor_v1_api_proto_msgTypes[375]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24357,7 +24454,7 @@ func (x *SetBotWebhookResponse) String() string {
 func (*SetBotWebhookResponse) ProtoMessage() {}
 
 func (x *SetBotWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[373]
+	mi := &file_stentor_v1_api_proto_msgTypes[375]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24370,7 +24467,7 @@ func (x *SetBotWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBotWebhookResponse.ProtoReflect.Descriptor instead.
 func (*SetBotWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{373}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{375}
 }
 
 // The user's connected devices get a signal of type application/vnd.stentor.bot-answer+json with the body {"update":…,
@@ -24389,7 +24486,7 @@ type BotAnswerRequest struct {
 
 func (x *BotAnswerRequest) Reset() {
 	*x = BotAnswerRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[374]
+	mi := &file_stentor_v1_api_proto_msgTypes[376]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24401,7 +24498,7 @@ func (x *BotAnswerRequest) String() string {
 func (*BotAnswerRequest) ProtoMessage() {}
 
 func (x *BotAnswerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[374]
+	mi := &file_stentor_v1_api_proto_msgTypes[376]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24414,7 +24511,7 @@ func (x *BotAnswerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotAnswerRequest.ProtoReflect.Descriptor instead.
 func (*BotAnswerRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{374}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{376}
 }
 
 func (x *BotAnswerRequest) GetConversation() string {
@@ -24467,7 +24564,7 @@ type BotAnswerResponse struct {
 
 func (x *BotAnswerResponse) Reset() {
 	*x = BotAnswerResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[375]
+	mi := &file_stentor_v1_api_proto_msgTypes[377]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24479,7 +24576,7 @@ func (x *BotAnswerResponse) String() string {
 func (*BotAnswerResponse) ProtoMessage() {}
 
 func (x *BotAnswerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[375]
+	mi := &file_stentor_v1_api_proto_msgTypes[377]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24492,7 +24589,7 @@ func (x *BotAnswerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotAnswerResponse.ProtoReflect.Descriptor instead.
 func (*BotAnswerResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{375}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{377}
 }
 
 // Connected devices get a signal of type application/vnd.stentor.stream+json with the body {"stream":…, "text":…}.
@@ -24507,7 +24604,7 @@ type StreamTextRequest struct {
 
 func (x *StreamTextRequest) Reset() {
 	*x = StreamTextRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[376]
+	mi := &file_stentor_v1_api_proto_msgTypes[378]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24519,7 +24616,7 @@ func (x *StreamTextRequest) String() string {
 func (*StreamTextRequest) ProtoMessage() {}
 
 func (x *StreamTextRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[376]
+	mi := &file_stentor_v1_api_proto_msgTypes[378]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24532,7 +24629,7 @@ func (x *StreamTextRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamTextRequest.ProtoReflect.Descriptor instead.
 func (*StreamTextRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{376}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{378}
 }
 
 func (x *StreamTextRequest) GetConversation() string {
@@ -24564,7 +24661,7 @@ type StreamTextResponse struct {
 
 func (x *StreamTextResponse) Reset() {
 	*x = StreamTextResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[377]
+	mi := &file_stentor_v1_api_proto_msgTypes[379]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24576,7 +24673,7 @@ func (x *StreamTextResponse) String() string {
 func (*StreamTextResponse) ProtoMessage() {}
 
 func (x *StreamTextResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[377]
+	mi := &file_stentor_v1_api_proto_msgTypes[379]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24589,7 +24686,7 @@ func (x *StreamTextResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamTextResponse.ProtoReflect.Descriptor instead.
 func (*StreamTextResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{377}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{379}
 }
 
 // Telegram's Bot API names users and chats by numbers. Refused with UNKNOWN_CONVERSATION if the bot has not met this one.
@@ -24602,7 +24699,7 @@ type ResolveNumberRequest struct {
 
 func (x *ResolveNumberRequest) Reset() {
 	*x = ResolveNumberRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[378]
+	mi := &file_stentor_v1_api_proto_msgTypes[380]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24614,7 +24711,7 @@ func (x *ResolveNumberRequest) String() string {
 func (*ResolveNumberRequest) ProtoMessage() {}
 
 func (x *ResolveNumberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[378]
+	mi := &file_stentor_v1_api_proto_msgTypes[380]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24627,7 +24724,7 @@ func (x *ResolveNumberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNumberRequest.ProtoReflect.Descriptor instead.
 func (*ResolveNumberRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{378}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{380}
 }
 
 func (x *ResolveNumberRequest) GetNumber() int64 {
@@ -24647,7 +24744,7 @@ type ResolveNumberResponse struct {
 
 func (x *ResolveNumberResponse) Reset() {
 	*x = ResolveNumberResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[379]
+	mi := &file_stentor_v1_api_proto_msgTypes[381]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24659,7 +24756,7 @@ func (x *ResolveNumberResponse) String() string {
 func (*ResolveNumberResponse) ProtoMessage() {}
 
 func (x *ResolveNumberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[379]
+	mi := &file_stentor_v1_api_proto_msgTypes[381]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24672,7 +24769,7 @@ func (x *ResolveNumberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNumberResponse.ProtoReflect.Descriptor instead.
 func (*ResolveNumberResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{379}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{381}
 }
 
 func (x *ResolveNumberResponse) GetConversation() string {
@@ -24700,7 +24797,7 @@ type GetCardsRequest struct {
 
 func (x *GetCardsRequest) Reset() {
 	*x = GetCardsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[380]
+	mi := &file_stentor_v1_api_proto_msgTypes[382]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24712,7 +24809,7 @@ func (x *GetCardsRequest) String() string {
 func (*GetCardsRequest) ProtoMessage() {}
 
 func (x *GetCardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[380]
+	mi := &file_stentor_v1_api_proto_msgTypes[382]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24725,7 +24822,7 @@ func (x *GetCardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCardsRequest.ProtoReflect.Descriptor instead.
 func (*GetCardsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{380}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{382}
 }
 
 func (x *GetCardsRequest) GetConversation() string {
@@ -24759,7 +24856,7 @@ type GetCardsResponse struct {
 
 func (x *GetCardsResponse) Reset() {
 	*x = GetCardsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[381]
+	mi := &file_stentor_v1_api_proto_msgTypes[383]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24771,7 +24868,7 @@ func (x *GetCardsResponse) String() string {
 func (*GetCardsResponse) ProtoMessage() {}
 
 func (x *GetCardsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[381]
+	mi := &file_stentor_v1_api_proto_msgTypes[383]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24784,7 +24881,7 @@ func (x *GetCardsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCardsResponse.ProtoReflect.Descriptor instead.
 func (*GetCardsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{381}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{383}
 }
 
 func (x *GetCardsResponse) GetCards() []*CardState {
@@ -24817,7 +24914,7 @@ type CardState struct {
 
 func (x *CardState) Reset() {
 	*x = CardState{}
-	mi := &file_stentor_v1_api_proto_msgTypes[382]
+	mi := &file_stentor_v1_api_proto_msgTypes[384]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24829,7 +24926,7 @@ func (x *CardState) String() string {
 func (*CardState) ProtoMessage() {}
 
 func (x *CardState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[382]
+	mi := &file_stentor_v1_api_proto_msgTypes[384]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24842,7 +24939,7 @@ func (x *CardState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CardState.ProtoReflect.Descriptor instead.
 func (*CardState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{382}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{384}
 }
 
 func (x *CardState) GetSeq() uint64 {
@@ -24913,7 +25010,7 @@ type TaskState struct {
 
 func (x *TaskState) Reset() {
 	*x = TaskState{}
-	mi := &file_stentor_v1_api_proto_msgTypes[383]
+	mi := &file_stentor_v1_api_proto_msgTypes[385]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24925,7 +25022,7 @@ func (x *TaskState) String() string {
 func (*TaskState) ProtoMessage() {}
 
 func (x *TaskState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[383]
+	mi := &file_stentor_v1_api_proto_msgTypes[385]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24938,7 +25035,7 @@ func (x *TaskState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskState.ProtoReflect.Descriptor instead.
 func (*TaskState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{383}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{385}
 }
 
 func (x *TaskState) GetTask() string {
@@ -24979,7 +25076,7 @@ type Attendee struct {
 
 func (x *Attendee) Reset() {
 	*x = Attendee{}
-	mi := &file_stentor_v1_api_proto_msgTypes[384]
+	mi := &file_stentor_v1_api_proto_msgTypes[386]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24991,7 +25088,7 @@ func (x *Attendee) String() string {
 func (*Attendee) ProtoMessage() {}
 
 func (x *Attendee) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[384]
+	mi := &file_stentor_v1_api_proto_msgTypes[386]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25004,7 +25101,7 @@ func (x *Attendee) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attendee.ProtoReflect.Descriptor instead.
 func (*Attendee) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{384}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{386}
 }
 
 func (x *Attendee) GetUser() string {
@@ -25037,7 +25134,7 @@ type ChangeTaskRequest struct {
 
 func (x *ChangeTaskRequest) Reset() {
 	*x = ChangeTaskRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[385]
+	mi := &file_stentor_v1_api_proto_msgTypes[387]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25049,7 +25146,7 @@ func (x *ChangeTaskRequest) String() string {
 func (*ChangeTaskRequest) ProtoMessage() {}
 
 func (x *ChangeTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[385]
+	mi := &file_stentor_v1_api_proto_msgTypes[387]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25062,7 +25159,7 @@ func (x *ChangeTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTaskRequest.ProtoReflect.Descriptor instead.
 func (*ChangeTaskRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{385}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{387}
 }
 
 func (x *ChangeTaskRequest) GetConversation() string {
@@ -25120,7 +25217,7 @@ type RespondRequest struct {
 
 func (x *RespondRequest) Reset() {
 	*x = RespondRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[386]
+	mi := &file_stentor_v1_api_proto_msgTypes[388]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25132,7 +25229,7 @@ func (x *RespondRequest) String() string {
 func (*RespondRequest) ProtoMessage() {}
 
 func (x *RespondRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[386]
+	mi := &file_stentor_v1_api_proto_msgTypes[388]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25145,7 +25242,7 @@ func (x *RespondRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RespondRequest.ProtoReflect.Descriptor instead.
 func (*RespondRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{386}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{388}
 }
 
 func (x *RespondRequest) GetConversation() string {
@@ -25187,7 +25284,7 @@ type GetCalendarFileRequest struct {
 
 func (x *GetCalendarFileRequest) Reset() {
 	*x = GetCalendarFileRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[387]
+	mi := &file_stentor_v1_api_proto_msgTypes[389]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25199,7 +25296,7 @@ func (x *GetCalendarFileRequest) String() string {
 func (*GetCalendarFileRequest) ProtoMessage() {}
 
 func (x *GetCalendarFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[387]
+	mi := &file_stentor_v1_api_proto_msgTypes[389]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25212,7 +25309,7 @@ func (x *GetCalendarFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCalendarFileRequest.ProtoReflect.Descriptor instead.
 func (*GetCalendarFileRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{387}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{389}
 }
 
 func (x *GetCalendarFileRequest) GetConversation() string {
@@ -25239,7 +25336,7 @@ type CalendarFile struct {
 
 func (x *CalendarFile) Reset() {
 	*x = CalendarFile{}
-	mi := &file_stentor_v1_api_proto_msgTypes[388]
+	mi := &file_stentor_v1_api_proto_msgTypes[390]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25251,7 +25348,7 @@ func (x *CalendarFile) String() string {
 func (*CalendarFile) ProtoMessage() {}
 
 func (x *CalendarFile) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[388]
+	mi := &file_stentor_v1_api_proto_msgTypes[390]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25264,7 +25361,7 @@ func (x *CalendarFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CalendarFile.ProtoReflect.Descriptor instead.
 func (*CalendarFile) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{388}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{390}
 }
 
 func (x *CalendarFile) GetName() string {
@@ -25299,7 +25396,7 @@ type Payment struct {
 
 func (x *Payment) Reset() {
 	*x = Payment{}
-	mi := &file_stentor_v1_api_proto_msgTypes[389]
+	mi := &file_stentor_v1_api_proto_msgTypes[391]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25311,7 +25408,7 @@ func (x *Payment) String() string {
 func (*Payment) ProtoMessage() {}
 
 func (x *Payment) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[389]
+	mi := &file_stentor_v1_api_proto_msgTypes[391]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25324,7 +25421,7 @@ func (x *Payment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Payment.ProtoReflect.Descriptor instead.
 func (*Payment) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{389}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{391}
 }
 
 func (x *Payment) GetId() string {
@@ -25410,7 +25507,7 @@ type CheckoutRequest struct {
 
 func (x *CheckoutRequest) Reset() {
 	*x = CheckoutRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[390]
+	mi := &file_stentor_v1_api_proto_msgTypes[392]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25422,7 +25519,7 @@ func (x *CheckoutRequest) String() string {
 func (*CheckoutRequest) ProtoMessage() {}
 
 func (x *CheckoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[390]
+	mi := &file_stentor_v1_api_proto_msgTypes[392]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25435,7 +25532,7 @@ func (x *CheckoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckoutRequest.ProtoReflect.Descriptor instead.
 func (*CheckoutRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{390}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{392}
 }
 
 func (x *CheckoutRequest) GetConversation() string {
@@ -25469,7 +25566,7 @@ type CheckoutResponse struct {
 
 func (x *CheckoutResponse) Reset() {
 	*x = CheckoutResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[391]
+	mi := &file_stentor_v1_api_proto_msgTypes[393]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25481,7 +25578,7 @@ func (x *CheckoutResponse) String() string {
 func (*CheckoutResponse) ProtoMessage() {}
 
 func (x *CheckoutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[391]
+	mi := &file_stentor_v1_api_proto_msgTypes[393]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25494,7 +25591,7 @@ func (x *CheckoutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckoutResponse.ProtoReflect.Descriptor instead.
 func (*CheckoutResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{391}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{393}
 }
 
 func (x *CheckoutResponse) GetPayment() *Payment {
@@ -25523,7 +25620,7 @@ type ConfirmCheckoutRequest struct {
 
 func (x *ConfirmCheckoutRequest) Reset() {
 	*x = ConfirmCheckoutRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[392]
+	mi := &file_stentor_v1_api_proto_msgTypes[394]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25535,7 +25632,7 @@ func (x *ConfirmCheckoutRequest) String() string {
 func (*ConfirmCheckoutRequest) ProtoMessage() {}
 
 func (x *ConfirmCheckoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[392]
+	mi := &file_stentor_v1_api_proto_msgTypes[394]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25548,7 +25645,7 @@ func (x *ConfirmCheckoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmCheckoutRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmCheckoutRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{392}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{394}
 }
 
 func (x *ConfirmCheckoutRequest) GetConversation() string {
@@ -25583,7 +25680,7 @@ type ListPaymentsRequest struct {
 
 func (x *ListPaymentsRequest) Reset() {
 	*x = ListPaymentsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[393]
+	mi := &file_stentor_v1_api_proto_msgTypes[395]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25595,7 +25692,7 @@ func (x *ListPaymentsRequest) String() string {
 func (*ListPaymentsRequest) ProtoMessage() {}
 
 func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[393]
+	mi := &file_stentor_v1_api_proto_msgTypes[395]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25608,7 +25705,7 @@ func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsRequest.ProtoReflect.Descriptor instead.
 func (*ListPaymentsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{393}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{395}
 }
 
 func (x *ListPaymentsRequest) GetConversation() string {
@@ -25643,7 +25740,7 @@ type ListPaymentsResponse struct {
 
 func (x *ListPaymentsResponse) Reset() {
 	*x = ListPaymentsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[394]
+	mi := &file_stentor_v1_api_proto_msgTypes[396]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25655,7 +25752,7 @@ func (x *ListPaymentsResponse) String() string {
 func (*ListPaymentsResponse) ProtoMessage() {}
 
 func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[394]
+	mi := &file_stentor_v1_api_proto_msgTypes[396]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25668,7 +25765,7 @@ func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsResponse.ProtoReflect.Descriptor instead.
 func (*ListPaymentsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{394}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{396}
 }
 
 func (x *ListPaymentsResponse) GetPayments() []*Payment {
@@ -25705,7 +25802,7 @@ type SetPaymentProviderRequest struct {
 
 func (x *SetPaymentProviderRequest) Reset() {
 	*x = SetPaymentProviderRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[395]
+	mi := &file_stentor_v1_api_proto_msgTypes[397]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25717,7 +25814,7 @@ func (x *SetPaymentProviderRequest) String() string {
 func (*SetPaymentProviderRequest) ProtoMessage() {}
 
 func (x *SetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[395]
+	mi := &file_stentor_v1_api_proto_msgTypes[397]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25730,7 +25827,7 @@ func (x *SetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPaymentProviderRequest.ProtoReflect.Descriptor instead.
 func (*SetPaymentProviderRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{395}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{397}
 }
 
 func (x *SetPaymentProviderRequest) GetName() string {
@@ -25776,7 +25873,7 @@ type GetPaymentProviderRequest struct {
 
 func (x *GetPaymentProviderRequest) Reset() {
 	*x = GetPaymentProviderRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[396]
+	mi := &file_stentor_v1_api_proto_msgTypes[398]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25788,7 +25885,7 @@ func (x *GetPaymentProviderRequest) String() string {
 func (*GetPaymentProviderRequest) ProtoMessage() {}
 
 func (x *GetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[396]
+	mi := &file_stentor_v1_api_proto_msgTypes[398]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25801,7 +25898,7 @@ func (x *GetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPaymentProviderRequest.ProtoReflect.Descriptor instead.
 func (*GetPaymentProviderRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{396}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{398}
 }
 
 type PaymentProvider struct {
@@ -25816,7 +25913,7 @@ type PaymentProvider struct {
 
 func (x *PaymentProvider) Reset() {
 	*x = PaymentProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[397]
+	mi := &file_stentor_v1_api_proto_msgTypes[399]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25828,7 +25925,7 @@ func (x *PaymentProvider) String() string {
 func (*PaymentProvider) ProtoMessage() {}
 
 func (x *PaymentProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[397]
+	mi := &file_stentor_v1_api_proto_msgTypes[399]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25841,7 +25938,7 @@ func (x *PaymentProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PaymentProvider.ProtoReflect.Descriptor instead.
 func (*PaymentProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{397}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{399}
 }
 
 func (x *PaymentProvider) GetName() string {
@@ -26242,7 +26339,11 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x04next\x18\x02 \x01(\tR\x04next\"2\n" +
 	"\rPutAppRequest\x12!\n" +
 	"\x03app\x18\x01 \x01(\v2\x0f.stentor.v1.AppR\x03app\"\x10\n" +
-	"\x0ePutAppResponse\":\n" +
+	"\x0ePutAppResponse\"8\n" +
+	"\x10FreezeAppRequest\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\x12\x12\n" +
+	"\x04undo\x18\x02 \x01(\bR\x04undo\"\x13\n" +
+	"\x11FreezeAppResponse\":\n" +
 	"\x10RemoveAppRequest\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\fR\x05after\"}\n" +
@@ -26322,7 +26423,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\rReplicaStatus\x12\x16\n" +
 	"\x06broker\x18\x01 \x01(\tR\x06broker\x12#\n" +
 	"\rapplied_index\x18\x02 \x01(\x04R\fappliedIndex\x12\x14\n" +
-	"\x05bytes\x18U \x01(\x04R\x05bytes\"\xb7\x02\n" +
+	"\x05bytes\x18U \x01(\x04R\x05bytes\"\xd9\x02\n" +
 	"\x0eStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12+\n" +
@@ -26331,7 +26432,9 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x06shards\x18\x04 \x03(\v2\x17.stentor.v1.ShardStatusR\x06shards\x12\x1b\n" +
 	"\tbackup_ms\x18\x05 \x01(\x04R\bbackupMs\x12\x1c\n" +
 	"\trestoring\x18K \x01(\bR\trestoring\x12&\n" +
-	"\x0erestoring_apps\x18\x80\x05 \x03(\tR\rrestoringApps\x12\x17\n" +
+	"\x0erestoring_apps\x18\x80\x05 \x03(\tR\rrestoringApps\x12 \n" +
+	"\vfrozen_apps\x18\x94\x05 \x03(\tR\n" +
+	"frozenApps\x12\x17\n" +
 	"\atime_ms\x18\x06 \x01(\x04R\x06timeMs\"G\n" +
 	"\tNodeFault\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
@@ -27965,7 +28068,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x05Watch\x12\x1e.stentor.v1.GetPresenceRequest\x1a\x1f.stentor.v1.GetPresenceResponse0\x012\xb6\x01\n" +
 	"\bGateways\x12E\n" +
 	"\x06Locate\x12\x19.stentor.v1.LocateRequest\x1a\x1a.stentor.v1.LocateResponse\"\x04\xc8\xf3\x18\x01\x12c\n" +
-	"\x10RedeemSignInCode\x12#.stentor.v1.RedeemSignInCodeRequest\x1a$.stentor.v1.RedeemSignInCodeResponse\"\x04\xc8\xf3\x18\x032\xaf2\n" +
+	"\x10RedeemSignInCode\x12#.stentor.v1.RedeemSignInCodeRequest\x1a$.stentor.v1.RedeemSignInCodeResponse\"\x04\xc8\xf3\x18\x032\xff2\n" +
 	"\x05Admin\x12E\n" +
 	"\x06Status\x12\x19.stentor.v1.StatusRequest\x1a\x1a.stentor.v1.StatusResponse\"\x04\xc8\xf3\x18\x01\x12E\n" +
 	"\x06Shards\x12\x19.stentor.v1.ShardsRequest\x1a\x1a.stentor.v1.ShardsResponse\"\x04\xc8\xf3\x18\x01\x12E\n" +
@@ -27976,7 +28079,8 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\aUpgrade\x12\x1a.stentor.v1.UpgradeRequest\x1a\x1b.stentor.v1.UpgradeResponse\"\x04\xc8\xf3\x18\x02\x12K\n" +
 	"\bListApps\x12\x1b.stentor.v1.ListAppsRequest\x1a\x1c.stentor.v1.ListAppsResponse\"\x04\xc8\xf3\x18\x01\x12E\n" +
 	"\x06PutApp\x12\x19.stentor.v1.PutAppRequest\x1a\x1a.stentor.v1.PutAppResponse\"\x04\xc8\xf3\x18\x02\x12N\n" +
-	"\tRemoveApp\x12\x1c.stentor.v1.RemoveAppRequest\x1a\x1d.stentor.v1.RemoveAppResponse\"\x04\xc8\xf3\x18\x02\x12E\n" +
+	"\tRemoveApp\x12\x1c.stentor.v1.RemoveAppRequest\x1a\x1d.stentor.v1.RemoveAppResponse\"\x04\xc8\xf3\x18\x02\x12N\n" +
+	"\tFreezeApp\x12\x1c.stentor.v1.FreezeAppRequest\x1a\x1d.stentor.v1.FreezeAppResponse\"\x04\xc8\xf3\x18\x02\x12E\n" +
 	"\x06Revoke\x12\x19.stentor.v1.RevokeRequest\x1a\x1a.stentor.v1.RevokeResponse\"\x04\xc8\xf3\x18\x02\x12`\n" +
 	"\x0fRotateGossipKey\x12\".stentor.v1.RotateGossipKeyRequest\x1a#.stentor.v1.RotateGossipKeyResponse\"\x04\xc8\xf3\x18\x03\x12N\n" +
 	"\tRebalance\x12\x1c.stentor.v1.RebalanceRequest\x1a\x1d.stentor.v1.RebalanceResponse\"\x04\xc8\xf3\x18\x02\x12T\n" +
@@ -28140,7 +28244,7 @@ func file_stentor_v1_api_proto_rawDescGZIP() []byte {
 }
 
 var file_stentor_v1_api_proto_enumTypes = make([]protoimpl.EnumInfo, 23)
-var file_stentor_v1_api_proto_msgTypes = make([]protoimpl.MessageInfo, 401)
+var file_stentor_v1_api_proto_msgTypes = make([]protoimpl.MessageInfo, 403)
 var file_stentor_v1_api_proto_goTypes = []any{
 	(Retry)(0),                           // 0: stentor.v1.Retry
 	(BackupStatePart)(0),                 // 1: stentor.v1.BackupStatePart
@@ -28245,435 +28349,437 @@ var file_stentor_v1_api_proto_goTypes = []any{
 	(*ListAppsResponse)(nil),             // 100: stentor.v1.ListAppsResponse
 	(*PutAppRequest)(nil),                // 101: stentor.v1.PutAppRequest
 	(*PutAppResponse)(nil),               // 102: stentor.v1.PutAppResponse
-	(*RemoveAppRequest)(nil),             // 103: stentor.v1.RemoveAppRequest
-	(*RemoveAppResponse)(nil),            // 104: stentor.v1.RemoveAppResponse
-	(*RevokeRequest)(nil),                // 105: stentor.v1.RevokeRequest
-	(*RevokeResponse)(nil),               // 106: stentor.v1.RevokeResponse
-	(*App)(nil),                          // 107: stentor.v1.App
-	(*SigningKey)(nil),                   // 108: stentor.v1.SigningKey
-	(*StatusRequest)(nil),                // 109: stentor.v1.StatusRequest
-	(*NodeStatus)(nil),                   // 110: stentor.v1.NodeStatus
-	(*DiskStatus)(nil),                   // 111: stentor.v1.DiskStatus
-	(*ShardStatus)(nil),                  // 112: stentor.v1.ShardStatus
-	(*ReplicaStatus)(nil),                // 113: stentor.v1.ReplicaStatus
-	(*StatusResponse)(nil),               // 114: stentor.v1.StatusResponse
-	(*NodeFault)(nil),                    // 115: stentor.v1.NodeFault
-	(*CordonRequest)(nil),                // 116: stentor.v1.CordonRequest
-	(*CordonResponse)(nil),               // 117: stentor.v1.CordonResponse
-	(*ShardsRequest)(nil),                // 118: stentor.v1.ShardsRequest
-	(*ShardsResponse)(nil),               // 119: stentor.v1.ShardsResponse
-	(*TransferLeaderRequest)(nil),        // 120: stentor.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil),       // 121: stentor.v1.TransferLeaderResponse
-	(*VerifyLocalRequest)(nil),           // 122: stentor.v1.VerifyLocalRequest
-	(*ScrubRequest)(nil),                 // 123: stentor.v1.ScrubRequest
-	(*ScrubResponse)(nil),                // 124: stentor.v1.ScrubResponse
-	(*ScrubBacklog)(nil),                 // 125: stentor.v1.ScrubBacklog
-	(*ShardPosition)(nil),                // 126: stentor.v1.ShardPosition
-	(*ReplicaReport)(nil),                // 127: stentor.v1.ReplicaReport
-	(*Problem)(nil),                      // 128: stentor.v1.Problem
-	(*VerifyLocalResponse)(nil),          // 129: stentor.v1.VerifyLocalResponse
-	(*GetAppConfigRequest)(nil),          // 130: stentor.v1.GetAppConfigRequest
-	(*SetAppConfigRequest)(nil),          // 131: stentor.v1.SetAppConfigRequest
-	(*AppConfig)(nil),                    // 132: stentor.v1.AppConfig
-	(*EncryptionPolicy)(nil),             // 133: stentor.v1.EncryptionPolicy
-	(*Policy)(nil),                       // 134: stentor.v1.Policy
-	(*TokenRules)(nil),                   // 135: stentor.v1.TokenRules
-	(*AppLimits)(nil),                    // 136: stentor.v1.AppLimits
-	(*Safeguards)(nil),                   // 137: stentor.v1.Safeguards
-	(*GetSafeguardsRequest)(nil),         // 138: stentor.v1.GetSafeguardsRequest
-	(*SetSafeguardsRequest)(nil),         // 139: stentor.v1.SetSafeguardsRequest
-	(*SuspendUserRequest)(nil),           // 140: stentor.v1.SuspendUserRequest
-	(*SuspendUserResponse)(nil),          // 141: stentor.v1.SuspendUserResponse
-	(*Suspension)(nil),                   // 142: stentor.v1.Suspension
-	(*ListSuspensionsRequest)(nil),       // 143: stentor.v1.ListSuspensionsRequest
-	(*ListSuspensionsResponse)(nil),      // 144: stentor.v1.ListSuspensionsResponse
-	(*ListUsersRequest)(nil),             // 145: stentor.v1.ListUsersRequest
-	(*ListUsersResponse)(nil),            // 146: stentor.v1.ListUsersResponse
-	(*ListedUser)(nil),                   // 147: stentor.v1.ListedUser
-	(*GetHoldRequest)(nil),               // 148: stentor.v1.GetHoldRequest
-	(*GetHoldResponse)(nil),              // 149: stentor.v1.GetHoldResponse
-	(*Rates)(nil),                        // 150: stentor.v1.Rates
-	(*RateLimit)(nil),                    // 151: stentor.v1.RateLimit
-	(*GetAppUsageRequest)(nil),           // 152: stentor.v1.GetAppUsageRequest
-	(*AppUsage)(nil),                     // 153: stentor.v1.AppUsage
-	(*RequestContactRequest)(nil),        // 154: stentor.v1.RequestContactRequest
-	(*AnswerContactRequest)(nil),         // 155: stentor.v1.AnswerContactRequest
-	(*RemoveContactRequest)(nil),         // 156: stentor.v1.RemoveContactRequest
-	(*ContactResponse)(nil),              // 157: stentor.v1.ContactResponse
-	(*ListContactsRequest)(nil),          // 158: stentor.v1.ListContactsRequest
-	(*ListContactsResponse)(nil),         // 159: stentor.v1.ListContactsResponse
-	(*Contact)(nil),                      // 160: stentor.v1.Contact
-	(*ListInvitationsRequest)(nil),       // 161: stentor.v1.ListInvitationsRequest
-	(*ListInvitationsResponse)(nil),      // 162: stentor.v1.ListInvitationsResponse
-	(*ReceivedInvitation)(nil),           // 163: stentor.v1.ReceivedInvitation
-	(*AnswerInvitationRequest)(nil),      // 164: stentor.v1.AnswerInvitationRequest
-	(*AnswerInvitationResponse)(nil),     // 165: stentor.v1.AnswerInvitationResponse
-	(*WithdrawInvitationRequest)(nil),    // 166: stentor.v1.WithdrawInvitationRequest
-	(*WithdrawInvitationResponse)(nil),   // 167: stentor.v1.WithdrawInvitationResponse
-	(*ListInvitedRequest)(nil),           // 168: stentor.v1.ListInvitedRequest
-	(*ListInvitedResponse)(nil),          // 169: stentor.v1.ListInvitedResponse
-	(*InvitedUser)(nil),                  // 170: stentor.v1.InvitedUser
-	(*AnswerMessageRequestRequest)(nil),  // 171: stentor.v1.AnswerMessageRequestRequest
-	(*AnswerMessageRequestResponse)(nil), // 172: stentor.v1.AnswerMessageRequestResponse
-	(*ListPinsRequest)(nil),              // 173: stentor.v1.ListPinsRequest
-	(*ListPinsResponse)(nil),             // 174: stentor.v1.ListPinsResponse
-	(*PinnedMessage)(nil),                // 175: stentor.v1.PinnedMessage
-	(*InboxRequest)(nil),                 // 176: stentor.v1.InboxRequest
-	(*InboxResponse)(nil),                // 177: stentor.v1.InboxResponse
-	(*InboxEntry)(nil),                   // 178: stentor.v1.InboxEntry
-	(*CountUnreadRequest)(nil),           // 179: stentor.v1.CountUnreadRequest
-	(*UnreadTotal)(nil),                  // 180: stentor.v1.UnreadTotal
-	(*DeleteConversationRequest)(nil),    // 181: stentor.v1.DeleteConversationRequest
-	(*DeleteConversationResponse)(nil),   // 182: stentor.v1.DeleteConversationResponse
-	(*ClearRequest)(nil),                 // 183: stentor.v1.ClearRequest
-	(*ClearResponse)(nil),                // 184: stentor.v1.ClearResponse
-	(*DeleteForMeRequest)(nil),           // 185: stentor.v1.DeleteForMeRequest
-	(*DeleteForMeResponse)(nil),          // 186: stentor.v1.DeleteForMeResponse
-	(*SignalResponse)(nil),               // 187: stentor.v1.SignalResponse
-	(*SendBatchRequest)(nil),             // 188: stentor.v1.SendBatchRequest
-	(*BatchSend)(nil),                    // 189: stentor.v1.BatchSend
-	(*DeleteBatchRequest)(nil),           // 190: stentor.v1.DeleteBatchRequest
-	(*BatchDelete)(nil),                  // 191: stentor.v1.BatchDelete
-	(*ChangeParticipantsRequest)(nil),    // 192: stentor.v1.ChangeParticipantsRequest
-	(*ParticipantChange)(nil),            // 193: stentor.v1.ParticipantChange
-	(*BatchResponse)(nil),                // 194: stentor.v1.BatchResponse
-	(*BatchResult)(nil),                  // 195: stentor.v1.BatchResult
-	(*ListPublicRequest)(nil),            // 196: stentor.v1.ListPublicRequest
-	(*ListPublicResponse)(nil),           // 197: stentor.v1.ListPublicResponse
-	(*PublicConversation)(nil),           // 198: stentor.v1.PublicConversation
-	(*SearchUsersRequest)(nil),           // 199: stentor.v1.SearchUsersRequest
-	(*SearchUsersResponse)(nil),          // 200: stentor.v1.SearchUsersResponse
-	(*FoundUser)(nil),                    // 201: stentor.v1.FoundUser
-	(*WatchProfilesRequest)(nil),         // 202: stentor.v1.WatchProfilesRequest
-	(*WatchProfilesResponse)(nil),        // 203: stentor.v1.WatchProfilesResponse
-	(*SetUserAvatarRequest)(nil),         // 204: stentor.v1.SetUserAvatarRequest
-	(*SetConversationAvatarRequest)(nil), // 205: stentor.v1.SetConversationAvatarRequest
-	(*SetAvatarResponse)(nil),            // 206: stentor.v1.SetAvatarResponse
-	(*GetUserAvatarRequest)(nil),         // 207: stentor.v1.GetUserAvatarRequest
-	(*GetConversationAvatarRequest)(nil), // 208: stentor.v1.GetConversationAvatarRequest
-	(*Avatar)(nil),                       // 209: stentor.v1.Avatar
-	(*SignOutRequest)(nil),               // 210: stentor.v1.SignOutRequest
-	(*SignOutResponse)(nil),              // 211: stentor.v1.SignOutResponse
-	(*CreateSignInCodeRequest)(nil),      // 212: stentor.v1.CreateSignInCodeRequest
-	(*CreateSignInCodeResponse)(nil),     // 213: stentor.v1.CreateSignInCodeResponse
-	(*RedeemSignInCodeRequest)(nil),      // 214: stentor.v1.RedeemSignInCodeRequest
-	(*RedeemSignInCodeResponse)(nil),     // 215: stentor.v1.RedeemSignInCodeResponse
-	(*File)(nil),                         // 216: stentor.v1.File
-	(*FileKey)(nil),                      // 217: stentor.v1.FileKey
-	(*GetFilesRequest)(nil),              // 218: stentor.v1.GetFilesRequest
-	(*GetFilesResponse)(nil),             // 219: stentor.v1.GetFilesResponse
-	(*ListFilesRequest)(nil),             // 220: stentor.v1.ListFilesRequest
-	(*ListFilesResponse)(nil),            // 221: stentor.v1.ListFilesResponse
-	(*CopyFileRequest)(nil),              // 222: stentor.v1.CopyFileRequest
-	(*FeedEntry)(nil),                    // 223: stentor.v1.FeedEntry
-	(*GroupTokenRequest)(nil),            // 224: stentor.v1.GroupTokenRequest
-	(*GroupTokenResponse)(nil),           // 225: stentor.v1.GroupTokenResponse
-	(*ListGroupsRequest)(nil),            // 226: stentor.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),           // 227: stentor.v1.ListGroupsResponse
-	(*ConsumerStatus)(nil),               // 228: stentor.v1.ConsumerStatus
-	(*ResetGroupRequest)(nil),            // 229: stentor.v1.ResetGroupRequest
-	(*ResetGroupResponse)(nil),           // 230: stentor.v1.ResetGroupResponse
-	(*DeleteGroupRequest)(nil),           // 231: stentor.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),          // 232: stentor.v1.DeleteGroupResponse
-	(*PullRequest)(nil),                  // 233: stentor.v1.PullRequest
-	(*PullResponse)(nil),                 // 234: stentor.v1.PullResponse
-	(*AckRequest)(nil),                   // 235: stentor.v1.AckRequest
-	(*AckResponse)(nil),                  // 236: stentor.v1.AckResponse
-	(*DeliveryFilter)(nil),               // 237: stentor.v1.DeliveryFilter
-	(*WebhookSettings)(nil),              // 238: stentor.v1.WebhookSettings
-	(*Webhook)(nil),                      // 239: stentor.v1.Webhook
-	(*DeliveryStatus)(nil),               // 240: stentor.v1.DeliveryStatus
-	(*CreateWebhookRequest)(nil),         // 241: stentor.v1.CreateWebhookRequest
-	(*WebhookWithSecret)(nil),            // 242: stentor.v1.WebhookWithSecret
-	(*ListWebhooksRequest)(nil),          // 243: stentor.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),         // 244: stentor.v1.ListWebhooksResponse
-	(*UpdateWebhookRequest)(nil),         // 245: stentor.v1.UpdateWebhookRequest
-	(*RemoveWebhookRequest)(nil),         // 246: stentor.v1.RemoveWebhookRequest
-	(*RemoveWebhookResponse)(nil),        // 247: stentor.v1.RemoveWebhookResponse
-	(*RotateWebhookSecretRequest)(nil),   // 248: stentor.v1.RotateWebhookSecretRequest
-	(*TestWebhookRequest)(nil),           // 249: stentor.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),          // 250: stentor.v1.TestWebhookResponse
-	(*DeadLetter)(nil),                   // 251: stentor.v1.DeadLetter
-	(*ListDeadLettersRequest)(nil),       // 252: stentor.v1.ListDeadLettersRequest
-	(*ListDeadLettersResponse)(nil),      // 253: stentor.v1.ListDeadLettersResponse
-	(*ResolveDeadLettersRequest)(nil),    // 254: stentor.v1.ResolveDeadLettersRequest
-	(*ResolveDeadLettersResponse)(nil),   // 255: stentor.v1.ResolveDeadLettersResponse
-	(*KafkaSink)(nil),                    // 256: stentor.v1.KafkaSink
-	(*GetKafkaSinkRequest)(nil),          // 257: stentor.v1.GetKafkaSinkRequest
-	(*GetKafkaSinkResponse)(nil),         // 258: stentor.v1.GetKafkaSinkResponse
-	(*SetKafkaSinkRequest)(nil),          // 259: stentor.v1.SetKafkaSinkRequest
-	(*SetKafkaSinkResponse)(nil),         // 260: stentor.v1.SetKafkaSinkResponse
-	(*PushToken)(nil),                    // 261: stentor.v1.PushToken
-	(*PushPreferences)(nil),              // 262: stentor.v1.PushPreferences
-	(*QuietHours)(nil),                   // 263: stentor.v1.QuietHours
-	(*PushSettings)(nil),                 // 264: stentor.v1.PushSettings
-	(*PushDevice)(nil),                   // 265: stentor.v1.PushDevice
-	(*GetPushKeyRequest)(nil),            // 266: stentor.v1.GetPushKeyRequest
-	(*GetPushKeyResponse)(nil),           // 267: stentor.v1.GetPushKeyResponse
-	(*RegisterPushRequest)(nil),          // 268: stentor.v1.RegisterPushRequest
-	(*UnregisterPushRequest)(nil),        // 269: stentor.v1.UnregisterPushRequest
-	(*GetPushSettingsRequest)(nil),       // 270: stentor.v1.GetPushSettingsRequest
-	(*SetPushPreferencesRequest)(nil),    // 271: stentor.v1.SetPushPreferencesRequest
-	(*ExplainPushRequest)(nil),           // 272: stentor.v1.ExplainPushRequest
-	(*ExplainPushResponse)(nil),          // 273: stentor.v1.ExplainPushResponse
-	(*PushDecision)(nil),                 // 274: stentor.v1.PushDecision
-	(*PushAttempt)(nil),                  // 275: stentor.v1.PushAttempt
-	(*TestPushRequest)(nil),              // 276: stentor.v1.TestPushRequest
-	(*TestPushResponse)(nil),             // 277: stentor.v1.TestPushResponse
-	(*PushPayload)(nil),                  // 278: stentor.v1.PushPayload
-	(*GetPushDeliveryRequest)(nil),       // 279: stentor.v1.GetPushDeliveryRequest
-	(*SetPushDeliveryRequest)(nil),       // 280: stentor.v1.SetPushDeliveryRequest
-	(*PushDelivery)(nil),                 // 281: stentor.v1.PushDelivery
-	(*GetPushProvidersRequest)(nil),      // 282: stentor.v1.GetPushProvidersRequest
-	(*SetPushProvidersRequest)(nil),      // 283: stentor.v1.SetPushProvidersRequest
-	(*SetVapid)(nil),                     // 284: stentor.v1.SetVapid
-	(*SetApns)(nil),                      // 285: stentor.v1.SetApns
-	(*SetFcm)(nil),                       // 286: stentor.v1.SetFcm
-	(*PushProviders)(nil),                // 287: stentor.v1.PushProviders
-	(*WebPushProvider)(nil),              // 288: stentor.v1.WebPushProvider
-	(*ApnsProvider)(nil),                 // 289: stentor.v1.ApnsProvider
-	(*FcmProvider)(nil),                  // 290: stentor.v1.FcmProvider
-	(*SearchRequest)(nil),                // 291: stentor.v1.SearchRequest
-	(*SearchResponse)(nil),               // 292: stentor.v1.SearchResponse
-	(*SearchHit)(nil),                    // 293: stentor.v1.SearchHit
-	(*Highlight)(nil),                    // 294: stentor.v1.Highlight
-	(*GetSearchStatusRequest)(nil),       // 295: stentor.v1.GetSearchStatusRequest
-	(*SearchStatus)(nil),                 // 296: stentor.v1.SearchStatus
-	(*ChangeSearchRequest)(nil),          // 297: stentor.v1.ChangeSearchRequest
-	(*ChangeSearchResponse)(nil),         // 298: stentor.v1.ChangeSearchResponse
-	(*GetContentChecksRequest)(nil),      // 299: stentor.v1.GetContentChecksRequest
-	(*ContentChecks)(nil),                // 300: stentor.v1.ContentChecks
-	(*WordFilter)(nil),                   // 301: stentor.v1.WordFilter
-	(*PutWordFilterRequest)(nil),         // 302: stentor.v1.PutWordFilterRequest
-	(*SendHook)(nil),                     // 303: stentor.v1.SendHook
-	(*SetSendHookRequest)(nil),           // 304: stentor.v1.SetSendHookRequest
-	(*SetSendHookResponse)(nil),          // 305: stentor.v1.SetSendHookResponse
-	(*ReportRequest)(nil),                // 306: stentor.v1.ReportRequest
-	(*ReportResponse)(nil),               // 307: stentor.v1.ReportResponse
-	(*Complaint)(nil),                    // 308: stentor.v1.Complaint
-	(*Resolution)(nil),                   // 309: stentor.v1.Resolution
-	(*Report)(nil),                       // 310: stentor.v1.Report
-	(*ListReportsRequest)(nil),           // 311: stentor.v1.ListReportsRequest
-	(*ListReportsResponse)(nil),          // 312: stentor.v1.ListReportsResponse
-	(*CountReportsRequest)(nil),          // 313: stentor.v1.CountReportsRequest
-	(*CountReportsResponse)(nil),         // 314: stentor.v1.CountReportsResponse
-	(*GetReportRequest)(nil),             // 315: stentor.v1.GetReportRequest
-	(*GetReportResponse)(nil),            // 316: stentor.v1.GetReportResponse
-	(*ResolveReportRequest)(nil),         // 317: stentor.v1.ResolveReportRequest
-	(*AuditRecord)(nil),                  // 318: stentor.v1.AuditRecord
-	(*ListAuditRecordsRequest)(nil),      // 319: stentor.v1.ListAuditRecordsRequest
-	(*ListAuditRecordsResponse)(nil),     // 320: stentor.v1.ListAuditRecordsResponse
-	(*SetAuditRetentionRequest)(nil),     // 321: stentor.v1.SetAuditRetentionRequest
-	(*SetAuditRetentionResponse)(nil),    // 322: stentor.v1.SetAuditRetentionResponse
-	(*CallState)(nil),                    // 323: stentor.v1.CallState
-	(*CallDevice)(nil),                   // 324: stentor.v1.CallDevice
-	(*StartCallRequest)(nil),             // 325: stentor.v1.StartCallRequest
-	(*JoinCallRequest)(nil),              // 326: stentor.v1.JoinCallRequest
-	(*JoinCallResponse)(nil),             // 327: stentor.v1.JoinCallResponse
-	(*IceServer)(nil),                    // 328: stentor.v1.IceServer
-	(*LiveKitAccess)(nil),                // 329: stentor.v1.LiveKitAccess
-	(*DeclineCallRequest)(nil),           // 330: stentor.v1.DeclineCallRequest
-	(*LeaveCallRequest)(nil),             // 331: stentor.v1.LeaveCallRequest
-	(*EndCallRequest)(nil),               // 332: stentor.v1.EndCallRequest
-	(*RenewCallRequest)(nil),             // 333: stentor.v1.RenewCallRequest
-	(*GetCallRequest)(nil),               // 334: stentor.v1.GetCallRequest
-	(*CallResponse)(nil),                 // 335: stentor.v1.CallResponse
-	(*EnableEncryptionRequest)(nil),      // 336: stentor.v1.EnableEncryptionRequest
-	(*CommitRequest)(nil),                // 337: stentor.v1.CommitRequest
-	(*CommitResponse)(nil),               // 338: stentor.v1.CommitResponse
-	(*AnnotateRequest)(nil),              // 339: stentor.v1.AnnotateRequest
-	(*GetGroupRequest)(nil),              // 340: stentor.v1.GetGroupRequest
-	(*GetGroupResponse)(nil),             // 341: stentor.v1.GetGroupResponse
-	(*WelcomeRequest)(nil),               // 342: stentor.v1.WelcomeRequest
-	(*GetWelcomeResponse)(nil),           // 343: stentor.v1.GetWelcomeResponse
-	(*ConfirmWelcomeResponse)(nil),       // 344: stentor.v1.ConfirmWelcomeResponse
-	(*ListGroupKeysRequest)(nil),         // 345: stentor.v1.ListGroupKeysRequest
-	(*ListGroupKeysResponse)(nil),        // 346: stentor.v1.ListGroupKeysResponse
-	(*UserKeys)(nil),                     // 347: stentor.v1.UserKeys
-	(*DeviceKey)(nil),                    // 348: stentor.v1.DeviceKey
-	(*ClaimKeyPackagesRequest)(nil),      // 349: stentor.v1.ClaimKeyPackagesRequest
-	(*ClaimKeyPackagesResponse)(nil),     // 350: stentor.v1.ClaimKeyPackagesResponse
-	(*DeviceKeyPackage)(nil),             // 351: stentor.v1.DeviceKeyPackage
-	(*GetKeysRequest)(nil),               // 352: stentor.v1.GetKeysRequest
-	(*GetKeysResponse)(nil),              // 353: stentor.v1.GetKeysResponse
-	(*PublishKeysRequest)(nil),           // 354: stentor.v1.PublishKeysRequest
-	(*PublishKeysResponse)(nil),          // 355: stentor.v1.PublishKeysResponse
-	(*ShareSecretsRequest)(nil),          // 356: stentor.v1.ShareSecretsRequest
-	(*ShareSecretsResponse)(nil),         // 357: stentor.v1.ShareSecretsResponse
-	(*PutArchivePartRequest)(nil),        // 358: stentor.v1.PutArchivePartRequest
-	(*PutArchivePartResponse)(nil),       // 359: stentor.v1.PutArchivePartResponse
-	(*ListArchivePartsRequest)(nil),      // 360: stentor.v1.ListArchivePartsRequest
-	(*ListArchivePartsResponse)(nil),     // 361: stentor.v1.ListArchivePartsResponse
-	(*ArchivePart)(nil),                  // 362: stentor.v1.ArchivePart
-	(*GetArchivePartRequest)(nil),        // 363: stentor.v1.GetArchivePartRequest
-	(*GetArchivePartResponse)(nil),       // 364: stentor.v1.GetArchivePartResponse
-	(*Bot)(nil),                          // 365: stentor.v1.Bot
-	(*CreateBotRequest)(nil),             // 366: stentor.v1.CreateBotRequest
-	(*BotWithToken)(nil),                 // 367: stentor.v1.BotWithToken
-	(*ListBotsRequest)(nil),              // 368: stentor.v1.ListBotsRequest
-	(*ListBotsResponse)(nil),             // 369: stentor.v1.ListBotsResponse
-	(*UpdateBotRequest)(nil),             // 370: stentor.v1.UpdateBotRequest
-	(*ReplaceBotTokenRequest)(nil),       // 371: stentor.v1.ReplaceBotTokenRequest
-	(*RemoveBotRequest)(nil),             // 372: stentor.v1.RemoveBotRequest
-	(*RemoveBotResponse)(nil),            // 373: stentor.v1.RemoveBotResponse
-	(*GetBotAddressRequest)(nil),         // 374: stentor.v1.GetBotAddressRequest
-	(*BotAddress)(nil),                   // 375: stentor.v1.BotAddress
-	(*BotInbox)(nil),                     // 376: stentor.v1.BotInbox
-	(*BotCommand)(nil),                   // 377: stentor.v1.BotCommand
-	(*ListConversationBotsRequest)(nil),  // 378: stentor.v1.ListConversationBotsRequest
-	(*ListConversationBotsResponse)(nil), // 379: stentor.v1.ListConversationBotsResponse
-	(*ConversationBot)(nil),              // 380: stentor.v1.ConversationBot
-	(*PressButtonRequest)(nil),           // 381: stentor.v1.PressButtonRequest
-	(*InvokeRequest)(nil),                // 382: stentor.v1.InvokeRequest
-	(*QueuedUpdate)(nil),                 // 383: stentor.v1.QueuedUpdate
-	(*LaunchMiniAppRequest)(nil),         // 384: stentor.v1.LaunchMiniAppRequest
-	(*LaunchMiniAppResponse)(nil),        // 385: stentor.v1.LaunchMiniAppResponse
-	(*MiniAppResultRequest)(nil),         // 386: stentor.v1.MiniAppResultRequest
-	(*GetMeRequest)(nil),                 // 387: stentor.v1.GetMeRequest
-	(*GetMeResponse)(nil),                // 388: stentor.v1.GetMeResponse
-	(*GetUpdatesRequest)(nil),            // 389: stentor.v1.GetUpdatesRequest
-	(*GetUpdatesResponse)(nil),           // 390: stentor.v1.GetUpdatesResponse
-	(*BotUpdate)(nil),                    // 391: stentor.v1.BotUpdate
-	(*SetCommandsRequest)(nil),           // 392: stentor.v1.SetCommandsRequest
-	(*SetCommandsResponse)(nil),          // 393: stentor.v1.SetCommandsResponse
-	(*SetBotWebhookRequest)(nil),         // 394: stentor.v1.SetBotWebhookRequest
-	(*AllowedUpdates)(nil),               // 395: stentor.v1.AllowedUpdates
-	(*SetBotWebhookResponse)(nil),        // 396: stentor.v1.SetBotWebhookResponse
-	(*BotAnswerRequest)(nil),             // 397: stentor.v1.BotAnswerRequest
-	(*BotAnswerResponse)(nil),            // 398: stentor.v1.BotAnswerResponse
-	(*StreamTextRequest)(nil),            // 399: stentor.v1.StreamTextRequest
-	(*StreamTextResponse)(nil),           // 400: stentor.v1.StreamTextResponse
-	(*ResolveNumberRequest)(nil),         // 401: stentor.v1.ResolveNumberRequest
-	(*ResolveNumberResponse)(nil),        // 402: stentor.v1.ResolveNumberResponse
-	(*GetCardsRequest)(nil),              // 403: stentor.v1.GetCardsRequest
-	(*GetCardsResponse)(nil),             // 404: stentor.v1.GetCardsResponse
-	(*CardState)(nil),                    // 405: stentor.v1.CardState
-	(*TaskState)(nil),                    // 406: stentor.v1.TaskState
-	(*Attendee)(nil),                     // 407: stentor.v1.Attendee
-	(*ChangeTaskRequest)(nil),            // 408: stentor.v1.ChangeTaskRequest
-	(*RespondRequest)(nil),               // 409: stentor.v1.RespondRequest
-	(*GetCalendarFileRequest)(nil),       // 410: stentor.v1.GetCalendarFileRequest
-	(*CalendarFile)(nil),                 // 411: stentor.v1.CalendarFile
-	(*Payment)(nil),                      // 412: stentor.v1.Payment
-	(*CheckoutRequest)(nil),              // 413: stentor.v1.CheckoutRequest
-	(*CheckoutResponse)(nil),             // 414: stentor.v1.CheckoutResponse
-	(*ConfirmCheckoutRequest)(nil),       // 415: stentor.v1.ConfirmCheckoutRequest
-	(*ListPaymentsRequest)(nil),          // 416: stentor.v1.ListPaymentsRequest
-	(*ListPaymentsResponse)(nil),         // 417: stentor.v1.ListPaymentsResponse
-	(*SetPaymentProviderRequest)(nil),    // 418: stentor.v1.SetPaymentProviderRequest
-	(*GetPaymentProviderRequest)(nil),    // 419: stentor.v1.GetPaymentProviderRequest
-	(*PaymentProvider)(nil),              // 420: stentor.v1.PaymentProvider
-	nil,                                  // 421: stentor.v1.Policy.DevicesPerKindEntry
-	nil,                                  // 422: stentor.v1.ListBotsResponse.InboxesEntry
-	nil,                                  // 423: stentor.v1.BotUpdate.NamesEntry
-	(*Sent)(nil),                         // 424: stentor.v1.Sent
-	(*SendRefused)(nil),                  // 425: stentor.v1.SendRefused
-	(*Cursor)(nil),                       // 426: stentor.v1.Cursor
-	(*Event)(nil),                        // 427: stentor.v1.Event
-	(*Refusal)(nil),                      // 428: stentor.v1.Refusal
-	(*ContactsChanged)(nil),              // 429: stentor.v1.ContactsChanged
-	(*ConversationView)(nil),             // 430: stentor.v1.ConversationView
-	(*ReceivedPosition)(nil),             // 431: stentor.v1.ReceivedPosition
-	(*Signaled)(nil),                     // 432: stentor.v1.Signaled
-	(*StreamsDelayed)(nil),               // 433: stentor.v1.StreamsDelayed
-	(*Conversation)(nil),                 // 434: stentor.v1.Conversation
-	(EncryptionMode)(0),                  // 435: stentor.v1.EncryptionMode
-	(Role)(0),                            // 436: stentor.v1.Role
-	(*Profile)(nil),                      // 437: stentor.v1.Profile
-	(*Send)(nil),                         // 438: stentor.v1.Send
-	(ConversationKind)(0),                // 439: stentor.v1.ConversationKind
-	(*UserProfile)(nil),                  // 440: stentor.v1.UserProfile
-	(FileKind)(0),                        // 441: stentor.v1.FileKind
-	(PushLevel)(0),                       // 442: stentor.v1.PushLevel
-	(*CommitEvent)(nil),                  // 443: stentor.v1.CommitEvent
-	(Attendance)(0),                      // 444: stentor.v1.Attendance
-	(PaymentStatus)(0),                   // 445: stentor.v1.PaymentStatus
-	(*descriptorpb.MethodOptions)(nil),   // 446: google.protobuf.MethodOptions
-	(*CreateRequest)(nil),                // 447: stentor.v1.CreateRequest
-	(*ParticipantRequest)(nil),           // 448: stentor.v1.ParticipantRequest
-	(*ShowRequest)(nil),                  // 449: stentor.v1.ShowRequest
-	(*ListRequest)(nil),                  // 450: stentor.v1.ListRequest
-	(*ListParticipantsRequest)(nil),      // 451: stentor.v1.ListParticipantsRequest
-	(*UpdateRequest)(nil),                // 452: stentor.v1.UpdateRequest
-	(*SetPermissionsRequest)(nil),        // 453: stentor.v1.SetPermissionsRequest
-	(*RestrictRequest)(nil),              // 454: stentor.v1.RestrictRequest
-	(*ListBansRequest)(nil),              // 455: stentor.v1.ListBansRequest
-	(*CreateLinkRequest)(nil),            // 456: stentor.v1.CreateLinkRequest
-	(*ListLinksRequest)(nil),             // 457: stentor.v1.ListLinksRequest
-	(*RevokeLinkRequest)(nil),            // 458: stentor.v1.RevokeLinkRequest
-	(*JoinRequest)(nil),                  // 459: stentor.v1.JoinRequest
-	(*ListApplicantsRequest)(nil),        // 460: stentor.v1.ListApplicantsRequest
-	(*AnswerApplicantRequest)(nil),       // 461: stentor.v1.AnswerApplicantRequest
-	(*ExplainRequest)(nil),               // 462: stentor.v1.ExplainRequest
-	(*ReactRequest)(nil),                 // 463: stentor.v1.ReactRequest
-	(*EditRequest)(nil),                  // 464: stentor.v1.EditRequest
-	(*DeleteRequest)(nil),                // 465: stentor.v1.DeleteRequest
-	(*Signal)(nil),                       // 466: stentor.v1.Signal
-	(*PinRequest)(nil),                   // 467: stentor.v1.PinRequest
-	(*VoteRequest)(nil),                  // 468: stentor.v1.VoteRequest
-	(*EndPollRequest)(nil),               // 469: stentor.v1.EndPollRequest
-	(*ScheduleRequest)(nil),              // 470: stentor.v1.ScheduleRequest
-	(*UnscheduleRequest)(nil),            // 471: stentor.v1.UnscheduleRequest
-	(*ListScheduledRequest)(nil),         // 472: stentor.v1.ListScheduledRequest
-	(*HistoryRequest)(nil),               // 473: stentor.v1.HistoryRequest
-	(*ReadThreadRequest)(nil),            // 474: stentor.v1.ReadThreadRequest
-	(*CountReceiptsRequest)(nil),         // 475: stentor.v1.CountReceiptsRequest
-	(*SendStateRequest)(nil),             // 476: stentor.v1.SendStateRequest
-	(*MoveCursors)(nil),                  // 477: stentor.v1.MoveCursors
-	(*UpdateProfileRequest)(nil),         // 478: stentor.v1.UpdateProfileRequest
-	(*GetProfilesRequest)(nil),           // 479: stentor.v1.GetProfilesRequest
-	(*SetViewRequest)(nil),               // 480: stentor.v1.SetViewRequest
-	(*BlockRequest)(nil),                 // 481: stentor.v1.BlockRequest
-	(*ListBlockedRequest)(nil),           // 482: stentor.v1.ListBlockedRequest
-	(*GetPresenceRequest)(nil),           // 483: stentor.v1.GetPresenceRequest
-	(*SetPresenceRequest)(nil),           // 484: stentor.v1.SetPresenceRequest
-	(*CreateResponse)(nil),               // 485: stentor.v1.CreateResponse
-	(*ParticipantResponse)(nil),          // 486: stentor.v1.ParticipantResponse
-	(*ListResponse)(nil),                 // 487: stentor.v1.ListResponse
-	(*ListParticipantsResponse)(nil),     // 488: stentor.v1.ListParticipantsResponse
-	(*UpdateResponse)(nil),               // 489: stentor.v1.UpdateResponse
-	(*ListBansResponse)(nil),             // 490: stentor.v1.ListBansResponse
-	(*CreateLinkResponse)(nil),           // 491: stentor.v1.CreateLinkResponse
-	(*ListLinksResponse)(nil),            // 492: stentor.v1.ListLinksResponse
-	(*JoinResponse)(nil),                 // 493: stentor.v1.JoinResponse
-	(*ListApplicantsResponse)(nil),       // 494: stentor.v1.ListApplicantsResponse
-	(*ExplainResponse)(nil),              // 495: stentor.v1.ExplainResponse
-	(*RelateResponse)(nil),               // 496: stentor.v1.RelateResponse
-	(*ScheduleResponse)(nil),             // 497: stentor.v1.ScheduleResponse
-	(*UnscheduleResponse)(nil),           // 498: stentor.v1.UnscheduleResponse
-	(*ListScheduledResponse)(nil),        // 499: stentor.v1.ListScheduledResponse
-	(*HistoryResponse)(nil),              // 500: stentor.v1.HistoryResponse
-	(*ReadThreadResponse)(nil),           // 501: stentor.v1.ReadThreadResponse
-	(*CountReceiptsResponse)(nil),        // 502: stentor.v1.CountReceiptsResponse
-	(*SendStateResponse)(nil),            // 503: stentor.v1.SendStateResponse
-	(*CursorsMoved)(nil),                 // 504: stentor.v1.CursorsMoved
-	(*UpdateProfileResponse)(nil),        // 505: stentor.v1.UpdateProfileResponse
-	(*GetProfilesResponse)(nil),          // 506: stentor.v1.GetProfilesResponse
-	(*SetViewResponse)(nil),              // 507: stentor.v1.SetViewResponse
-	(*BlockResponse)(nil),                // 508: stentor.v1.BlockResponse
-	(*ListBlockedResponse)(nil),          // 509: stentor.v1.ListBlockedResponse
-	(*GetPresenceResponse)(nil),          // 510: stentor.v1.GetPresenceResponse
-	(*SetPresenceResponse)(nil),          // 511: stentor.v1.SetPresenceResponse
+	(*FreezeAppRequest)(nil),             // 103: stentor.v1.FreezeAppRequest
+	(*FreezeAppResponse)(nil),            // 104: stentor.v1.FreezeAppResponse
+	(*RemoveAppRequest)(nil),             // 105: stentor.v1.RemoveAppRequest
+	(*RemoveAppResponse)(nil),            // 106: stentor.v1.RemoveAppResponse
+	(*RevokeRequest)(nil),                // 107: stentor.v1.RevokeRequest
+	(*RevokeResponse)(nil),               // 108: stentor.v1.RevokeResponse
+	(*App)(nil),                          // 109: stentor.v1.App
+	(*SigningKey)(nil),                   // 110: stentor.v1.SigningKey
+	(*StatusRequest)(nil),                // 111: stentor.v1.StatusRequest
+	(*NodeStatus)(nil),                   // 112: stentor.v1.NodeStatus
+	(*DiskStatus)(nil),                   // 113: stentor.v1.DiskStatus
+	(*ShardStatus)(nil),                  // 114: stentor.v1.ShardStatus
+	(*ReplicaStatus)(nil),                // 115: stentor.v1.ReplicaStatus
+	(*StatusResponse)(nil),               // 116: stentor.v1.StatusResponse
+	(*NodeFault)(nil),                    // 117: stentor.v1.NodeFault
+	(*CordonRequest)(nil),                // 118: stentor.v1.CordonRequest
+	(*CordonResponse)(nil),               // 119: stentor.v1.CordonResponse
+	(*ShardsRequest)(nil),                // 120: stentor.v1.ShardsRequest
+	(*ShardsResponse)(nil),               // 121: stentor.v1.ShardsResponse
+	(*TransferLeaderRequest)(nil),        // 122: stentor.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil),       // 123: stentor.v1.TransferLeaderResponse
+	(*VerifyLocalRequest)(nil),           // 124: stentor.v1.VerifyLocalRequest
+	(*ScrubRequest)(nil),                 // 125: stentor.v1.ScrubRequest
+	(*ScrubResponse)(nil),                // 126: stentor.v1.ScrubResponse
+	(*ScrubBacklog)(nil),                 // 127: stentor.v1.ScrubBacklog
+	(*ShardPosition)(nil),                // 128: stentor.v1.ShardPosition
+	(*ReplicaReport)(nil),                // 129: stentor.v1.ReplicaReport
+	(*Problem)(nil),                      // 130: stentor.v1.Problem
+	(*VerifyLocalResponse)(nil),          // 131: stentor.v1.VerifyLocalResponse
+	(*GetAppConfigRequest)(nil),          // 132: stentor.v1.GetAppConfigRequest
+	(*SetAppConfigRequest)(nil),          // 133: stentor.v1.SetAppConfigRequest
+	(*AppConfig)(nil),                    // 134: stentor.v1.AppConfig
+	(*EncryptionPolicy)(nil),             // 135: stentor.v1.EncryptionPolicy
+	(*Policy)(nil),                       // 136: stentor.v1.Policy
+	(*TokenRules)(nil),                   // 137: stentor.v1.TokenRules
+	(*AppLimits)(nil),                    // 138: stentor.v1.AppLimits
+	(*Safeguards)(nil),                   // 139: stentor.v1.Safeguards
+	(*GetSafeguardsRequest)(nil),         // 140: stentor.v1.GetSafeguardsRequest
+	(*SetSafeguardsRequest)(nil),         // 141: stentor.v1.SetSafeguardsRequest
+	(*SuspendUserRequest)(nil),           // 142: stentor.v1.SuspendUserRequest
+	(*SuspendUserResponse)(nil),          // 143: stentor.v1.SuspendUserResponse
+	(*Suspension)(nil),                   // 144: stentor.v1.Suspension
+	(*ListSuspensionsRequest)(nil),       // 145: stentor.v1.ListSuspensionsRequest
+	(*ListSuspensionsResponse)(nil),      // 146: stentor.v1.ListSuspensionsResponse
+	(*ListUsersRequest)(nil),             // 147: stentor.v1.ListUsersRequest
+	(*ListUsersResponse)(nil),            // 148: stentor.v1.ListUsersResponse
+	(*ListedUser)(nil),                   // 149: stentor.v1.ListedUser
+	(*GetHoldRequest)(nil),               // 150: stentor.v1.GetHoldRequest
+	(*GetHoldResponse)(nil),              // 151: stentor.v1.GetHoldResponse
+	(*Rates)(nil),                        // 152: stentor.v1.Rates
+	(*RateLimit)(nil),                    // 153: stentor.v1.RateLimit
+	(*GetAppUsageRequest)(nil),           // 154: stentor.v1.GetAppUsageRequest
+	(*AppUsage)(nil),                     // 155: stentor.v1.AppUsage
+	(*RequestContactRequest)(nil),        // 156: stentor.v1.RequestContactRequest
+	(*AnswerContactRequest)(nil),         // 157: stentor.v1.AnswerContactRequest
+	(*RemoveContactRequest)(nil),         // 158: stentor.v1.RemoveContactRequest
+	(*ContactResponse)(nil),              // 159: stentor.v1.ContactResponse
+	(*ListContactsRequest)(nil),          // 160: stentor.v1.ListContactsRequest
+	(*ListContactsResponse)(nil),         // 161: stentor.v1.ListContactsResponse
+	(*Contact)(nil),                      // 162: stentor.v1.Contact
+	(*ListInvitationsRequest)(nil),       // 163: stentor.v1.ListInvitationsRequest
+	(*ListInvitationsResponse)(nil),      // 164: stentor.v1.ListInvitationsResponse
+	(*ReceivedInvitation)(nil),           // 165: stentor.v1.ReceivedInvitation
+	(*AnswerInvitationRequest)(nil),      // 166: stentor.v1.AnswerInvitationRequest
+	(*AnswerInvitationResponse)(nil),     // 167: stentor.v1.AnswerInvitationResponse
+	(*WithdrawInvitationRequest)(nil),    // 168: stentor.v1.WithdrawInvitationRequest
+	(*WithdrawInvitationResponse)(nil),   // 169: stentor.v1.WithdrawInvitationResponse
+	(*ListInvitedRequest)(nil),           // 170: stentor.v1.ListInvitedRequest
+	(*ListInvitedResponse)(nil),          // 171: stentor.v1.ListInvitedResponse
+	(*InvitedUser)(nil),                  // 172: stentor.v1.InvitedUser
+	(*AnswerMessageRequestRequest)(nil),  // 173: stentor.v1.AnswerMessageRequestRequest
+	(*AnswerMessageRequestResponse)(nil), // 174: stentor.v1.AnswerMessageRequestResponse
+	(*ListPinsRequest)(nil),              // 175: stentor.v1.ListPinsRequest
+	(*ListPinsResponse)(nil),             // 176: stentor.v1.ListPinsResponse
+	(*PinnedMessage)(nil),                // 177: stentor.v1.PinnedMessage
+	(*InboxRequest)(nil),                 // 178: stentor.v1.InboxRequest
+	(*InboxResponse)(nil),                // 179: stentor.v1.InboxResponse
+	(*InboxEntry)(nil),                   // 180: stentor.v1.InboxEntry
+	(*CountUnreadRequest)(nil),           // 181: stentor.v1.CountUnreadRequest
+	(*UnreadTotal)(nil),                  // 182: stentor.v1.UnreadTotal
+	(*DeleteConversationRequest)(nil),    // 183: stentor.v1.DeleteConversationRequest
+	(*DeleteConversationResponse)(nil),   // 184: stentor.v1.DeleteConversationResponse
+	(*ClearRequest)(nil),                 // 185: stentor.v1.ClearRequest
+	(*ClearResponse)(nil),                // 186: stentor.v1.ClearResponse
+	(*DeleteForMeRequest)(nil),           // 187: stentor.v1.DeleteForMeRequest
+	(*DeleteForMeResponse)(nil),          // 188: stentor.v1.DeleteForMeResponse
+	(*SignalResponse)(nil),               // 189: stentor.v1.SignalResponse
+	(*SendBatchRequest)(nil),             // 190: stentor.v1.SendBatchRequest
+	(*BatchSend)(nil),                    // 191: stentor.v1.BatchSend
+	(*DeleteBatchRequest)(nil),           // 192: stentor.v1.DeleteBatchRequest
+	(*BatchDelete)(nil),                  // 193: stentor.v1.BatchDelete
+	(*ChangeParticipantsRequest)(nil),    // 194: stentor.v1.ChangeParticipantsRequest
+	(*ParticipantChange)(nil),            // 195: stentor.v1.ParticipantChange
+	(*BatchResponse)(nil),                // 196: stentor.v1.BatchResponse
+	(*BatchResult)(nil),                  // 197: stentor.v1.BatchResult
+	(*ListPublicRequest)(nil),            // 198: stentor.v1.ListPublicRequest
+	(*ListPublicResponse)(nil),           // 199: stentor.v1.ListPublicResponse
+	(*PublicConversation)(nil),           // 200: stentor.v1.PublicConversation
+	(*SearchUsersRequest)(nil),           // 201: stentor.v1.SearchUsersRequest
+	(*SearchUsersResponse)(nil),          // 202: stentor.v1.SearchUsersResponse
+	(*FoundUser)(nil),                    // 203: stentor.v1.FoundUser
+	(*WatchProfilesRequest)(nil),         // 204: stentor.v1.WatchProfilesRequest
+	(*WatchProfilesResponse)(nil),        // 205: stentor.v1.WatchProfilesResponse
+	(*SetUserAvatarRequest)(nil),         // 206: stentor.v1.SetUserAvatarRequest
+	(*SetConversationAvatarRequest)(nil), // 207: stentor.v1.SetConversationAvatarRequest
+	(*SetAvatarResponse)(nil),            // 208: stentor.v1.SetAvatarResponse
+	(*GetUserAvatarRequest)(nil),         // 209: stentor.v1.GetUserAvatarRequest
+	(*GetConversationAvatarRequest)(nil), // 210: stentor.v1.GetConversationAvatarRequest
+	(*Avatar)(nil),                       // 211: stentor.v1.Avatar
+	(*SignOutRequest)(nil),               // 212: stentor.v1.SignOutRequest
+	(*SignOutResponse)(nil),              // 213: stentor.v1.SignOutResponse
+	(*CreateSignInCodeRequest)(nil),      // 214: stentor.v1.CreateSignInCodeRequest
+	(*CreateSignInCodeResponse)(nil),     // 215: stentor.v1.CreateSignInCodeResponse
+	(*RedeemSignInCodeRequest)(nil),      // 216: stentor.v1.RedeemSignInCodeRequest
+	(*RedeemSignInCodeResponse)(nil),     // 217: stentor.v1.RedeemSignInCodeResponse
+	(*File)(nil),                         // 218: stentor.v1.File
+	(*FileKey)(nil),                      // 219: stentor.v1.FileKey
+	(*GetFilesRequest)(nil),              // 220: stentor.v1.GetFilesRequest
+	(*GetFilesResponse)(nil),             // 221: stentor.v1.GetFilesResponse
+	(*ListFilesRequest)(nil),             // 222: stentor.v1.ListFilesRequest
+	(*ListFilesResponse)(nil),            // 223: stentor.v1.ListFilesResponse
+	(*CopyFileRequest)(nil),              // 224: stentor.v1.CopyFileRequest
+	(*FeedEntry)(nil),                    // 225: stentor.v1.FeedEntry
+	(*GroupTokenRequest)(nil),            // 226: stentor.v1.GroupTokenRequest
+	(*GroupTokenResponse)(nil),           // 227: stentor.v1.GroupTokenResponse
+	(*ListGroupsRequest)(nil),            // 228: stentor.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),           // 229: stentor.v1.ListGroupsResponse
+	(*ConsumerStatus)(nil),               // 230: stentor.v1.ConsumerStatus
+	(*ResetGroupRequest)(nil),            // 231: stentor.v1.ResetGroupRequest
+	(*ResetGroupResponse)(nil),           // 232: stentor.v1.ResetGroupResponse
+	(*DeleteGroupRequest)(nil),           // 233: stentor.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),          // 234: stentor.v1.DeleteGroupResponse
+	(*PullRequest)(nil),                  // 235: stentor.v1.PullRequest
+	(*PullResponse)(nil),                 // 236: stentor.v1.PullResponse
+	(*AckRequest)(nil),                   // 237: stentor.v1.AckRequest
+	(*AckResponse)(nil),                  // 238: stentor.v1.AckResponse
+	(*DeliveryFilter)(nil),               // 239: stentor.v1.DeliveryFilter
+	(*WebhookSettings)(nil),              // 240: stentor.v1.WebhookSettings
+	(*Webhook)(nil),                      // 241: stentor.v1.Webhook
+	(*DeliveryStatus)(nil),               // 242: stentor.v1.DeliveryStatus
+	(*CreateWebhookRequest)(nil),         // 243: stentor.v1.CreateWebhookRequest
+	(*WebhookWithSecret)(nil),            // 244: stentor.v1.WebhookWithSecret
+	(*ListWebhooksRequest)(nil),          // 245: stentor.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),         // 246: stentor.v1.ListWebhooksResponse
+	(*UpdateWebhookRequest)(nil),         // 247: stentor.v1.UpdateWebhookRequest
+	(*RemoveWebhookRequest)(nil),         // 248: stentor.v1.RemoveWebhookRequest
+	(*RemoveWebhookResponse)(nil),        // 249: stentor.v1.RemoveWebhookResponse
+	(*RotateWebhookSecretRequest)(nil),   // 250: stentor.v1.RotateWebhookSecretRequest
+	(*TestWebhookRequest)(nil),           // 251: stentor.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),          // 252: stentor.v1.TestWebhookResponse
+	(*DeadLetter)(nil),                   // 253: stentor.v1.DeadLetter
+	(*ListDeadLettersRequest)(nil),       // 254: stentor.v1.ListDeadLettersRequest
+	(*ListDeadLettersResponse)(nil),      // 255: stentor.v1.ListDeadLettersResponse
+	(*ResolveDeadLettersRequest)(nil),    // 256: stentor.v1.ResolveDeadLettersRequest
+	(*ResolveDeadLettersResponse)(nil),   // 257: stentor.v1.ResolveDeadLettersResponse
+	(*KafkaSink)(nil),                    // 258: stentor.v1.KafkaSink
+	(*GetKafkaSinkRequest)(nil),          // 259: stentor.v1.GetKafkaSinkRequest
+	(*GetKafkaSinkResponse)(nil),         // 260: stentor.v1.GetKafkaSinkResponse
+	(*SetKafkaSinkRequest)(nil),          // 261: stentor.v1.SetKafkaSinkRequest
+	(*SetKafkaSinkResponse)(nil),         // 262: stentor.v1.SetKafkaSinkResponse
+	(*PushToken)(nil),                    // 263: stentor.v1.PushToken
+	(*PushPreferences)(nil),              // 264: stentor.v1.PushPreferences
+	(*QuietHours)(nil),                   // 265: stentor.v1.QuietHours
+	(*PushSettings)(nil),                 // 266: stentor.v1.PushSettings
+	(*PushDevice)(nil),                   // 267: stentor.v1.PushDevice
+	(*GetPushKeyRequest)(nil),            // 268: stentor.v1.GetPushKeyRequest
+	(*GetPushKeyResponse)(nil),           // 269: stentor.v1.GetPushKeyResponse
+	(*RegisterPushRequest)(nil),          // 270: stentor.v1.RegisterPushRequest
+	(*UnregisterPushRequest)(nil),        // 271: stentor.v1.UnregisterPushRequest
+	(*GetPushSettingsRequest)(nil),       // 272: stentor.v1.GetPushSettingsRequest
+	(*SetPushPreferencesRequest)(nil),    // 273: stentor.v1.SetPushPreferencesRequest
+	(*ExplainPushRequest)(nil),           // 274: stentor.v1.ExplainPushRequest
+	(*ExplainPushResponse)(nil),          // 275: stentor.v1.ExplainPushResponse
+	(*PushDecision)(nil),                 // 276: stentor.v1.PushDecision
+	(*PushAttempt)(nil),                  // 277: stentor.v1.PushAttempt
+	(*TestPushRequest)(nil),              // 278: stentor.v1.TestPushRequest
+	(*TestPushResponse)(nil),             // 279: stentor.v1.TestPushResponse
+	(*PushPayload)(nil),                  // 280: stentor.v1.PushPayload
+	(*GetPushDeliveryRequest)(nil),       // 281: stentor.v1.GetPushDeliveryRequest
+	(*SetPushDeliveryRequest)(nil),       // 282: stentor.v1.SetPushDeliveryRequest
+	(*PushDelivery)(nil),                 // 283: stentor.v1.PushDelivery
+	(*GetPushProvidersRequest)(nil),      // 284: stentor.v1.GetPushProvidersRequest
+	(*SetPushProvidersRequest)(nil),      // 285: stentor.v1.SetPushProvidersRequest
+	(*SetVapid)(nil),                     // 286: stentor.v1.SetVapid
+	(*SetApns)(nil),                      // 287: stentor.v1.SetApns
+	(*SetFcm)(nil),                       // 288: stentor.v1.SetFcm
+	(*PushProviders)(nil),                // 289: stentor.v1.PushProviders
+	(*WebPushProvider)(nil),              // 290: stentor.v1.WebPushProvider
+	(*ApnsProvider)(nil),                 // 291: stentor.v1.ApnsProvider
+	(*FcmProvider)(nil),                  // 292: stentor.v1.FcmProvider
+	(*SearchRequest)(nil),                // 293: stentor.v1.SearchRequest
+	(*SearchResponse)(nil),               // 294: stentor.v1.SearchResponse
+	(*SearchHit)(nil),                    // 295: stentor.v1.SearchHit
+	(*Highlight)(nil),                    // 296: stentor.v1.Highlight
+	(*GetSearchStatusRequest)(nil),       // 297: stentor.v1.GetSearchStatusRequest
+	(*SearchStatus)(nil),                 // 298: stentor.v1.SearchStatus
+	(*ChangeSearchRequest)(nil),          // 299: stentor.v1.ChangeSearchRequest
+	(*ChangeSearchResponse)(nil),         // 300: stentor.v1.ChangeSearchResponse
+	(*GetContentChecksRequest)(nil),      // 301: stentor.v1.GetContentChecksRequest
+	(*ContentChecks)(nil),                // 302: stentor.v1.ContentChecks
+	(*WordFilter)(nil),                   // 303: stentor.v1.WordFilter
+	(*PutWordFilterRequest)(nil),         // 304: stentor.v1.PutWordFilterRequest
+	(*SendHook)(nil),                     // 305: stentor.v1.SendHook
+	(*SetSendHookRequest)(nil),           // 306: stentor.v1.SetSendHookRequest
+	(*SetSendHookResponse)(nil),          // 307: stentor.v1.SetSendHookResponse
+	(*ReportRequest)(nil),                // 308: stentor.v1.ReportRequest
+	(*ReportResponse)(nil),               // 309: stentor.v1.ReportResponse
+	(*Complaint)(nil),                    // 310: stentor.v1.Complaint
+	(*Resolution)(nil),                   // 311: stentor.v1.Resolution
+	(*Report)(nil),                       // 312: stentor.v1.Report
+	(*ListReportsRequest)(nil),           // 313: stentor.v1.ListReportsRequest
+	(*ListReportsResponse)(nil),          // 314: stentor.v1.ListReportsResponse
+	(*CountReportsRequest)(nil),          // 315: stentor.v1.CountReportsRequest
+	(*CountReportsResponse)(nil),         // 316: stentor.v1.CountReportsResponse
+	(*GetReportRequest)(nil),             // 317: stentor.v1.GetReportRequest
+	(*GetReportResponse)(nil),            // 318: stentor.v1.GetReportResponse
+	(*ResolveReportRequest)(nil),         // 319: stentor.v1.ResolveReportRequest
+	(*AuditRecord)(nil),                  // 320: stentor.v1.AuditRecord
+	(*ListAuditRecordsRequest)(nil),      // 321: stentor.v1.ListAuditRecordsRequest
+	(*ListAuditRecordsResponse)(nil),     // 322: stentor.v1.ListAuditRecordsResponse
+	(*SetAuditRetentionRequest)(nil),     // 323: stentor.v1.SetAuditRetentionRequest
+	(*SetAuditRetentionResponse)(nil),    // 324: stentor.v1.SetAuditRetentionResponse
+	(*CallState)(nil),                    // 325: stentor.v1.CallState
+	(*CallDevice)(nil),                   // 326: stentor.v1.CallDevice
+	(*StartCallRequest)(nil),             // 327: stentor.v1.StartCallRequest
+	(*JoinCallRequest)(nil),              // 328: stentor.v1.JoinCallRequest
+	(*JoinCallResponse)(nil),             // 329: stentor.v1.JoinCallResponse
+	(*IceServer)(nil),                    // 330: stentor.v1.IceServer
+	(*LiveKitAccess)(nil),                // 331: stentor.v1.LiveKitAccess
+	(*DeclineCallRequest)(nil),           // 332: stentor.v1.DeclineCallRequest
+	(*LeaveCallRequest)(nil),             // 333: stentor.v1.LeaveCallRequest
+	(*EndCallRequest)(nil),               // 334: stentor.v1.EndCallRequest
+	(*RenewCallRequest)(nil),             // 335: stentor.v1.RenewCallRequest
+	(*GetCallRequest)(nil),               // 336: stentor.v1.GetCallRequest
+	(*CallResponse)(nil),                 // 337: stentor.v1.CallResponse
+	(*EnableEncryptionRequest)(nil),      // 338: stentor.v1.EnableEncryptionRequest
+	(*CommitRequest)(nil),                // 339: stentor.v1.CommitRequest
+	(*CommitResponse)(nil),               // 340: stentor.v1.CommitResponse
+	(*AnnotateRequest)(nil),              // 341: stentor.v1.AnnotateRequest
+	(*GetGroupRequest)(nil),              // 342: stentor.v1.GetGroupRequest
+	(*GetGroupResponse)(nil),             // 343: stentor.v1.GetGroupResponse
+	(*WelcomeRequest)(nil),               // 344: stentor.v1.WelcomeRequest
+	(*GetWelcomeResponse)(nil),           // 345: stentor.v1.GetWelcomeResponse
+	(*ConfirmWelcomeResponse)(nil),       // 346: stentor.v1.ConfirmWelcomeResponse
+	(*ListGroupKeysRequest)(nil),         // 347: stentor.v1.ListGroupKeysRequest
+	(*ListGroupKeysResponse)(nil),        // 348: stentor.v1.ListGroupKeysResponse
+	(*UserKeys)(nil),                     // 349: stentor.v1.UserKeys
+	(*DeviceKey)(nil),                    // 350: stentor.v1.DeviceKey
+	(*ClaimKeyPackagesRequest)(nil),      // 351: stentor.v1.ClaimKeyPackagesRequest
+	(*ClaimKeyPackagesResponse)(nil),     // 352: stentor.v1.ClaimKeyPackagesResponse
+	(*DeviceKeyPackage)(nil),             // 353: stentor.v1.DeviceKeyPackage
+	(*GetKeysRequest)(nil),               // 354: stentor.v1.GetKeysRequest
+	(*GetKeysResponse)(nil),              // 355: stentor.v1.GetKeysResponse
+	(*PublishKeysRequest)(nil),           // 356: stentor.v1.PublishKeysRequest
+	(*PublishKeysResponse)(nil),          // 357: stentor.v1.PublishKeysResponse
+	(*ShareSecretsRequest)(nil),          // 358: stentor.v1.ShareSecretsRequest
+	(*ShareSecretsResponse)(nil),         // 359: stentor.v1.ShareSecretsResponse
+	(*PutArchivePartRequest)(nil),        // 360: stentor.v1.PutArchivePartRequest
+	(*PutArchivePartResponse)(nil),       // 361: stentor.v1.PutArchivePartResponse
+	(*ListArchivePartsRequest)(nil),      // 362: stentor.v1.ListArchivePartsRequest
+	(*ListArchivePartsResponse)(nil),     // 363: stentor.v1.ListArchivePartsResponse
+	(*ArchivePart)(nil),                  // 364: stentor.v1.ArchivePart
+	(*GetArchivePartRequest)(nil),        // 365: stentor.v1.GetArchivePartRequest
+	(*GetArchivePartResponse)(nil),       // 366: stentor.v1.GetArchivePartResponse
+	(*Bot)(nil),                          // 367: stentor.v1.Bot
+	(*CreateBotRequest)(nil),             // 368: stentor.v1.CreateBotRequest
+	(*BotWithToken)(nil),                 // 369: stentor.v1.BotWithToken
+	(*ListBotsRequest)(nil),              // 370: stentor.v1.ListBotsRequest
+	(*ListBotsResponse)(nil),             // 371: stentor.v1.ListBotsResponse
+	(*UpdateBotRequest)(nil),             // 372: stentor.v1.UpdateBotRequest
+	(*ReplaceBotTokenRequest)(nil),       // 373: stentor.v1.ReplaceBotTokenRequest
+	(*RemoveBotRequest)(nil),             // 374: stentor.v1.RemoveBotRequest
+	(*RemoveBotResponse)(nil),            // 375: stentor.v1.RemoveBotResponse
+	(*GetBotAddressRequest)(nil),         // 376: stentor.v1.GetBotAddressRequest
+	(*BotAddress)(nil),                   // 377: stentor.v1.BotAddress
+	(*BotInbox)(nil),                     // 378: stentor.v1.BotInbox
+	(*BotCommand)(nil),                   // 379: stentor.v1.BotCommand
+	(*ListConversationBotsRequest)(nil),  // 380: stentor.v1.ListConversationBotsRequest
+	(*ListConversationBotsResponse)(nil), // 381: stentor.v1.ListConversationBotsResponse
+	(*ConversationBot)(nil),              // 382: stentor.v1.ConversationBot
+	(*PressButtonRequest)(nil),           // 383: stentor.v1.PressButtonRequest
+	(*InvokeRequest)(nil),                // 384: stentor.v1.InvokeRequest
+	(*QueuedUpdate)(nil),                 // 385: stentor.v1.QueuedUpdate
+	(*LaunchMiniAppRequest)(nil),         // 386: stentor.v1.LaunchMiniAppRequest
+	(*LaunchMiniAppResponse)(nil),        // 387: stentor.v1.LaunchMiniAppResponse
+	(*MiniAppResultRequest)(nil),         // 388: stentor.v1.MiniAppResultRequest
+	(*GetMeRequest)(nil),                 // 389: stentor.v1.GetMeRequest
+	(*GetMeResponse)(nil),                // 390: stentor.v1.GetMeResponse
+	(*GetUpdatesRequest)(nil),            // 391: stentor.v1.GetUpdatesRequest
+	(*GetUpdatesResponse)(nil),           // 392: stentor.v1.GetUpdatesResponse
+	(*BotUpdate)(nil),                    // 393: stentor.v1.BotUpdate
+	(*SetCommandsRequest)(nil),           // 394: stentor.v1.SetCommandsRequest
+	(*SetCommandsResponse)(nil),          // 395: stentor.v1.SetCommandsResponse
+	(*SetBotWebhookRequest)(nil),         // 396: stentor.v1.SetBotWebhookRequest
+	(*AllowedUpdates)(nil),               // 397: stentor.v1.AllowedUpdates
+	(*SetBotWebhookResponse)(nil),        // 398: stentor.v1.SetBotWebhookResponse
+	(*BotAnswerRequest)(nil),             // 399: stentor.v1.BotAnswerRequest
+	(*BotAnswerResponse)(nil),            // 400: stentor.v1.BotAnswerResponse
+	(*StreamTextRequest)(nil),            // 401: stentor.v1.StreamTextRequest
+	(*StreamTextResponse)(nil),           // 402: stentor.v1.StreamTextResponse
+	(*ResolveNumberRequest)(nil),         // 403: stentor.v1.ResolveNumberRequest
+	(*ResolveNumberResponse)(nil),        // 404: stentor.v1.ResolveNumberResponse
+	(*GetCardsRequest)(nil),              // 405: stentor.v1.GetCardsRequest
+	(*GetCardsResponse)(nil),             // 406: stentor.v1.GetCardsResponse
+	(*CardState)(nil),                    // 407: stentor.v1.CardState
+	(*TaskState)(nil),                    // 408: stentor.v1.TaskState
+	(*Attendee)(nil),                     // 409: stentor.v1.Attendee
+	(*ChangeTaskRequest)(nil),            // 410: stentor.v1.ChangeTaskRequest
+	(*RespondRequest)(nil),               // 411: stentor.v1.RespondRequest
+	(*GetCalendarFileRequest)(nil),       // 412: stentor.v1.GetCalendarFileRequest
+	(*CalendarFile)(nil),                 // 413: stentor.v1.CalendarFile
+	(*Payment)(nil),                      // 414: stentor.v1.Payment
+	(*CheckoutRequest)(nil),              // 415: stentor.v1.CheckoutRequest
+	(*CheckoutResponse)(nil),             // 416: stentor.v1.CheckoutResponse
+	(*ConfirmCheckoutRequest)(nil),       // 417: stentor.v1.ConfirmCheckoutRequest
+	(*ListPaymentsRequest)(nil),          // 418: stentor.v1.ListPaymentsRequest
+	(*ListPaymentsResponse)(nil),         // 419: stentor.v1.ListPaymentsResponse
+	(*SetPaymentProviderRequest)(nil),    // 420: stentor.v1.SetPaymentProviderRequest
+	(*GetPaymentProviderRequest)(nil),    // 421: stentor.v1.GetPaymentProviderRequest
+	(*PaymentProvider)(nil),              // 422: stentor.v1.PaymentProvider
+	nil,                                  // 423: stentor.v1.Policy.DevicesPerKindEntry
+	nil,                                  // 424: stentor.v1.ListBotsResponse.InboxesEntry
+	nil,                                  // 425: stentor.v1.BotUpdate.NamesEntry
+	(*Sent)(nil),                         // 426: stentor.v1.Sent
+	(*SendRefused)(nil),                  // 427: stentor.v1.SendRefused
+	(*Cursor)(nil),                       // 428: stentor.v1.Cursor
+	(*Event)(nil),                        // 429: stentor.v1.Event
+	(*Refusal)(nil),                      // 430: stentor.v1.Refusal
+	(*ContactsChanged)(nil),              // 431: stentor.v1.ContactsChanged
+	(*ConversationView)(nil),             // 432: stentor.v1.ConversationView
+	(*ReceivedPosition)(nil),             // 433: stentor.v1.ReceivedPosition
+	(*Signaled)(nil),                     // 434: stentor.v1.Signaled
+	(*StreamsDelayed)(nil),               // 435: stentor.v1.StreamsDelayed
+	(*Conversation)(nil),                 // 436: stentor.v1.Conversation
+	(EncryptionMode)(0),                  // 437: stentor.v1.EncryptionMode
+	(Role)(0),                            // 438: stentor.v1.Role
+	(*Profile)(nil),                      // 439: stentor.v1.Profile
+	(*Send)(nil),                         // 440: stentor.v1.Send
+	(ConversationKind)(0),                // 441: stentor.v1.ConversationKind
+	(*UserProfile)(nil),                  // 442: stentor.v1.UserProfile
+	(FileKind)(0),                        // 443: stentor.v1.FileKind
+	(PushLevel)(0),                       // 444: stentor.v1.PushLevel
+	(*CommitEvent)(nil),                  // 445: stentor.v1.CommitEvent
+	(Attendance)(0),                      // 446: stentor.v1.Attendance
+	(PaymentStatus)(0),                   // 447: stentor.v1.PaymentStatus
+	(*descriptorpb.MethodOptions)(nil),   // 448: google.protobuf.MethodOptions
+	(*CreateRequest)(nil),                // 449: stentor.v1.CreateRequest
+	(*ParticipantRequest)(nil),           // 450: stentor.v1.ParticipantRequest
+	(*ShowRequest)(nil),                  // 451: stentor.v1.ShowRequest
+	(*ListRequest)(nil),                  // 452: stentor.v1.ListRequest
+	(*ListParticipantsRequest)(nil),      // 453: stentor.v1.ListParticipantsRequest
+	(*UpdateRequest)(nil),                // 454: stentor.v1.UpdateRequest
+	(*SetPermissionsRequest)(nil),        // 455: stentor.v1.SetPermissionsRequest
+	(*RestrictRequest)(nil),              // 456: stentor.v1.RestrictRequest
+	(*ListBansRequest)(nil),              // 457: stentor.v1.ListBansRequest
+	(*CreateLinkRequest)(nil),            // 458: stentor.v1.CreateLinkRequest
+	(*ListLinksRequest)(nil),             // 459: stentor.v1.ListLinksRequest
+	(*RevokeLinkRequest)(nil),            // 460: stentor.v1.RevokeLinkRequest
+	(*JoinRequest)(nil),                  // 461: stentor.v1.JoinRequest
+	(*ListApplicantsRequest)(nil),        // 462: stentor.v1.ListApplicantsRequest
+	(*AnswerApplicantRequest)(nil),       // 463: stentor.v1.AnswerApplicantRequest
+	(*ExplainRequest)(nil),               // 464: stentor.v1.ExplainRequest
+	(*ReactRequest)(nil),                 // 465: stentor.v1.ReactRequest
+	(*EditRequest)(nil),                  // 466: stentor.v1.EditRequest
+	(*DeleteRequest)(nil),                // 467: stentor.v1.DeleteRequest
+	(*Signal)(nil),                       // 468: stentor.v1.Signal
+	(*PinRequest)(nil),                   // 469: stentor.v1.PinRequest
+	(*VoteRequest)(nil),                  // 470: stentor.v1.VoteRequest
+	(*EndPollRequest)(nil),               // 471: stentor.v1.EndPollRequest
+	(*ScheduleRequest)(nil),              // 472: stentor.v1.ScheduleRequest
+	(*UnscheduleRequest)(nil),            // 473: stentor.v1.UnscheduleRequest
+	(*ListScheduledRequest)(nil),         // 474: stentor.v1.ListScheduledRequest
+	(*HistoryRequest)(nil),               // 475: stentor.v1.HistoryRequest
+	(*ReadThreadRequest)(nil),            // 476: stentor.v1.ReadThreadRequest
+	(*CountReceiptsRequest)(nil),         // 477: stentor.v1.CountReceiptsRequest
+	(*SendStateRequest)(nil),             // 478: stentor.v1.SendStateRequest
+	(*MoveCursors)(nil),                  // 479: stentor.v1.MoveCursors
+	(*UpdateProfileRequest)(nil),         // 480: stentor.v1.UpdateProfileRequest
+	(*GetProfilesRequest)(nil),           // 481: stentor.v1.GetProfilesRequest
+	(*SetViewRequest)(nil),               // 482: stentor.v1.SetViewRequest
+	(*BlockRequest)(nil),                 // 483: stentor.v1.BlockRequest
+	(*ListBlockedRequest)(nil),           // 484: stentor.v1.ListBlockedRequest
+	(*GetPresenceRequest)(nil),           // 485: stentor.v1.GetPresenceRequest
+	(*SetPresenceRequest)(nil),           // 486: stentor.v1.SetPresenceRequest
+	(*CreateResponse)(nil),               // 487: stentor.v1.CreateResponse
+	(*ParticipantResponse)(nil),          // 488: stentor.v1.ParticipantResponse
+	(*ListResponse)(nil),                 // 489: stentor.v1.ListResponse
+	(*ListParticipantsResponse)(nil),     // 490: stentor.v1.ListParticipantsResponse
+	(*UpdateResponse)(nil),               // 491: stentor.v1.UpdateResponse
+	(*ListBansResponse)(nil),             // 492: stentor.v1.ListBansResponse
+	(*CreateLinkResponse)(nil),           // 493: stentor.v1.CreateLinkResponse
+	(*ListLinksResponse)(nil),            // 494: stentor.v1.ListLinksResponse
+	(*JoinResponse)(nil),                 // 495: stentor.v1.JoinResponse
+	(*ListApplicantsResponse)(nil),       // 496: stentor.v1.ListApplicantsResponse
+	(*ExplainResponse)(nil),              // 497: stentor.v1.ExplainResponse
+	(*RelateResponse)(nil),               // 498: stentor.v1.RelateResponse
+	(*ScheduleResponse)(nil),             // 499: stentor.v1.ScheduleResponse
+	(*UnscheduleResponse)(nil),           // 500: stentor.v1.UnscheduleResponse
+	(*ListScheduledResponse)(nil),        // 501: stentor.v1.ListScheduledResponse
+	(*HistoryResponse)(nil),              // 502: stentor.v1.HistoryResponse
+	(*ReadThreadResponse)(nil),           // 503: stentor.v1.ReadThreadResponse
+	(*CountReceiptsResponse)(nil),        // 504: stentor.v1.CountReceiptsResponse
+	(*SendStateResponse)(nil),            // 505: stentor.v1.SendStateResponse
+	(*CursorsMoved)(nil),                 // 506: stentor.v1.CursorsMoved
+	(*UpdateProfileResponse)(nil),        // 507: stentor.v1.UpdateProfileResponse
+	(*GetProfilesResponse)(nil),          // 508: stentor.v1.GetProfilesResponse
+	(*SetViewResponse)(nil),              // 509: stentor.v1.SetViewResponse
+	(*BlockResponse)(nil),                // 510: stentor.v1.BlockResponse
+	(*ListBlockedResponse)(nil),          // 511: stentor.v1.ListBlockedResponse
+	(*GetPresenceResponse)(nil),          // 512: stentor.v1.GetPresenceResponse
+	(*SetPresenceResponse)(nil),          // 513: stentor.v1.SetPresenceResponse
 }
 var file_stentor_v1_api_proto_depIdxs = []int32{
-	424, // 0: stentor.v1.SendAnswer.sent:type_name -> stentor.v1.Sent
-	425, // 1: stentor.v1.SendAnswer.refused:type_name -> stentor.v1.SendRefused
+	426, // 0: stentor.v1.SendAnswer.sent:type_name -> stentor.v1.Sent
+	427, // 1: stentor.v1.SendAnswer.refused:type_name -> stentor.v1.SendRefused
 	26,  // 2: stentor.v1.ListReactionsResponse.reactions:type_name -> stentor.v1.UserReaction
-	426, // 3: stentor.v1.SubscribeRequest.cursors:type_name -> stentor.v1.Cursor
-	427, // 4: stentor.v1.SubscribeResponse.events:type_name -> stentor.v1.Event
-	428, // 5: stentor.v1.SubscribeResponse.refusal:type_name -> stentor.v1.Refusal
-	429, // 6: stentor.v1.SubscribeResponse.contacts:type_name -> stentor.v1.ContactsChanged
-	430, // 7: stentor.v1.SubscribeResponse.view:type_name -> stentor.v1.ConversationView
-	431, // 8: stentor.v1.SubscribeResponse.receipts:type_name -> stentor.v1.ReceivedPosition
-	432, // 9: stentor.v1.SubscribeResponse.signal:type_name -> stentor.v1.Signaled
-	433, // 10: stentor.v1.SubscribeResponse.delayed:type_name -> stentor.v1.StreamsDelayed
+	428, // 3: stentor.v1.SubscribeRequest.cursors:type_name -> stentor.v1.Cursor
+	429, // 4: stentor.v1.SubscribeResponse.events:type_name -> stentor.v1.Event
+	430, // 5: stentor.v1.SubscribeResponse.refusal:type_name -> stentor.v1.Refusal
+	431, // 6: stentor.v1.SubscribeResponse.contacts:type_name -> stentor.v1.ContactsChanged
+	432, // 7: stentor.v1.SubscribeResponse.view:type_name -> stentor.v1.ConversationView
+	433, // 8: stentor.v1.SubscribeResponse.receipts:type_name -> stentor.v1.ReceivedPosition
+	434, // 9: stentor.v1.SubscribeResponse.signal:type_name -> stentor.v1.Signaled
+	435, // 10: stentor.v1.SubscribeResponse.delayed:type_name -> stentor.v1.StreamsDelayed
 	31,  // 11: stentor.v1.ListDevicesResponse.devices:type_name -> stentor.v1.Device
 	38,  // 12: stentor.v1.LocateResponse.gateways:type_name -> stentor.v1.Gateway
 	89,  // 13: stentor.v1.PreviewRequest.change_broker:type_name -> stentor.v1.ChangeBrokerRequest
 	81,  // 14: stentor.v1.PreviewRequest.move_replica:type_name -> stentor.v1.MoveReplicaRequest
 	80,  // 15: stentor.v1.PreviewResponse.moves:type_name -> stentor.v1.Move
 	80,  // 16: stentor.v1.PreviewResponse.leaders:type_name -> stentor.v1.Move
-	434, // 17: stentor.v1.FindConversationsResponse.conversations:type_name -> stentor.v1.Conversation
+	436, // 17: stentor.v1.FindConversationsResponse.conversations:type_name -> stentor.v1.Conversation
 	45,  // 18: stentor.v1.InspectConversationResponse.replicas:type_name -> stentor.v1.ReplicaHead
 	48,  // 19: stentor.v1.InspectUserResponse.devices:type_name -> stentor.v1.DeviceSession
 	31,  // 20: stentor.v1.DeviceSession.device:type_name -> stentor.v1.Device
@@ -28684,12 +28790,12 @@ var file_stentor_v1_api_proto_depIdxs = []int32{
 	1,   // 25: stentor.v1.GetBackupStateRequest.part:type_name -> stentor.v1.BackupStatePart
 	72,  // 26: stentor.v1.GetBackupStateResponse.apps:type_name -> stentor.v1.AppSettings
 	68,  // 27: stentor.v1.GetBackupStateResponse.lineage:type_name -> stentor.v1.BackupLineage
-	137, // 28: stentor.v1.GetBackupStateResponse.safeguards:type_name -> stentor.v1.Safeguards
+	139, // 28: stentor.v1.GetBackupStateResponse.safeguards:type_name -> stentor.v1.Safeguards
 	71,  // 29: stentor.v1.GetBackupStateResponse.restoring_apps:type_name -> stentor.v1.RestoringApp
-	108, // 30: stentor.v1.AppSettings.keys:type_name -> stentor.v1.SigningKey
+	110, // 30: stentor.v1.AppSettings.keys:type_name -> stentor.v1.SigningKey
 	73,  // 31: stentor.v1.AppSettings.revocations:type_name -> stentor.v1.Revocation
-	132, // 32: stentor.v1.AppSettings.config:type_name -> stentor.v1.AppConfig
-	142, // 33: stentor.v1.AppSettings.suspensions:type_name -> stentor.v1.Suspension
+	134, // 32: stentor.v1.AppSettings.config:type_name -> stentor.v1.AppConfig
+	144, // 33: stentor.v1.AppSettings.suspensions:type_name -> stentor.v1.Suspension
 	68,  // 34: stentor.v1.SetRestoreStateRequest.lineage:type_name -> stentor.v1.BackupLineage
 	72,  // 35: stentor.v1.RestoreSettingsRequest.settings:type_name -> stentor.v1.AppSettings
 	80,  // 36: stentor.v1.RebalanceResponse.moves:type_name -> stentor.v1.Move
@@ -28699,621 +28805,623 @@ var file_stentor_v1_api_proto_depIdxs = []int32{
 	93,  // 40: stentor.v1.RescueResponse.shards:type_name -> stentor.v1.RescuedShard
 	3,   // 41: stentor.v1.UpgradeRequest.action:type_name -> stentor.v1.UpgradeAction
 	98,  // 42: stentor.v1.UpgradeResponse.nodes:type_name -> stentor.v1.UpgradeNode
-	107, // 43: stentor.v1.ListAppsResponse.apps:type_name -> stentor.v1.App
-	107, // 44: stentor.v1.PutAppRequest.app:type_name -> stentor.v1.App
-	108, // 45: stentor.v1.App.keys:type_name -> stentor.v1.SigningKey
-	111, // 46: stentor.v1.NodeStatus.disk:type_name -> stentor.v1.DiskStatus
-	115, // 47: stentor.v1.NodeStatus.faults:type_name -> stentor.v1.NodeFault
-	113, // 48: stentor.v1.ShardStatus.replicas:type_name -> stentor.v1.ReplicaStatus
-	110, // 49: stentor.v1.StatusResponse.nodes:type_name -> stentor.v1.NodeStatus
-	112, // 50: stentor.v1.StatusResponse.shards:type_name -> stentor.v1.ShardStatus
-	112, // 51: stentor.v1.ShardsResponse.shards:type_name -> stentor.v1.ShardStatus
-	111, // 52: stentor.v1.ShardsResponse.disk:type_name -> stentor.v1.DiskStatus
-	126, // 53: stentor.v1.VerifyLocalRequest.at:type_name -> stentor.v1.ShardPosition
-	126, // 54: stentor.v1.ScrubRequest.at:type_name -> stentor.v1.ShardPosition
-	125, // 55: stentor.v1.ScrubResponse.brokers:type_name -> stentor.v1.ScrubBacklog
-	127, // 56: stentor.v1.VerifyLocalResponse.replicas:type_name -> stentor.v1.ReplicaReport
-	128, // 57: stentor.v1.VerifyLocalResponse.problems:type_name -> stentor.v1.Problem
-	132, // 58: stentor.v1.SetAppConfigRequest.config:type_name -> stentor.v1.AppConfig
-	134, // 59: stentor.v1.AppConfig.policy:type_name -> stentor.v1.Policy
-	135, // 60: stentor.v1.AppConfig.tokens:type_name -> stentor.v1.TokenRules
-	136, // 61: stentor.v1.AppConfig.limits:type_name -> stentor.v1.AppLimits
-	133, // 62: stentor.v1.AppConfig.encryption:type_name -> stentor.v1.EncryptionPolicy
-	435, // 63: stentor.v1.EncryptionPolicy.mode:type_name -> stentor.v1.EncryptionMode
+	109, // 43: stentor.v1.ListAppsResponse.apps:type_name -> stentor.v1.App
+	109, // 44: stentor.v1.PutAppRequest.app:type_name -> stentor.v1.App
+	110, // 45: stentor.v1.App.keys:type_name -> stentor.v1.SigningKey
+	113, // 46: stentor.v1.NodeStatus.disk:type_name -> stentor.v1.DiskStatus
+	117, // 47: stentor.v1.NodeStatus.faults:type_name -> stentor.v1.NodeFault
+	115, // 48: stentor.v1.ShardStatus.replicas:type_name -> stentor.v1.ReplicaStatus
+	112, // 49: stentor.v1.StatusResponse.nodes:type_name -> stentor.v1.NodeStatus
+	114, // 50: stentor.v1.StatusResponse.shards:type_name -> stentor.v1.ShardStatus
+	114, // 51: stentor.v1.ShardsResponse.shards:type_name -> stentor.v1.ShardStatus
+	113, // 52: stentor.v1.ShardsResponse.disk:type_name -> stentor.v1.DiskStatus
+	128, // 53: stentor.v1.VerifyLocalRequest.at:type_name -> stentor.v1.ShardPosition
+	128, // 54: stentor.v1.ScrubRequest.at:type_name -> stentor.v1.ShardPosition
+	127, // 55: stentor.v1.ScrubResponse.brokers:type_name -> stentor.v1.ScrubBacklog
+	129, // 56: stentor.v1.VerifyLocalResponse.replicas:type_name -> stentor.v1.ReplicaReport
+	130, // 57: stentor.v1.VerifyLocalResponse.problems:type_name -> stentor.v1.Problem
+	134, // 58: stentor.v1.SetAppConfigRequest.config:type_name -> stentor.v1.AppConfig
+	136, // 59: stentor.v1.AppConfig.policy:type_name -> stentor.v1.Policy
+	137, // 60: stentor.v1.AppConfig.tokens:type_name -> stentor.v1.TokenRules
+	138, // 61: stentor.v1.AppConfig.limits:type_name -> stentor.v1.AppLimits
+	135, // 62: stentor.v1.AppConfig.encryption:type_name -> stentor.v1.EncryptionPolicy
+	437, // 63: stentor.v1.EncryptionPolicy.mode:type_name -> stentor.v1.EncryptionMode
 	4,   // 64: stentor.v1.Policy.add_users:type_name -> stentor.v1.Reach
 	4,   // 65: stentor.v1.Policy.direct_messages:type_name -> stentor.v1.Reach
-	436, // 66: stentor.v1.Policy.list_subscribers:type_name -> stentor.v1.Role
-	436, // 67: stentor.v1.Policy.mention_everybody:type_name -> stentor.v1.Role
-	421, // 68: stentor.v1.Policy.devices_per_kind:type_name -> stentor.v1.Policy.DevicesPerKindEntry
+	438, // 66: stentor.v1.Policy.list_subscribers:type_name -> stentor.v1.Role
+	438, // 67: stentor.v1.Policy.mention_everybody:type_name -> stentor.v1.Role
+	423, // 68: stentor.v1.Policy.devices_per_kind:type_name -> stentor.v1.Policy.DevicesPerKindEntry
 	8,   // 69: stentor.v1.Policy.directory:type_name -> stentor.v1.Directory
-	150, // 70: stentor.v1.Policy.user_rates:type_name -> stentor.v1.Rates
+	152, // 70: stentor.v1.Policy.user_rates:type_name -> stentor.v1.Rates
 	5,   // 71: stentor.v1.AppLimits.preset:type_name -> stentor.v1.RatePreset
-	150, // 72: stentor.v1.AppLimits.user_rates:type_name -> stentor.v1.Rates
-	150, // 73: stentor.v1.AppLimits.app_rates:type_name -> stentor.v1.Rates
-	150, // 74: stentor.v1.AppLimits.bot_rates:type_name -> stentor.v1.Rates
-	142, // 75: stentor.v1.SuspendUserResponse.suspension:type_name -> stentor.v1.Suspension
-	142, // 76: stentor.v1.ListSuspensionsResponse.suspensions:type_name -> stentor.v1.Suspension
-	147, // 77: stentor.v1.ListUsersResponse.users:type_name -> stentor.v1.ListedUser
-	437, // 78: stentor.v1.ListedUser.profile:type_name -> stentor.v1.Profile
-	142, // 79: stentor.v1.ListedUser.suspension:type_name -> stentor.v1.Suspension
-	151, // 80: stentor.v1.Rates.sends:type_name -> stentor.v1.RateLimit
-	151, // 81: stentor.v1.Rates.send_bytes:type_name -> stentor.v1.RateLimit
-	151, // 82: stentor.v1.Rates.signals:type_name -> stentor.v1.RateLimit
-	151, // 83: stentor.v1.Rates.calls:type_name -> stentor.v1.RateLimit
-	151, // 84: stentor.v1.Rates.creations:type_name -> stentor.v1.RateLimit
-	151, // 85: stentor.v1.Rates.additions:type_name -> stentor.v1.RateLimit
-	151, // 86: stentor.v1.Rates.sessions:type_name -> stentor.v1.RateLimit
+	152, // 72: stentor.v1.AppLimits.user_rates:type_name -> stentor.v1.Rates
+	152, // 73: stentor.v1.AppLimits.app_rates:type_name -> stentor.v1.Rates
+	152, // 74: stentor.v1.AppLimits.bot_rates:type_name -> stentor.v1.Rates
+	144, // 75: stentor.v1.SuspendUserResponse.suspension:type_name -> stentor.v1.Suspension
+	144, // 76: stentor.v1.ListSuspensionsResponse.suspensions:type_name -> stentor.v1.Suspension
+	149, // 77: stentor.v1.ListUsersResponse.users:type_name -> stentor.v1.ListedUser
+	439, // 78: stentor.v1.ListedUser.profile:type_name -> stentor.v1.Profile
+	144, // 79: stentor.v1.ListedUser.suspension:type_name -> stentor.v1.Suspension
+	153, // 80: stentor.v1.Rates.sends:type_name -> stentor.v1.RateLimit
+	153, // 81: stentor.v1.Rates.send_bytes:type_name -> stentor.v1.RateLimit
+	153, // 82: stentor.v1.Rates.signals:type_name -> stentor.v1.RateLimit
+	153, // 83: stentor.v1.Rates.calls:type_name -> stentor.v1.RateLimit
+	153, // 84: stentor.v1.Rates.creations:type_name -> stentor.v1.RateLimit
+	153, // 85: stentor.v1.Rates.additions:type_name -> stentor.v1.RateLimit
+	153, // 86: stentor.v1.Rates.sessions:type_name -> stentor.v1.RateLimit
 	6,   // 87: stentor.v1.ListContactsRequest.state:type_name -> stentor.v1.ContactState
-	160, // 88: stentor.v1.ListContactsResponse.contacts:type_name -> stentor.v1.Contact
+	162, // 88: stentor.v1.ListContactsResponse.contacts:type_name -> stentor.v1.Contact
 	6,   // 89: stentor.v1.Contact.state:type_name -> stentor.v1.ContactState
-	163, // 90: stentor.v1.ListInvitationsResponse.invitations:type_name -> stentor.v1.ReceivedInvitation
-	170, // 91: stentor.v1.ListInvitedResponse.users:type_name -> stentor.v1.InvitedUser
-	436, // 92: stentor.v1.InvitedUser.role:type_name -> stentor.v1.Role
-	175, // 93: stentor.v1.ListPinsResponse.pins:type_name -> stentor.v1.PinnedMessage
-	178, // 94: stentor.v1.InboxResponse.entries:type_name -> stentor.v1.InboxEntry
-	180, // 95: stentor.v1.InboxResponse.unread:type_name -> stentor.v1.UnreadTotal
-	434, // 96: stentor.v1.InboxEntry.conversation:type_name -> stentor.v1.Conversation
-	427, // 97: stentor.v1.InboxEntry.last_message:type_name -> stentor.v1.Event
-	427, // 98: stentor.v1.InboxEntry.last_call:type_name -> stentor.v1.Event
-	189, // 99: stentor.v1.SendBatchRequest.sends:type_name -> stentor.v1.BatchSend
-	438, // 100: stentor.v1.BatchSend.message:type_name -> stentor.v1.Send
-	191, // 101: stentor.v1.DeleteBatchRequest.messages:type_name -> stentor.v1.BatchDelete
-	193, // 102: stentor.v1.ChangeParticipantsRequest.changes:type_name -> stentor.v1.ParticipantChange
+	165, // 90: stentor.v1.ListInvitationsResponse.invitations:type_name -> stentor.v1.ReceivedInvitation
+	172, // 91: stentor.v1.ListInvitedResponse.users:type_name -> stentor.v1.InvitedUser
+	438, // 92: stentor.v1.InvitedUser.role:type_name -> stentor.v1.Role
+	177, // 93: stentor.v1.ListPinsResponse.pins:type_name -> stentor.v1.PinnedMessage
+	180, // 94: stentor.v1.InboxResponse.entries:type_name -> stentor.v1.InboxEntry
+	182, // 95: stentor.v1.InboxResponse.unread:type_name -> stentor.v1.UnreadTotal
+	436, // 96: stentor.v1.InboxEntry.conversation:type_name -> stentor.v1.Conversation
+	429, // 97: stentor.v1.InboxEntry.last_message:type_name -> stentor.v1.Event
+	429, // 98: stentor.v1.InboxEntry.last_call:type_name -> stentor.v1.Event
+	191, // 99: stentor.v1.SendBatchRequest.sends:type_name -> stentor.v1.BatchSend
+	440, // 100: stentor.v1.BatchSend.message:type_name -> stentor.v1.Send
+	193, // 101: stentor.v1.DeleteBatchRequest.messages:type_name -> stentor.v1.BatchDelete
+	195, // 102: stentor.v1.ChangeParticipantsRequest.changes:type_name -> stentor.v1.ParticipantChange
 	7,   // 103: stentor.v1.ParticipantChange.action:type_name -> stentor.v1.ParticipantAction
-	436, // 104: stentor.v1.ParticipantChange.role:type_name -> stentor.v1.Role
-	195, // 105: stentor.v1.BatchResponse.results:type_name -> stentor.v1.BatchResult
-	428, // 106: stentor.v1.BatchResult.refusal:type_name -> stentor.v1.Refusal
-	198, // 107: stentor.v1.ListPublicResponse.conversations:type_name -> stentor.v1.PublicConversation
-	439, // 108: stentor.v1.PublicConversation.kind:type_name -> stentor.v1.ConversationKind
-	201, // 109: stentor.v1.SearchUsersResponse.users:type_name -> stentor.v1.FoundUser
-	440, // 110: stentor.v1.WatchProfilesResponse.profiles:type_name -> stentor.v1.UserProfile
-	441, // 111: stentor.v1.File.kind:type_name -> stentor.v1.FileKind
-	217, // 112: stentor.v1.File.key:type_name -> stentor.v1.FileKey
-	216, // 113: stentor.v1.GetFilesResponse.files:type_name -> stentor.v1.File
-	441, // 114: stentor.v1.ListFilesRequest.kinds:type_name -> stentor.v1.FileKind
-	216, // 115: stentor.v1.ListFilesResponse.files:type_name -> stentor.v1.File
+	438, // 104: stentor.v1.ParticipantChange.role:type_name -> stentor.v1.Role
+	197, // 105: stentor.v1.BatchResponse.results:type_name -> stentor.v1.BatchResult
+	430, // 106: stentor.v1.BatchResult.refusal:type_name -> stentor.v1.Refusal
+	200, // 107: stentor.v1.ListPublicResponse.conversations:type_name -> stentor.v1.PublicConversation
+	441, // 108: stentor.v1.PublicConversation.kind:type_name -> stentor.v1.ConversationKind
+	203, // 109: stentor.v1.SearchUsersResponse.users:type_name -> stentor.v1.FoundUser
+	442, // 110: stentor.v1.WatchProfilesResponse.profiles:type_name -> stentor.v1.UserProfile
+	443, // 111: stentor.v1.File.kind:type_name -> stentor.v1.FileKind
+	219, // 112: stentor.v1.File.key:type_name -> stentor.v1.FileKey
+	218, // 113: stentor.v1.GetFilesResponse.files:type_name -> stentor.v1.File
+	443, // 114: stentor.v1.ListFilesRequest.kinds:type_name -> stentor.v1.FileKind
+	218, // 115: stentor.v1.ListFilesResponse.files:type_name -> stentor.v1.File
 	9,   // 116: stentor.v1.FeedEntry.kind:type_name -> stentor.v1.FeedEntryKind
-	439, // 117: stentor.v1.FeedEntry.conversation_kind:type_name -> stentor.v1.ConversationKind
-	427, // 118: stentor.v1.FeedEntry.event:type_name -> stentor.v1.Event
-	228, // 119: stentor.v1.ListGroupsResponse.groups:type_name -> stentor.v1.ConsumerStatus
-	228, // 120: stentor.v1.ListGroupsResponse.built_in:type_name -> stentor.v1.ConsumerStatus
+	441, // 117: stentor.v1.FeedEntry.conversation_kind:type_name -> stentor.v1.ConversationKind
+	429, // 118: stentor.v1.FeedEntry.event:type_name -> stentor.v1.Event
+	230, // 119: stentor.v1.ListGroupsResponse.groups:type_name -> stentor.v1.ConsumerStatus
+	230, // 120: stentor.v1.ListGroupsResponse.built_in:type_name -> stentor.v1.ConsumerStatus
 	10,  // 121: stentor.v1.ResetGroupRequest.to:type_name -> stentor.v1.FeedStart
-	223, // 122: stentor.v1.PullResponse.entries:type_name -> stentor.v1.FeedEntry
-	439, // 123: stentor.v1.DeliveryFilter.conversation_kinds:type_name -> stentor.v1.ConversationKind
-	237, // 124: stentor.v1.WebhookSettings.filter:type_name -> stentor.v1.DeliveryFilter
-	238, // 125: stentor.v1.Webhook.settings:type_name -> stentor.v1.WebhookSettings
+	225, // 122: stentor.v1.PullResponse.entries:type_name -> stentor.v1.FeedEntry
+	441, // 123: stentor.v1.DeliveryFilter.conversation_kinds:type_name -> stentor.v1.ConversationKind
+	239, // 124: stentor.v1.WebhookSettings.filter:type_name -> stentor.v1.DeliveryFilter
+	240, // 125: stentor.v1.Webhook.settings:type_name -> stentor.v1.WebhookSettings
 	11,  // 126: stentor.v1.Webhook.state:type_name -> stentor.v1.WebhookState
-	240, // 127: stentor.v1.Webhook.status:type_name -> stentor.v1.DeliveryStatus
-	238, // 128: stentor.v1.CreateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
-	239, // 129: stentor.v1.WebhookWithSecret.webhook:type_name -> stentor.v1.Webhook
-	239, // 130: stentor.v1.ListWebhooksResponse.webhooks:type_name -> stentor.v1.Webhook
-	238, // 131: stentor.v1.UpdateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
+	242, // 127: stentor.v1.Webhook.status:type_name -> stentor.v1.DeliveryStatus
+	240, // 128: stentor.v1.CreateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
+	241, // 129: stentor.v1.WebhookWithSecret.webhook:type_name -> stentor.v1.Webhook
+	241, // 130: stentor.v1.ListWebhooksResponse.webhooks:type_name -> stentor.v1.Webhook
+	240, // 131: stentor.v1.UpdateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
 	9,   // 132: stentor.v1.DeadLetter.kind:type_name -> stentor.v1.FeedEntryKind
-	251, // 133: stentor.v1.ListDeadLettersResponse.dead_letters:type_name -> stentor.v1.DeadLetter
+	253, // 133: stentor.v1.ListDeadLettersResponse.dead_letters:type_name -> stentor.v1.DeadLetter
 	12,  // 134: stentor.v1.ResolveDeadLettersRequest.action:type_name -> stentor.v1.DeadLetterAction
-	237, // 135: stentor.v1.KafkaSink.filter:type_name -> stentor.v1.DeliveryFilter
+	239, // 135: stentor.v1.KafkaSink.filter:type_name -> stentor.v1.DeliveryFilter
 	13,  // 136: stentor.v1.KafkaSink.sasl:type_name -> stentor.v1.SaslMechanism
-	256, // 137: stentor.v1.GetKafkaSinkResponse.sink:type_name -> stentor.v1.KafkaSink
-	240, // 138: stentor.v1.GetKafkaSinkResponse.status:type_name -> stentor.v1.DeliveryStatus
-	256, // 139: stentor.v1.SetKafkaSinkRequest.sink:type_name -> stentor.v1.KafkaSink
+	258, // 137: stentor.v1.GetKafkaSinkResponse.sink:type_name -> stentor.v1.KafkaSink
+	242, // 138: stentor.v1.GetKafkaSinkResponse.status:type_name -> stentor.v1.DeliveryStatus
+	258, // 139: stentor.v1.SetKafkaSinkRequest.sink:type_name -> stentor.v1.KafkaSink
 	14,  // 140: stentor.v1.PushToken.provider:type_name -> stentor.v1.PushProvider
-	442, // 141: stentor.v1.PushPreferences.level:type_name -> stentor.v1.PushLevel
-	263, // 142: stentor.v1.PushPreferences.quiet_hours:type_name -> stentor.v1.QuietHours
-	262, // 143: stentor.v1.PushSettings.preferences:type_name -> stentor.v1.PushPreferences
-	265, // 144: stentor.v1.PushSettings.devices:type_name -> stentor.v1.PushDevice
-	262, // 145: stentor.v1.PushSettings.conversation:type_name -> stentor.v1.PushPreferences
+	444, // 141: stentor.v1.PushPreferences.level:type_name -> stentor.v1.PushLevel
+	265, // 142: stentor.v1.PushPreferences.quiet_hours:type_name -> stentor.v1.QuietHours
+	264, // 143: stentor.v1.PushSettings.preferences:type_name -> stentor.v1.PushPreferences
+	267, // 144: stentor.v1.PushSettings.devices:type_name -> stentor.v1.PushDevice
+	264, // 145: stentor.v1.PushSettings.conversation:type_name -> stentor.v1.PushPreferences
 	14,  // 146: stentor.v1.PushDevice.provider:type_name -> stentor.v1.PushProvider
-	262, // 147: stentor.v1.PushDevice.preferences:type_name -> stentor.v1.PushPreferences
-	261, // 148: stentor.v1.RegisterPushRequest.token:type_name -> stentor.v1.PushToken
-	262, // 149: stentor.v1.SetPushPreferencesRequest.preferences:type_name -> stentor.v1.PushPreferences
-	274, // 150: stentor.v1.ExplainPushResponse.devices:type_name -> stentor.v1.PushDecision
+	264, // 147: stentor.v1.PushDevice.preferences:type_name -> stentor.v1.PushPreferences
+	263, // 148: stentor.v1.RegisterPushRequest.token:type_name -> stentor.v1.PushToken
+	264, // 149: stentor.v1.SetPushPreferencesRequest.preferences:type_name -> stentor.v1.PushPreferences
+	276, // 150: stentor.v1.ExplainPushResponse.devices:type_name -> stentor.v1.PushDecision
 	14,  // 151: stentor.v1.PushDecision.provider:type_name -> stentor.v1.PushProvider
-	275, // 152: stentor.v1.PushDecision.attempts:type_name -> stentor.v1.PushAttempt
-	275, // 153: stentor.v1.TestPushResponse.attempts:type_name -> stentor.v1.PushAttempt
-	284, // 154: stentor.v1.SetPushProvidersRequest.vapid:type_name -> stentor.v1.SetVapid
-	285, // 155: stentor.v1.SetPushProvidersRequest.apns:type_name -> stentor.v1.SetApns
-	286, // 156: stentor.v1.SetPushProvidersRequest.fcm:type_name -> stentor.v1.SetFcm
-	288, // 157: stentor.v1.PushProviders.web_push:type_name -> stentor.v1.WebPushProvider
-	289, // 158: stentor.v1.PushProviders.apns:type_name -> stentor.v1.ApnsProvider
-	290, // 159: stentor.v1.PushProviders.fcm:type_name -> stentor.v1.FcmProvider
-	293, // 160: stentor.v1.SearchResponse.hits:type_name -> stentor.v1.SearchHit
-	427, // 161: stentor.v1.SearchHit.event:type_name -> stentor.v1.Event
-	294, // 162: stentor.v1.SearchHit.highlights:type_name -> stentor.v1.Highlight
-	294, // 163: stentor.v1.SearchHit.label_highlights:type_name -> stentor.v1.Highlight
-	301, // 164: stentor.v1.ContentChecks.filters:type_name -> stentor.v1.WordFilter
-	303, // 165: stentor.v1.ContentChecks.hook:type_name -> stentor.v1.SendHook
+	277, // 152: stentor.v1.PushDecision.attempts:type_name -> stentor.v1.PushAttempt
+	277, // 153: stentor.v1.TestPushResponse.attempts:type_name -> stentor.v1.PushAttempt
+	286, // 154: stentor.v1.SetPushProvidersRequest.vapid:type_name -> stentor.v1.SetVapid
+	287, // 155: stentor.v1.SetPushProvidersRequest.apns:type_name -> stentor.v1.SetApns
+	288, // 156: stentor.v1.SetPushProvidersRequest.fcm:type_name -> stentor.v1.SetFcm
+	290, // 157: stentor.v1.PushProviders.web_push:type_name -> stentor.v1.WebPushProvider
+	291, // 158: stentor.v1.PushProviders.apns:type_name -> stentor.v1.ApnsProvider
+	292, // 159: stentor.v1.PushProviders.fcm:type_name -> stentor.v1.FcmProvider
+	295, // 160: stentor.v1.SearchResponse.hits:type_name -> stentor.v1.SearchHit
+	429, // 161: stentor.v1.SearchHit.event:type_name -> stentor.v1.Event
+	296, // 162: stentor.v1.SearchHit.highlights:type_name -> stentor.v1.Highlight
+	296, // 163: stentor.v1.SearchHit.label_highlights:type_name -> stentor.v1.Highlight
+	303, // 164: stentor.v1.ContentChecks.filters:type_name -> stentor.v1.WordFilter
+	305, // 165: stentor.v1.ContentChecks.hook:type_name -> stentor.v1.SendHook
 	15,  // 166: stentor.v1.WordFilter.action:type_name -> stentor.v1.FilterAction
-	301, // 167: stentor.v1.PutWordFilterRequest.filter:type_name -> stentor.v1.WordFilter
+	303, // 167: stentor.v1.PutWordFilterRequest.filter:type_name -> stentor.v1.WordFilter
 	16,  // 168: stentor.v1.SendHook.on_failure:type_name -> stentor.v1.HookFailure
-	303, // 169: stentor.v1.SetSendHookRequest.hook:type_name -> stentor.v1.SendHook
+	305, // 169: stentor.v1.SetSendHookRequest.hook:type_name -> stentor.v1.SendHook
 	17,  // 170: stentor.v1.ReportRequest.category:type_name -> stentor.v1.ReportCategory
 	17,  // 171: stentor.v1.Complaint.category:type_name -> stentor.v1.ReportCategory
 	18,  // 172: stentor.v1.Report.target:type_name -> stentor.v1.ReportTarget
-	308, // 173: stentor.v1.Report.complaints:type_name -> stentor.v1.Complaint
-	309, // 174: stentor.v1.Report.resolution:type_name -> stentor.v1.Resolution
+	310, // 173: stentor.v1.Report.complaints:type_name -> stentor.v1.Complaint
+	311, // 174: stentor.v1.Report.resolution:type_name -> stentor.v1.Resolution
 	19,  // 175: stentor.v1.Report.state:type_name -> stentor.v1.ReportedState
-	427, // 176: stentor.v1.Report.message:type_name -> stentor.v1.Event
+	429, // 176: stentor.v1.Report.message:type_name -> stentor.v1.Event
 	18,  // 177: stentor.v1.ListReportsRequest.target:type_name -> stentor.v1.ReportTarget
 	17,  // 178: stentor.v1.ListReportsRequest.category:type_name -> stentor.v1.ReportCategory
-	310, // 179: stentor.v1.ListReportsResponse.reports:type_name -> stentor.v1.Report
-	310, // 180: stentor.v1.GetReportResponse.report:type_name -> stentor.v1.Report
-	427, // 181: stentor.v1.GetReportResponse.versions:type_name -> stentor.v1.Event
-	427, // 182: stentor.v1.GetReportResponse.context:type_name -> stentor.v1.Event
-	318, // 183: stentor.v1.ListAuditRecordsResponse.records:type_name -> stentor.v1.AuditRecord
+	312, // 179: stentor.v1.ListReportsResponse.reports:type_name -> stentor.v1.Report
+	312, // 180: stentor.v1.GetReportResponse.report:type_name -> stentor.v1.Report
+	429, // 181: stentor.v1.GetReportResponse.versions:type_name -> stentor.v1.Event
+	429, // 182: stentor.v1.GetReportResponse.context:type_name -> stentor.v1.Event
+	320, // 183: stentor.v1.ListAuditRecordsResponse.records:type_name -> stentor.v1.AuditRecord
 	20,  // 184: stentor.v1.CallState.mode:type_name -> stentor.v1.CallMode
-	324, // 185: stentor.v1.CallState.devices:type_name -> stentor.v1.CallDevice
-	323, // 186: stentor.v1.JoinCallResponse.call:type_name -> stentor.v1.CallState
-	328, // 187: stentor.v1.JoinCallResponse.ice_servers:type_name -> stentor.v1.IceServer
-	329, // 188: stentor.v1.JoinCallResponse.livekit:type_name -> stentor.v1.LiveKitAccess
-	323, // 189: stentor.v1.CallResponse.call:type_name -> stentor.v1.CallState
-	443, // 190: stentor.v1.CommitRequest.commit:type_name -> stentor.v1.CommitEvent
-	347, // 191: stentor.v1.ListGroupKeysResponse.users:type_name -> stentor.v1.UserKeys
-	348, // 192: stentor.v1.UserKeys.devices:type_name -> stentor.v1.DeviceKey
-	351, // 193: stentor.v1.ClaimKeyPackagesRequest.devices:type_name -> stentor.v1.DeviceKeyPackage
-	351, // 194: stentor.v1.ClaimKeyPackagesResponse.devices:type_name -> stentor.v1.DeviceKeyPackage
-	347, // 195: stentor.v1.GetKeysResponse.keys:type_name -> stentor.v1.UserKeys
-	348, // 196: stentor.v1.PublishKeysRequest.device:type_name -> stentor.v1.DeviceKey
-	362, // 197: stentor.v1.ListArchivePartsResponse.parts:type_name -> stentor.v1.ArchivePart
+	326, // 185: stentor.v1.CallState.devices:type_name -> stentor.v1.CallDevice
+	325, // 186: stentor.v1.JoinCallResponse.call:type_name -> stentor.v1.CallState
+	330, // 187: stentor.v1.JoinCallResponse.ice_servers:type_name -> stentor.v1.IceServer
+	331, // 188: stentor.v1.JoinCallResponse.livekit:type_name -> stentor.v1.LiveKitAccess
+	325, // 189: stentor.v1.CallResponse.call:type_name -> stentor.v1.CallState
+	445, // 190: stentor.v1.CommitRequest.commit:type_name -> stentor.v1.CommitEvent
+	349, // 191: stentor.v1.ListGroupKeysResponse.users:type_name -> stentor.v1.UserKeys
+	350, // 192: stentor.v1.UserKeys.devices:type_name -> stentor.v1.DeviceKey
+	353, // 193: stentor.v1.ClaimKeyPackagesRequest.devices:type_name -> stentor.v1.DeviceKeyPackage
+	353, // 194: stentor.v1.ClaimKeyPackagesResponse.devices:type_name -> stentor.v1.DeviceKeyPackage
+	349, // 195: stentor.v1.GetKeysResponse.keys:type_name -> stentor.v1.UserKeys
+	350, // 196: stentor.v1.PublishKeysRequest.device:type_name -> stentor.v1.DeviceKey
+	364, // 197: stentor.v1.ListArchivePartsResponse.parts:type_name -> stentor.v1.ArchivePart
 	21,  // 198: stentor.v1.Bot.scopes:type_name -> stentor.v1.BotScope
 	21,  // 199: stentor.v1.CreateBotRequest.scopes:type_name -> stentor.v1.BotScope
-	365, // 200: stentor.v1.BotWithToken.bot:type_name -> stentor.v1.Bot
-	365, // 201: stentor.v1.ListBotsResponse.bots:type_name -> stentor.v1.Bot
-	422, // 202: stentor.v1.ListBotsResponse.inboxes:type_name -> stentor.v1.ListBotsResponse.InboxesEntry
+	367, // 200: stentor.v1.BotWithToken.bot:type_name -> stentor.v1.Bot
+	367, // 201: stentor.v1.ListBotsResponse.bots:type_name -> stentor.v1.Bot
+	424, // 202: stentor.v1.ListBotsResponse.inboxes:type_name -> stentor.v1.ListBotsResponse.InboxesEntry
 	21,  // 203: stentor.v1.UpdateBotRequest.scopes:type_name -> stentor.v1.BotScope
-	380, // 204: stentor.v1.ListConversationBotsResponse.bots:type_name -> stentor.v1.ConversationBot
-	377, // 205: stentor.v1.ConversationBot.commands:type_name -> stentor.v1.BotCommand
-	365, // 206: stentor.v1.GetMeResponse.bot:type_name -> stentor.v1.Bot
-	377, // 207: stentor.v1.GetMeResponse.commands:type_name -> stentor.v1.BotCommand
-	376, // 208: stentor.v1.GetMeResponse.inbox:type_name -> stentor.v1.BotInbox
-	391, // 209: stentor.v1.GetUpdatesResponse.updates:type_name -> stentor.v1.BotUpdate
+	382, // 204: stentor.v1.ListConversationBotsResponse.bots:type_name -> stentor.v1.ConversationBot
+	379, // 205: stentor.v1.ConversationBot.commands:type_name -> stentor.v1.BotCommand
+	367, // 206: stentor.v1.GetMeResponse.bot:type_name -> stentor.v1.Bot
+	379, // 207: stentor.v1.GetMeResponse.commands:type_name -> stentor.v1.BotCommand
+	378, // 208: stentor.v1.GetMeResponse.inbox:type_name -> stentor.v1.BotInbox
+	393, // 209: stentor.v1.GetUpdatesResponse.updates:type_name -> stentor.v1.BotUpdate
 	22,  // 210: stentor.v1.BotUpdate.kind:type_name -> stentor.v1.BotUpdateKind
-	439, // 211: stentor.v1.BotUpdate.conversation_kind:type_name -> stentor.v1.ConversationKind
-	427, // 212: stentor.v1.BotUpdate.event:type_name -> stentor.v1.Event
-	427, // 213: stentor.v1.BotUpdate.about:type_name -> stentor.v1.Event
-	412, // 214: stentor.v1.BotUpdate.payment:type_name -> stentor.v1.Payment
-	216, // 215: stentor.v1.BotUpdate.files:type_name -> stentor.v1.File
-	423, // 216: stentor.v1.BotUpdate.names:type_name -> stentor.v1.BotUpdate.NamesEntry
-	377, // 217: stentor.v1.SetCommandsRequest.commands:type_name -> stentor.v1.BotCommand
-	395, // 218: stentor.v1.SetBotWebhookRequest.allowed_updates:type_name -> stentor.v1.AllowedUpdates
-	405, // 219: stentor.v1.GetCardsResponse.cards:type_name -> stentor.v1.CardState
-	406, // 220: stentor.v1.CardState.tasks:type_name -> stentor.v1.TaskState
-	407, // 221: stentor.v1.CardState.attendees:type_name -> stentor.v1.Attendee
-	444, // 222: stentor.v1.CardState.own:type_name -> stentor.v1.Attendance
-	444, // 223: stentor.v1.Attendee.attendance:type_name -> stentor.v1.Attendance
-	444, // 224: stentor.v1.RespondRequest.attendance:type_name -> stentor.v1.Attendance
-	445, // 225: stentor.v1.Payment.status:type_name -> stentor.v1.PaymentStatus
-	412, // 226: stentor.v1.CheckoutResponse.payment:type_name -> stentor.v1.Payment
-	412, // 227: stentor.v1.ListPaymentsResponse.payments:type_name -> stentor.v1.Payment
-	376, // 228: stentor.v1.ListBotsResponse.InboxesEntry.value:type_name -> stentor.v1.BotInbox
-	446, // 229: stentor.v1.retry:extendee -> google.protobuf.MethodOptions
-	446, // 230: stentor.v1.frame:extendee -> google.protobuf.MethodOptions
+	441, // 211: stentor.v1.BotUpdate.conversation_kind:type_name -> stentor.v1.ConversationKind
+	429, // 212: stentor.v1.BotUpdate.event:type_name -> stentor.v1.Event
+	429, // 213: stentor.v1.BotUpdate.about:type_name -> stentor.v1.Event
+	414, // 214: stentor.v1.BotUpdate.payment:type_name -> stentor.v1.Payment
+	218, // 215: stentor.v1.BotUpdate.files:type_name -> stentor.v1.File
+	425, // 216: stentor.v1.BotUpdate.names:type_name -> stentor.v1.BotUpdate.NamesEntry
+	379, // 217: stentor.v1.SetCommandsRequest.commands:type_name -> stentor.v1.BotCommand
+	397, // 218: stentor.v1.SetBotWebhookRequest.allowed_updates:type_name -> stentor.v1.AllowedUpdates
+	407, // 219: stentor.v1.GetCardsResponse.cards:type_name -> stentor.v1.CardState
+	408, // 220: stentor.v1.CardState.tasks:type_name -> stentor.v1.TaskState
+	409, // 221: stentor.v1.CardState.attendees:type_name -> stentor.v1.Attendee
+	446, // 222: stentor.v1.CardState.own:type_name -> stentor.v1.Attendance
+	446, // 223: stentor.v1.Attendee.attendance:type_name -> stentor.v1.Attendance
+	446, // 224: stentor.v1.RespondRequest.attendance:type_name -> stentor.v1.Attendance
+	447, // 225: stentor.v1.Payment.status:type_name -> stentor.v1.PaymentStatus
+	414, // 226: stentor.v1.CheckoutResponse.payment:type_name -> stentor.v1.Payment
+	414, // 227: stentor.v1.ListPaymentsResponse.payments:type_name -> stentor.v1.Payment
+	378, // 228: stentor.v1.ListBotsResponse.InboxesEntry.value:type_name -> stentor.v1.BotInbox
+	448, // 229: stentor.v1.retry:extendee -> google.protobuf.MethodOptions
+	448, // 230: stentor.v1.frame:extendee -> google.protobuf.MethodOptions
 	0,   // 231: stentor.v1.retry:type_name -> stentor.v1.Retry
-	447, // 232: stentor.v1.Conversations.Create:input_type -> stentor.v1.CreateRequest
-	448, // 233: stentor.v1.Conversations.AddParticipant:input_type -> stentor.v1.ParticipantRequest
-	448, // 234: stentor.v1.Conversations.RemoveParticipant:input_type -> stentor.v1.ParticipantRequest
-	448, // 235: stentor.v1.Conversations.ChangeRole:input_type -> stentor.v1.ParticipantRequest
-	192, // 236: stentor.v1.Conversations.ChangeParticipants:input_type -> stentor.v1.ChangeParticipantsRequest
-	196, // 237: stentor.v1.Conversations.ListPublic:input_type -> stentor.v1.ListPublicRequest
-	449, // 238: stentor.v1.Conversations.Show:input_type -> stentor.v1.ShowRequest
-	450, // 239: stentor.v1.Conversations.List:input_type -> stentor.v1.ListRequest
-	176, // 240: stentor.v1.Conversations.Inbox:input_type -> stentor.v1.InboxRequest
-	181, // 241: stentor.v1.Conversations.Delete:input_type -> stentor.v1.DeleteConversationRequest
-	183, // 242: stentor.v1.Conversations.Clear:input_type -> stentor.v1.ClearRequest
-	451, // 243: stentor.v1.Conversations.ListParticipants:input_type -> stentor.v1.ListParticipantsRequest
-	452, // 244: stentor.v1.Conversations.Update:input_type -> stentor.v1.UpdateRequest
-	205, // 245: stentor.v1.Conversations.SetAvatar:input_type -> stentor.v1.SetConversationAvatarRequest
-	208, // 246: stentor.v1.Conversations.GetAvatar:input_type -> stentor.v1.GetConversationAvatarRequest
-	453, // 247: stentor.v1.Conversations.SetPermissions:input_type -> stentor.v1.SetPermissionsRequest
-	454, // 248: stentor.v1.Conversations.Restrict:input_type -> stentor.v1.RestrictRequest
-	455, // 249: stentor.v1.Conversations.ListBans:input_type -> stentor.v1.ListBansRequest
-	456, // 250: stentor.v1.Conversations.CreateLink:input_type -> stentor.v1.CreateLinkRequest
-	457, // 251: stentor.v1.Conversations.ListLinks:input_type -> stentor.v1.ListLinksRequest
-	458, // 252: stentor.v1.Conversations.RevokeLink:input_type -> stentor.v1.RevokeLinkRequest
-	459, // 253: stentor.v1.Conversations.Join:input_type -> stentor.v1.JoinRequest
-	460, // 254: stentor.v1.Conversations.ListApplicants:input_type -> stentor.v1.ListApplicantsRequest
-	461, // 255: stentor.v1.Conversations.AnswerApplicant:input_type -> stentor.v1.AnswerApplicantRequest
-	164, // 256: stentor.v1.Conversations.AnswerInvitation:input_type -> stentor.v1.AnswerInvitationRequest
-	166, // 257: stentor.v1.Conversations.WithdrawInvitation:input_type -> stentor.v1.WithdrawInvitationRequest
-	168, // 258: stentor.v1.Conversations.ListInvited:input_type -> stentor.v1.ListInvitedRequest
-	171, // 259: stentor.v1.Conversations.AnswerMessageRequest:input_type -> stentor.v1.AnswerMessageRequestRequest
-	462, // 260: stentor.v1.Conversations.Explain:input_type -> stentor.v1.ExplainRequest
-	438, // 261: stentor.v1.Messages.Send:input_type -> stentor.v1.Send
-	438, // 262: stentor.v1.Messages.SendStream:input_type -> stentor.v1.Send
-	188, // 263: stentor.v1.Messages.SendBatch:input_type -> stentor.v1.SendBatchRequest
-	190, // 264: stentor.v1.Messages.DeleteBatch:input_type -> stentor.v1.DeleteBatchRequest
-	463, // 265: stentor.v1.Messages.React:input_type -> stentor.v1.ReactRequest
-	464, // 266: stentor.v1.Messages.Edit:input_type -> stentor.v1.EditRequest
-	465, // 267: stentor.v1.Messages.Delete:input_type -> stentor.v1.DeleteRequest
-	185, // 268: stentor.v1.Messages.DeleteForMe:input_type -> stentor.v1.DeleteForMeRequest
-	466, // 269: stentor.v1.Messages.Signal:input_type -> stentor.v1.Signal
-	467, // 270: stentor.v1.Messages.Pin:input_type -> stentor.v1.PinRequest
-	173, // 271: stentor.v1.Messages.ListPins:input_type -> stentor.v1.ListPinsRequest
-	468, // 272: stentor.v1.Messages.Vote:input_type -> stentor.v1.VoteRequest
-	469, // 273: stentor.v1.Messages.EndPoll:input_type -> stentor.v1.EndPollRequest
+	449, // 232: stentor.v1.Conversations.Create:input_type -> stentor.v1.CreateRequest
+	450, // 233: stentor.v1.Conversations.AddParticipant:input_type -> stentor.v1.ParticipantRequest
+	450, // 234: stentor.v1.Conversations.RemoveParticipant:input_type -> stentor.v1.ParticipantRequest
+	450, // 235: stentor.v1.Conversations.ChangeRole:input_type -> stentor.v1.ParticipantRequest
+	194, // 236: stentor.v1.Conversations.ChangeParticipants:input_type -> stentor.v1.ChangeParticipantsRequest
+	198, // 237: stentor.v1.Conversations.ListPublic:input_type -> stentor.v1.ListPublicRequest
+	451, // 238: stentor.v1.Conversations.Show:input_type -> stentor.v1.ShowRequest
+	452, // 239: stentor.v1.Conversations.List:input_type -> stentor.v1.ListRequest
+	178, // 240: stentor.v1.Conversations.Inbox:input_type -> stentor.v1.InboxRequest
+	183, // 241: stentor.v1.Conversations.Delete:input_type -> stentor.v1.DeleteConversationRequest
+	185, // 242: stentor.v1.Conversations.Clear:input_type -> stentor.v1.ClearRequest
+	453, // 243: stentor.v1.Conversations.ListParticipants:input_type -> stentor.v1.ListParticipantsRequest
+	454, // 244: stentor.v1.Conversations.Update:input_type -> stentor.v1.UpdateRequest
+	207, // 245: stentor.v1.Conversations.SetAvatar:input_type -> stentor.v1.SetConversationAvatarRequest
+	210, // 246: stentor.v1.Conversations.GetAvatar:input_type -> stentor.v1.GetConversationAvatarRequest
+	455, // 247: stentor.v1.Conversations.SetPermissions:input_type -> stentor.v1.SetPermissionsRequest
+	456, // 248: stentor.v1.Conversations.Restrict:input_type -> stentor.v1.RestrictRequest
+	457, // 249: stentor.v1.Conversations.ListBans:input_type -> stentor.v1.ListBansRequest
+	458, // 250: stentor.v1.Conversations.CreateLink:input_type -> stentor.v1.CreateLinkRequest
+	459, // 251: stentor.v1.Conversations.ListLinks:input_type -> stentor.v1.ListLinksRequest
+	460, // 252: stentor.v1.Conversations.RevokeLink:input_type -> stentor.v1.RevokeLinkRequest
+	461, // 253: stentor.v1.Conversations.Join:input_type -> stentor.v1.JoinRequest
+	462, // 254: stentor.v1.Conversations.ListApplicants:input_type -> stentor.v1.ListApplicantsRequest
+	463, // 255: stentor.v1.Conversations.AnswerApplicant:input_type -> stentor.v1.AnswerApplicantRequest
+	166, // 256: stentor.v1.Conversations.AnswerInvitation:input_type -> stentor.v1.AnswerInvitationRequest
+	168, // 257: stentor.v1.Conversations.WithdrawInvitation:input_type -> stentor.v1.WithdrawInvitationRequest
+	170, // 258: stentor.v1.Conversations.ListInvited:input_type -> stentor.v1.ListInvitedRequest
+	173, // 259: stentor.v1.Conversations.AnswerMessageRequest:input_type -> stentor.v1.AnswerMessageRequestRequest
+	464, // 260: stentor.v1.Conversations.Explain:input_type -> stentor.v1.ExplainRequest
+	440, // 261: stentor.v1.Messages.Send:input_type -> stentor.v1.Send
+	440, // 262: stentor.v1.Messages.SendStream:input_type -> stentor.v1.Send
+	190, // 263: stentor.v1.Messages.SendBatch:input_type -> stentor.v1.SendBatchRequest
+	192, // 264: stentor.v1.Messages.DeleteBatch:input_type -> stentor.v1.DeleteBatchRequest
+	465, // 265: stentor.v1.Messages.React:input_type -> stentor.v1.ReactRequest
+	466, // 266: stentor.v1.Messages.Edit:input_type -> stentor.v1.EditRequest
+	467, // 267: stentor.v1.Messages.Delete:input_type -> stentor.v1.DeleteRequest
+	187, // 268: stentor.v1.Messages.DeleteForMe:input_type -> stentor.v1.DeleteForMeRequest
+	468, // 269: stentor.v1.Messages.Signal:input_type -> stentor.v1.Signal
+	469, // 270: stentor.v1.Messages.Pin:input_type -> stentor.v1.PinRequest
+	175, // 271: stentor.v1.Messages.ListPins:input_type -> stentor.v1.ListPinsRequest
+	470, // 272: stentor.v1.Messages.Vote:input_type -> stentor.v1.VoteRequest
+	471, // 273: stentor.v1.Messages.EndPoll:input_type -> stentor.v1.EndPollRequest
 	24,  // 274: stentor.v1.Messages.ListReactions:input_type -> stentor.v1.ListReactionsRequest
-	470, // 275: stentor.v1.Messages.Schedule:input_type -> stentor.v1.ScheduleRequest
-	471, // 276: stentor.v1.Messages.Unschedule:input_type -> stentor.v1.UnscheduleRequest
-	472, // 277: stentor.v1.Messages.ListScheduled:input_type -> stentor.v1.ListScheduledRequest
-	473, // 278: stentor.v1.Messages.History:input_type -> stentor.v1.HistoryRequest
-	474, // 279: stentor.v1.Messages.ReadThread:input_type -> stentor.v1.ReadThreadRequest
-	475, // 280: stentor.v1.Messages.CountReceipts:input_type -> stentor.v1.CountReceiptsRequest
-	476, // 281: stentor.v1.Messages.GetSendState:input_type -> stentor.v1.SendStateRequest
+	472, // 275: stentor.v1.Messages.Schedule:input_type -> stentor.v1.ScheduleRequest
+	473, // 276: stentor.v1.Messages.Unschedule:input_type -> stentor.v1.UnscheduleRequest
+	474, // 277: stentor.v1.Messages.ListScheduled:input_type -> stentor.v1.ListScheduledRequest
+	475, // 278: stentor.v1.Messages.History:input_type -> stentor.v1.HistoryRequest
+	476, // 279: stentor.v1.Messages.ReadThread:input_type -> stentor.v1.ReadThreadRequest
+	477, // 280: stentor.v1.Messages.CountReceipts:input_type -> stentor.v1.CountReceiptsRequest
+	478, // 281: stentor.v1.Messages.GetSendState:input_type -> stentor.v1.SendStateRequest
 	27,  // 282: stentor.v1.Messages.Subscribe:input_type -> stentor.v1.SubscribeRequest
-	477, // 283: stentor.v1.Users.MoveCursors:input_type -> stentor.v1.MoveCursors
-	179, // 284: stentor.v1.Users.CountUnread:input_type -> stentor.v1.CountUnreadRequest
+	479, // 283: stentor.v1.Users.MoveCursors:input_type -> stentor.v1.MoveCursors
+	181, // 284: stentor.v1.Users.CountUnread:input_type -> stentor.v1.CountUnreadRequest
 	29,  // 285: stentor.v1.Users.ListDevices:input_type -> stentor.v1.ListDevicesRequest
 	34,  // 286: stentor.v1.Users.RemoveDevice:input_type -> stentor.v1.RemoveDeviceRequest
-	210, // 287: stentor.v1.Users.SignOut:input_type -> stentor.v1.SignOutRequest
-	212, // 288: stentor.v1.Users.CreateSignInCode:input_type -> stentor.v1.CreateSignInCodeRequest
+	212, // 287: stentor.v1.Users.SignOut:input_type -> stentor.v1.SignOutRequest
+	214, // 288: stentor.v1.Users.CreateSignInCode:input_type -> stentor.v1.CreateSignInCodeRequest
 	32,  // 289: stentor.v1.Users.CreateDevicePassword:input_type -> stentor.v1.CreateDevicePasswordRequest
-	478, // 290: stentor.v1.Users.UpdateProfile:input_type -> stentor.v1.UpdateProfileRequest
-	479, // 291: stentor.v1.Users.GetProfiles:input_type -> stentor.v1.GetProfilesRequest
-	202, // 292: stentor.v1.Users.WatchProfiles:input_type -> stentor.v1.WatchProfilesRequest
-	199, // 293: stentor.v1.Users.Search:input_type -> stentor.v1.SearchUsersRequest
-	204, // 294: stentor.v1.Users.SetAvatar:input_type -> stentor.v1.SetUserAvatarRequest
-	207, // 295: stentor.v1.Users.GetAvatar:input_type -> stentor.v1.GetUserAvatarRequest
-	480, // 296: stentor.v1.Users.SetView:input_type -> stentor.v1.SetViewRequest
-	154, // 297: stentor.v1.Users.RequestContact:input_type -> stentor.v1.RequestContactRequest
-	155, // 298: stentor.v1.Users.AnswerContact:input_type -> stentor.v1.AnswerContactRequest
-	156, // 299: stentor.v1.Users.RemoveContact:input_type -> stentor.v1.RemoveContactRequest
-	158, // 300: stentor.v1.Users.ListContacts:input_type -> stentor.v1.ListContactsRequest
-	161, // 301: stentor.v1.Users.ListInvitations:input_type -> stentor.v1.ListInvitationsRequest
-	481, // 302: stentor.v1.Users.Block:input_type -> stentor.v1.BlockRequest
-	482, // 303: stentor.v1.Users.ListBlocked:input_type -> stentor.v1.ListBlockedRequest
-	483, // 304: stentor.v1.Presence.Get:input_type -> stentor.v1.GetPresenceRequest
-	484, // 305: stentor.v1.Presence.Set:input_type -> stentor.v1.SetPresenceRequest
-	483, // 306: stentor.v1.Presence.Watch:input_type -> stentor.v1.GetPresenceRequest
+	480, // 290: stentor.v1.Users.UpdateProfile:input_type -> stentor.v1.UpdateProfileRequest
+	481, // 291: stentor.v1.Users.GetProfiles:input_type -> stentor.v1.GetProfilesRequest
+	204, // 292: stentor.v1.Users.WatchProfiles:input_type -> stentor.v1.WatchProfilesRequest
+	201, // 293: stentor.v1.Users.Search:input_type -> stentor.v1.SearchUsersRequest
+	206, // 294: stentor.v1.Users.SetAvatar:input_type -> stentor.v1.SetUserAvatarRequest
+	209, // 295: stentor.v1.Users.GetAvatar:input_type -> stentor.v1.GetUserAvatarRequest
+	482, // 296: stentor.v1.Users.SetView:input_type -> stentor.v1.SetViewRequest
+	156, // 297: stentor.v1.Users.RequestContact:input_type -> stentor.v1.RequestContactRequest
+	157, // 298: stentor.v1.Users.AnswerContact:input_type -> stentor.v1.AnswerContactRequest
+	158, // 299: stentor.v1.Users.RemoveContact:input_type -> stentor.v1.RemoveContactRequest
+	160, // 300: stentor.v1.Users.ListContacts:input_type -> stentor.v1.ListContactsRequest
+	163, // 301: stentor.v1.Users.ListInvitations:input_type -> stentor.v1.ListInvitationsRequest
+	483, // 302: stentor.v1.Users.Block:input_type -> stentor.v1.BlockRequest
+	484, // 303: stentor.v1.Users.ListBlocked:input_type -> stentor.v1.ListBlockedRequest
+	485, // 304: stentor.v1.Presence.Get:input_type -> stentor.v1.GetPresenceRequest
+	486, // 305: stentor.v1.Presence.Set:input_type -> stentor.v1.SetPresenceRequest
+	485, // 306: stentor.v1.Presence.Watch:input_type -> stentor.v1.GetPresenceRequest
 	36,  // 307: stentor.v1.Gateways.Locate:input_type -> stentor.v1.LocateRequest
-	214, // 308: stentor.v1.Gateways.RedeemSignInCode:input_type -> stentor.v1.RedeemSignInCodeRequest
-	109, // 309: stentor.v1.Admin.Status:input_type -> stentor.v1.StatusRequest
-	118, // 310: stentor.v1.Admin.Shards:input_type -> stentor.v1.ShardsRequest
-	116, // 311: stentor.v1.Admin.Cordon:input_type -> stentor.v1.CordonRequest
-	120, // 312: stentor.v1.Admin.TransferLeader:input_type -> stentor.v1.TransferLeaderRequest
-	122, // 313: stentor.v1.Admin.VerifyLocal:input_type -> stentor.v1.VerifyLocalRequest
-	123, // 314: stentor.v1.Admin.Scrub:input_type -> stentor.v1.ScrubRequest
+	216, // 308: stentor.v1.Gateways.RedeemSignInCode:input_type -> stentor.v1.RedeemSignInCodeRequest
+	111, // 309: stentor.v1.Admin.Status:input_type -> stentor.v1.StatusRequest
+	120, // 310: stentor.v1.Admin.Shards:input_type -> stentor.v1.ShardsRequest
+	118, // 311: stentor.v1.Admin.Cordon:input_type -> stentor.v1.CordonRequest
+	122, // 312: stentor.v1.Admin.TransferLeader:input_type -> stentor.v1.TransferLeaderRequest
+	124, // 313: stentor.v1.Admin.VerifyLocal:input_type -> stentor.v1.VerifyLocalRequest
+	125, // 314: stentor.v1.Admin.Scrub:input_type -> stentor.v1.ScrubRequest
 	96,  // 315: stentor.v1.Admin.Upgrade:input_type -> stentor.v1.UpgradeRequest
 	99,  // 316: stentor.v1.Admin.ListApps:input_type -> stentor.v1.ListAppsRequest
 	101, // 317: stentor.v1.Admin.PutApp:input_type -> stentor.v1.PutAppRequest
-	103, // 318: stentor.v1.Admin.RemoveApp:input_type -> stentor.v1.RemoveAppRequest
-	105, // 319: stentor.v1.Admin.Revoke:input_type -> stentor.v1.RevokeRequest
-	94,  // 320: stentor.v1.Admin.RotateGossipKey:input_type -> stentor.v1.RotateGossipKeyRequest
-	78,  // 321: stentor.v1.Admin.Rebalance:input_type -> stentor.v1.RebalanceRequest
-	81,  // 322: stentor.v1.Admin.MoveReplica:input_type -> stentor.v1.MoveReplicaRequest
-	83,  // 323: stentor.v1.Admin.SplitShard:input_type -> stentor.v1.SplitShardRequest
-	87,  // 324: stentor.v1.Admin.GetAutoSplit:input_type -> stentor.v1.GetAutoSplitRequest
-	88,  // 325: stentor.v1.Admin.SetAutoSplit:input_type -> stentor.v1.SetAutoSplitRequest
-	89,  // 326: stentor.v1.Admin.ChangeBroker:input_type -> stentor.v1.ChangeBrokerRequest
-	91,  // 327: stentor.v1.Admin.Rescue:input_type -> stentor.v1.RescueRequest
-	57,  // 328: stentor.v1.Admin.ReadShard:input_type -> stentor.v1.ReadShardRequest
-	64,  // 329: stentor.v1.Admin.AppendImported:input_type -> stentor.v1.AppendImportedRequest
-	60,  // 330: stentor.v1.Admin.Restore:input_type -> stentor.v1.RestoreRequest
-	66,  // 331: stentor.v1.Admin.NoteBackup:input_type -> stentor.v1.NoteBackupRequest
-	69,  // 332: stentor.v1.Admin.GetBackupState:input_type -> stentor.v1.GetBackupStateRequest
-	74,  // 333: stentor.v1.Admin.SetRestoreState:input_type -> stentor.v1.SetRestoreStateRequest
-	76,  // 334: stentor.v1.Admin.RestoreSettings:input_type -> stentor.v1.RestoreSettingsRequest
-	51,  // 335: stentor.v1.Admin.Hold:input_type -> stentor.v1.HoldRequest
-	53,  // 336: stentor.v1.Admin.Retention:input_type -> stentor.v1.RetentionRequest
-	55,  // 337: stentor.v1.Admin.EraseUser:input_type -> stentor.v1.EraseUserRequest
-	39,  // 338: stentor.v1.Admin.Preview:input_type -> stentor.v1.PreviewRequest
-	41,  // 339: stentor.v1.Admin.FindConversations:input_type -> stentor.v1.FindConversationsRequest
-	43,  // 340: stentor.v1.Admin.InspectConversation:input_type -> stentor.v1.InspectConversationRequest
-	46,  // 341: stentor.v1.Admin.InspectUser:input_type -> stentor.v1.InspectUserRequest
-	138, // 342: stentor.v1.Admin.GetSafeguards:input_type -> stentor.v1.GetSafeguardsRequest
-	139, // 343: stentor.v1.Admin.SetSafeguards:input_type -> stentor.v1.SetSafeguardsRequest
-	140, // 344: stentor.v1.Admin.SuspendUser:input_type -> stentor.v1.SuspendUserRequest
-	143, // 345: stentor.v1.Admin.ListSuspensions:input_type -> stentor.v1.ListSuspensionsRequest
-	145, // 346: stentor.v1.Admin.ListUsers:input_type -> stentor.v1.ListUsersRequest
-	311, // 347: stentor.v1.Admin.ListReports:input_type -> stentor.v1.ListReportsRequest
-	313, // 348: stentor.v1.Admin.CountReports:input_type -> stentor.v1.CountReportsRequest
-	315, // 349: stentor.v1.Admin.GetReport:input_type -> stentor.v1.GetReportRequest
-	317, // 350: stentor.v1.Admin.ResolveReport:input_type -> stentor.v1.ResolveReportRequest
-	319, // 351: stentor.v1.Admin.ListAuditRecords:input_type -> stentor.v1.ListAuditRecordsRequest
-	321, // 352: stentor.v1.Admin.SetAuditRetention:input_type -> stentor.v1.SetAuditRetentionRequest
-	148, // 353: stentor.v1.Admin.GetHold:input_type -> stentor.v1.GetHoldRequest
-	130, // 354: stentor.v1.Admin.GetAppConfig:input_type -> stentor.v1.GetAppConfigRequest
-	131, // 355: stentor.v1.Admin.SetAppConfig:input_type -> stentor.v1.SetAppConfigRequest
-	282, // 356: stentor.v1.Admin.GetPushProviders:input_type -> stentor.v1.GetPushProvidersRequest
-	283, // 357: stentor.v1.Admin.SetPushProviders:input_type -> stentor.v1.SetPushProvidersRequest
-	279, // 358: stentor.v1.Admin.GetPushDelivery:input_type -> stentor.v1.GetPushDeliveryRequest
-	280, // 359: stentor.v1.Admin.SetPushDelivery:input_type -> stentor.v1.SetPushDeliveryRequest
-	299, // 360: stentor.v1.Admin.GetContentChecks:input_type -> stentor.v1.GetContentChecksRequest
-	302, // 361: stentor.v1.Admin.PutWordFilter:input_type -> stentor.v1.PutWordFilterRequest
-	304, // 362: stentor.v1.Admin.SetSendHook:input_type -> stentor.v1.SetSendHookRequest
-	241, // 363: stentor.v1.Admin.CreateWebhook:input_type -> stentor.v1.CreateWebhookRequest
-	243, // 364: stentor.v1.Admin.ListWebhooks:input_type -> stentor.v1.ListWebhooksRequest
-	245, // 365: stentor.v1.Admin.UpdateWebhook:input_type -> stentor.v1.UpdateWebhookRequest
-	246, // 366: stentor.v1.Admin.RemoveWebhook:input_type -> stentor.v1.RemoveWebhookRequest
-	248, // 367: stentor.v1.Admin.RotateWebhookSecret:input_type -> stentor.v1.RotateWebhookSecretRequest
-	249, // 368: stentor.v1.Admin.TestWebhook:input_type -> stentor.v1.TestWebhookRequest
-	252, // 369: stentor.v1.Admin.ListDeadLetters:input_type -> stentor.v1.ListDeadLettersRequest
-	254, // 370: stentor.v1.Admin.ResolveDeadLetters:input_type -> stentor.v1.ResolveDeadLettersRequest
-	257, // 371: stentor.v1.Admin.GetKafkaSink:input_type -> stentor.v1.GetKafkaSinkRequest
-	259, // 372: stentor.v1.Admin.SetKafkaSink:input_type -> stentor.v1.SetKafkaSinkRequest
-	152, // 373: stentor.v1.Admin.GetAppUsage:input_type -> stentor.v1.GetAppUsageRequest
-	49,  // 374: stentor.v1.Admin.ListConnected:input_type -> stentor.v1.ListConnectedRequest
-	295, // 375: stentor.v1.Admin.GetSearchStatus:input_type -> stentor.v1.GetSearchStatusRequest
-	297, // 376: stentor.v1.Admin.ChangeSearch:input_type -> stentor.v1.ChangeSearchRequest
-	366, // 377: stentor.v1.Admin.CreateBot:input_type -> stentor.v1.CreateBotRequest
-	368, // 378: stentor.v1.Admin.ListBots:input_type -> stentor.v1.ListBotsRequest
-	370, // 379: stentor.v1.Admin.UpdateBot:input_type -> stentor.v1.UpdateBotRequest
-	371, // 380: stentor.v1.Admin.ReplaceBotToken:input_type -> stentor.v1.ReplaceBotTokenRequest
-	372, // 381: stentor.v1.Admin.RemoveBot:input_type -> stentor.v1.RemoveBotRequest
-	374, // 382: stentor.v1.Admin.GetBotAddress:input_type -> stentor.v1.GetBotAddressRequest
-	418, // 383: stentor.v1.Admin.SetPaymentProvider:input_type -> stentor.v1.SetPaymentProviderRequest
-	419, // 384: stentor.v1.Admin.GetPaymentProvider:input_type -> stentor.v1.GetPaymentProviderRequest
-	218, // 385: stentor.v1.Files.Get:input_type -> stentor.v1.GetFilesRequest
-	220, // 386: stentor.v1.Files.List:input_type -> stentor.v1.ListFilesRequest
-	222, // 387: stentor.v1.Files.Copy:input_type -> stentor.v1.CopyFileRequest
-	224, // 388: stentor.v1.Feed.CreateGroup:input_type -> stentor.v1.GroupTokenRequest
-	224, // 389: stentor.v1.Feed.ReplaceToken:input_type -> stentor.v1.GroupTokenRequest
-	226, // 390: stentor.v1.Feed.ListGroups:input_type -> stentor.v1.ListGroupsRequest
-	229, // 391: stentor.v1.Feed.ResetGroup:input_type -> stentor.v1.ResetGroupRequest
-	231, // 392: stentor.v1.Feed.DeleteGroup:input_type -> stentor.v1.DeleteGroupRequest
-	233, // 393: stentor.v1.Feed.Pull:input_type -> stentor.v1.PullRequest
-	235, // 394: stentor.v1.Feed.Ack:input_type -> stentor.v1.AckRequest
-	266, // 395: stentor.v1.Push.GetKey:input_type -> stentor.v1.GetPushKeyRequest
-	268, // 396: stentor.v1.Push.Register:input_type -> stentor.v1.RegisterPushRequest
-	269, // 397: stentor.v1.Push.Unregister:input_type -> stentor.v1.UnregisterPushRequest
-	270, // 398: stentor.v1.Push.GetSettings:input_type -> stentor.v1.GetPushSettingsRequest
-	271, // 399: stentor.v1.Push.SetPreferences:input_type -> stentor.v1.SetPushPreferencesRequest
-	272, // 400: stentor.v1.Push.Explain:input_type -> stentor.v1.ExplainPushRequest
-	276, // 401: stentor.v1.Push.Test:input_type -> stentor.v1.TestPushRequest
-	291, // 402: stentor.v1.Search.Messages:input_type -> stentor.v1.SearchRequest
-	306, // 403: stentor.v1.Moderation.Report:input_type -> stentor.v1.ReportRequest
-	325, // 404: stentor.v1.Calls.Start:input_type -> stentor.v1.StartCallRequest
-	326, // 405: stentor.v1.Calls.Join:input_type -> stentor.v1.JoinCallRequest
-	330, // 406: stentor.v1.Calls.Decline:input_type -> stentor.v1.DeclineCallRequest
-	331, // 407: stentor.v1.Calls.Leave:input_type -> stentor.v1.LeaveCallRequest
-	332, // 408: stentor.v1.Calls.End:input_type -> stentor.v1.EndCallRequest
-	333, // 409: stentor.v1.Calls.Renew:input_type -> stentor.v1.RenewCallRequest
-	334, // 410: stentor.v1.Calls.Get:input_type -> stentor.v1.GetCallRequest
-	336, // 411: stentor.v1.Encryption.Enable:input_type -> stentor.v1.EnableEncryptionRequest
-	337, // 412: stentor.v1.Encryption.Commit:input_type -> stentor.v1.CommitRequest
-	339, // 413: stentor.v1.Encryption.Annotate:input_type -> stentor.v1.AnnotateRequest
-	340, // 414: stentor.v1.Encryption.GetGroup:input_type -> stentor.v1.GetGroupRequest
-	342, // 415: stentor.v1.Encryption.GetWelcome:input_type -> stentor.v1.WelcomeRequest
-	342, // 416: stentor.v1.Encryption.ConfirmWelcome:input_type -> stentor.v1.WelcomeRequest
-	345, // 417: stentor.v1.Encryption.ListGroupKeys:input_type -> stentor.v1.ListGroupKeysRequest
-	349, // 418: stentor.v1.Encryption.ClaimKeyPackages:input_type -> stentor.v1.ClaimKeyPackagesRequest
-	352, // 419: stentor.v1.Encryption.GetKeys:input_type -> stentor.v1.GetKeysRequest
-	354, // 420: stentor.v1.Encryption.PublishKeys:input_type -> stentor.v1.PublishKeysRequest
-	356, // 421: stentor.v1.Encryption.ShareSecrets:input_type -> stentor.v1.ShareSecretsRequest
-	358, // 422: stentor.v1.Encryption.PutArchivePart:input_type -> stentor.v1.PutArchivePartRequest
-	360, // 423: stentor.v1.Encryption.ListArchiveParts:input_type -> stentor.v1.ListArchivePartsRequest
-	363, // 424: stentor.v1.Encryption.GetArchivePart:input_type -> stentor.v1.GetArchivePartRequest
-	378, // 425: stentor.v1.Bots.ListInConversation:input_type -> stentor.v1.ListConversationBotsRequest
-	381, // 426: stentor.v1.Bots.PressButton:input_type -> stentor.v1.PressButtonRequest
-	382, // 427: stentor.v1.Bots.Invoke:input_type -> stentor.v1.InvokeRequest
-	384, // 428: stentor.v1.Bots.LaunchMiniApp:input_type -> stentor.v1.LaunchMiniAppRequest
-	386, // 429: stentor.v1.Bots.SendMiniAppResult:input_type -> stentor.v1.MiniAppResultRequest
-	387, // 430: stentor.v1.Bots.GetMe:input_type -> stentor.v1.GetMeRequest
-	389, // 431: stentor.v1.Bots.GetUpdates:input_type -> stentor.v1.GetUpdatesRequest
-	392, // 432: stentor.v1.Bots.SetCommands:input_type -> stentor.v1.SetCommandsRequest
-	394, // 433: stentor.v1.Bots.SetWebhook:input_type -> stentor.v1.SetBotWebhookRequest
-	397, // 434: stentor.v1.Bots.Answer:input_type -> stentor.v1.BotAnswerRequest
-	399, // 435: stentor.v1.Bots.StreamText:input_type -> stentor.v1.StreamTextRequest
-	401, // 436: stentor.v1.Bots.ResolveNumber:input_type -> stentor.v1.ResolveNumberRequest
-	403, // 437: stentor.v1.Cards.Get:input_type -> stentor.v1.GetCardsRequest
-	408, // 438: stentor.v1.Cards.ChangeTask:input_type -> stentor.v1.ChangeTaskRequest
-	409, // 439: stentor.v1.Cards.Respond:input_type -> stentor.v1.RespondRequest
-	410, // 440: stentor.v1.Cards.GetCalendarFile:input_type -> stentor.v1.GetCalendarFileRequest
-	413, // 441: stentor.v1.Payments.Checkout:input_type -> stentor.v1.CheckoutRequest
-	415, // 442: stentor.v1.Payments.Confirm:input_type -> stentor.v1.ConfirmCheckoutRequest
-	416, // 443: stentor.v1.Payments.List:input_type -> stentor.v1.ListPaymentsRequest
-	485, // 444: stentor.v1.Conversations.Create:output_type -> stentor.v1.CreateResponse
-	486, // 445: stentor.v1.Conversations.AddParticipant:output_type -> stentor.v1.ParticipantResponse
-	486, // 446: stentor.v1.Conversations.RemoveParticipant:output_type -> stentor.v1.ParticipantResponse
-	486, // 447: stentor.v1.Conversations.ChangeRole:output_type -> stentor.v1.ParticipantResponse
-	194, // 448: stentor.v1.Conversations.ChangeParticipants:output_type -> stentor.v1.BatchResponse
-	197, // 449: stentor.v1.Conversations.ListPublic:output_type -> stentor.v1.ListPublicResponse
-	434, // 450: stentor.v1.Conversations.Show:output_type -> stentor.v1.Conversation
-	487, // 451: stentor.v1.Conversations.List:output_type -> stentor.v1.ListResponse
-	177, // 452: stentor.v1.Conversations.Inbox:output_type -> stentor.v1.InboxResponse
-	182, // 453: stentor.v1.Conversations.Delete:output_type -> stentor.v1.DeleteConversationResponse
-	184, // 454: stentor.v1.Conversations.Clear:output_type -> stentor.v1.ClearResponse
-	488, // 455: stentor.v1.Conversations.ListParticipants:output_type -> stentor.v1.ListParticipantsResponse
-	489, // 456: stentor.v1.Conversations.Update:output_type -> stentor.v1.UpdateResponse
-	206, // 457: stentor.v1.Conversations.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
-	209, // 458: stentor.v1.Conversations.GetAvatar:output_type -> stentor.v1.Avatar
-	489, // 459: stentor.v1.Conversations.SetPermissions:output_type -> stentor.v1.UpdateResponse
-	489, // 460: stentor.v1.Conversations.Restrict:output_type -> stentor.v1.UpdateResponse
-	490, // 461: stentor.v1.Conversations.ListBans:output_type -> stentor.v1.ListBansResponse
-	491, // 462: stentor.v1.Conversations.CreateLink:output_type -> stentor.v1.CreateLinkResponse
-	492, // 463: stentor.v1.Conversations.ListLinks:output_type -> stentor.v1.ListLinksResponse
-	489, // 464: stentor.v1.Conversations.RevokeLink:output_type -> stentor.v1.UpdateResponse
-	493, // 465: stentor.v1.Conversations.Join:output_type -> stentor.v1.JoinResponse
-	494, // 466: stentor.v1.Conversations.ListApplicants:output_type -> stentor.v1.ListApplicantsResponse
-	489, // 467: stentor.v1.Conversations.AnswerApplicant:output_type -> stentor.v1.UpdateResponse
-	165, // 468: stentor.v1.Conversations.AnswerInvitation:output_type -> stentor.v1.AnswerInvitationResponse
-	167, // 469: stentor.v1.Conversations.WithdrawInvitation:output_type -> stentor.v1.WithdrawInvitationResponse
-	169, // 470: stentor.v1.Conversations.ListInvited:output_type -> stentor.v1.ListInvitedResponse
-	172, // 471: stentor.v1.Conversations.AnswerMessageRequest:output_type -> stentor.v1.AnswerMessageRequestResponse
-	495, // 472: stentor.v1.Conversations.Explain:output_type -> stentor.v1.ExplainResponse
-	424, // 473: stentor.v1.Messages.Send:output_type -> stentor.v1.Sent
-	23,  // 474: stentor.v1.Messages.SendStream:output_type -> stentor.v1.SendAnswer
-	194, // 475: stentor.v1.Messages.SendBatch:output_type -> stentor.v1.BatchResponse
-	194, // 476: stentor.v1.Messages.DeleteBatch:output_type -> stentor.v1.BatchResponse
-	496, // 477: stentor.v1.Messages.React:output_type -> stentor.v1.RelateResponse
-	496, // 478: stentor.v1.Messages.Edit:output_type -> stentor.v1.RelateResponse
-	496, // 479: stentor.v1.Messages.Delete:output_type -> stentor.v1.RelateResponse
-	186, // 480: stentor.v1.Messages.DeleteForMe:output_type -> stentor.v1.DeleteForMeResponse
-	187, // 481: stentor.v1.Messages.Signal:output_type -> stentor.v1.SignalResponse
-	496, // 482: stentor.v1.Messages.Pin:output_type -> stentor.v1.RelateResponse
-	174, // 483: stentor.v1.Messages.ListPins:output_type -> stentor.v1.ListPinsResponse
-	496, // 484: stentor.v1.Messages.Vote:output_type -> stentor.v1.RelateResponse
-	496, // 485: stentor.v1.Messages.EndPoll:output_type -> stentor.v1.RelateResponse
-	25,  // 486: stentor.v1.Messages.ListReactions:output_type -> stentor.v1.ListReactionsResponse
-	497, // 487: stentor.v1.Messages.Schedule:output_type -> stentor.v1.ScheduleResponse
-	498, // 488: stentor.v1.Messages.Unschedule:output_type -> stentor.v1.UnscheduleResponse
-	499, // 489: stentor.v1.Messages.ListScheduled:output_type -> stentor.v1.ListScheduledResponse
-	500, // 490: stentor.v1.Messages.History:output_type -> stentor.v1.HistoryResponse
-	501, // 491: stentor.v1.Messages.ReadThread:output_type -> stentor.v1.ReadThreadResponse
-	502, // 492: stentor.v1.Messages.CountReceipts:output_type -> stentor.v1.CountReceiptsResponse
-	503, // 493: stentor.v1.Messages.GetSendState:output_type -> stentor.v1.SendStateResponse
-	28,  // 494: stentor.v1.Messages.Subscribe:output_type -> stentor.v1.SubscribeResponse
-	504, // 495: stentor.v1.Users.MoveCursors:output_type -> stentor.v1.CursorsMoved
-	180, // 496: stentor.v1.Users.CountUnread:output_type -> stentor.v1.UnreadTotal
-	30,  // 497: stentor.v1.Users.ListDevices:output_type -> stentor.v1.ListDevicesResponse
-	35,  // 498: stentor.v1.Users.RemoveDevice:output_type -> stentor.v1.RemoveDeviceResponse
-	211, // 499: stentor.v1.Users.SignOut:output_type -> stentor.v1.SignOutResponse
-	213, // 500: stentor.v1.Users.CreateSignInCode:output_type -> stentor.v1.CreateSignInCodeResponse
-	33,  // 501: stentor.v1.Users.CreateDevicePassword:output_type -> stentor.v1.CreateDevicePasswordResponse
-	505, // 502: stentor.v1.Users.UpdateProfile:output_type -> stentor.v1.UpdateProfileResponse
-	506, // 503: stentor.v1.Users.GetProfiles:output_type -> stentor.v1.GetProfilesResponse
-	203, // 504: stentor.v1.Users.WatchProfiles:output_type -> stentor.v1.WatchProfilesResponse
-	200, // 505: stentor.v1.Users.Search:output_type -> stentor.v1.SearchUsersResponse
-	206, // 506: stentor.v1.Users.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
-	209, // 507: stentor.v1.Users.GetAvatar:output_type -> stentor.v1.Avatar
-	507, // 508: stentor.v1.Users.SetView:output_type -> stentor.v1.SetViewResponse
-	157, // 509: stentor.v1.Users.RequestContact:output_type -> stentor.v1.ContactResponse
-	157, // 510: stentor.v1.Users.AnswerContact:output_type -> stentor.v1.ContactResponse
-	157, // 511: stentor.v1.Users.RemoveContact:output_type -> stentor.v1.ContactResponse
-	159, // 512: stentor.v1.Users.ListContacts:output_type -> stentor.v1.ListContactsResponse
-	162, // 513: stentor.v1.Users.ListInvitations:output_type -> stentor.v1.ListInvitationsResponse
-	508, // 514: stentor.v1.Users.Block:output_type -> stentor.v1.BlockResponse
-	509, // 515: stentor.v1.Users.ListBlocked:output_type -> stentor.v1.ListBlockedResponse
-	510, // 516: stentor.v1.Presence.Get:output_type -> stentor.v1.GetPresenceResponse
-	511, // 517: stentor.v1.Presence.Set:output_type -> stentor.v1.SetPresenceResponse
-	510, // 518: stentor.v1.Presence.Watch:output_type -> stentor.v1.GetPresenceResponse
-	37,  // 519: stentor.v1.Gateways.Locate:output_type -> stentor.v1.LocateResponse
-	215, // 520: stentor.v1.Gateways.RedeemSignInCode:output_type -> stentor.v1.RedeemSignInCodeResponse
-	114, // 521: stentor.v1.Admin.Status:output_type -> stentor.v1.StatusResponse
-	119, // 522: stentor.v1.Admin.Shards:output_type -> stentor.v1.ShardsResponse
-	117, // 523: stentor.v1.Admin.Cordon:output_type -> stentor.v1.CordonResponse
-	121, // 524: stentor.v1.Admin.TransferLeader:output_type -> stentor.v1.TransferLeaderResponse
-	129, // 525: stentor.v1.Admin.VerifyLocal:output_type -> stentor.v1.VerifyLocalResponse
-	124, // 526: stentor.v1.Admin.Scrub:output_type -> stentor.v1.ScrubResponse
-	97,  // 527: stentor.v1.Admin.Upgrade:output_type -> stentor.v1.UpgradeResponse
-	100, // 528: stentor.v1.Admin.ListApps:output_type -> stentor.v1.ListAppsResponse
-	102, // 529: stentor.v1.Admin.PutApp:output_type -> stentor.v1.PutAppResponse
-	104, // 530: stentor.v1.Admin.RemoveApp:output_type -> stentor.v1.RemoveAppResponse
-	106, // 531: stentor.v1.Admin.Revoke:output_type -> stentor.v1.RevokeResponse
-	95,  // 532: stentor.v1.Admin.RotateGossipKey:output_type -> stentor.v1.RotateGossipKeyResponse
-	79,  // 533: stentor.v1.Admin.Rebalance:output_type -> stentor.v1.RebalanceResponse
-	82,  // 534: stentor.v1.Admin.MoveReplica:output_type -> stentor.v1.MoveReplicaResponse
-	84,  // 535: stentor.v1.Admin.SplitShard:output_type -> stentor.v1.SplitShardResponse
-	86,  // 536: stentor.v1.Admin.GetAutoSplit:output_type -> stentor.v1.AutoSplit
-	86,  // 537: stentor.v1.Admin.SetAutoSplit:output_type -> stentor.v1.AutoSplit
-	90,  // 538: stentor.v1.Admin.ChangeBroker:output_type -> stentor.v1.ChangeBrokerResponse
-	92,  // 539: stentor.v1.Admin.Rescue:output_type -> stentor.v1.RescueResponse
-	58,  // 540: stentor.v1.Admin.ReadShard:output_type -> stentor.v1.ReadShardResponse
-	65,  // 541: stentor.v1.Admin.AppendImported:output_type -> stentor.v1.AppendImportedResponse
-	63,  // 542: stentor.v1.Admin.Restore:output_type -> stentor.v1.RestoreResponse
-	67,  // 543: stentor.v1.Admin.NoteBackup:output_type -> stentor.v1.NoteBackupResponse
-	70,  // 544: stentor.v1.Admin.GetBackupState:output_type -> stentor.v1.GetBackupStateResponse
-	75,  // 545: stentor.v1.Admin.SetRestoreState:output_type -> stentor.v1.SetRestoreStateResponse
-	77,  // 546: stentor.v1.Admin.RestoreSettings:output_type -> stentor.v1.RestoreSettingsResponse
-	52,  // 547: stentor.v1.Admin.Hold:output_type -> stentor.v1.HoldResponse
-	54,  // 548: stentor.v1.Admin.Retention:output_type -> stentor.v1.RetentionResponse
-	56,  // 549: stentor.v1.Admin.EraseUser:output_type -> stentor.v1.EraseUserResponse
-	40,  // 550: stentor.v1.Admin.Preview:output_type -> stentor.v1.PreviewResponse
-	42,  // 551: stentor.v1.Admin.FindConversations:output_type -> stentor.v1.FindConversationsResponse
-	44,  // 552: stentor.v1.Admin.InspectConversation:output_type -> stentor.v1.InspectConversationResponse
-	47,  // 553: stentor.v1.Admin.InspectUser:output_type -> stentor.v1.InspectUserResponse
-	137, // 554: stentor.v1.Admin.GetSafeguards:output_type -> stentor.v1.Safeguards
-	137, // 555: stentor.v1.Admin.SetSafeguards:output_type -> stentor.v1.Safeguards
-	141, // 556: stentor.v1.Admin.SuspendUser:output_type -> stentor.v1.SuspendUserResponse
-	144, // 557: stentor.v1.Admin.ListSuspensions:output_type -> stentor.v1.ListSuspensionsResponse
-	146, // 558: stentor.v1.Admin.ListUsers:output_type -> stentor.v1.ListUsersResponse
-	312, // 559: stentor.v1.Admin.ListReports:output_type -> stentor.v1.ListReportsResponse
-	314, // 560: stentor.v1.Admin.CountReports:output_type -> stentor.v1.CountReportsResponse
-	316, // 561: stentor.v1.Admin.GetReport:output_type -> stentor.v1.GetReportResponse
-	310, // 562: stentor.v1.Admin.ResolveReport:output_type -> stentor.v1.Report
-	320, // 563: stentor.v1.Admin.ListAuditRecords:output_type -> stentor.v1.ListAuditRecordsResponse
-	322, // 564: stentor.v1.Admin.SetAuditRetention:output_type -> stentor.v1.SetAuditRetentionResponse
-	149, // 565: stentor.v1.Admin.GetHold:output_type -> stentor.v1.GetHoldResponse
-	132, // 566: stentor.v1.Admin.GetAppConfig:output_type -> stentor.v1.AppConfig
-	132, // 567: stentor.v1.Admin.SetAppConfig:output_type -> stentor.v1.AppConfig
-	287, // 568: stentor.v1.Admin.GetPushProviders:output_type -> stentor.v1.PushProviders
-	287, // 569: stentor.v1.Admin.SetPushProviders:output_type -> stentor.v1.PushProviders
-	281, // 570: stentor.v1.Admin.GetPushDelivery:output_type -> stentor.v1.PushDelivery
-	281, // 571: stentor.v1.Admin.SetPushDelivery:output_type -> stentor.v1.PushDelivery
-	300, // 572: stentor.v1.Admin.GetContentChecks:output_type -> stentor.v1.ContentChecks
-	300, // 573: stentor.v1.Admin.PutWordFilter:output_type -> stentor.v1.ContentChecks
-	305, // 574: stentor.v1.Admin.SetSendHook:output_type -> stentor.v1.SetSendHookResponse
-	242, // 575: stentor.v1.Admin.CreateWebhook:output_type -> stentor.v1.WebhookWithSecret
-	244, // 576: stentor.v1.Admin.ListWebhooks:output_type -> stentor.v1.ListWebhooksResponse
-	239, // 577: stentor.v1.Admin.UpdateWebhook:output_type -> stentor.v1.Webhook
-	247, // 578: stentor.v1.Admin.RemoveWebhook:output_type -> stentor.v1.RemoveWebhookResponse
-	242, // 579: stentor.v1.Admin.RotateWebhookSecret:output_type -> stentor.v1.WebhookWithSecret
-	250, // 580: stentor.v1.Admin.TestWebhook:output_type -> stentor.v1.TestWebhookResponse
-	253, // 581: stentor.v1.Admin.ListDeadLetters:output_type -> stentor.v1.ListDeadLettersResponse
-	255, // 582: stentor.v1.Admin.ResolveDeadLetters:output_type -> stentor.v1.ResolveDeadLettersResponse
-	258, // 583: stentor.v1.Admin.GetKafkaSink:output_type -> stentor.v1.GetKafkaSinkResponse
-	260, // 584: stentor.v1.Admin.SetKafkaSink:output_type -> stentor.v1.SetKafkaSinkResponse
-	153, // 585: stentor.v1.Admin.GetAppUsage:output_type -> stentor.v1.AppUsage
-	50,  // 586: stentor.v1.Admin.ListConnected:output_type -> stentor.v1.ListConnectedResponse
-	296, // 587: stentor.v1.Admin.GetSearchStatus:output_type -> stentor.v1.SearchStatus
-	298, // 588: stentor.v1.Admin.ChangeSearch:output_type -> stentor.v1.ChangeSearchResponse
-	367, // 589: stentor.v1.Admin.CreateBot:output_type -> stentor.v1.BotWithToken
-	369, // 590: stentor.v1.Admin.ListBots:output_type -> stentor.v1.ListBotsResponse
-	365, // 591: stentor.v1.Admin.UpdateBot:output_type -> stentor.v1.Bot
-	367, // 592: stentor.v1.Admin.ReplaceBotToken:output_type -> stentor.v1.BotWithToken
-	373, // 593: stentor.v1.Admin.RemoveBot:output_type -> stentor.v1.RemoveBotResponse
-	375, // 594: stentor.v1.Admin.GetBotAddress:output_type -> stentor.v1.BotAddress
-	420, // 595: stentor.v1.Admin.SetPaymentProvider:output_type -> stentor.v1.PaymentProvider
-	420, // 596: stentor.v1.Admin.GetPaymentProvider:output_type -> stentor.v1.PaymentProvider
-	219, // 597: stentor.v1.Files.Get:output_type -> stentor.v1.GetFilesResponse
-	221, // 598: stentor.v1.Files.List:output_type -> stentor.v1.ListFilesResponse
-	216, // 599: stentor.v1.Files.Copy:output_type -> stentor.v1.File
-	225, // 600: stentor.v1.Feed.CreateGroup:output_type -> stentor.v1.GroupTokenResponse
-	225, // 601: stentor.v1.Feed.ReplaceToken:output_type -> stentor.v1.GroupTokenResponse
-	227, // 602: stentor.v1.Feed.ListGroups:output_type -> stentor.v1.ListGroupsResponse
-	230, // 603: stentor.v1.Feed.ResetGroup:output_type -> stentor.v1.ResetGroupResponse
-	232, // 604: stentor.v1.Feed.DeleteGroup:output_type -> stentor.v1.DeleteGroupResponse
-	234, // 605: stentor.v1.Feed.Pull:output_type -> stentor.v1.PullResponse
-	236, // 606: stentor.v1.Feed.Ack:output_type -> stentor.v1.AckResponse
-	267, // 607: stentor.v1.Push.GetKey:output_type -> stentor.v1.GetPushKeyResponse
-	264, // 608: stentor.v1.Push.Register:output_type -> stentor.v1.PushSettings
-	264, // 609: stentor.v1.Push.Unregister:output_type -> stentor.v1.PushSettings
-	264, // 610: stentor.v1.Push.GetSettings:output_type -> stentor.v1.PushSettings
-	264, // 611: stentor.v1.Push.SetPreferences:output_type -> stentor.v1.PushSettings
-	273, // 612: stentor.v1.Push.Explain:output_type -> stentor.v1.ExplainPushResponse
-	277, // 613: stentor.v1.Push.Test:output_type -> stentor.v1.TestPushResponse
-	292, // 614: stentor.v1.Search.Messages:output_type -> stentor.v1.SearchResponse
-	307, // 615: stentor.v1.Moderation.Report:output_type -> stentor.v1.ReportResponse
-	327, // 616: stentor.v1.Calls.Start:output_type -> stentor.v1.JoinCallResponse
-	327, // 617: stentor.v1.Calls.Join:output_type -> stentor.v1.JoinCallResponse
-	335, // 618: stentor.v1.Calls.Decline:output_type -> stentor.v1.CallResponse
-	335, // 619: stentor.v1.Calls.Leave:output_type -> stentor.v1.CallResponse
-	335, // 620: stentor.v1.Calls.End:output_type -> stentor.v1.CallResponse
-	327, // 621: stentor.v1.Calls.Renew:output_type -> stentor.v1.JoinCallResponse
-	335, // 622: stentor.v1.Calls.Get:output_type -> stentor.v1.CallResponse
-	489, // 623: stentor.v1.Encryption.Enable:output_type -> stentor.v1.UpdateResponse
-	338, // 624: stentor.v1.Encryption.Commit:output_type -> stentor.v1.CommitResponse
-	496, // 625: stentor.v1.Encryption.Annotate:output_type -> stentor.v1.RelateResponse
-	341, // 626: stentor.v1.Encryption.GetGroup:output_type -> stentor.v1.GetGroupResponse
-	343, // 627: stentor.v1.Encryption.GetWelcome:output_type -> stentor.v1.GetWelcomeResponse
-	344, // 628: stentor.v1.Encryption.ConfirmWelcome:output_type -> stentor.v1.ConfirmWelcomeResponse
-	346, // 629: stentor.v1.Encryption.ListGroupKeys:output_type -> stentor.v1.ListGroupKeysResponse
-	350, // 630: stentor.v1.Encryption.ClaimKeyPackages:output_type -> stentor.v1.ClaimKeyPackagesResponse
-	353, // 631: stentor.v1.Encryption.GetKeys:output_type -> stentor.v1.GetKeysResponse
-	355, // 632: stentor.v1.Encryption.PublishKeys:output_type -> stentor.v1.PublishKeysResponse
-	357, // 633: stentor.v1.Encryption.ShareSecrets:output_type -> stentor.v1.ShareSecretsResponse
-	359, // 634: stentor.v1.Encryption.PutArchivePart:output_type -> stentor.v1.PutArchivePartResponse
-	361, // 635: stentor.v1.Encryption.ListArchiveParts:output_type -> stentor.v1.ListArchivePartsResponse
-	364, // 636: stentor.v1.Encryption.GetArchivePart:output_type -> stentor.v1.GetArchivePartResponse
-	379, // 637: stentor.v1.Bots.ListInConversation:output_type -> stentor.v1.ListConversationBotsResponse
-	383, // 638: stentor.v1.Bots.PressButton:output_type -> stentor.v1.QueuedUpdate
-	383, // 639: stentor.v1.Bots.Invoke:output_type -> stentor.v1.QueuedUpdate
-	385, // 640: stentor.v1.Bots.LaunchMiniApp:output_type -> stentor.v1.LaunchMiniAppResponse
-	383, // 641: stentor.v1.Bots.SendMiniAppResult:output_type -> stentor.v1.QueuedUpdate
-	388, // 642: stentor.v1.Bots.GetMe:output_type -> stentor.v1.GetMeResponse
-	390, // 643: stentor.v1.Bots.GetUpdates:output_type -> stentor.v1.GetUpdatesResponse
-	393, // 644: stentor.v1.Bots.SetCommands:output_type -> stentor.v1.SetCommandsResponse
-	396, // 645: stentor.v1.Bots.SetWebhook:output_type -> stentor.v1.SetBotWebhookResponse
-	398, // 646: stentor.v1.Bots.Answer:output_type -> stentor.v1.BotAnswerResponse
-	400, // 647: stentor.v1.Bots.StreamText:output_type -> stentor.v1.StreamTextResponse
-	402, // 648: stentor.v1.Bots.ResolveNumber:output_type -> stentor.v1.ResolveNumberResponse
-	404, // 649: stentor.v1.Cards.Get:output_type -> stentor.v1.GetCardsResponse
-	496, // 650: stentor.v1.Cards.ChangeTask:output_type -> stentor.v1.RelateResponse
-	496, // 651: stentor.v1.Cards.Respond:output_type -> stentor.v1.RelateResponse
-	411, // 652: stentor.v1.Cards.GetCalendarFile:output_type -> stentor.v1.CalendarFile
-	414, // 653: stentor.v1.Payments.Checkout:output_type -> stentor.v1.CheckoutResponse
-	412, // 654: stentor.v1.Payments.Confirm:output_type -> stentor.v1.Payment
-	417, // 655: stentor.v1.Payments.List:output_type -> stentor.v1.ListPaymentsResponse
-	444, // [444:656] is the sub-list for method output_type
-	232, // [232:444] is the sub-list for method input_type
+	105, // 318: stentor.v1.Admin.RemoveApp:input_type -> stentor.v1.RemoveAppRequest
+	103, // 319: stentor.v1.Admin.FreezeApp:input_type -> stentor.v1.FreezeAppRequest
+	107, // 320: stentor.v1.Admin.Revoke:input_type -> stentor.v1.RevokeRequest
+	94,  // 321: stentor.v1.Admin.RotateGossipKey:input_type -> stentor.v1.RotateGossipKeyRequest
+	78,  // 322: stentor.v1.Admin.Rebalance:input_type -> stentor.v1.RebalanceRequest
+	81,  // 323: stentor.v1.Admin.MoveReplica:input_type -> stentor.v1.MoveReplicaRequest
+	83,  // 324: stentor.v1.Admin.SplitShard:input_type -> stentor.v1.SplitShardRequest
+	87,  // 325: stentor.v1.Admin.GetAutoSplit:input_type -> stentor.v1.GetAutoSplitRequest
+	88,  // 326: stentor.v1.Admin.SetAutoSplit:input_type -> stentor.v1.SetAutoSplitRequest
+	89,  // 327: stentor.v1.Admin.ChangeBroker:input_type -> stentor.v1.ChangeBrokerRequest
+	91,  // 328: stentor.v1.Admin.Rescue:input_type -> stentor.v1.RescueRequest
+	57,  // 329: stentor.v1.Admin.ReadShard:input_type -> stentor.v1.ReadShardRequest
+	64,  // 330: stentor.v1.Admin.AppendImported:input_type -> stentor.v1.AppendImportedRequest
+	60,  // 331: stentor.v1.Admin.Restore:input_type -> stentor.v1.RestoreRequest
+	66,  // 332: stentor.v1.Admin.NoteBackup:input_type -> stentor.v1.NoteBackupRequest
+	69,  // 333: stentor.v1.Admin.GetBackupState:input_type -> stentor.v1.GetBackupStateRequest
+	74,  // 334: stentor.v1.Admin.SetRestoreState:input_type -> stentor.v1.SetRestoreStateRequest
+	76,  // 335: stentor.v1.Admin.RestoreSettings:input_type -> stentor.v1.RestoreSettingsRequest
+	51,  // 336: stentor.v1.Admin.Hold:input_type -> stentor.v1.HoldRequest
+	53,  // 337: stentor.v1.Admin.Retention:input_type -> stentor.v1.RetentionRequest
+	55,  // 338: stentor.v1.Admin.EraseUser:input_type -> stentor.v1.EraseUserRequest
+	39,  // 339: stentor.v1.Admin.Preview:input_type -> stentor.v1.PreviewRequest
+	41,  // 340: stentor.v1.Admin.FindConversations:input_type -> stentor.v1.FindConversationsRequest
+	43,  // 341: stentor.v1.Admin.InspectConversation:input_type -> stentor.v1.InspectConversationRequest
+	46,  // 342: stentor.v1.Admin.InspectUser:input_type -> stentor.v1.InspectUserRequest
+	140, // 343: stentor.v1.Admin.GetSafeguards:input_type -> stentor.v1.GetSafeguardsRequest
+	141, // 344: stentor.v1.Admin.SetSafeguards:input_type -> stentor.v1.SetSafeguardsRequest
+	142, // 345: stentor.v1.Admin.SuspendUser:input_type -> stentor.v1.SuspendUserRequest
+	145, // 346: stentor.v1.Admin.ListSuspensions:input_type -> stentor.v1.ListSuspensionsRequest
+	147, // 347: stentor.v1.Admin.ListUsers:input_type -> stentor.v1.ListUsersRequest
+	313, // 348: stentor.v1.Admin.ListReports:input_type -> stentor.v1.ListReportsRequest
+	315, // 349: stentor.v1.Admin.CountReports:input_type -> stentor.v1.CountReportsRequest
+	317, // 350: stentor.v1.Admin.GetReport:input_type -> stentor.v1.GetReportRequest
+	319, // 351: stentor.v1.Admin.ResolveReport:input_type -> stentor.v1.ResolveReportRequest
+	321, // 352: stentor.v1.Admin.ListAuditRecords:input_type -> stentor.v1.ListAuditRecordsRequest
+	323, // 353: stentor.v1.Admin.SetAuditRetention:input_type -> stentor.v1.SetAuditRetentionRequest
+	150, // 354: stentor.v1.Admin.GetHold:input_type -> stentor.v1.GetHoldRequest
+	132, // 355: stentor.v1.Admin.GetAppConfig:input_type -> stentor.v1.GetAppConfigRequest
+	133, // 356: stentor.v1.Admin.SetAppConfig:input_type -> stentor.v1.SetAppConfigRequest
+	284, // 357: stentor.v1.Admin.GetPushProviders:input_type -> stentor.v1.GetPushProvidersRequest
+	285, // 358: stentor.v1.Admin.SetPushProviders:input_type -> stentor.v1.SetPushProvidersRequest
+	281, // 359: stentor.v1.Admin.GetPushDelivery:input_type -> stentor.v1.GetPushDeliveryRequest
+	282, // 360: stentor.v1.Admin.SetPushDelivery:input_type -> stentor.v1.SetPushDeliveryRequest
+	301, // 361: stentor.v1.Admin.GetContentChecks:input_type -> stentor.v1.GetContentChecksRequest
+	304, // 362: stentor.v1.Admin.PutWordFilter:input_type -> stentor.v1.PutWordFilterRequest
+	306, // 363: stentor.v1.Admin.SetSendHook:input_type -> stentor.v1.SetSendHookRequest
+	243, // 364: stentor.v1.Admin.CreateWebhook:input_type -> stentor.v1.CreateWebhookRequest
+	245, // 365: stentor.v1.Admin.ListWebhooks:input_type -> stentor.v1.ListWebhooksRequest
+	247, // 366: stentor.v1.Admin.UpdateWebhook:input_type -> stentor.v1.UpdateWebhookRequest
+	248, // 367: stentor.v1.Admin.RemoveWebhook:input_type -> stentor.v1.RemoveWebhookRequest
+	250, // 368: stentor.v1.Admin.RotateWebhookSecret:input_type -> stentor.v1.RotateWebhookSecretRequest
+	251, // 369: stentor.v1.Admin.TestWebhook:input_type -> stentor.v1.TestWebhookRequest
+	254, // 370: stentor.v1.Admin.ListDeadLetters:input_type -> stentor.v1.ListDeadLettersRequest
+	256, // 371: stentor.v1.Admin.ResolveDeadLetters:input_type -> stentor.v1.ResolveDeadLettersRequest
+	259, // 372: stentor.v1.Admin.GetKafkaSink:input_type -> stentor.v1.GetKafkaSinkRequest
+	261, // 373: stentor.v1.Admin.SetKafkaSink:input_type -> stentor.v1.SetKafkaSinkRequest
+	154, // 374: stentor.v1.Admin.GetAppUsage:input_type -> stentor.v1.GetAppUsageRequest
+	49,  // 375: stentor.v1.Admin.ListConnected:input_type -> stentor.v1.ListConnectedRequest
+	297, // 376: stentor.v1.Admin.GetSearchStatus:input_type -> stentor.v1.GetSearchStatusRequest
+	299, // 377: stentor.v1.Admin.ChangeSearch:input_type -> stentor.v1.ChangeSearchRequest
+	368, // 378: stentor.v1.Admin.CreateBot:input_type -> stentor.v1.CreateBotRequest
+	370, // 379: stentor.v1.Admin.ListBots:input_type -> stentor.v1.ListBotsRequest
+	372, // 380: stentor.v1.Admin.UpdateBot:input_type -> stentor.v1.UpdateBotRequest
+	373, // 381: stentor.v1.Admin.ReplaceBotToken:input_type -> stentor.v1.ReplaceBotTokenRequest
+	374, // 382: stentor.v1.Admin.RemoveBot:input_type -> stentor.v1.RemoveBotRequest
+	376, // 383: stentor.v1.Admin.GetBotAddress:input_type -> stentor.v1.GetBotAddressRequest
+	420, // 384: stentor.v1.Admin.SetPaymentProvider:input_type -> stentor.v1.SetPaymentProviderRequest
+	421, // 385: stentor.v1.Admin.GetPaymentProvider:input_type -> stentor.v1.GetPaymentProviderRequest
+	220, // 386: stentor.v1.Files.Get:input_type -> stentor.v1.GetFilesRequest
+	222, // 387: stentor.v1.Files.List:input_type -> stentor.v1.ListFilesRequest
+	224, // 388: stentor.v1.Files.Copy:input_type -> stentor.v1.CopyFileRequest
+	226, // 389: stentor.v1.Feed.CreateGroup:input_type -> stentor.v1.GroupTokenRequest
+	226, // 390: stentor.v1.Feed.ReplaceToken:input_type -> stentor.v1.GroupTokenRequest
+	228, // 391: stentor.v1.Feed.ListGroups:input_type -> stentor.v1.ListGroupsRequest
+	231, // 392: stentor.v1.Feed.ResetGroup:input_type -> stentor.v1.ResetGroupRequest
+	233, // 393: stentor.v1.Feed.DeleteGroup:input_type -> stentor.v1.DeleteGroupRequest
+	235, // 394: stentor.v1.Feed.Pull:input_type -> stentor.v1.PullRequest
+	237, // 395: stentor.v1.Feed.Ack:input_type -> stentor.v1.AckRequest
+	268, // 396: stentor.v1.Push.GetKey:input_type -> stentor.v1.GetPushKeyRequest
+	270, // 397: stentor.v1.Push.Register:input_type -> stentor.v1.RegisterPushRequest
+	271, // 398: stentor.v1.Push.Unregister:input_type -> stentor.v1.UnregisterPushRequest
+	272, // 399: stentor.v1.Push.GetSettings:input_type -> stentor.v1.GetPushSettingsRequest
+	273, // 400: stentor.v1.Push.SetPreferences:input_type -> stentor.v1.SetPushPreferencesRequest
+	274, // 401: stentor.v1.Push.Explain:input_type -> stentor.v1.ExplainPushRequest
+	278, // 402: stentor.v1.Push.Test:input_type -> stentor.v1.TestPushRequest
+	293, // 403: stentor.v1.Search.Messages:input_type -> stentor.v1.SearchRequest
+	308, // 404: stentor.v1.Moderation.Report:input_type -> stentor.v1.ReportRequest
+	327, // 405: stentor.v1.Calls.Start:input_type -> stentor.v1.StartCallRequest
+	328, // 406: stentor.v1.Calls.Join:input_type -> stentor.v1.JoinCallRequest
+	332, // 407: stentor.v1.Calls.Decline:input_type -> stentor.v1.DeclineCallRequest
+	333, // 408: stentor.v1.Calls.Leave:input_type -> stentor.v1.LeaveCallRequest
+	334, // 409: stentor.v1.Calls.End:input_type -> stentor.v1.EndCallRequest
+	335, // 410: stentor.v1.Calls.Renew:input_type -> stentor.v1.RenewCallRequest
+	336, // 411: stentor.v1.Calls.Get:input_type -> stentor.v1.GetCallRequest
+	338, // 412: stentor.v1.Encryption.Enable:input_type -> stentor.v1.EnableEncryptionRequest
+	339, // 413: stentor.v1.Encryption.Commit:input_type -> stentor.v1.CommitRequest
+	341, // 414: stentor.v1.Encryption.Annotate:input_type -> stentor.v1.AnnotateRequest
+	342, // 415: stentor.v1.Encryption.GetGroup:input_type -> stentor.v1.GetGroupRequest
+	344, // 416: stentor.v1.Encryption.GetWelcome:input_type -> stentor.v1.WelcomeRequest
+	344, // 417: stentor.v1.Encryption.ConfirmWelcome:input_type -> stentor.v1.WelcomeRequest
+	347, // 418: stentor.v1.Encryption.ListGroupKeys:input_type -> stentor.v1.ListGroupKeysRequest
+	351, // 419: stentor.v1.Encryption.ClaimKeyPackages:input_type -> stentor.v1.ClaimKeyPackagesRequest
+	354, // 420: stentor.v1.Encryption.GetKeys:input_type -> stentor.v1.GetKeysRequest
+	356, // 421: stentor.v1.Encryption.PublishKeys:input_type -> stentor.v1.PublishKeysRequest
+	358, // 422: stentor.v1.Encryption.ShareSecrets:input_type -> stentor.v1.ShareSecretsRequest
+	360, // 423: stentor.v1.Encryption.PutArchivePart:input_type -> stentor.v1.PutArchivePartRequest
+	362, // 424: stentor.v1.Encryption.ListArchiveParts:input_type -> stentor.v1.ListArchivePartsRequest
+	365, // 425: stentor.v1.Encryption.GetArchivePart:input_type -> stentor.v1.GetArchivePartRequest
+	380, // 426: stentor.v1.Bots.ListInConversation:input_type -> stentor.v1.ListConversationBotsRequest
+	383, // 427: stentor.v1.Bots.PressButton:input_type -> stentor.v1.PressButtonRequest
+	384, // 428: stentor.v1.Bots.Invoke:input_type -> stentor.v1.InvokeRequest
+	386, // 429: stentor.v1.Bots.LaunchMiniApp:input_type -> stentor.v1.LaunchMiniAppRequest
+	388, // 430: stentor.v1.Bots.SendMiniAppResult:input_type -> stentor.v1.MiniAppResultRequest
+	389, // 431: stentor.v1.Bots.GetMe:input_type -> stentor.v1.GetMeRequest
+	391, // 432: stentor.v1.Bots.GetUpdates:input_type -> stentor.v1.GetUpdatesRequest
+	394, // 433: stentor.v1.Bots.SetCommands:input_type -> stentor.v1.SetCommandsRequest
+	396, // 434: stentor.v1.Bots.SetWebhook:input_type -> stentor.v1.SetBotWebhookRequest
+	399, // 435: stentor.v1.Bots.Answer:input_type -> stentor.v1.BotAnswerRequest
+	401, // 436: stentor.v1.Bots.StreamText:input_type -> stentor.v1.StreamTextRequest
+	403, // 437: stentor.v1.Bots.ResolveNumber:input_type -> stentor.v1.ResolveNumberRequest
+	405, // 438: stentor.v1.Cards.Get:input_type -> stentor.v1.GetCardsRequest
+	410, // 439: stentor.v1.Cards.ChangeTask:input_type -> stentor.v1.ChangeTaskRequest
+	411, // 440: stentor.v1.Cards.Respond:input_type -> stentor.v1.RespondRequest
+	412, // 441: stentor.v1.Cards.GetCalendarFile:input_type -> stentor.v1.GetCalendarFileRequest
+	415, // 442: stentor.v1.Payments.Checkout:input_type -> stentor.v1.CheckoutRequest
+	417, // 443: stentor.v1.Payments.Confirm:input_type -> stentor.v1.ConfirmCheckoutRequest
+	418, // 444: stentor.v1.Payments.List:input_type -> stentor.v1.ListPaymentsRequest
+	487, // 445: stentor.v1.Conversations.Create:output_type -> stentor.v1.CreateResponse
+	488, // 446: stentor.v1.Conversations.AddParticipant:output_type -> stentor.v1.ParticipantResponse
+	488, // 447: stentor.v1.Conversations.RemoveParticipant:output_type -> stentor.v1.ParticipantResponse
+	488, // 448: stentor.v1.Conversations.ChangeRole:output_type -> stentor.v1.ParticipantResponse
+	196, // 449: stentor.v1.Conversations.ChangeParticipants:output_type -> stentor.v1.BatchResponse
+	199, // 450: stentor.v1.Conversations.ListPublic:output_type -> stentor.v1.ListPublicResponse
+	436, // 451: stentor.v1.Conversations.Show:output_type -> stentor.v1.Conversation
+	489, // 452: stentor.v1.Conversations.List:output_type -> stentor.v1.ListResponse
+	179, // 453: stentor.v1.Conversations.Inbox:output_type -> stentor.v1.InboxResponse
+	184, // 454: stentor.v1.Conversations.Delete:output_type -> stentor.v1.DeleteConversationResponse
+	186, // 455: stentor.v1.Conversations.Clear:output_type -> stentor.v1.ClearResponse
+	490, // 456: stentor.v1.Conversations.ListParticipants:output_type -> stentor.v1.ListParticipantsResponse
+	491, // 457: stentor.v1.Conversations.Update:output_type -> stentor.v1.UpdateResponse
+	208, // 458: stentor.v1.Conversations.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
+	211, // 459: stentor.v1.Conversations.GetAvatar:output_type -> stentor.v1.Avatar
+	491, // 460: stentor.v1.Conversations.SetPermissions:output_type -> stentor.v1.UpdateResponse
+	491, // 461: stentor.v1.Conversations.Restrict:output_type -> stentor.v1.UpdateResponse
+	492, // 462: stentor.v1.Conversations.ListBans:output_type -> stentor.v1.ListBansResponse
+	493, // 463: stentor.v1.Conversations.CreateLink:output_type -> stentor.v1.CreateLinkResponse
+	494, // 464: stentor.v1.Conversations.ListLinks:output_type -> stentor.v1.ListLinksResponse
+	491, // 465: stentor.v1.Conversations.RevokeLink:output_type -> stentor.v1.UpdateResponse
+	495, // 466: stentor.v1.Conversations.Join:output_type -> stentor.v1.JoinResponse
+	496, // 467: stentor.v1.Conversations.ListApplicants:output_type -> stentor.v1.ListApplicantsResponse
+	491, // 468: stentor.v1.Conversations.AnswerApplicant:output_type -> stentor.v1.UpdateResponse
+	167, // 469: stentor.v1.Conversations.AnswerInvitation:output_type -> stentor.v1.AnswerInvitationResponse
+	169, // 470: stentor.v1.Conversations.WithdrawInvitation:output_type -> stentor.v1.WithdrawInvitationResponse
+	171, // 471: stentor.v1.Conversations.ListInvited:output_type -> stentor.v1.ListInvitedResponse
+	174, // 472: stentor.v1.Conversations.AnswerMessageRequest:output_type -> stentor.v1.AnswerMessageRequestResponse
+	497, // 473: stentor.v1.Conversations.Explain:output_type -> stentor.v1.ExplainResponse
+	426, // 474: stentor.v1.Messages.Send:output_type -> stentor.v1.Sent
+	23,  // 475: stentor.v1.Messages.SendStream:output_type -> stentor.v1.SendAnswer
+	196, // 476: stentor.v1.Messages.SendBatch:output_type -> stentor.v1.BatchResponse
+	196, // 477: stentor.v1.Messages.DeleteBatch:output_type -> stentor.v1.BatchResponse
+	498, // 478: stentor.v1.Messages.React:output_type -> stentor.v1.RelateResponse
+	498, // 479: stentor.v1.Messages.Edit:output_type -> stentor.v1.RelateResponse
+	498, // 480: stentor.v1.Messages.Delete:output_type -> stentor.v1.RelateResponse
+	188, // 481: stentor.v1.Messages.DeleteForMe:output_type -> stentor.v1.DeleteForMeResponse
+	189, // 482: stentor.v1.Messages.Signal:output_type -> stentor.v1.SignalResponse
+	498, // 483: stentor.v1.Messages.Pin:output_type -> stentor.v1.RelateResponse
+	176, // 484: stentor.v1.Messages.ListPins:output_type -> stentor.v1.ListPinsResponse
+	498, // 485: stentor.v1.Messages.Vote:output_type -> stentor.v1.RelateResponse
+	498, // 486: stentor.v1.Messages.EndPoll:output_type -> stentor.v1.RelateResponse
+	25,  // 487: stentor.v1.Messages.ListReactions:output_type -> stentor.v1.ListReactionsResponse
+	499, // 488: stentor.v1.Messages.Schedule:output_type -> stentor.v1.ScheduleResponse
+	500, // 489: stentor.v1.Messages.Unschedule:output_type -> stentor.v1.UnscheduleResponse
+	501, // 490: stentor.v1.Messages.ListScheduled:output_type -> stentor.v1.ListScheduledResponse
+	502, // 491: stentor.v1.Messages.History:output_type -> stentor.v1.HistoryResponse
+	503, // 492: stentor.v1.Messages.ReadThread:output_type -> stentor.v1.ReadThreadResponse
+	504, // 493: stentor.v1.Messages.CountReceipts:output_type -> stentor.v1.CountReceiptsResponse
+	505, // 494: stentor.v1.Messages.GetSendState:output_type -> stentor.v1.SendStateResponse
+	28,  // 495: stentor.v1.Messages.Subscribe:output_type -> stentor.v1.SubscribeResponse
+	506, // 496: stentor.v1.Users.MoveCursors:output_type -> stentor.v1.CursorsMoved
+	182, // 497: stentor.v1.Users.CountUnread:output_type -> stentor.v1.UnreadTotal
+	30,  // 498: stentor.v1.Users.ListDevices:output_type -> stentor.v1.ListDevicesResponse
+	35,  // 499: stentor.v1.Users.RemoveDevice:output_type -> stentor.v1.RemoveDeviceResponse
+	213, // 500: stentor.v1.Users.SignOut:output_type -> stentor.v1.SignOutResponse
+	215, // 501: stentor.v1.Users.CreateSignInCode:output_type -> stentor.v1.CreateSignInCodeResponse
+	33,  // 502: stentor.v1.Users.CreateDevicePassword:output_type -> stentor.v1.CreateDevicePasswordResponse
+	507, // 503: stentor.v1.Users.UpdateProfile:output_type -> stentor.v1.UpdateProfileResponse
+	508, // 504: stentor.v1.Users.GetProfiles:output_type -> stentor.v1.GetProfilesResponse
+	205, // 505: stentor.v1.Users.WatchProfiles:output_type -> stentor.v1.WatchProfilesResponse
+	202, // 506: stentor.v1.Users.Search:output_type -> stentor.v1.SearchUsersResponse
+	208, // 507: stentor.v1.Users.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
+	211, // 508: stentor.v1.Users.GetAvatar:output_type -> stentor.v1.Avatar
+	509, // 509: stentor.v1.Users.SetView:output_type -> stentor.v1.SetViewResponse
+	159, // 510: stentor.v1.Users.RequestContact:output_type -> stentor.v1.ContactResponse
+	159, // 511: stentor.v1.Users.AnswerContact:output_type -> stentor.v1.ContactResponse
+	159, // 512: stentor.v1.Users.RemoveContact:output_type -> stentor.v1.ContactResponse
+	161, // 513: stentor.v1.Users.ListContacts:output_type -> stentor.v1.ListContactsResponse
+	164, // 514: stentor.v1.Users.ListInvitations:output_type -> stentor.v1.ListInvitationsResponse
+	510, // 515: stentor.v1.Users.Block:output_type -> stentor.v1.BlockResponse
+	511, // 516: stentor.v1.Users.ListBlocked:output_type -> stentor.v1.ListBlockedResponse
+	512, // 517: stentor.v1.Presence.Get:output_type -> stentor.v1.GetPresenceResponse
+	513, // 518: stentor.v1.Presence.Set:output_type -> stentor.v1.SetPresenceResponse
+	512, // 519: stentor.v1.Presence.Watch:output_type -> stentor.v1.GetPresenceResponse
+	37,  // 520: stentor.v1.Gateways.Locate:output_type -> stentor.v1.LocateResponse
+	217, // 521: stentor.v1.Gateways.RedeemSignInCode:output_type -> stentor.v1.RedeemSignInCodeResponse
+	116, // 522: stentor.v1.Admin.Status:output_type -> stentor.v1.StatusResponse
+	121, // 523: stentor.v1.Admin.Shards:output_type -> stentor.v1.ShardsResponse
+	119, // 524: stentor.v1.Admin.Cordon:output_type -> stentor.v1.CordonResponse
+	123, // 525: stentor.v1.Admin.TransferLeader:output_type -> stentor.v1.TransferLeaderResponse
+	131, // 526: stentor.v1.Admin.VerifyLocal:output_type -> stentor.v1.VerifyLocalResponse
+	126, // 527: stentor.v1.Admin.Scrub:output_type -> stentor.v1.ScrubResponse
+	97,  // 528: stentor.v1.Admin.Upgrade:output_type -> stentor.v1.UpgradeResponse
+	100, // 529: stentor.v1.Admin.ListApps:output_type -> stentor.v1.ListAppsResponse
+	102, // 530: stentor.v1.Admin.PutApp:output_type -> stentor.v1.PutAppResponse
+	106, // 531: stentor.v1.Admin.RemoveApp:output_type -> stentor.v1.RemoveAppResponse
+	104, // 532: stentor.v1.Admin.FreezeApp:output_type -> stentor.v1.FreezeAppResponse
+	108, // 533: stentor.v1.Admin.Revoke:output_type -> stentor.v1.RevokeResponse
+	95,  // 534: stentor.v1.Admin.RotateGossipKey:output_type -> stentor.v1.RotateGossipKeyResponse
+	79,  // 535: stentor.v1.Admin.Rebalance:output_type -> stentor.v1.RebalanceResponse
+	82,  // 536: stentor.v1.Admin.MoveReplica:output_type -> stentor.v1.MoveReplicaResponse
+	84,  // 537: stentor.v1.Admin.SplitShard:output_type -> stentor.v1.SplitShardResponse
+	86,  // 538: stentor.v1.Admin.GetAutoSplit:output_type -> stentor.v1.AutoSplit
+	86,  // 539: stentor.v1.Admin.SetAutoSplit:output_type -> stentor.v1.AutoSplit
+	90,  // 540: stentor.v1.Admin.ChangeBroker:output_type -> stentor.v1.ChangeBrokerResponse
+	92,  // 541: stentor.v1.Admin.Rescue:output_type -> stentor.v1.RescueResponse
+	58,  // 542: stentor.v1.Admin.ReadShard:output_type -> stentor.v1.ReadShardResponse
+	65,  // 543: stentor.v1.Admin.AppendImported:output_type -> stentor.v1.AppendImportedResponse
+	63,  // 544: stentor.v1.Admin.Restore:output_type -> stentor.v1.RestoreResponse
+	67,  // 545: stentor.v1.Admin.NoteBackup:output_type -> stentor.v1.NoteBackupResponse
+	70,  // 546: stentor.v1.Admin.GetBackupState:output_type -> stentor.v1.GetBackupStateResponse
+	75,  // 547: stentor.v1.Admin.SetRestoreState:output_type -> stentor.v1.SetRestoreStateResponse
+	77,  // 548: stentor.v1.Admin.RestoreSettings:output_type -> stentor.v1.RestoreSettingsResponse
+	52,  // 549: stentor.v1.Admin.Hold:output_type -> stentor.v1.HoldResponse
+	54,  // 550: stentor.v1.Admin.Retention:output_type -> stentor.v1.RetentionResponse
+	56,  // 551: stentor.v1.Admin.EraseUser:output_type -> stentor.v1.EraseUserResponse
+	40,  // 552: stentor.v1.Admin.Preview:output_type -> stentor.v1.PreviewResponse
+	42,  // 553: stentor.v1.Admin.FindConversations:output_type -> stentor.v1.FindConversationsResponse
+	44,  // 554: stentor.v1.Admin.InspectConversation:output_type -> stentor.v1.InspectConversationResponse
+	47,  // 555: stentor.v1.Admin.InspectUser:output_type -> stentor.v1.InspectUserResponse
+	139, // 556: stentor.v1.Admin.GetSafeguards:output_type -> stentor.v1.Safeguards
+	139, // 557: stentor.v1.Admin.SetSafeguards:output_type -> stentor.v1.Safeguards
+	143, // 558: stentor.v1.Admin.SuspendUser:output_type -> stentor.v1.SuspendUserResponse
+	146, // 559: stentor.v1.Admin.ListSuspensions:output_type -> stentor.v1.ListSuspensionsResponse
+	148, // 560: stentor.v1.Admin.ListUsers:output_type -> stentor.v1.ListUsersResponse
+	314, // 561: stentor.v1.Admin.ListReports:output_type -> stentor.v1.ListReportsResponse
+	316, // 562: stentor.v1.Admin.CountReports:output_type -> stentor.v1.CountReportsResponse
+	318, // 563: stentor.v1.Admin.GetReport:output_type -> stentor.v1.GetReportResponse
+	312, // 564: stentor.v1.Admin.ResolveReport:output_type -> stentor.v1.Report
+	322, // 565: stentor.v1.Admin.ListAuditRecords:output_type -> stentor.v1.ListAuditRecordsResponse
+	324, // 566: stentor.v1.Admin.SetAuditRetention:output_type -> stentor.v1.SetAuditRetentionResponse
+	151, // 567: stentor.v1.Admin.GetHold:output_type -> stentor.v1.GetHoldResponse
+	134, // 568: stentor.v1.Admin.GetAppConfig:output_type -> stentor.v1.AppConfig
+	134, // 569: stentor.v1.Admin.SetAppConfig:output_type -> stentor.v1.AppConfig
+	289, // 570: stentor.v1.Admin.GetPushProviders:output_type -> stentor.v1.PushProviders
+	289, // 571: stentor.v1.Admin.SetPushProviders:output_type -> stentor.v1.PushProviders
+	283, // 572: stentor.v1.Admin.GetPushDelivery:output_type -> stentor.v1.PushDelivery
+	283, // 573: stentor.v1.Admin.SetPushDelivery:output_type -> stentor.v1.PushDelivery
+	302, // 574: stentor.v1.Admin.GetContentChecks:output_type -> stentor.v1.ContentChecks
+	302, // 575: stentor.v1.Admin.PutWordFilter:output_type -> stentor.v1.ContentChecks
+	307, // 576: stentor.v1.Admin.SetSendHook:output_type -> stentor.v1.SetSendHookResponse
+	244, // 577: stentor.v1.Admin.CreateWebhook:output_type -> stentor.v1.WebhookWithSecret
+	246, // 578: stentor.v1.Admin.ListWebhooks:output_type -> stentor.v1.ListWebhooksResponse
+	241, // 579: stentor.v1.Admin.UpdateWebhook:output_type -> stentor.v1.Webhook
+	249, // 580: stentor.v1.Admin.RemoveWebhook:output_type -> stentor.v1.RemoveWebhookResponse
+	244, // 581: stentor.v1.Admin.RotateWebhookSecret:output_type -> stentor.v1.WebhookWithSecret
+	252, // 582: stentor.v1.Admin.TestWebhook:output_type -> stentor.v1.TestWebhookResponse
+	255, // 583: stentor.v1.Admin.ListDeadLetters:output_type -> stentor.v1.ListDeadLettersResponse
+	257, // 584: stentor.v1.Admin.ResolveDeadLetters:output_type -> stentor.v1.ResolveDeadLettersResponse
+	260, // 585: stentor.v1.Admin.GetKafkaSink:output_type -> stentor.v1.GetKafkaSinkResponse
+	262, // 586: stentor.v1.Admin.SetKafkaSink:output_type -> stentor.v1.SetKafkaSinkResponse
+	155, // 587: stentor.v1.Admin.GetAppUsage:output_type -> stentor.v1.AppUsage
+	50,  // 588: stentor.v1.Admin.ListConnected:output_type -> stentor.v1.ListConnectedResponse
+	298, // 589: stentor.v1.Admin.GetSearchStatus:output_type -> stentor.v1.SearchStatus
+	300, // 590: stentor.v1.Admin.ChangeSearch:output_type -> stentor.v1.ChangeSearchResponse
+	369, // 591: stentor.v1.Admin.CreateBot:output_type -> stentor.v1.BotWithToken
+	371, // 592: stentor.v1.Admin.ListBots:output_type -> stentor.v1.ListBotsResponse
+	367, // 593: stentor.v1.Admin.UpdateBot:output_type -> stentor.v1.Bot
+	369, // 594: stentor.v1.Admin.ReplaceBotToken:output_type -> stentor.v1.BotWithToken
+	375, // 595: stentor.v1.Admin.RemoveBot:output_type -> stentor.v1.RemoveBotResponse
+	377, // 596: stentor.v1.Admin.GetBotAddress:output_type -> stentor.v1.BotAddress
+	422, // 597: stentor.v1.Admin.SetPaymentProvider:output_type -> stentor.v1.PaymentProvider
+	422, // 598: stentor.v1.Admin.GetPaymentProvider:output_type -> stentor.v1.PaymentProvider
+	221, // 599: stentor.v1.Files.Get:output_type -> stentor.v1.GetFilesResponse
+	223, // 600: stentor.v1.Files.List:output_type -> stentor.v1.ListFilesResponse
+	218, // 601: stentor.v1.Files.Copy:output_type -> stentor.v1.File
+	227, // 602: stentor.v1.Feed.CreateGroup:output_type -> stentor.v1.GroupTokenResponse
+	227, // 603: stentor.v1.Feed.ReplaceToken:output_type -> stentor.v1.GroupTokenResponse
+	229, // 604: stentor.v1.Feed.ListGroups:output_type -> stentor.v1.ListGroupsResponse
+	232, // 605: stentor.v1.Feed.ResetGroup:output_type -> stentor.v1.ResetGroupResponse
+	234, // 606: stentor.v1.Feed.DeleteGroup:output_type -> stentor.v1.DeleteGroupResponse
+	236, // 607: stentor.v1.Feed.Pull:output_type -> stentor.v1.PullResponse
+	238, // 608: stentor.v1.Feed.Ack:output_type -> stentor.v1.AckResponse
+	269, // 609: stentor.v1.Push.GetKey:output_type -> stentor.v1.GetPushKeyResponse
+	266, // 610: stentor.v1.Push.Register:output_type -> stentor.v1.PushSettings
+	266, // 611: stentor.v1.Push.Unregister:output_type -> stentor.v1.PushSettings
+	266, // 612: stentor.v1.Push.GetSettings:output_type -> stentor.v1.PushSettings
+	266, // 613: stentor.v1.Push.SetPreferences:output_type -> stentor.v1.PushSettings
+	275, // 614: stentor.v1.Push.Explain:output_type -> stentor.v1.ExplainPushResponse
+	279, // 615: stentor.v1.Push.Test:output_type -> stentor.v1.TestPushResponse
+	294, // 616: stentor.v1.Search.Messages:output_type -> stentor.v1.SearchResponse
+	309, // 617: stentor.v1.Moderation.Report:output_type -> stentor.v1.ReportResponse
+	329, // 618: stentor.v1.Calls.Start:output_type -> stentor.v1.JoinCallResponse
+	329, // 619: stentor.v1.Calls.Join:output_type -> stentor.v1.JoinCallResponse
+	337, // 620: stentor.v1.Calls.Decline:output_type -> stentor.v1.CallResponse
+	337, // 621: stentor.v1.Calls.Leave:output_type -> stentor.v1.CallResponse
+	337, // 622: stentor.v1.Calls.End:output_type -> stentor.v1.CallResponse
+	329, // 623: stentor.v1.Calls.Renew:output_type -> stentor.v1.JoinCallResponse
+	337, // 624: stentor.v1.Calls.Get:output_type -> stentor.v1.CallResponse
+	491, // 625: stentor.v1.Encryption.Enable:output_type -> stentor.v1.UpdateResponse
+	340, // 626: stentor.v1.Encryption.Commit:output_type -> stentor.v1.CommitResponse
+	498, // 627: stentor.v1.Encryption.Annotate:output_type -> stentor.v1.RelateResponse
+	343, // 628: stentor.v1.Encryption.GetGroup:output_type -> stentor.v1.GetGroupResponse
+	345, // 629: stentor.v1.Encryption.GetWelcome:output_type -> stentor.v1.GetWelcomeResponse
+	346, // 630: stentor.v1.Encryption.ConfirmWelcome:output_type -> stentor.v1.ConfirmWelcomeResponse
+	348, // 631: stentor.v1.Encryption.ListGroupKeys:output_type -> stentor.v1.ListGroupKeysResponse
+	352, // 632: stentor.v1.Encryption.ClaimKeyPackages:output_type -> stentor.v1.ClaimKeyPackagesResponse
+	355, // 633: stentor.v1.Encryption.GetKeys:output_type -> stentor.v1.GetKeysResponse
+	357, // 634: stentor.v1.Encryption.PublishKeys:output_type -> stentor.v1.PublishKeysResponse
+	359, // 635: stentor.v1.Encryption.ShareSecrets:output_type -> stentor.v1.ShareSecretsResponse
+	361, // 636: stentor.v1.Encryption.PutArchivePart:output_type -> stentor.v1.PutArchivePartResponse
+	363, // 637: stentor.v1.Encryption.ListArchiveParts:output_type -> stentor.v1.ListArchivePartsResponse
+	366, // 638: stentor.v1.Encryption.GetArchivePart:output_type -> stentor.v1.GetArchivePartResponse
+	381, // 639: stentor.v1.Bots.ListInConversation:output_type -> stentor.v1.ListConversationBotsResponse
+	385, // 640: stentor.v1.Bots.PressButton:output_type -> stentor.v1.QueuedUpdate
+	385, // 641: stentor.v1.Bots.Invoke:output_type -> stentor.v1.QueuedUpdate
+	387, // 642: stentor.v1.Bots.LaunchMiniApp:output_type -> stentor.v1.LaunchMiniAppResponse
+	385, // 643: stentor.v1.Bots.SendMiniAppResult:output_type -> stentor.v1.QueuedUpdate
+	390, // 644: stentor.v1.Bots.GetMe:output_type -> stentor.v1.GetMeResponse
+	392, // 645: stentor.v1.Bots.GetUpdates:output_type -> stentor.v1.GetUpdatesResponse
+	395, // 646: stentor.v1.Bots.SetCommands:output_type -> stentor.v1.SetCommandsResponse
+	398, // 647: stentor.v1.Bots.SetWebhook:output_type -> stentor.v1.SetBotWebhookResponse
+	400, // 648: stentor.v1.Bots.Answer:output_type -> stentor.v1.BotAnswerResponse
+	402, // 649: stentor.v1.Bots.StreamText:output_type -> stentor.v1.StreamTextResponse
+	404, // 650: stentor.v1.Bots.ResolveNumber:output_type -> stentor.v1.ResolveNumberResponse
+	406, // 651: stentor.v1.Cards.Get:output_type -> stentor.v1.GetCardsResponse
+	498, // 652: stentor.v1.Cards.ChangeTask:output_type -> stentor.v1.RelateResponse
+	498, // 653: stentor.v1.Cards.Respond:output_type -> stentor.v1.RelateResponse
+	413, // 654: stentor.v1.Cards.GetCalendarFile:output_type -> stentor.v1.CalendarFile
+	416, // 655: stentor.v1.Payments.Checkout:output_type -> stentor.v1.CheckoutResponse
+	414, // 656: stentor.v1.Payments.Confirm:output_type -> stentor.v1.Payment
+	419, // 657: stentor.v1.Payments.List:output_type -> stentor.v1.ListPaymentsResponse
+	445, // [445:658] is the sub-list for method output_type
+	232, // [232:445] is the sub-list for method input_type
 	231, // [231:232] is the sub-list for extension type_name
 	229, // [229:231] is the sub-list for extension extendee
 	0,   // [0:229] is the sub-list for field type_name
@@ -29340,28 +29448,28 @@ func file_stentor_v1_api_proto_init() {
 	file_stentor_v1_api_proto_msgTypes[22].OneofWrappers = []any{}
 	file_stentor_v1_api_proto_msgTypes[30].OneofWrappers = []any{}
 	file_stentor_v1_api_proto_msgTypes[65].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[87].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[102].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[112].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[116].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[153].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[215].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[222].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[225].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[239].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[255].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[89].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[104].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[114].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[118].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[155].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[217].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[224].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[227].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[241].OneofWrappers = []any{}
 	file_stentor_v1_api_proto_msgTypes[257].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[274].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[314].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[347].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[385].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[259].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[276].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[316].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[349].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[387].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_stentor_v1_api_proto_rawDesc), len(file_stentor_v1_api_proto_rawDesc)),
 			NumEnums:      23,
-			NumMessages:   401,
+			NumMessages:   403,
 			NumExtensions: 2,
 			NumServices:   16,
 		},

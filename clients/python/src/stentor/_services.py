@@ -483,8 +483,8 @@ class Users:
 
     def search(self, request: v1.SearchUsersRequest | None = None, *, timeout: float | None = None) -> v1.SearchUsersResponse:
         """Searches the directory: finds users of the caller's app by name or id. The directory has the users who have a
-        profile or have signed in, except suspended ones. Refused with DIRECTORY_OFF, MALFORMED, NOT_BUILT below
-        apply level 5, or UNAVAILABLE while a shard loads its names."""
+        profile or have signed in, except suspended ones. Refused with DIRECTORY_OFF, MALFORMED, or NOT_BUILT below
+        apply level 5."""
         return self._client._call(Method("/stentor.v1.Users/Search", v1.RETRY_READ, v1.SearchUsersRequest, v1.SearchUsersResponse), request, timeout)
 
     def search_pages(self, request: v1.SearchUsersRequest | None = None, *, timeout: float | None = None) -> Iterator[v1.SearchUsersResponse]:
@@ -659,6 +659,11 @@ class Admin:
     def remove_app_pages(self, request: v1.RemoveAppRequest | None = None, *, timeout: float | None = None) -> Iterator[v1.RemoveAppResponse]:
         """Each response of `remove_app`, up to the last page."""
         return self._client._pages(Method("/stentor.v1.Admin/RemoveApp", v1.RETRY_IDEMPOTENT, v1.RemoveAppRequest, v1.RemoveAppResponse), request, timeout)
+
+    def freeze_app(self, request: v1.FreezeAppRequest | None = None, *, timeout: float | None = None) -> v1.FreezeAppResponse:
+        """Stops or resumes an app's writes. A backup that begins after the response has every acknowledged message.
+        Refused with NOT_BUILT below apply level 6, OPERATOR_ONLY, WRONG_APP, or WRONG_VERSION (256 apps are frozen)."""
+        return self._client._call(Method("/stentor.v1.Admin/FreezeApp", v1.RETRY_IDEMPOTENT, v1.FreezeAppRequest, v1.FreezeAppResponse), request, timeout)
 
     def revoke(self, request: v1.RevokeRequest | None = None, *, timeout: float | None = None) -> v1.RevokeResponse:
         """Revokes tokens of the caller's app and closes the connections that use them."""

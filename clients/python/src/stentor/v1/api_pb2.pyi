@@ -1058,6 +1058,18 @@ class PutAppResponse(_message.Message):
     __slots__ = ()
     def __init__(self) -> None: ...
 
+class FreezeAppRequest(_message.Message):
+    __slots__ = ("app", "undo")
+    APP_FIELD_NUMBER: _ClassVar[int]
+    UNDO_FIELD_NUMBER: _ClassVar[int]
+    app: str
+    undo: bool
+    def __init__(self, app: _Optional[str] = ..., undo: bool = ...) -> None: ...
+
+class FreezeAppResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
 class RemoveAppRequest(_message.Message):
     __slots__ = ("app", "after")
     APP_FIELD_NUMBER: _ClassVar[int]
@@ -1219,7 +1231,7 @@ class ReplicaStatus(_message.Message):
     def __init__(self, broker: _Optional[str] = ..., applied_index: _Optional[int] = ..., bytes: _Optional[int] = ...) -> None: ...
 
 class StatusResponse(_message.Message):
-    __slots__ = ("cluster_id", "placement_version", "nodes", "shards", "backup_ms", "restoring", "restoring_apps", "time_ms")
+    __slots__ = ("cluster_id", "placement_version", "nodes", "shards", "backup_ms", "restoring", "restoring_apps", "frozen_apps", "time_ms")
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     PLACEMENT_VERSION_FIELD_NUMBER: _ClassVar[int]
     NODES_FIELD_NUMBER: _ClassVar[int]
@@ -1227,6 +1239,7 @@ class StatusResponse(_message.Message):
     BACKUP_MS_FIELD_NUMBER: _ClassVar[int]
     RESTORING_FIELD_NUMBER: _ClassVar[int]
     RESTORING_APPS_FIELD_NUMBER: _ClassVar[int]
+    FROZEN_APPS_FIELD_NUMBER: _ClassVar[int]
     TIME_MS_FIELD_NUMBER: _ClassVar[int]
     cluster_id: str
     placement_version: int
@@ -1235,8 +1248,9 @@ class StatusResponse(_message.Message):
     backup_ms: int
     restoring: bool
     restoring_apps: _containers.RepeatedScalarFieldContainer[str]
+    frozen_apps: _containers.RepeatedScalarFieldContainer[str]
     time_ms: int
-    def __init__(self, cluster_id: _Optional[str] = ..., placement_version: _Optional[int] = ..., nodes: _Optional[_Iterable[_Union[NodeStatus, _Mapping]]] = ..., shards: _Optional[_Iterable[_Union[ShardStatus, _Mapping]]] = ..., backup_ms: _Optional[int] = ..., restoring: bool = ..., restoring_apps: _Optional[_Iterable[str]] = ..., time_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, cluster_id: _Optional[str] = ..., placement_version: _Optional[int] = ..., nodes: _Optional[_Iterable[_Union[NodeStatus, _Mapping]]] = ..., shards: _Optional[_Iterable[_Union[ShardStatus, _Mapping]]] = ..., backup_ms: _Optional[int] = ..., restoring: bool = ..., restoring_apps: _Optional[_Iterable[str]] = ..., frozen_apps: _Optional[_Iterable[str]] = ..., time_ms: _Optional[int] = ...) -> None: ...
 
 class NodeFault(_message.Message):
     __slots__ = ("kind", "peer", "text")
