@@ -74,9 +74,9 @@ pub(super) async fn empty_app(setup: &Setup) {
     wait_until("the consumer is open", || run("admin feed list").stdout.contains("search"));
     wait_until("the app is ready", || run("admin search status").stdout.contains("ready"));
     assert_eq!(rebuilds(), before);
-    run("conversation create --id first --user ann").well();
-    run("send first premiere --user ann").well();
-    wait_until("the message is found", || run("search premiere --user ann").stdout.contains("premiere"));
+    run("conversation create --id first --user nina").well();
+    run("send first premiere --user nina").well();
+    wait_until("the message is found", || run("search premiere --user nina").stdout.contains("premiere"));
     run("admin search status --wait").well();
     assert_eq!(rebuilds(), before + 1);
 }
