@@ -116,7 +116,7 @@ test_clients() {
   stage browser scripts/web.sh test
 }
 
-# Tests often wait, so the other builds and the lints use the idle CPU. Clippy may continue until the last test ends.
+# Tests often wait, so the other builds and the lints use the idle CPU. Browsers leave none, so Clippy ends before them.
 test_all() {
   tests_alone
   builds_and_lints >"$lints" 2>&1 &
@@ -128,8 +128,9 @@ test_all() {
   # With these paths, no client test waits for Cargo's lock.
   export STENTOR_BIN=${STENTOR_BIN:-$CARGO_TARGET_DIR/debug/stentor} STENTOR_CASES=$CARGO_TARGET_DIR/tmp/cases.json
   export STENTOR_FFI=${STENTOR_FFI:-$CARGO_TARGET_DIR/debug/libstentor_ffi.so}
-  test_clients
+  sdks_and_deploy_files
   join_job "rest of Clippy" "$clippy_job" "$clippy"
+  stage browser scripts/web.sh test
 }
 
 if stage build scripts/cargo.sh test --tests --no-run; then "test_$part"; fi
