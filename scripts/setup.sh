@@ -32,7 +32,7 @@ if [ "${1:-}" = test ]; then
   command -v curl >/dev/null || packages+=(curl ca-certificates)
   command -v pkill >/dev/null || packages+=(procps)
   command -v chromium >/dev/null || packages+=(chromium fonts-dejavu-core)
-  # Optional: it makes the browser tests faster. Debian has the package, and Ubuntu does not.
+  # Optional: most browser tests use it. Debian has the package, and Ubuntu does not.
   if [ "$(id -u)" = 0 ] && grep -qsx ID=debian /etc/os-release; then
     command -v chromium-headless-shell >/dev/null || packages+=(chromium-headless-shell)
   fi

@@ -47,7 +47,7 @@ export const LAUNCH: LaunchOptions = {
   ],
 };
 
-/** Chromium without its user interface, where it is installed. It needs a third less CPU time. */
+/** Chromium without its user interface, where it is installed. */
 export const HEADLESS_SHELL: LaunchOptions = {
   ...LAUNCH,
   executablePath: onPath("chromium-headless-shell") ?? chromium(),

@@ -61,7 +61,7 @@ pub(super) fn events(delta: &Delta<'_>, now: &Details, is_converted: bool, warni
         let is_target = |known: &Entry| !known.is_deleted && (entry.relation != Edit || known.sender == entry.sender);
         let has_target = added.contains(&entry.about_seq) || delta.known(entry.about_seq).is_some_and(is_target);
         let user = if entry.is_membership() { entry.subject } else { entry.sender };
-        // A conversion makes up the events for creation and visibility anew each time.
+        // Each conversion regenerates the events for creation and visibility.
         if entry.is_deleted || user == 0 || entry.is_annotation() && !has_target || is_converted && !is_supported {
             continue;
         }
