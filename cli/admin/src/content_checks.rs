@@ -28,7 +28,7 @@ const MAX_FILE_BYTES: u64 = 1024 * 1024;
 pub enum FilterVerb {
     /// List the filters; --json includes their words
     List(ContextArgs),
-    /// Create a filter, or replace its words and action
+    /// Create a filter, or replace it
     Set {
         /// Who acts, and on which cluster
         #[command(flatten)]
@@ -44,6 +44,15 @@ pub enum FilterVerb {
         /// Replace the words by asterisks instead of refusing the message
         #[arg(long)]
         mask: bool,
+        /// Ignore only case: "darn" then matches neither "dárn" nor "darn1"
+        #[arg(long)]
+        exact: bool,
+        /// A harmless word or phrase, within which the filter does not match; repeatable
+        #[arg(long, value_name = "WORD")]
+        allow: Vec<String>,
+        /// A text file with one allowed word or phrase per line
+        #[arg(long, value_name = "FILE")]
+        allow_file: Option<PathBuf>,
     },
     /// Remove a filter
     Remove {
@@ -99,12 +108,13 @@ pub(super) async fn filter(verb: FilterVerb, for_app: Option<&str>, output: Outp
     let api = Scope::open(context, for_app, output).await?.api;
     let filter = match verb {
         FilterVerb::List(_) => None,
-        FilterVerb::Set { name, mut words, file, mask, .. } => {
+        FilterVerb::Set { name, mut words, file, mask, exact, mut allow, allow_file, .. } => {
+            allow.extend(allow_file.as_deref().map(read_words).transpose()?.unwrap_or_default());
             words.extend(file.as_deref().map(read_words).transpose()?.unwrap_or_default());
             let mut seen = BTreeSet::new();
             words.retain(|word| seen.insert(word.clone()));
             let action = if mask { FilterAction::Mask } else { FilterAction::Block };
-            Some(WordFilter { name, action: action.into(), words })
+            Some(WordFilter { name, action: action.into(), words, exact, allowed: allow })
         }
         FilterVerb::Remove { name, .. } if get(&api).await?.filters.iter().any(|it| it.name == name) => {
             Some(WordFilter { name, ..WordFilter::default() })
@@ -117,7 +127,7 @@ pub(super) async fn filter(verb: FilterVerb, for_app: Option<&str>, output: Outp
     };
     let action = |filter: &WordFilter| if filter.action() == FilterAction::Mask { "mask" } else { "block" };
     if output.json() {
-        let value = |it: &WordFilter| json!({ "name": it.name, "action": action(it), "words": it.words });
+        let value = |it: &WordFilter| json!({ "name": it.name, "action": action(it), "words": it.words, "exact": it.exact, "allowed": it.allowed });
         return checks.filters.iter().try_for_each(|filter| output.value(&value(filter)));
     }
     let row = |it: &WordFilter| vec![it.name.clone(), action(it).to_owned(), it.words.len().to_string()];

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use serde_json::Value;
-use stentor_engine::{command::BODY, entities, fields};
+use stentor_engine::{bot::buttons::STREAM, command::BODY, entities, fields};
 use stentor_proto::{
     Bytes,
     encryption::MESSAGE_TYPE,
@@ -12,6 +12,14 @@ use stentor_proto::{
 };
 
 use super::words::{WordFilters, blocked};
+
+/// The start of Stentor's own content types.
+const OWN_TYPES: &[u8] = b"application/vnd.stentor.";
+/// The keys in those types and in buttons whose values are for programs.
+const MACHINE_KEYS: &[&str] = &["button", "currency", "data", "id", "payload", "picture", "token", "user", "zone"];
+/// The fields whose values are for programs.
+const MACHINE_FIELDS: &[&str] =
+    &[fields::PUSH_SILENT, fields::SOURCE_ID, STREAM, "stentor.forwarded_from", "stentor.post", "stentor.thread"];
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Content {
@@ -60,10 +68,13 @@ impl Content {
         }
         let mut new = self.clone();
         let format = self.format();
-        let json = (format == Format::Json).then(|| serde_json::from_slice::<Value>(&self.body).ok()).flatten();
-        if let Some(mut json) = json {
-            if mask_json(filters, &mut json)? {
-                (new.body, new.entities) = (json.to_string().into(), Vec::new());
+        if format == Format::Json
+            && let Some(json) = str::from_utf8(&self.body).ok().filter(|text| is_json(text))
+        {
+            let is_own = self.content_type.to_ascii_lowercase().starts_with(OWN_TYPES);
+            new.body = mask_json(filters, "body", json, if is_own { MACHINE_KEYS } else { &[] })?.into();
+            if new.body != self.body {
+                new.entities.clear();
             }
         } else if format != Format::Opaque {
             new.mask_text(filters)?;
@@ -72,13 +83,17 @@ impl Content {
                 return Err(blocked("body"));
             }
         }
-        for value in new.fields.values_mut() {
-            mask(filters, "fields", value)?;
+        for (name, value) in &mut new.fields {
+            if [fields::BUTTONS, fields::KEYBOARD].contains(&name.as_str()) && is_json(value) {
+                *value = mask_json(filters, "fields", value, MACHINE_KEYS)?;
+            } else if !MACHINE_FIELDS.contains(&name.as_str()) {
+                mask(filters, "fields", value)?;
+            }
         }
         let mut kept = Vec::with_capacity(new.entities.len());
         for entity in new.entities {
-            // A mention's value is an id, which the sender has not chosen.
-            let is_clean = entity.kind() == EntityKind::Mention
+            // These values are a user's id and a programming language.
+            let is_clean = matches!(entity.kind(), EntityKind::Mention | EntityKind::Code)
                 || mask(filters, "entities", &mut entity.value.clone())?.is_empty();
             kept.extend(is_clean.then_some(entity));
         }
@@ -143,13 +158,28 @@ fn unescaped(text: &str) -> String {
     String::from_utf16_lossy(&units)
 }
 
-/// Masks all string values, and returns whether any has changed. The parser has bounded the depth.
-fn mask_json(filters: &WordFilters, value: &mut Value) -> Result<bool, Refusal> {
-    let each = |changed: bool, value: &mut Value| mask_json(filters, value).map(|now| now || changed);
-    match value {
-        Value::String(text) => Ok(!mask(filters, "body", text)?.is_empty()),
-        Value::Array(values) => values.iter_mut().try_fold(false, each),
-        Value::Object(values) => values.values_mut().try_fold(false, each),
-        _ => Ok(false),
+fn is_json(text: &str) -> bool {
+    serde_json::from_str::<Value>(text).is_ok()
+}
+
+/// Masks the string values of valid JSON. All other bytes stay, such as the digits of numbers and the order of keys.
+fn mask_json(filters: &WordFilters, field: &str, json: &str, skipped_keys: &[&str]) -> Result<String, Refusal> {
+    let (mut masked, mut rest, mut previous) = (String::with_capacity(json.len()), json, String::new());
+    while let Some(start) = rest.find('"') {
+        let (between, quoted) = rest.split_at(start);
+        let mut strings = serde_json::Deserializer::from_str(quoted).into_iter::<String>();
+        let mut text = strings.next().and_then(Result::ok).ok_or(Reason::Internal)?;
+        let (literal, after) = quoted.split_at(strings.byte_offset());
+        let is_key = after.trim_start().starts_with(':');
+        let is_skipped = between.trim() == ":" && skipped_keys.contains(&previous.as_str());
+        masked.push_str(between);
+        if is_key || is_skipped || mask(filters, field, &mut text)?.is_empty() {
+            masked.push_str(literal);
+        } else {
+            masked.push_str(&Value::from(text.as_str()).to_string());
+        }
+        (rest, previous) = (after, text);
     }
+    masked.push_str(rest);
+    Ok(masked)
 }

@@ -7,13 +7,16 @@ use stentor_proto::{
 
 use super::{check_filter, content::Content, words::WordFilters};
 
-/// The first line has the words between commas, and `!` marks one that blocks. The rest is a body, read as text and as JSON.
+/// The first line has the words between commas: `!` marks one that blocks, `=` an exact one, and `/` starts an allowed one.
+/// The rest is a body, read as text and as JSON.
 pub fn word_filter(data: &[u8]) {
     let (list, body) = data.split_at(data.iter().position(|&byte| byte == b'\n').unwrap_or_default());
     let filter = |word: &str| {
         let (action, word) =
             word.strip_prefix('!').map_or((FilterAction::Mask, word), |word| (FilterAction::Block, word));
-        Some(WordFilter { name: "list".into(), action: action.into(), words: vec![word.into()] })
+        let (exact, mut entries) = (word.starts_with('='), word.trim_start_matches('=').split('/').map(String::from));
+        let words = entries.next().into_iter().collect();
+        Some(WordFilter { name: "list".into(), action: action.into(), words, exact, allowed: entries.collect() })
             .filter(|it| check_filter(it).is_ok())
     };
     let filters = WordFilters::new(&String::from_utf8_lossy(list).split(',').filter_map(filter).collect::<Vec<_>>());

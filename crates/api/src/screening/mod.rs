@@ -132,7 +132,7 @@ impl Checks {
         let values = content.fields.values().chain(content.entities.iter().map(|entity| &entity.value));
         let (bytes, max_bytes) =
             (content.body.len() + values.map(String::len).sum::<usize>(), self.node.max_body_bytes);
-        if bytes <= INLINE_BYTES || self.filters.is_empty() || self.node.host.is_simulated() {
+        if bytes * self.filters.passes() <= INLINE_BYTES || self.node.host.is_simulated() {
             return content.filtered(&self.filters, max_bytes);
         }
         let (owner, filters, content) = (Owner::new(self.app.as_str(), user), self.filters.clone(), content.clone());

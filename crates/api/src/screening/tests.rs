@@ -5,7 +5,12 @@ use stentor_proto::v1::{EntityKind, FilterAction, TextEntity, WordFilter};
 use super::{content::Content, hook::decision, words::WordFilters, *};
 
 fn filter(action: FilterAction, words: &[&str]) -> WordFilter {
-    WordFilter { name: "list".into(), action: action.into(), words: words.iter().map(|&word| word.into()).collect() }
+    WordFilter {
+        name: "list".into(),
+        action: action.into(),
+        words: words.iter().map(|&word| word.into()).collect(),
+        ..WordFilter::default()
+    }
 }
 
 fn text(body: &str) -> Content {
@@ -29,6 +34,76 @@ fn words_match_in_any_disguise_but_not_within_other_words() {
     {
         assert!(filters.find(text).is_empty(), "{text}");
     }
+}
+
+/// Both lists have texts between bars.
+fn assert_hits(filters: &[WordFilter], hit: &str, harmless: &str) {
+    let filters = WordFilters::new(filters);
+    hit.split('|').for_each(|text| assert!(!filters.find(text).is_empty(), "missed: {text}"));
+    harmless.split('|').for_each(|text| assert!(filters.find(text).is_empty(), "hit: {text}"));
+}
+
+#[test]
+fn an_entry_with_accents_matches_only_with_them() {
+    assert_hits(
+        &[filter(FilterAction::Block, &["cặc", "đĩ", "coño", "cocô*", "piç", "бой", "กู", "バカ", "시바"])],
+        "CẶC|că\u{323}c|ca\u{323}\u{306}c|Đĩ!|con\u{303}o|ｃｏñｏ|c\u{336}oñ\u{336}o|coñ\u{43e}|cocôs|PİÇ|бой|กูไป|ﾊﾞｶ",
+        "các|cac|đi|dĩ|cono|coño\u{301}|e\u{301}coño|coco|cocô\u{301}|pic|бои|กู้|ﾊﾞｶﾞ|시바\u{11af}",
+    );
+}
+
+#[test]
+fn optional_accents_and_neighbouring_ids_hide_no_word() {
+    let filters = [filter(FilterAction::Block, &["μαλάκα", "козёл", "أحمق", "darn"])];
+    assert_hits(&filters, "ΜΑΛΑΚΑ|козел|احمق|a1b2c3d4e5f6g7h8-darn-you", "козелок");
+}
+
+#[test]
+fn an_exact_filter_ignores_only_case_and_invisible_characters() {
+    assert_hits(
+        &[WordFilter { exact: true, ..filter(FilterAction::Block, &["sik", "ano", "ass", "coño", "scam*"]) }],
+        "SİK|Ano!|a\u{200b}no|con\u{303}o|scammer",
+        "sık|şık|año|ano\u{301}|aß|ass1|ａｓｓ|\u{430}ss",
+    );
+}
+
+#[test]
+fn an_allow_list_covers_only_its_own_text_and_filter() {
+    let allowed = ["Dick Van Dyke", "cockpit*", "cono", "性能"].map(String::from).to_vec();
+    for action in [FilterAction::Block, FilterAction::Mask] {
+        let rude = WordFilter { allowed: allowed.clone(), ..filter(action, &["dick", "*cock*", "coño", "性"]) };
+        assert_hits(
+            &[rude, filter(action, &["cockpits"])],
+            "dick van|Dick Van Dyke is a dick|cockpitcock|coño|性能性|cockpits",
+            "DICK  van Dyke|the cockpit|cockpitdoor|高性能",
+        );
+    }
+    assert!(check_filter(&WordFilter { allowed, ..filter(FilterAction::Block, &[]) }).is_err());
+    let blank = WordFilter { allowed: vec!["*".into()], ..filter(FilterAction::Block, &["a"]) };
+    assert!(check_filter(&blank).unwrap_err().message.contains("allowed[0]"));
+}
+
+#[test]
+fn words_do_not_match_by_chance_in_ids() {
+    assert_hits(
+        &[filter(FilterAction::Block, &["ass", "*wtf*", "1488", "ghp_*", "bad.example", "x7Kq2Lm9"])],
+        "ghp_a1B2c3D4e5F6g7H8i9|bad.example/a1B2c3D4e5F6g7H8i9|a.example/kick-ass-songs-of-2020|to/a1B2c3D4e5/x7Kq2Lm9",
+        "a.example/x9ass3Q|commit a1488fe|3f2b8c1d-1488-4e7a-9b3c-5d6e7f8a9b0c|Q2x9kWtFz7Lp0aB3/ass+R8vN1yH4==",
+    );
+}
+
+#[test]
+fn masking_changes_no_other_byte_of_json_and_no_value_for_programs() {
+    let filters = WordFilters::new(&[filter(FilterAction::Mask, &["darn", "text"])]);
+    let body = r#"{ "z": 12345678901234567890123, "id" : "darn \"", "id": "\u00e9", "a": [1.10, "darn"] }"#;
+    let buttons = r#"{"rows":[[{"text":"Darn","data":"darn"}]]}"#;
+    let content = |body: &str, buttons: &str| Content {
+        content_type: "application/json".into(),
+        fields: [("stentor.buttons".into(), buttons.into()), ("stentor.thread".into(), "darn".into())].into(),
+        ..text(body)
+    };
+    let expected = content(&body.replace("darn", "****"), &buttons.replace("Darn", "****"));
+    assert_eq!(content(body, buttons).filtered(&filters, 1_000), Ok(Some(expected)));
 }
 
 #[test]
@@ -61,7 +136,7 @@ fn masking_keeps_entities_on_their_text_and_covers_links_fields_and_json() {
 }
 
 #[test]
-fn a_card_is_masked_unless_that_makes_it_invalid() {
+fn a_card_is_masked_but_keeps_its_ids() {
     let filters = WordFilters::new(&[filter(FilterAction::Mask, &["darn"])]);
     let masked = |id: &str| {
         let body = format!(r#"{{"tasks":[{{"id":"{id}","text":"darn socks"}}],"title":"Mend"}}"#);
@@ -69,7 +144,10 @@ fn a_card_is_masked_unless_that_makes_it_invalid() {
     };
     let body = masked("a").unwrap().unwrap().body;
     assert_eq!(body, r#"{"tasks":[{"id":"a","text":"**** socks"}],"title":"Mend"}"#);
-    assert_eq!(masked("darn").unwrap_err().reason, "BAD_CARD");
+    assert_eq!(
+        masked("darn").unwrap().unwrap().body,
+        r#"{"tasks":[{"id":"darn","text":"**** socks"}],"title":"Mend"}"#
+    );
 }
 
 #[test]

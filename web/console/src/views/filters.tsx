@@ -58,14 +58,18 @@ function WordFilters({ filters }: { filters: WordFilter[] }): VNode {
   );
 }
 
+function entries(text: string): string[] {
+  const lines = text.split(/[\r\n]+/).map((line) => line.trim());
+  return [...new Set(lines.filter(Boolean))];
+}
+
 function EditFilter({ filter, taken }: { filter?: WordFilter; taken: string[] }): VNode {
   async function act(field: (name: string) => string): Promise<string> {
     const name = filter?.name ?? field("name");
-    const lines = field("words").split(/[\r\n]+/);
-    const words = [...new Set(lines.map((line) => line.trim()).filter(Boolean))];
+    const [words, allowed, exact] = [entries(field("words")), entries(field("allowed")), field("exact") !== ""];
     if (taken.includes(name)) throw new Error(`The filter ${name} exists already.`);
     if (words.length === 0) throw new Error("A filter needs a word.");
-    await admin.putWordFilter({ filter: { name, words, action: Number(field("action")) } });
+    await admin.putWordFilter({ filter: { name, words, allowed, exact, action: Number(field("action")) } });
     return `The filter ${name} is saved.`;
   }
   return (
@@ -84,7 +88,15 @@ function EditFilter({ filter, taken }: { filter?: WordFilter; taken: string[] })
         Words, one per line
         <textarea name="words" required rows={8} dir="auto" defaultValue={filter?.words.join("\n")} />
       </label>
-      <p class="quiet">Case and accents do not count. A * at the start or end also matches within longer words.</p>
+      <p class="quiet">Case does not count. A * at the start or end also matches within longer words.</p>
+      <label class="check">
+        <input name="exact" type="checkbox" defaultChecked={filter?.exact ?? false} />
+        Exact: do not match with added accents, digits or look-alike letters
+      </label>
+      <label>
+        Allow list, one entry per line
+        <textarea name="allowed" rows={3} dir="auto" defaultValue={filter?.allowed.join("\n")} />
+      </label>
     </Confirm>
   );
 }
