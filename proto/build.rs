@@ -54,6 +54,7 @@ fn builder() -> tonic_prost_build::Builder {
         .boxed(".stentor.v1.Event.access")
         .boxed(".stentor.internal.v1.Create.setup")
         .boxed(".stentor.internal.v1.KeyPublication.request")
+        .boxed(".stentor.internal.v1.ChangePush.change.register")
         .boxed(".stentor.internal.v1.RunItem.after")
         .boxed(".stentor.internal.v1.RunItem.screened")
         .boxed(".stentor.internal.v1.Relate.screened")

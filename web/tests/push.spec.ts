@@ -45,11 +45,11 @@ test.afterAll(async () => {
 });
 
 /** Gives a user's device a token, and returns it. The gateway learns of credentials within moments. */
-async function register(provider: Provider, user: string, device: string = provider): Promise<string> {
+async function register(provider: Provider, user: string, device: string = provider, more = {}): Promise<string> {
   const { vapidKey } = await world.cluster.call<{ vapidKey: string }>("Push/GetKey", {});
   const { endpoint, keys } = world.web.subscribe(vapidKey);
   const own = provider === "web" ? { token: endpoint, ...keys } : { token: randomBytes(32).toString("hex") };
-  const token = { provider: `PUSH_PROVIDER_${provider.toUpperCase()}`, ...own };
+  const token = { provider: `PUSH_PROVIDER_${provider.toUpperCase()}`, ...own, ...more };
   await expect(() => world.cluster.call("Push/Register", { user, device, token })).toPass({ ...SOON, timeout: 30_000 });
   return own.token;
 }
@@ -154,6 +154,63 @@ test("only a dead token is removed; expired provider tokens are renewed", async 
   expect([apns.providerTokens.size, fcm.logins]).toEqual(before.map((count) => count + 1));
   for (const service of [apns, fcm]) service.goAway();
   for (const device of ["apns", "fcm"]) expect(await tested("eve", device)).toMatch(/^SENT/);
+});
+
+test("tokens select their bundle id, project, language and form; an offline phone misses no conversation", async () => {
+  const { cluster, apns, fcm } = world;
+  const admin = (...words: string[]): Promise<string> => cluster.run("admin", "push", ...words);
+  const beta = apns.addTeam("BETA123456", "BETAKEY123", "com.example.beta");
+  const p8 = world.file("AuthKey_BETAKEY123.p8", beta.p8);
+  const setFcm = ["set-fcm", world.file("beta.json", fcm.serviceAccount), "--project-id=beta", `--url=${fcm.url}`];
+  await admin("set-texts", world.file("texts.json", JSON.stringify({ de: { hidden: "Neue Nachricht" } })));
+  await admin(...setFcm, "--add", "--data-only");
+  // A rotation of the key keeps the option, and the default project.
+  await admin(...setFcm);
+  await admin("set-apns", p8, `--team-id=${beta.teamId}`, `--topic=${beta.topic}`, `--url=${apns.url}`, "--add");
+  const iphone = await register("apns", "uli", "iphone", { bundleId: beta.topic, language: "de_AT" });
+  const byProject = await register("fcm", "uli", "beta", { projectId: "beta", language: "de" });
+  const byToken = await register("fcm", "uli", "new", { dataOnly: true, language: "fi" });
+  const released = await register("fcm", "uli", "old");
+  fcm.projects.set(byProject, "beta");
+  for (const [more, expected] of [
+    [{ projectId: "other" }, "token.projectId"],
+    [{ bundleId: beta.topic }, "token.bundleId"],
+    [{ language: "de, en" }, "token.language"],
+  ] as const) {
+    const token = { provider: "PUSH_PROVIDER_FCM", token: "t", ...more };
+    await expect(cluster.call("Push/Register", { user: "uli", device: "d", token })).rejects.toThrow(expected);
+  }
+
+  await cluster.call("Push/SetPreferences", { user: "uli", preferences: { preview: false } });
+  // One more than FCM has collapse keys.
+  const ids = [1, 2, 3, 4, 5].map((n) => `offline-${n}`);
+  await Promise.all(ids.map((id) => group(cluster, id, "sam", "uli").then(() => cluster.send("sam", id, ["hi"]))));
+  const shown = (token: string): Set<string> =>
+    new Set(fcm.afterOffline(token).flatMap(({ conversation, body }) => (body ? [`${conversation} ${body}`] : [])));
+  await expect.poll(() => shown(byProject), SOON).toEqual(new Set(ids.map((id) => `${id} Neue Nachricht`)));
+  await expect.poll(() => shown(byToken), SOON).toEqual(new Set(ids.map((id) => `${id} New message`)));
+  await expect.poll(() => fcm.delivered(released).length, SOON).toBeGreaterThanOrEqual(5);
+  expect(shown(released).size).toBe(1);
+  await expect.poll(() => apns.delivered(iphone)[0]?.payload ?? "", SOON).toContain("Neue Nachricht");
+  expect(apns.delivered(iphone)[0]?.headers["apns-topic"]).toBe(beta.topic);
+
+  const page = await browser.context.newPage();
+  await page.goto(`${world.base}/console/#token=${cluster.file.admin_token}`);
+  await page.getByRole("link", { name: "Push" }).click();
+  await expect(page.getByRole("region", { name: "FCM: beta" })).toContainText("For all tokens");
+  await page.getByRole("button", { name: "Replace FCM: beta" }).click();
+  await expect(page.getByLabel("Project id")).toHaveValue("beta");
+  await page.keyboard.press("Escape");
+  await page.getByRole("button", { name: `Remove APNs: ${beta.topic}` }).click();
+  await page.getByRole("dialog").getByRole("button", { name: "Remove" }).click();
+  await expect(page.getByRole("region", { name: "APNs" })).toHaveCount(1);
+  await page.close();
+  await expect(admin("remove", "fcm", "betta")).rejects.toThrow("no credentials for betta");
+  await admin("remove", "fcm", "beta");
+  await admin("set-texts", world.file("texts.json", '{"DE": {}}'));
+  expect(await admin("show")).not.toMatch(/beta|Nachricht/);
+  await expect.poll(() => tested("uli", "beta"), SOON).toBe("BAD_CREDENTIALS the app has no FCM credentials for beta");
+  expect(await tested("uli", "old")).toMatch(/^SENT/);
 });
 
 test("the console replaces and removes credentials, and sends a test", async () => {
@@ -263,6 +320,10 @@ test("Chromium's service worker shows what the push service has decrypted, and t
   // An older push that arrives late replaces no newer text.
   await browser.deliver(first);
   expect(await browser.shown()).toEqual([{ ...pushed, silent: true }]);
+  await browser.deliver(JSON.stringify({ ...JSON.parse(first), text: "rice?", update: true }));
+  expect(await browser.shown()).toEqual([{ title: "lunch", body: "sam：rice?", silent: true }]);
+  await browser.deliver(first);
+  expect(await browser.shown()).toMatchObject([{ silent: false }]);
   await browser.deliver(JSON.stringify({ user: "nia", conversation: "here", seq: 1 }));
   expect(await browser.click("here")).toBe(`${world.base}/chat/#open=here`);
 

@@ -1,6 +1,7 @@
-//! `stentor admin push`: shows, sets and removes an app's credentials for Web Push, APNs and FCM.
+//! `stentor admin push`: shows, sets and removes an app's credentials for Web Push, APNs and FCM, and its translations.
 
 use std::{
+    collections::BTreeMap,
     fs::File,
     io::{self, Read},
     path::{Path, PathBuf},
@@ -11,7 +12,10 @@ use serde_json::{Value, json};
 use stentor_cli_core::{args::ContextArgs, failure::Failure, output::Output};
 use stentor_proto::{
     method::admin,
-    v1::{GetPushProvidersRequest, PushProviders, SetApns, SetFcm, SetPushProvidersRequest, SetVapid},
+    v1::{
+        ApnsProvider, FcmProvider, GetPushProvidersRequest, PushProviders, PushTexts, SetApns, SetFcm,
+        SetPushProvidersRequest, SetVapid,
+    },
 };
 
 use crate::scope::Scope;
@@ -22,7 +26,7 @@ const MAX_FILE_BYTES: u64 = 65_536;
 /// What to do with an app's push credentials.
 #[derive(Debug, Subcommand)]
 pub enum PushProvidersVerb {
-    /// Print the credentials without their private keys
+    /// Print the credentials without their private keys, and the translations
     Show(ContextArgs),
     /// Set the contact that Web Push services see, or import a VAPID key
     SetVapid(VapidArgs),
@@ -30,6 +34,14 @@ pub enum PushProvidersVerb {
     SetApns(ApnsArgs),
     /// Set the service account for Firebase Cloud Messaging
     SetFcm(FcmArgs),
+    /// Set translations of the words in notifications, such as "Photo"
+    SetTexts {
+        /// Who acts, and on which cluster
+        #[command(flatten)]
+        context: ContextArgs,
+        /// JSON such as {"de": {"picture": "Foto"}}; an empty language is removed, others stay; -: the standard input
+        file: PathBuf,
+    },
     /// Remove the credentials of a provider; the devices' tokens stay
     Remove {
         /// Who acts, and on which cluster
@@ -37,6 +49,8 @@ pub enum PushProvidersVerb {
         context: ContextArgs,
         /// The provider
         provider: Removable,
+        /// Only this bundle id or Firebase project [default: all]
+        id: Option<String>,
     },
 }
 
@@ -81,6 +95,9 @@ pub struct ApnsArgs {
     /// The app's bundle id, such as com.example.chat
     #[arg(long, value_name = "BUNDLE_ID")]
     topic: String,
+    /// Add a new bundle id, instead of replacing the default one
+    #[arg(long)]
+    add: bool,
     /// Send everything to Apple's sandbox, for development builds
     #[arg(long)]
     sandbox: bool,
@@ -99,6 +116,12 @@ pub struct FcmArgs {
     /// The Firebase project [default: that of the service account]
     #[arg(long, value_name = "ID")]
     project_id: Option<String>,
+    /// Add a new project, instead of replacing the default one
+    #[arg(long)]
+    add: bool,
+    /// Send data-only messages to all devices; the Android app must show them itself [default: unchanged]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    data_only: Option<bool>,
     /// Use this address instead of Google's: a relay or a mock
     #[arg(long)]
     url: Option<String>,
@@ -108,6 +131,11 @@ pub struct FcmArgs {
 pub(super) async fn run(verb: PushProvidersVerb, for_app: Option<&str>, output: Output) -> Result<(), Failure> {
     let (context, change) = request(verb)?;
     let scope = Scope::open(&context, for_app, output).await?;
+    if let Some(change) =
+        change.as_ref().filter(|it| !it.remove_bundle_id.is_empty() || !it.remove_project_id.is_empty())
+    {
+        check_removal(&scope.api.call::<admin::GetPushProviders>(GetPushProvidersRequest {}).await?, change)?;
+    }
     let providers = match change {
         Some(change) => scope.api.call::<admin::SetPushProviders>(change).await?,
         None => scope.api.call::<admin::GetPushProviders>(GetPushProvidersRequest {}).await?,
@@ -116,18 +144,37 @@ pub(super) async fn run(verb: PushProvidersVerb, for_app: Option<&str>, output: 
     if output.json() {
         return output.value(&value);
     }
-    let mut rows = Vec::new();
+    let mut sections = Vec::new();
     for provider in ["web_push", "apns", "fcm"] {
-        let Some(settings) = value[provider].as_object() else {
-            rows.push(vec![provider.to_owned(), String::new(), "not set".to_owned()]);
+        sections.push((provider.to_owned(), &value[provider]));
+        let additional = value[format!("additional_{provider}")].as_array().into_iter().flatten();
+        sections.extend(additional.enumerate().map(|(at, it)| (format!("{provider} {}", at + 2), it)));
+    }
+    let translations = value["translations"].as_object().into_iter().flatten();
+    sections.extend(translations.map(|(language, texts)| (format!("texts {language}"), texts)));
+    let mut rows = Vec::new();
+    for (provider, section) in sections {
+        let Some(settings) = section.as_object() else {
+            rows.push(vec![provider, String::new(), "not set".to_owned()]);
             continue;
         };
         for (key, setting) in settings.iter().filter(|(_, setting)| setting.as_str() != Some("")) {
             let text = setting.as_str().map_or_else(|| setting.to_string(), str::to_owned);
-            rows.push(vec![provider.to_owned(), key.clone(), text]);
+            rows.push(vec![provider.clone(), key.clone(), text]);
         }
     }
     output.table(&["provider", "key", "value"], rows)
+}
+
+/// The call ignores an unknown id, so that it can be retried. A typo must not look like a removal.
+fn check_removal(all: &PushProviders, change: &SetPushProvidersRequest) -> Result<(), Failure> {
+    let (bundle_id, project_id) = (&change.remove_bundle_id, &change.remove_project_id);
+    let is_known = all.apns.iter().chain(&all.additional_apns).any(|it| it.topic == *bundle_id)
+        || all.fcm.iter().chain(&all.additional_fcm).any(|it| it.project_id == *project_id);
+    match is_known {
+        true => Ok(()),
+        false => Err(Failure::misuse(format_args!("the app has no credentials for {bundle_id}{project_id}"))),
+    }
 }
 
 fn request(verb: PushProvidersVerb) -> Result<(ContextArgs, Option<SetPushProvidersRequest>), Failure> {
@@ -139,20 +186,36 @@ fn request(verb: PushProvidersVerb) -> Result<(ContextArgs, Option<SetPushProvid
             change.vapid = Some(SetVapid { subject: subject.unwrap_or_default(), private_key, replace_key });
             context
         }
-        PushProvidersVerb::SetApns(ApnsArgs { context, file, team_id, key_id, topic, sandbox, url }) => {
+        PushProvidersVerb::SetApns(ApnsArgs { context, file, team_id, key_id, topic, add, sandbox, url }) => {
             let (private_key, url) = (read(&file)?, url.unwrap_or_default());
             let key_id = key_id.or_else(|| key_id_of(&file));
             let key_id = key_id.ok_or_else(|| Failure::misuse("the file is not named AuthKey_ID.p8; add --key-id"))?;
-            change.apns = Some(SetApns { team_id, key_id, private_key, topic, sandbox, url });
+            change.apns = Some(SetApns { team_id, key_id, private_key, topic, sandbox, url, add });
             context
         }
-        PushProvidersVerb::SetFcm(FcmArgs { context, file, project_id, url }) => {
+        PushProvidersVerb::SetFcm(FcmArgs { context, file, project_id, add, data_only, url }) => {
             let (project_id, url) = (project_id.unwrap_or_default(), url.unwrap_or_default());
-            change.fcm = Some(SetFcm { service_account: read(&file)?, project_id, url });
+            change.fcm = Some(SetFcm { service_account: read(&file)?, project_id, url, add, data_only });
             context
         }
-        PushProvidersVerb::Remove { context, provider } => {
-            (change.remove_apns, change.remove_fcm) = (provider == Removable::Apns, provider == Removable::Fcm);
+        PushProvidersVerb::SetTexts { context, file } => {
+            let all: BTreeMap<String, BTreeMap<String, String>> =
+                serde_json::from_str(&read(&file)?).map_err(|error| {
+                    Failure::misuse(format_args!(
+                        "{} is not JSON with texts by language and key: {error}",
+                        file.display()
+                    ))
+                })?;
+            change.translations = all.into_iter().map(|(language, texts)| (language, PushTexts { texts })).collect();
+            context
+        }
+        PushProvidersVerb::Remove { context, provider, id } => {
+            match (provider, id) {
+                (Removable::Apns, None) => change.remove_apns = true,
+                (Removable::Fcm, None) => change.remove_fcm = true,
+                (Removable::Apns, Some(id)) => change.remove_bundle_id = id,
+                (Removable::Fcm, Some(id)) => change.remove_project_id = id,
+            }
             context
         }
     };
@@ -175,7 +238,7 @@ fn read(file: &Path) -> Result<String, Failure> {
     };
     let length = result.map_err(|error| Failure::misuse(format_args!("cannot read {name}: {error}")))?;
     if length as u64 > MAX_FILE_BYTES {
-        return Err(Failure::misuse(format_args!("{name} is not a key file: it has more than {MAX_FILE_BYTES} bytes")));
+        return Err(Failure::misuse(format_args!("{name} is too large: it has more than {MAX_FILE_BYTES} bytes")));
     }
     match String::from_utf8(stentor_demo::unmarked(bytes.into()).to_vec()) {
         Ok(text) if text.trim().is_empty() => Err(Failure::misuse(format_args!("{name} is empty"))),
@@ -184,14 +247,19 @@ fn read(file: &Path) -> Result<String, Failure> {
     }
 }
 
-fn to_json(PushProviders { web_push, apns, fcm }: PushProviders) -> Value {
-    let web_push = web_push.map(|it| json!({ "public_key": it.public_key, "subject": it.subject }));
-    let apns = apns.map(|it| {
-        json!({ "team_id": it.team_id, "key_id": it.key_id, "topic": it.topic, "sandbox": it.sandbox, "url": it.url })
-    });
-    let fcm = fcm.map(|it| {
+fn to_json(all: PushProviders) -> Value {
+    let web_push = all.web_push.map(|it| json!({ "public_key": it.public_key, "subject": it.subject }));
+    let apns = |it: &ApnsProvider| json!({ "team_id": it.team_id, "key_id": it.key_id, "topic": it.topic, "sandbox": it.sandbox, "url": it.url });
+    let fcm = |it: &FcmProvider| {
         json!({ "project_id": it.project_id, "client_email": it.client_email, "key_id": it.key_id,
-        "token_url": it.token_url, "url": it.url })
-    });
-    json!({ "web_push": web_push, "apns": apns, "fcm": fcm })
+        "token_url": it.token_url, "url": it.url, "data_only": it.data_only })
+    };
+    let translations: BTreeMap<_, _> =
+        all.translations.into_iter().map(|(language, it)| (language, it.texts)).collect();
+    json!({
+        "web_push": web_push, "apns": all.apns.as_ref().map(apns), "fcm": all.fcm.as_ref().map(fcm),
+        "additional_apns": all.additional_apns.iter().map(apns).collect::<Vec<_>>(),
+        "additional_fcm": all.additional_fcm.iter().map(fcm).collect::<Vec<_>>(),
+        "translations": translations,
+    })
 }

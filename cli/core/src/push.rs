@@ -48,10 +48,13 @@ pub fn preferences(preferences: Option<PushPreferences>) -> Value {
 
 /// A user's settings.
 pub fn settings(settings: &PushSettings) -> Value {
+    let if_set = |text: &str| (!text.is_empty()).then(|| text.to_owned());
     let devices = settings.devices.iter().map(|it| {
         object(json!({
             "device": it.device, "provider": provider(it.provider()), "time_zone": it.time_zone,
             "registered_ms": it.registered_ms, "preferences": preferences(it.preferences),
+            "bundle_id": if_set(&it.bundle_id), "project_id": if_set(&it.project_id),
+            "data_only": it.data_only.then_some(true), "language": if_set(&it.language),
         }))
     });
     object(json!({

@@ -90,6 +90,18 @@ pub struct RegisterArgs {
     /// APNs: the PushKit token, for the rings of calls
     #[arg(long, value_name = "VOIP_TOKEN")]
     voip_token: Option<String>,
+    /// APNs: the bundle id, if the app has several
+    #[arg(long, value_name = "ID")]
+    bundle_id: Option<String>,
+    /// FCM: the Firebase project, if the app has several
+    #[arg(long, value_name = "ID")]
+    project_id: Option<String>,
+    /// FCM: the Android app shows notifications itself; custom: the webhook also gets withdrawals
+    #[arg(long)]
+    data_only: bool,
+    /// The device's language, such as pt-BR
+    #[arg(long, value_name = "TAG")]
+    language: Option<String>,
     /// The device's time zone, such as Europe/Berlin [default: UTC]
     #[arg(long, value_name = "NAME")]
     time_zone: Option<String>,
@@ -183,6 +195,10 @@ async fn register(args: RegisterArgs) -> Result<PushSettings, Failure> {
         auth,
         sandbox: args.sandbox,
         voip_token: args.voip_token.unwrap_or_default(),
+        bundle_id: args.bundle_id.unwrap_or_default(),
+        project_id: args.project_id.unwrap_or_default(),
+        data_only: args.data_only,
+        language: args.language.unwrap_or_default(),
     });
     let (time_zone, shared) = (args.time_zone.unwrap_or_default(), args.shared);
     api(&args.context)?

@@ -70,15 +70,25 @@ impl NativeClient {
         self.run(|client| async move { Ok(client.set_presence(status).await?) }).await
     }
 
+    /// `credentials` is the project of an FCM token, or the bundle id of an APNs token.
+    #[allow(clippy::too_many_arguments)]
     pub async fn register_push(
         &self,
         provider: PushProvider,
         token: String,
         voip_token: String,
         time_zone: String,
+        language: String,
+        credentials: String,
+        data_only: bool,
     ) -> Result<()> {
         let mut push = rpc::PushToken::default();
         (push.token, push.voip_token, push.sandbox) = (token, voip_token, provider == PushProvider::ApnsSandbox);
+        (push.language, push.data_only) = (language, data_only);
+        match provider {
+            PushProvider::Fcm => push.project_id = credentials,
+            _ => push.bundle_id = credentials,
+        }
         push.set_provider(match provider {
             PushProvider::Fcm => rpc::PushProvider::Fcm,
             PushProvider::Apns | PushProvider::ApnsSandbox => rpc::PushProvider::Apns,

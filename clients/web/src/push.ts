@@ -29,13 +29,14 @@ export function webPushToken({ endpoint, keys }: WebPushSubscription): MessageIn
   return { provider: PushProvider.WEB, token: endpoint, p256dh: keys?.p256dh, auth: keys?.auth };
 }
 
-/** Sets this device's push token. Call it at each start. */
+/** Sets this device's push token. Call it at each start. `token.language` defaults to the browser's. */
 export function registerPush(
   client: Caller,
   token: MessageInitShape<typeof PushTokenSchema>,
   timeZone: string = Intl.DateTimeFormat().resolvedOptions().timeZone,
 ): Promise<PushSettings> {
-  return client.call(Push.method.register, { token, timeZone });
+  const language = token.language || globalThis.navigator?.language || "";
+  return client.call(Push.method.register, { token: { ...token, language }, timeZone });
 }
 
 /** Removes this device's push token. */

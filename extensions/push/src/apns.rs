@@ -117,7 +117,8 @@ pub(crate) fn headers(notification: &Notification, salt: &[u8], now_ms: u64) -> 
         Purpose::VoipRing => ("voip", "10"),
         // APNs refuses an urgent push that shows nothing.
         Purpose::Stop => ("background", "5"),
-        Purpose::Message | Purpose::Ring | Purpose::Missed => ("alert", "10"),
+        Purpose::Clear if notification.badge.is_none() => ("background", "5"),
+        Purpose::Message | Purpose::Update | Purpose::Clear | Purpose::Ring | Purpose::Missed => ("alert", "10"),
     };
     let mut headers = vec![
         ("apns-push-type", push_type.to_owned()),
@@ -134,7 +135,10 @@ pub(crate) fn aps(notification: &Notification) -> Value {
     if let Some(badge) = notification.badge {
         aps["badge"] = json!(badge);
     }
-    aps["sound"] = json!("default");
+    match notification.purpose {
+        Purpose::Update => aps["interruption-level"] = json!("passive"),
+        _ => aps["sound"] = json!("default"),
+    }
     if !notification.thread.is_empty() {
         aps["thread-id"] = json!(notification.thread);
     }
@@ -146,7 +150,7 @@ pub(crate) fn full_aps(notification: &Notification) -> Value {
     let mut aps = aps(notification);
     aps["alert"] = json!({ "title": notification.title, "body": notification.body });
     match notification.purpose {
-        Purpose::Message => {}
+        Purpose::Message | Purpose::Update => {}
         Purpose::Ring => {
             aps["interruption-level"] = json!("time-sensitive");
             aps["category"] = json!("STENTOR_CALL");
@@ -154,7 +158,11 @@ pub(crate) fn full_aps(notification: &Notification) -> Value {
         // It wakes an app that still rings.
         Purpose::Missed => aps["content-available"] = json!(1),
         Purpose::VoipRing => return json!({}),
-        Purpose::Stop => return json!({ "content-available": 1 }),
+        // iOS sets the badge itself. Only the app can remove a notification, so it is woken.
+        Purpose::Clear if notification.badge.is_some() => {
+            return json!({ "content-available": 1, "badge": notification.badge });
+        }
+        Purpose::Stop | Purpose::Clear => return json!({ "content-available": 1 }),
     }
     aps
 }
@@ -177,7 +185,9 @@ fn classify(response: &Response, now_ms: u64) -> Outcome {
             Outcome::DeadToken(format!("{reason}: the token is invalid, or is for the other of sandbox and production"))
         }
         // The app's topic may be what is wrong, and that must not remove every token.
-        (400, "DeviceTokenNotForTopic") => Outcome::Rejected(format!("{reason}: the token is for another bundle id")),
+        (400, "DeviceTokenNotForTopic") => {
+            Outcome::BadCredentials(format!("{reason}: the token is for another bundle id"))
+        }
         (403, "ExpiredProviderToken") => Outcome::BadCredentials(format!("{reason}: check this server's clock")),
         (403 | 404, _) | (400, "BadTopic" | "MissingTopic" | "TopicDisallowed") => Outcome::BadCredentials(reason),
         (429 | 500..=599, _) | (400, "IdleTimeout") => Outcome::retry(response, now_ms, reason),
@@ -197,6 +207,20 @@ mod tests {
             private_key: crate::credentials::generate_vapid_key().unwrap().private_key,
             ..Default::default()
         }
+    }
+
+    #[test]
+    fn a_clear_has_no_alert_and_an_update_no_sound() {
+        for (badge, push_type, expected) in [
+            (Some(0), "alert", json!({ "content-available": 1, "badge": 0 })),
+            (None, "background", json!({ "content-available": 1 })),
+        ] {
+            let clear = Notification { purpose: Purpose::Clear, badge, ..Default::default() };
+            assert_eq!(full_aps(&clear), expected);
+            assert!(headers(&clear, b"", START).contains(&("apns-push-type", push_type.to_owned())));
+        }
+        let update = full_aps(&Notification { purpose: Purpose::Update, body: "new".into(), ..Default::default() });
+        assert_eq!((update.get("sound"), update["alert"]["body"].as_str()), (None, Some("new")));
     }
 
     #[test]

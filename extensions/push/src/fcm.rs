@@ -119,26 +119,29 @@ impl Fcm {
 
 /// The message without its token. The values of `data` must be strings.
 fn render(notification: &Notification, device: &str, now_ms: u64) -> Value {
-    let mut android = json!({
-        "priority": "HIGH",
-        "ttl": format!("{}s", notification.ttl_s()),
-        "notification": { "default_sound": true },
-    });
-    if let Some(id) = notification.collapse_id(device.as_bytes()) {
-        // The key replaces a message that waits at FCM, and the tag one that the device shows.
+    let Notification { purpose, is_data_only, .. } = *notification;
+    // Android lowers the priority of an app whose urgent messages show nothing.
+    let priority = if purpose == Purpose::Clear { "NORMAL" } else { "HIGH" };
+    let mut android = json!({ "priority": priority, "ttl": format!("{}s", notification.ttl_s()) });
+    let id = notification.collapse_id(device.as_bytes());
+    // FCM keeps only four collapse keys per device and throttles collapsible messages, so a key per conversation loses
+    // notifications. A ring and its stop hold their key for seconds.
+    if let Some(id) = &id
+        && (!is_data_only || matches!(purpose, Purpose::Ring | Purpose::Stop))
+    {
         android["collapse_key"] = json!(id);
-        android["notification"]["tag"] = json!(id);
     }
     let headers = apns::headers(notification, device.as_bytes(), now_ms);
     let headers: Map<String, Value> = headers.into_iter().map(|(name, text)| (name.to_owned(), json!(text))).collect();
     let data = json!({ DATA_MEMBER: Value::Object(notification.data.clone()).to_string() });
-    if notification.purpose != Purpose::Message {
-        // Android shows a message that has `notification` without waking the app, which then cannot ring or stop.
-        if let Some(android) = android.as_object_mut() {
-            android.remove("notification");
-        }
+    // Android shows a message that has `notification` without waking the app, which then cannot ring or stop.
+    if is_data_only || !matches!(purpose, Purpose::Message | Purpose::Update) {
         let apns = json!({ "headers": headers, "payload": { "aps": apns::full_aps(notification) } });
         return json!({ "data": data, "android": android, "apns": apns });
+    }
+    android["notification"] = json!({ "default_sound": purpose == Purpose::Message });
+    if let Some(id) = id {
+        android["notification"]["tag"] = json!(id);
     }
     json!({
         "notification": { "title": notification.title, "body": notification.body },
@@ -172,12 +175,42 @@ fn classify(response: &Response, now_ms: u64) -> Outcome {
         (200, _) => Outcome::Sent,
         (_, "UNREGISTERED") => Outcome::DeadToken(reason),
         (400, "INVALID_ARGUMENT") if blames_token(&body) => Outcome::DeadToken(reason),
-        (_, "SENDER_ID_MISMATCH") => Outcome::Rejected(format!("{reason}: the token is for another Firebase project")),
-        (_, "THIRD_PARTY_AUTH_ERROR") => Outcome::Rejected(format!("{reason}: check the APNs key in Firebase")),
+        (_, "SENDER_ID_MISMATCH") => {
+            Outcome::BadCredentials(format!("{reason}: the token is for another Firebase project"))
+        }
+        (_, "THIRD_PARTY_AUTH_ERROR") => Outcome::BadCredentials(format!("{reason}: check the APNs key in Firebase")),
         // A plain 404 means a wrong project or address.
         (401 | 403 | 404, _) => Outcome::BadCredentials(reason),
         (429, _) if response.retry_after(now_ms).is_none() => Outcome::RetryAfter { wait: Some(QUOTA_WAIT), reason },
         (408 | 429 | 500..=599, _) => Outcome::retry(response, now_ms, reason),
         _ => Outcome::Rejected(reason),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn data_only_messages_collapse_only_while_a_call_rings_and_still_alert_on_ios() {
+        // Whether it has `notification`, a collapse key, high priority, and its own alert for iOS.
+        for (purpose, is_data_only, expected) in [
+            (Purpose::Message, false, [true, true, true, false]),
+            (Purpose::Missed, false, [false, true, true, true]),
+            (Purpose::Message, true, [false, false, true, true]),
+            (Purpose::Update, true, [false, false, true, true]),
+            (Purpose::Missed, true, [false, false, true, true]),
+            (Purpose::Clear, true, [false, false, false, false]),
+            (Purpose::Ring, true, [false, true, true, true]),
+            (Purpose::Stop, true, [false, true, true, false]),
+        ] {
+            let notification = Notification { purpose, is_data_only, collapse_key: "tea".into(), ..Default::default() };
+            let message = render(&notification, "token", 0);
+            let has = |path: &str| message.pointer(path).is_some();
+            let is_high = message["android"]["priority"] == "HIGH";
+            let found = [has("/notification"), has("/android/collapse_key"), is_high, has("/apns/payload/aps/alert")];
+            assert_eq!(found, expected, "{message}");
+            assert_eq!(has("/android/notification"), has("/notification"));
+        }
     }
 }

@@ -21,6 +21,10 @@ pub enum Purpose {
     /// A message.
     #[default]
     Message,
+    /// A message that replaces the shown one without a sound.
+    Update,
+    /// The shown notification is withdrawn, and the badge is set.
+    Clear,
     /// A call rings.
     Ring,
     /// A call rings, and the target is a PushKit token. iOS ends an app that does not ring after such a push.
@@ -36,6 +40,8 @@ pub enum Purpose {
 pub struct Notification {
     /// What it is for.
     pub purpose: Purpose,
+    /// FCM: the Android app also presents messages itself.
+    pub is_data_only: bool,
     /// The title that APNs and FCM show. Web Push sends only `data`.
     pub title: String,
     /// The text that APNs and FCM show.

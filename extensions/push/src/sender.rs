@@ -6,7 +6,7 @@ use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use jiff::Timestamp;
 use ring::digest::{SHA256, digest};
 use serde_json::{Map, Value, json};
-use stentor_engine::push::rtc;
+use stentor_engine::push::{message::CLEAR, providers, rtc, texts};
 use stentor_proto::{
     internal::{Integrations, PushRegistration},
     reason::Reason,
@@ -40,13 +40,22 @@ pub fn target_of(token: &PushToken) -> Result<Option<Target>, Refusal> {
             Reason::BadPushToken.with("`token.voipToken` needs the provider APNs, and up to 512 hexadecimal digits")
         );
     }
+    for (field, is_set, provider) in [
+        ("bundleId", !token.bundle_id.is_empty(), PushProvider::Apns),
+        ("projectId", !token.project_id.is_empty(), PushProvider::Fcm),
+        ("dataOnly", token.data_only && token.provider() != PushProvider::Custom, PushProvider::Fcm),
+    ] {
+        if is_set && token.provider() != provider {
+            return Err(Reason::BadPushToken.with(format!("`token.{field}` needs {}", provider.as_str_name())));
+        }
+    }
     let text = token.token.clone();
     let target = match token.provider() {
         PushProvider::Web => {
             Target::WebPush { endpoint: text, p256dh: key("p256dh", &token.p256dh)?, auth: key("auth", &token.auth)? }
         }
-        PushProvider::Apns => Target::Apns { token: text, sandbox: token.sandbox },
-        PushProvider::Fcm => Target::Fcm { token: text },
+        PushProvider::Apns => Target::Apns { token: text, sandbox: token.sandbox, bundle_id: token.bundle_id.clone() },
+        PushProvider::Fcm => Target::Fcm { token: text, project_id: token.project_id.clone() },
         PushProvider::Custom => return Ok(None),
         PushProvider::Unspecified => return Err(Reason::BadPushToken.with("`token.provider` is missing or unknown")),
     };
@@ -56,7 +65,11 @@ pub fn target_of(token: &PushToken) -> Result<Option<Target>, Refusal> {
 
 fn voip_target(token: &PushToken) -> Option<Target> {
     let is_set = token.provider() == PushProvider::Apns && !token.voip_token.is_empty();
-    is_set.then(|| Target::Apns { token: token.voip_token.clone(), sandbox: token.sandbox })
+    is_set.then(|| Target::Apns {
+        token: token.voip_token.clone(),
+        sandbox: token.sandbox,
+        bundle_id: token.bundle_id.clone(),
+    })
 }
 
 /// The payload as a device gets it.
@@ -80,6 +93,7 @@ fn to_json(payload: &PushPayload) -> Map<String, Value> {
         ("video", json!(payload.video)),
         ("ringUntilMs", json!(payload.ring_until_ms)),
         ("stopReason", json!(payload.stop_reason)),
+        ("update", json!(payload.update)),
     ];
     let empty = [json!(""), json!(0), json!(false)];
     let members = members.into_iter().filter(|(_, value)| !empty.contains(value));
@@ -109,7 +123,7 @@ impl Sender {
         }
     }
 
-    /// Makes one attempt.
+    /// Makes one attempt, in the token's language.
     pub async fn send(
         &self,
         integrations: &Integrations,
@@ -118,9 +132,11 @@ impl Sender {
         now_ms: u64,
     ) -> Outcome {
         let token = to.token.clone().unwrap_or_default();
+        let mut payload = payload.clone();
+        texts::translate(&mut payload, &integrations.push_texts, &token.language);
         let target = match target_of(&token) {
             Ok(Some(target)) => target,
-            Ok(None) => return Box::pin(self.post(integrations, (&to.device, &token.token), payload, now_ms)).await,
+            Ok(None) => return Box::pin(self.post(integrations, (&to.device, &token.token), &payload, now_ms)).await,
             Err(refusal) => return Outcome::DeadToken(refusal.message),
         };
         let ring_left = Duration::from_millis(payload.ring_until_ms.saturating_sub(now_ms));
@@ -128,13 +144,16 @@ impl Sender {
             rtc::RING => (Purpose::Ring, ring_left),
             rtc::STOPPED => (Purpose::Stop, ring_left),
             rtc::MISSED => (Purpose::Missed, TTL),
+            CLEAR => (Purpose::Clear, TTL),
+            _ if payload.update => (Purpose::Update, TTL),
             _ => (Purpose::Message, TTL),
         };
         let notification = Notification {
             purpose,
+            is_data_only: providers::is_data_only(integrations, &token),
             title: payload.title.clone(),
             body: payload.body.clone(),
-            data: to_json(payload),
+            data: to_json(&payload),
             collapse_key: payload.tag.clone(),
             thread: payload.tag.clone(),
             badge: payload.badge,
@@ -160,21 +179,26 @@ impl Sender {
         notification: &Notification,
         now_ms: u64,
     ) -> Result<Outcome, Outcome> {
-        let missing = |what: &str| Outcome::BadCredentials(format!("the app has no {what}"));
+        let missing = |what: &str, id: &str| match id {
+            "" => Outcome::BadCredentials(format!("the app has no {what}")),
+            _ => Outcome::BadCredentials(format!("the app has no {what} for {id}")),
+        };
         target.check().map_err(|refusal| Outcome::DeadToken(refusal.message))?;
         match target {
             Target::WebPush { endpoint, p256dh, auth } => {
-                let vapid = integrations.vapid.as_ref().ok_or_else(|| missing("VAPID key"))?;
+                let vapid = integrations.vapid.as_ref().ok_or_else(|| missing("VAPID key", ""))?;
                 let subscription = web_push::subscription(endpoint, p256dh, auth);
                 let subscription = subscription.map_err(|refusal| Outcome::DeadToken(refusal.message))?;
                 self.web_push.send(vapid, &subscription, notification, now_ms).await
             }
-            Target::Apns { token, sandbox } => {
-                let apns = integrations.apns.as_ref().ok_or_else(|| missing("APNs credentials"))?;
+            Target::Apns { token, sandbox, bundle_id } => {
+                let apns =
+                    providers::apns(integrations, bundle_id).ok_or_else(|| missing("APNs credentials", bundle_id))?;
                 self.apns.send(apns, token, *sandbox, notification, now_ms).await
             }
-            Target::Fcm { token } => {
-                let fcm = integrations.fcm.as_ref().ok_or_else(|| missing("FCM credentials"))?;
+            Target::Fcm { token, project_id } => {
+                let fcm =
+                    providers::fcm(integrations, project_id).ok_or_else(|| missing("FCM credentials", project_id))?;
                 self.fcm.send(fcm, token, notification, now_ms).await
             }
         }
@@ -192,9 +216,11 @@ impl Sender {
         };
         let sent = i64::try_from(payload.time_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
         let data = json!({ "device": device, "token": token, "notification": to_json(payload) });
-        let body = json!({ "type": "push.notification", "timestamp": sent.map(|it| it.to_string()), "data": data })
-            .to_string();
-        let name = format!("{}/{device}/{}/{}", payload.tag, payload.seq, payload.time_ms);
+        let kind = if payload.kind == CLEAR { "push.clear" } else { "push.notification" };
+        let body = json!({ "type": kind, "timestamp": sent.map(|it| it.to_string()), "data": data }).to_string();
+        // A receiver drops a repeated id. A retry keeps its id even with a new badge, and each correction gets another.
+        let correction = if payload.update || payload.kind == CLEAR { body.as_str() } else { "" };
+        let name = format!("{}/{device}/{}/{}{correction}", payload.tag, payload.seq, payload.time_ms);
         let id = format!("push_{}", URL_SAFE_NO_PAD.encode(&digest(&SHA256, name.as_bytes()).as_ref()[..18]));
         let mut secrets = vec![&delivery.webhook_secret[..]];
         secrets.extend((now_ms < delivery.previous_until_ms).then_some(&delivery.previous_secret[..]));

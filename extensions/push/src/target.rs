@@ -29,11 +29,15 @@ pub enum Target {
         token: String,
         /// The token is from a development build.
         sandbox: bool,
+        /// Empty: the default one.
+        bundle_id: String,
     },
     /// An app with Firebase Cloud Messaging.
     Fcm {
         /// The registration token.
         token: String,
+        /// The Firebase project. Empty: the default one.
+        project_id: String,
     },
 }
 
@@ -50,7 +54,7 @@ impl Target {
                     false => malformed("`token` is not an APNs device token; expected up to 512 hexadecimal digits"),
                 }
             }
-            Self::Fcm { token } => {
+            Self::Fcm { token, .. } => {
                 match (1..=MAX_FCM_BYTES).contains(&token.len()) && token.bytes().all(|it| it.is_ascii_graphic()) {
                     true => Ok(()),
                     false => malformed("`token` is not an FCM token; expected 1 to 4096 printable ASCII characters"),
@@ -60,15 +64,17 @@ impl Target {
     }
 
     /// Names the server, so that a caller can back off from one without delaying the others: the origin of a Web Push
-    /// endpoint, `apns`, `apns-sandbox` or `fcm`.
+    /// endpoint, `apns`, `apns-sandbox` or `fcm`. A bundle id or project follows after a slash, since each has its own
+    /// credentials and quota.
     pub fn service(&self) -> String {
+        let name = |server: &str, id: &str| if id.is_empty() { server.to_owned() } else { format!("{server}/{id}") };
         match self {
             Self::WebPush { endpoint, .. } => {
                 Url::parse(endpoint).map(|url| url.origin().ascii_serialization()).unwrap_or_default()
             }
-            Self::Apns { sandbox: true, .. } => "apns-sandbox".into(),
-            Self::Apns { .. } => "apns".into(),
-            Self::Fcm { .. } => "fcm".into(),
+            Self::Apns { sandbox: true, bundle_id, .. } => name("apns-sandbox", bundle_id),
+            Self::Apns { bundle_id, .. } => name("apns", bundle_id),
+            Self::Fcm { project_id, .. } => name("fcm", project_id),
         }
     }
 }

@@ -381,7 +381,9 @@ fn key_publication() -> stentor_proto::internal::ChangeKeys {
 fn push_registration() -> stentor_proto::internal::ChangePush {
     use stentor_proto::internal::{ChangePush, PushRegistration, change_push::Change};
     let token = Some(stentor_proto::v1::PushToken { provider: 3, token: "t".into(), ..Default::default() });
-    ChangePush { change: Some(Change::Register(PushRegistration { device: "d".into(), token, ..Default::default() })) }
+    ChangePush {
+        change: Some(Change::Register(Box::new(PushRegistration { device: "d".into(), token, ..Default::default() }))),
+    }
 }
 
 #[rustfmt::skip]

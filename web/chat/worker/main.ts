@@ -70,7 +70,7 @@ async function onCall(payload: Payload): Promise<void> {
 }
 
 async function onMessage(payload: Payload): Promise<void> {
-  const { user = "", conversation = "", seq = 0, timeMs = Date.now() } = payload;
+  const { user = "", conversation = "", seq = 0, timeMs = Date.now(), update: isUpdate = false } = payload;
   const subject = { user, conversation, seq };
   if (payload.kind === "reminder") {
     const isSilent = settings.get("sound") === "off";
@@ -79,8 +79,8 @@ async function onMessage(payload: Payload): Promise<void> {
   const answers = conversation ? await Promise.all((await pages()).map((page) => ask(page, subject))) : [];
   const isHandled = answers.some((answer) => answer?.user === user && answer.isHandled);
   const before = await onScreen(self.registration);
-  const isSilent = isHandled || settings.get("sound") === "off";
-  const notice: Notice = { ...subject, ...wordsOf(payload, language), timeMs, isSilent };
+  const isSilent = isHandled || isUpdate || settings.get("sound") === "off";
+  const notice: Notice = { ...subject, ...wordsOf(payload, language), timeMs, isSilent, isUpdate };
   await present(self.registration, notice);
   // The user has dismissed the page's notification, or has read the message since.
   const wasShown = before.some(

@@ -1,6 +1,10 @@
-//! Reads and changes an app's credentials for Web Push, APNs and FCM. No response contains a private key.
+//! Reads and changes an app's credentials for Web Push, APNs and FCM, and its translations. No response
+//! contains a private key.
 
-use stentor_engine::push::GOOGLE_TOKEN_URL;
+use stentor_engine::{
+    push::{GOOGLE_TOKEN_URL, providers, texts},
+    rules::LEVEL_6,
+};
 use stentor_proto::{
     ids::AppId,
     reason::Reason,
@@ -15,15 +19,17 @@ pub(super) async fn get(api: &Api, app: &AppId) -> Result<PushProviders, Refusal
 
 /// Checks all sections, and then stores them together.
 pub(super) async fn set(api: &Api, app: &AppId, request: SetPushProvidersRequest) -> Result<PushProviders, Refusal> {
-    let SetPushProvidersRequest { vapid, apns, fcm, remove_apns, remove_fcm } = request;
-    for (name, is_both) in [("apns", apns.is_some() && remove_apns), ("fcm", fcm.is_some() && remove_fcm)] {
+    let SetPushProvidersRequest { remove_apns, remove_fcm, .. } = request;
+    for (name, is_both) in
+        [("apns", request.apns.is_some() && remove_apns), ("fcm", request.fcm.is_some() && remove_fcm)]
+    {
         if is_both {
             return Err(Reason::Malformed.with(format!("`{name}` and `remove_{name}` exclude each other")));
         }
     }
     let checks = api.node.services.push()?;
-    let apns = apns.as_ref().map(checks.apns).transpose()?;
-    let fcm = fcm.as_ref().map(checks.fcm).transpose()?;
+    let apns = request.apns.as_ref().map(checks.apns).transpose()?;
+    let fcm = request.fcm.as_ref().map(checks.fcm).transpose()?;
     let urls = [
         ("apns.url", apns.as_ref().map(|apns| apns.url.as_str())),
         ("fcm.url", fcm.as_ref().map(|fcm| fcm.url.as_str())),
@@ -35,14 +41,24 @@ pub(super) async fn set(api: &Api, app: &AppId, request: SetPushProvidersRequest
         }
     }
     integrations::change(api, app, |all| {
-        if let Some(set) = &vapid {
+        if let Some(set) = &request.vapid {
             all.vapid = Some((checks.vapid)(all.vapid.as_ref(), set)?);
         }
-        if apns.is_some() || remove_apns {
-            all.apns.clone_from(&apns);
+        providers::remove(&mut all.apns, &mut all.additional_apns, |id| remove_apns || id == request.remove_bundle_id);
+        providers::remove(&mut all.fcm, &mut all.additional_fcm, |id| remove_fcm || id == request.remove_project_id);
+        if let (Some(new), Some(set)) = (apns.clone(), &request.apns) {
+            providers::put(&mut all.apns, &mut all.additional_apns, new, set.add)?;
         }
-        if fcm.is_some() || remove_fcm {
-            all.fcm.clone_from(&fcm);
+        if let (Some(mut new), Some(set)) = (fcm.clone(), &request.fcm) {
+            // Rotating a key keeps the form of the messages.
+            if let (None, Some(old)) = (set.data_only, providers::fcm(all, &new.project_id)) {
+                new.data_only = old.data_only;
+            }
+            providers::put(&mut all.fcm, &mut all.additional_fcm, new, set.add)?;
+        }
+        texts::change(&mut all.push_texts, &request.translations)?;
+        if providers::needs_level_6(all) {
+            api.handlers().check_level(LEVEL_6)?;
         }
         Ok((checks.describe)(all))
     })

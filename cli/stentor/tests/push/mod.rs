@@ -138,7 +138,7 @@ impl World {
 }
 
 fn registration(token: &str) -> Value {
-    json!({ "token": { "provider": "PUSH_PROVIDER_CUSTOM", "token": token }, "timeZone": "Asia/Tokyo" })
+    json!({ "token": { "provider": "PUSH_PROVIDER_CUSTOM", "token": token, "dataOnly": true }, "timeZone": "Asia/Tokyo" })
 }
 
 fn mention(user: &str) -> Value {

@@ -200,16 +200,27 @@ public final class StentorClient: Sendable {
   }
 
   /// Sets this device's push token. Call it at each start, and when the token changes.
+  ///
+  /// `language` defaults to the user's preferred one. `credentials` is the bundle id or Firebase project, if the app
+  /// has several. An FCM token needs `dataOnly` for the pushes that withdraw a notification.
   public func registerPush(
-    _ provider: PushProvider, token: String, voipToken: String = "", timeZone: TimeZone = .current
+    _ provider: PushProvider, token: String, voipToken: String = "", timeZone: TimeZone = .current,
+    language: String? = nil, credentials: String = "", dataOnly: Bool = false
   ) async throws {
-    try await cancellable { try await self.native.registerPush(provider, token, voipToken, timeZone.identifier) }
+    let tag = language ?? Locale.preferredLanguages.first ?? ""
+    try await cancellable {
+      try await self.native.registerPush(provider, token, voipToken, timeZone.identifier, tag, credentials, dataOnly)
+    }
   }
 
   /// The same with the tokens as APNs and PushKit give them.
-  public func registerPush(deviceToken: Data, voipToken: Data = Data(), sandbox: Bool) async throws {
+  public func registerPush(
+    deviceToken: Data, voipToken: Data = Data(), sandbox: Bool, language: String? = nil, credentials: String = ""
+  ) async throws {
     let hex = { (token: Data) in token.map { String(format: "%02x", $0) }.joined() }
-    try await registerPush(sandbox ? .apnsSandbox : .apns, token: hex(deviceToken), voipToken: hex(voipToken))
+    try await registerPush(
+      sandbox ? .apnsSandbox : .apns, token: hex(deviceToken), voipToken: hex(voipToken), language: language,
+      credentials: credentials)
   }
 
   /// Removes this device's push token.

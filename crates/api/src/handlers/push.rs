@@ -8,8 +8,8 @@ use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::future::join;
 use stentor_engine::{
-    push::{CONSUMER, is_active, is_configured},
-    rules::LEVEL_5,
+    push::{CONSUMER, is_active, providers::is_configured, texts::normalize_language},
+    rules::{LEVEL_5, LEVEL_6},
     user::push::{self as rows, is_same_target},
 };
 use stentor_proto::{
@@ -20,6 +20,7 @@ use stentor_proto::{
         change_push::Change,
     },
     reason::Reason,
+    text::quoted,
     v1::{
         GetPushKeyRequest, GetPushKeyResponse, GetPushSettingsRequest, PushDevice, PushPreferences, PushProvider,
         PushSettings, PushToken, Refusal, RegisterPushRequest, SetPushPreferencesRequest, UnregisterPushRequest,
@@ -102,6 +103,10 @@ impl Handlers {
         own.cloned().map_or(Ok(()), |mut own| own.name_device("device", device.as_str().as_bytes()))?;
         check_time_zone(&time_zone)?;
         self.check_push_token(&claims.app, &mut token).await?;
+        // The SDKs send a language by themselves, so a refusal would stop all registrations during an upgrade.
+        if self.check_level(LEVEL_6).is_err() {
+            token = rows::at_level_5(token);
+        }
         self.check_new_users(&claims.app, &[subject.user.as_str()]).await?;
         Box::pin(self.activate_push(&claims.app, token.provider() == PushProvider::Web)).await?;
         let known = self.push_user(&claims.app, &subject.user, "", Vec::new()).await?.registrations;
@@ -119,11 +124,14 @@ impl Handlers {
             credential: own.map_or(0, credential_of),
             issued_ms: own.map_or(0, Caller::issued_ms),
         };
-        self.change_push(&claims.app, &subject.user, Change::Register(new)).await?;
+        self.change_push(&claims.app, &subject.user, Change::Register(Box::new(new))).await?;
         self.push_settings_of(&subject, "").await
     }
 
     async fn check_push_token(&self, app: &AppId, token: &mut PushToken) -> Result<(), Refusal> {
+        token.language = normalize_language(&token.language).ok_or_else(|| {
+            Reason::BadPushToken.invalid("token.language", quoted(&token.language), "a language tag such as pt-BR")
+        })?;
         rows::check_token(token)?;
         (self.cluster.services().push()?.token)(token)?;
         match token.provider() {
@@ -133,11 +141,15 @@ impl Handlers {
             PushProvider::Apns => token.token.make_ascii_lowercase(),
             _ => {}
         }
-        if is_configured(&self.cluster.integrations(app), token.provider()) {
+        if is_configured(&self.cluster.integrations(app), Some(&*token)) {
             return Ok(());
         }
-        let provider = token.provider().as_str_name();
-        Err(Reason::PushNotConfigured.with(format!("`token.provider` is {provider}, which the app has not set up")))
+        let what = match (token.bundle_id.as_str(), token.project_id.as_str()) {
+            ("", "") => format!("`token.provider` is {}", token.provider().as_str_name()),
+            ("", id) => format!("`token.projectId` is {}", quoted(id)),
+            (id, _) => format!("`token.bundleId` is {}", quoted(id)),
+        };
+        Err(Reason::PushNotConfigured.with(format!("{what}, which the app has not set up")))
     }
 
     /// The consumer is opened first, so that an app that is marked as active misses no message.
@@ -211,6 +223,9 @@ impl Handlers {
             let device = devices.entry(registration.device.clone()).or_default();
             device.set_provider(provider_of(&registration));
             (device.time_zone, device.registered_ms) = (registration.time_zone, registration.registered_ms);
+            let token = registration.token.unwrap_or_default();
+            (device.bundle_id, device.project_id) = (token.bundle_id, token.project_id);
+            (device.data_only, device.language) = (token.data_only, token.language);
         }
         for (device, preferences) in row.devices {
             devices.entry(device).or_default().preferences = Some(preferences);

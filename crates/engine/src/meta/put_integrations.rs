@@ -15,8 +15,9 @@ use crate::{
     command,
     effect::Outcome,
     operation::{Operation, Scope, Stop, id},
+    push::providers,
     rows::Rows,
-    rules::{LEVEL_5, Rules},
+    rules::{LEVEL_5, LEVEL_6, Rules},
     state,
 };
 
@@ -41,6 +42,11 @@ fn of(app: &AppId, integrations: Integrations, restored: bool) -> Command {
 impl Operation for PutIntegrations {
     const SCOPE: Scope = Scope::Meta;
     const SINCE: ApplyLevel = LEVEL_5;
+
+    fn since(&self) -> ApplyLevel {
+        let Some(all) = self.integrations.as_deref() else { return Self::SINCE };
+        if providers::needs_level_6(all) { LEVEL_6 } else { Self::SINCE }
+    }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         id(AppId::check(&self.app))?;

@@ -7,7 +7,7 @@ use stentor_proto::v1::{
 };
 use twox_hash::XxHash3_64;
 
-use super::decide::Verdict;
+use super::{decide::Verdict, texts::compose};
 use crate::fields::{PUSH_SILENT, PUSH_TEXT};
 
 /// A push service takes 4 KiB, and a payload has the text twice.
@@ -17,6 +17,8 @@ const NAME_BYTES: usize = 100;
 const SPOILER: &str = "▒▒▒";
 /// The `kind` of the reminder of a calendar event.
 pub const REMINDER: &str = "reminder";
+/// The `kind` that shows nothing, withdraws a notification and sets the badge.
+pub const CLEAR: &str = "clear";
 
 /// The kind of content, as `PushPayload.kind` names it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -43,25 +45,25 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// The name in a payload, and the English label.
-    fn words(self) -> (&'static str, &'static str) {
+    /// The name in a payload.
+    fn name(self) -> &'static str {
         match self {
-            Self::Hidden => ("hidden", "New message"),
-            Self::Text => ("text", ""),
-            Self::Picture => ("picture", "Photo"),
-            Self::Video => ("video", "Video"),
-            Self::Audio => ("audio", "Audio"),
-            Self::Voice => ("voice", "Voice message"),
-            Self::Sticker => ("sticker", "Sticker"),
-            Self::File => ("file", "File"),
-            Self::Poll => ("poll", "Poll"),
-            Self::Location => ("location", "Location"),
-            Self::Contact => ("contact", "Contact"),
-            Self::Tasks => ("tasks", "Task list"),
-            Self::Event => ("event", "Event"),
-            Self::Invoice => ("invoice", "Invoice"),
-            Self::Reminder => (REMINDER, "Reminder"),
-            Self::VoiceCall | Self::VideoCall => (super::rtc::RING, ""),
+            Self::Hidden => "hidden",
+            Self::Text => "text",
+            Self::Picture => "picture",
+            Self::Video => "video",
+            Self::Audio => "audio",
+            Self::Voice => "voice",
+            Self::Sticker => "sticker",
+            Self::File => "file",
+            Self::Poll => "poll",
+            Self::Location => "location",
+            Self::Contact => "contact",
+            Self::Tasks => "tasks",
+            Self::Event => "event",
+            Self::Invoice => "invoice",
+            Self::Reminder => REMINDER,
+            Self::VoiceCall | Self::VideoCall => super::rtc::RING,
         }
     }
 
@@ -227,14 +229,7 @@ pub fn payload(
     let text = if preview { message.text.clone() } else { String::new() };
     // A later message does not replace a reminder.
     let topic = if is_reminder { format!("{}/{}", place.conversation, message.seq) } else { place.conversation.into() };
-    let (kind, label) = kind.words();
-    let summary = [label, text.as_str()].into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ");
-    let (title, body) = match conversation_title.is_empty() {
-        true => (sender_name.clone(), summary),
-        false if is_reminder => (conversation_title.clone(), summary),
-        false => (conversation_title.clone(), format!("{sender_name}: {summary}")),
-    };
-    PushPayload {
+    let mut payload = PushPayload {
         app: place.app.into(),
         user: user.into(),
         conversation: place.conversation.into(),
@@ -243,32 +238,32 @@ pub fn payload(
         sender: message.sender.clone(),
         sender_name,
         conversation_title,
-        kind: kind.into(),
+        kind: kind.name().into(),
         text,
-        title,
-        body,
         mention: message.mentions(user),
         badge: None,
         tag: tag(place.app, user, &topic),
         ..PushPayload::default()
-    }
+    };
+    compose(&mut payload, &[]);
+    payload
 }
 
 /// The payload of `Push/Test`.
 pub fn test_payload(app: &str, user: &str, now_ms: u64) -> PushPayload {
-    PushPayload {
+    let mut payload = PushPayload {
         app: app.into(),
         user: user.into(),
         time_ms: now_ms,
         kind: "test".into(),
-        title: "Test notification".into(),
-        body: "Notifications work on this device.".into(),
         tag: tag(app, user, ""),
         ..PushPayload::default()
-    }
+    };
+    compose(&mut payload, &[]);
+    payload
 }
 
-/// Short enough for the collapse key of every push service.
-fn tag(app: &str, user: &str, conversation: &str) -> String {
+/// The `PushPayload.tag` of a conversation. It is short enough for the collapse key of every push service.
+pub fn tag(app: &str, user: &str, conversation: &str) -> String {
     format!("{:016x}", XxHash3_64::oneshot(format!("{app}/{user}/{conversation}").as_bytes()))
 }

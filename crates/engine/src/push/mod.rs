@@ -4,6 +4,7 @@
 pub mod attempts;
 pub mod decide;
 pub mod message;
+pub mod providers;
 pub mod queue;
 pub mod rings;
 pub mod rounds;
@@ -11,6 +12,7 @@ pub mod rtc;
 pub mod schedule;
 #[cfg(test)]
 mod tests;
+pub mod texts;
 
 use stentor_proto::internal::Integrations;
 
@@ -46,15 +48,3 @@ pub fn webhook_url(integrations: &Integrations) -> &str {
 
 /// The `token_uri` in Google's service account files.
 pub const GOOGLE_TOKEN_URL: &str = "https://oauth2.googleapis.com/token";
-
-/// Whether the app can send by this provider.
-pub fn is_configured(integrations: &Integrations, provider: stentor_proto::v1::PushProvider) -> bool {
-    use stentor_proto::v1::PushProvider;
-    match provider {
-        PushProvider::Web => integrations.vapid.is_some(),
-        PushProvider::Apns => integrations.apns.is_some(),
-        PushProvider::Fcm => integrations.fcm.is_some(),
-        PushProvider::Custom => !webhook_url(integrations).is_empty(),
-        PushProvider::Unspecified => false,
-    }
-}

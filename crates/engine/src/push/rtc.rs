@@ -7,7 +7,10 @@ use stentor_proto::{
     v1::{CallStep, Event, PushPayload},
 };
 
-use super::message::{Kind, Message};
+use super::{
+    message::{Kind, Message},
+    texts::compose,
+};
 
 /// The `PushPayload.kind` of a ring.
 pub const RING: &str = "call";
@@ -49,17 +52,18 @@ pub enum News {
 impl News {
     /// Turns the payload of a call's [`message`] into that of the news.
     pub fn payload(self, message: &Message, base: PushPayload) -> PushPayload {
-        let (kind, word, seq, time_ms, ring_until_ms) = match self {
-            Self::Ring { until_ms } => (RING, "Incoming", base.seq, base.time_ms, until_ms),
-            Self::Missed { seq, time_ms } => (MISSED, "Missed", seq, time_ms, 0),
+        let (kind, seq, time_ms, ring_until_ms) = match self {
+            Self::Ring { until_ms } => (RING, base.seq, base.time_ms, until_ms),
+            Self::Missed { seq, time_ms } => (MISSED, seq, time_ms, 0),
         };
         let video = message.kind == Kind::VideoCall;
-        let words = format!("{word} {} call", if video { "video" } else { "voice" });
-        let body = if base.conversation_title.is_empty() { words } else { format!("{}: {words}", base.sender_name) };
         // A message does not replace a ring.
         let tag = format!("{}-call", base.tag);
         let call = message.seq;
-        PushPayload { kind: kind.into(), body, seq, time_ms, mention: false, tag, call, video, ring_until_ms, ..base }
+        let mut payload =
+            PushPayload { kind: kind.into(), seq, time_ms, mention: false, tag, call, video, ring_until_ms, ..base };
+        compose(&mut payload, &[]);
+        payload
     }
 }
 

@@ -18,8 +18,9 @@ use crate::{
     key::{Entity, Kind, RowKey},
     kinds::RowValue,
     operation::{Operation, Scope, Stop, id},
+    push::texts::MAX_LANGUAGE_BYTES,
     rows::{Row, Rows},
-    rules::{LEVEL_5, Rules},
+    rules::{LEVEL_5, LEVEL_6, Rules},
     state,
 };
 
@@ -31,6 +32,7 @@ const MAX_DEVICE_PREFERENCES: usize = 64;
 const MAX_OWNERS: usize = 64;
 const MAX_TOKEN_BYTES: usize = 2_048;
 const MAX_KEY_BYTES: usize = 128;
+const MAX_ID_BYTES: usize = 255;
 const MAX_TIME_ZONE_BYTES: usize = 64;
 const MAX_OWNER_BYTES: usize = 256;
 const MINUTES_PER_DAY: u32 = 1_440;
@@ -60,6 +62,17 @@ pub fn is_same_target(a: Option<&PushToken>, b: Option<&PushToken>) -> bool {
     a.map(|it| (it.provider, &it.token)) == b.map(|it| (it.provider, &it.token))
 }
 
+/// A token without the fields that need level 6.
+pub fn at_level_5(token: PushToken) -> PushToken {
+    PushToken {
+        bundle_id: String::new(),
+        project_id: String::new(),
+        data_only: false,
+        language: String::new(),
+        ..token
+    }
+}
+
 /// Checks the sizes of a token.
 pub fn check_token(token: &PushToken) -> Result<(), Refusal> {
     let reason = Reason::BadPushToken;
@@ -71,6 +84,9 @@ pub fn check_token(token: &PushToken) -> Result<(), Refusal> {
     }
     reason.at_most("token.token", token.token.len(), MAX_TOKEN_BYTES, "bytes")?;
     reason.at_most("token.voipToken", token.voip_token.len(), MAX_TOKEN_BYTES, "bytes")?;
+    reason.at_most("token.bundleId", token.bundle_id.len(), MAX_ID_BYTES, "bytes")?;
+    reason.at_most("token.projectId", token.project_id.len(), MAX_ID_BYTES, "bytes")?;
+    reason.at_most("token.language", token.language.len(), MAX_LANGUAGE_BYTES, "bytes")?;
     reason.at_most("token.p256dh", token.p256dh.len(), MAX_KEY_BYTES, "bytes")?;
     reason.at_most("token.auth", token.auth.len(), MAX_KEY_BYTES, "bytes")
 }
@@ -91,6 +107,13 @@ pub fn check_preferences(preferences: &PushPreferences) -> Result<(), Refusal> {
 impl Operation for ChangePush {
     const SCOPE: Scope = Scope::User;
     const SINCE: ApplyLevel = LEVEL_5;
+
+    fn since(&self) -> ApplyLevel {
+        match &self.change {
+            Some(Change::Register(new)) if new.token.clone().map(at_level_5) != new.token => LEVEL_6,
+            _ => Self::SINCE,
+        }
+    }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         match self.change.as_ref().ok_or(Reason::Malformed)? {
@@ -272,7 +295,8 @@ mod tests {
         fn register(&mut self, device: &str, id: u64) -> Result<(), Reason> {
             let token =
                 Some(PushToken { provider: PushProvider::Fcm.into(), token: id.to_string(), ..Default::default() });
-            self.change(Change::Register(PushRegistration { device: device.into(), token, id, ..Default::default() }))
+            let new = PushRegistration { device: device.into(), token, id, ..Default::default() };
+            self.change(Change::Register(Box::new(new)))
         }
 
         fn prefer(&mut self, device: &str, preferences: PushPreferences) -> Result<(), Reason> {
@@ -287,6 +311,15 @@ mod tests {
                 return Vec::new();
             };
             row.registrations.iter().map(|it| (it.device.as_str(), it.id)).collect()
+        }
+    }
+
+    #[test]
+    fn a_token_with_a_language_needs_level_6() {
+        let token = PushToken { language: "de".into(), ..Default::default() };
+        for (token, level) in [(token.clone(), LEVEL_6), (at_level_5(token), LEVEL_5)] {
+            let new = Box::new(PushRegistration { token: Some(token), ..Default::default() });
+            assert_eq!(command::since(&change(&app(), &ann_id(), Change::Register(new))), level);
         }
     }
 

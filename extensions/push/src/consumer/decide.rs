@@ -7,7 +7,7 @@ use std::{
 
 use futures_util::{StreamExt, stream};
 use stentor_api::is_quiet;
-use stentor_engine::push::is_configured;
+use stentor_engine::push::providers::is_configured;
 use stentor_engine::push::{
     SMALL_PARTICIPANTS,
     decide::{Judge, Pass, Verdict},
@@ -291,7 +291,7 @@ impl App {
                 decided_ms: now_ms,
                 unsent: None,
             };
-            if verdict == Verdict::Notify && !is_configured(&integrations, notice.provider()) {
+            if verdict == Verdict::Notify && !is_configured(&integrations, to.token.as_ref()) {
                 notice.verdict = Verdict::NotConfigured;
             }
             notices.push(notice);

@@ -144,6 +144,7 @@ pub fn fcm(set: &SetFcm) -> Result<FcmCredentials, Refusal> {
         private_key: private_key.into(),
         token_url: base_url("fcm.service_account.token_uri", token_url)?,
         url: base_url("fcm.url", &set.url)?,
+        data_only: set.data_only(),
     })
 }
 
@@ -153,14 +154,29 @@ pub fn describe(integrations: &Integrations) -> PushProviders {
         .vapid
         .as_ref()
         .map(|vapid| WebPushProvider { public_key: vapid_public_key(vapid), subject: vapid_subject(vapid).to_owned() });
-    let apns = integrations.apns.clone().map(|ApnsCredentials { team_id, key_id, topic, sandbox, url, .. }| {
-        ApnsProvider { team_id, key_id, topic, sandbox, url }
-    });
-    let fcm =
-        integrations.fcm.clone().map(|FcmCredentials { project_id, client_email, key_id, token_url, url, .. }| {
-            FcmProvider { project_id, client_email, key_id, token_url, url }
-        });
-    PushProviders { web_push, apns, fcm }
+    let apns = |ApnsCredentials { team_id, key_id, topic, sandbox, url, .. }| ApnsProvider {
+        team_id,
+        key_id,
+        topic,
+        sandbox,
+        url,
+    };
+    let fcm = |FcmCredentials { project_id, client_email, key_id, token_url, url, data_only, .. }| FcmProvider {
+        project_id,
+        client_email,
+        key_id,
+        token_url,
+        url,
+        data_only,
+    };
+    PushProviders {
+        web_push,
+        apns: integrations.apns.clone().map(apns),
+        fcm: integrations.fcm.clone().map(fcm),
+        additional_apns: integrations.additional_apns.iter().cloned().map(apns).collect(),
+        additional_fcm: integrations.additional_fcm.iter().cloned().map(fcm).collect(),
+        translations: integrations.push_texts.clone(),
+    }
 }
 
 fn is_name(text: &str, allows: impl Fn(u8) -> bool) -> bool {

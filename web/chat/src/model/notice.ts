@@ -17,6 +17,8 @@ export interface Notice extends Subject {
   body: string;
   timeMs: number;
   isSilent: boolean;
+  /** It replaces the shown one also if that is as new: its message was edited or deleted. */
+  isUpdate?: boolean;
 }
 
 /** A call that rings for a user. */
@@ -70,14 +72,16 @@ export function present(registration: ServiceWorkerRegistration, notice: Notice)
   const tag = tagOf(notice);
   return locked(async () => {
     const shown = await registration.getNotifications({ tag });
-    const newer = shown.find(({ data }) => notice.conversation && data?.seq >= notice.seq);
-    const { user, conversation, seq, timeMs } = notice;
+    const { user, conversation, seq, timeMs, isUpdate } = notice;
+    // An update can overtake the push of its message, which must still alert.
+    const isAsNew = ({ data }: Notification): boolean => (data?.isUpdate ? data.seq > seq : data?.seq >= seq);
+    const newer = conversation && !isUpdate ? shown.find(isAsNew) : undefined;
     const options = {
       tag,
       body: newer?.body ?? notice.body,
-      data: newer?.data ?? { user, conversation, seq },
+      data: newer?.data ?? { user, conversation, seq, isUpdate },
       timestamp: timeMs,
-      renotify: !newer,
+      renotify: !newer && !isUpdate,
       silent: !!newer || notice.isSilent,
       ...LOOKS,
     };

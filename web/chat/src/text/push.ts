@@ -19,6 +19,7 @@ export interface Payload {
   video?: boolean;
   ringUntilMs?: number;
   stopReason?: string;
+  update?: boolean;
 }
 
 /** Anything else than a JSON object gives an empty payload, since every push must show a notification. */

@@ -50,12 +50,12 @@ export function SetVapid({ old }: { old?: WebPushProvider }): VNode {
   );
 }
 
-export function SetApns({ old }: { old?: ApnsProvider }): VNode {
+export function SetApns({ old, add }: { old?: ApnsProvider; add?: boolean }): VNode {
   const [file, setFile] = useState<File>();
   const keyId = /^AuthKey_([A-Z\d]{10})\b/.exec(file?.name ?? "")?.[1];
   async function act(field: (name: string) => string): Promise<string> {
     const [teamId, keyId, topic, url] = ["team", "key", "topic", "url"].map(field);
-    const apns = { teamId, keyId, topic, url, sandbox: !!field("sandbox"), privateKey: await textOf(file) };
+    const apns = { teamId, keyId, topic, url, add, sandbox: !!field("sandbox"), privateKey: await textOf(file) };
     await admin.setPushProviders({ apns });
     return "The APNs key is saved. Send a test notification to check it.";
   }
@@ -81,30 +81,44 @@ export function SetApns({ old }: { old?: ApnsProvider }): VNode {
   );
 }
 
-export function SetFcm({ old }: { old?: FcmProvider }): VNode {
+export function SetFcm({ old, add }: { old?: FcmProvider; add?: boolean }): VNode {
   const [file, setFile] = useState<File>();
   async function act(field: (name: string) => string): Promise<string> {
-    const fcm = { serviceAccount: await textOf(file), projectId: field("project"), url: field("url") };
+    const dataOnly = !!field("form");
+    const fcm = { serviceAccount: await textOf(file), projectId: field("project"), url: field("url"), add, dataOnly };
     await admin.setPushProviders({ fcm });
     return "The service account is saved. Send a test notification to check it.";
   }
   return (
     <Confirm title="FCM service account" verb="Save" act={act}>
       <KeyFile label="Key file (.json)" required take={setFile} />
-      <Setting label="Project id, if it is not that of the file" name="project" />
+      <Setting
+        label="Project id, if it is not that of the file"
+        name="project"
+        defaultValue={add ? old?.projectId : undefined}
+      />
+      <label>
+        Data-only messages, which the Android app must show itself
+        <select name="form">
+          <option value="">For tokens that ask for them</option>
+          <option value="data" selected={old?.dataOnly}>
+            For all tokens
+          </option>
+        </select>
+      </label>
       <Setting label="Relay instead of Google's servers (optional)" name="url" defaultValue={old?.url} />
     </Confirm>
   );
 }
 
-export function RemoveProvider({ name }: { name: "APNs" | "FCM" }): VNode {
+export function RemoveProvider({ name, id }: { name: "APNs" | "FCM"; id: string }): VNode {
   async function act(): Promise<string> {
-    await admin.setPushProviders({ removeApns: name === "APNs", removeFcm: name === "FCM" });
+    await admin.setPushProviders(name === "APNs" ? { removeBundleId: id } : { removeProjectId: id });
     return `The ${name} credentials are removed.`;
   }
   return (
     <Confirm title={`Remove the ${name} credentials`} verb="Remove" act={act}>
-      <p>Devices get no notifications by {name} until you set new credentials. Their tokens stay.</p>
+      <p>Devices of {id} get no notifications until you set new credentials. Their tokens stay.</p>
     </Confirm>
   );
 }

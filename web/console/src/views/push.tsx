@@ -1,6 +1,13 @@
 // The app's credentials for push providers, and a test that explains why a user's devices are or are not notified.
 
-import { type PushAttempt, type PushDecision, PushProvider, type PushProviders } from "@stentor/client/api";
+import {
+  type ApnsProvider,
+  type FcmProvider,
+  type PushAttempt,
+  type PushDecision,
+  PushProvider,
+  type PushProviders,
+} from "@stentor/client/api";
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { RemoveProvider, SetApns, SetFcm, SetVapid } from "../actions/push.js";
@@ -31,36 +38,87 @@ export function PushView(): VNode {
   );
 }
 
-function Buttons({ name, isSet, children }: { name: "APNs" | "FCM"; isSet: boolean; children: VNode }): VNode {
-  return (
+interface CredentialsProps {
+  name: "APNs" | "FCM";
+  /** The bundle id or project; none if the default is not set up. */
+  id?: string;
+  isAdditional?: boolean;
+  form: VNode;
+  children: VNode;
+}
+
+function Credentials({ name, id, isAdditional, form, children }: CredentialsProps): VNode {
+  const title = isAdditional ? `${name}: ${id}` : name;
+  const buttons = (
     <div class="row">
-      <Action text={isSet ? "Replace" : "Set up"} of={name}>
-        {children}
+      <Action text={id ? "Replace" : "Set up"} of={title}>
+        {form}
       </Action>
-      {isSet && (
-        <Action text="Remove" of={name}>
-          <RemoveProvider name={name} />
+      {id && !isAdditional && (
+        <Action text="Add another" of={name === "APNs" ? "APNs key" : "FCM project"}>
+          {name === "APNs" ? <SetApns add /> : <SetFcm add />}
+        </Action>
+      )}
+      {id && (
+        <Action text="Remove" of={title}>
+          <RemoveProvider name={name} id={id} />
         </Action>
       )}
     </div>
   );
+  return (
+    <Card title={title} aside={buttons}>
+      {children}
+    </Card>
+  );
 }
 
-function Providers({ of: { webPush, apns, fcm } }: { of: PushProviders }): VNode {
+function Apns({ apns, isAdditional }: { apns?: ApnsProvider; isAdditional?: boolean }): VNode {
+  const form = <SetApns old={apns} add={isAdditional} />;
+  return (
+    <Credentials name="APNs" id={apns?.topic} isAdditional={isAdditional} form={form}>
+      {apns ? (
+        <Facts
+          of={{
+            "Bundle id": apns.topic,
+            "Team id": apns.teamId,
+            "Key id": apns.keyId,
+            Server: apns.url || (apns.sandbox ? "Apple's sandbox" : "Apple's production or sandbox, by token"),
+          }}
+        />
+      ) : (
+        <p class="quiet">Not set up. Apps for iOS and macOS need a key from Apple's developer account.</p>
+      )}
+    </Credentials>
+  );
+}
+
+function Fcm({ fcm, isAdditional }: { fcm?: FcmProvider; isAdditional?: boolean }): VNode {
+  const form = <SetFcm old={fcm} add={isAdditional} />;
+  return (
+    <Credentials name="FCM" id={fcm?.projectId} isAdditional={isAdditional} form={form}>
+      {fcm ? (
+        <Facts
+          of={{
+            Project: fcm.projectId,
+            "Service account": fcm.clientEmail,
+            "Key id": fcm.keyId,
+            "Data-only messages": fcm.dataOnly ? "For all tokens" : "For tokens that ask for them",
+            Server: fcm.url || "Google's",
+          }}
+        />
+      ) : (
+        <p class="quiet">Not set up. Apps for Android need a service account of their Firebase project.</p>
+      )}
+    </Credentials>
+  );
+}
+
+function Providers({ of: { webPush, apns, fcm, additionalApns, additionalFcm } }: { of: PushProviders }): VNode {
   const change = (
     <Action text="Change" of="Web Push">
       <SetVapid old={webPush} />
     </Action>
-  );
-  const ofApns = (
-    <Buttons name="APNs" isSet={!!apns}>
-      <SetApns old={apns} />
-    </Buttons>
-  );
-  const ofFcm = (
-    <Buttons name="FCM" isSet={!!fcm}>
-      <SetFcm old={fcm} />
-    </Buttons>
   );
   return (
     <>
@@ -71,34 +129,14 @@ function Providers({ of: { webPush, apns, fcm } }: { of: PushProviders }): VNode
           <p class="quiet">Browsers need no setup. The VAPID key is created when the first one subscribes.</p>
         )}
       </Card>
-      <Card title="APNs" aside={ofApns}>
-        {apns ? (
-          <Facts
-            of={{
-              "Bundle id": apns.topic,
-              "Team id": apns.teamId,
-              "Key id": apns.keyId,
-              Server: apns.url || (apns.sandbox ? "Apple's sandbox" : "Apple's production or sandbox, by token"),
-            }}
-          />
-        ) : (
-          <p class="quiet">Not set up. Apps for iOS and macOS need a key from Apple's developer account.</p>
-        )}
-      </Card>
-      <Card title="FCM" aside={ofFcm}>
-        {fcm ? (
-          <Facts
-            of={{
-              Project: fcm.projectId,
-              "Service account": fcm.clientEmail,
-              "Key id": fcm.keyId,
-              Server: fcm.url || "Google's",
-            }}
-          />
-        ) : (
-          <p class="quiet">Not set up. Apps for Android need a service account of their Firebase project.</p>
-        )}
-      </Card>
+      <Apns apns={apns} />
+      {additionalApns.map((one) => (
+        <Apns key={one.topic} apns={one} isAdditional />
+      ))}
+      <Fcm fcm={fcm} />
+      {additionalFcm.map((one) => (
+        <Fcm key={one.projectId} fcm={one} isAdditional />
+      ))}
     </>
   );
 }

@@ -62,6 +62,8 @@ function checkShape(value: unknown, shape: Shape | undefined, path: string): voi
 export class FcmService extends Service {
   /** How many access tokens have been issued. */
   logins = 0;
+  /** The project of each token that is not from that of the service account. */
+  readonly projects = new Map<string, string>();
   readonly #pair = generateKeyPairSync("rsa", { modulusLength: 2_048 });
   readonly #accessTokens = new Map<string, "valid" | "expired">();
 
@@ -82,6 +84,18 @@ export class FcmService extends Service {
     return JSON.stringify(account, undefined, 2);
   }
 
+  /** The payloads that reach a phone that was offline until now, by "Non-collapsible and collapsible messages". */
+  afterOffline(token: string): Record<string, unknown>[] {
+    const [collapsible, others] = [new Map<string, string>(), [] as string[]];
+    for (const { payload } of this.delivered(token)) {
+      const { notification, android, data } = JSON.parse(payload);
+      const key = notification || android.notification ? "the package name" : android.collapse_key;
+      if (key) collapsible.set(key, data.stentor);
+      else if (others.push(data.stentor) > 100) others.length = 0;
+    }
+    return [...others, ...[...collapsible.values()].slice(-4)].map((text) => JSON.parse(text));
+  }
+
   expireAccessTokens(): void {
     for (const token of this.#accessTokens.keys()) this.#accessTokens.set(token, "expired");
   }
@@ -93,16 +107,17 @@ export class FcmService extends Service {
     const access = this.#accessTokens.get(/^Bearer (.+)$/.exec(authorization)?.[1] ?? "");
     check(access, fcmError(401));
     if (access === "expired") return fcmError(401);
-    check(request.url === `/v1/projects/${PROJECT}/messages:send`, fcmError(403));
     check(type.startsWith("application/json"), fcmError(400));
     const { message } = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(body));
     checkShape(message, MESSAGE, "message");
+    const project = this.projects.get(message.token) ?? PROJECT;
+    check(request.url === `/v1/projects/${project}/messages:send`, fcmError(403, "SENDER_ID_MISMATCH"));
     const isReserved = (key: string): boolean => /^(from$|message_type$|google|gcm)/.test(key);
     const bytes = Buffer.byteLength(JSON.stringify([message.data, message.notification, message.apns?.payload]));
     const ttlS = Number.parseFloat(message.android?.ttl ?? "0");
     const isValid = message.token && !Object.keys(message.data ?? {}).some(isReserved);
     check(isValid && bytes <= 4_096 && ttlS <= 2_419_200, fcmError(400, "INVALID_ARGUMENT"));
-    const accepted = { status: 200, body: { name: `projects/${PROJECT}/messages/${randomUUID()}` } };
+    const accepted = { status: 200, body: { name: `projects/${project}/messages/${randomUUID()}` } };
     return this.accept(message.token, request, JSON.stringify(message), accepted);
   }
 

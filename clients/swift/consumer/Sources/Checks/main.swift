@@ -60,6 +60,9 @@ func exchange(_ carol: StentorClient, _ dave: StentorClient) async throws -> Str
   }
   try await dave.registerPush(deviceToken: Data(repeating: 0x0a, count: 32), sandbox: true)
   same(try await dave.call("Push/GetSettings").contains("PUSH_PROVIDER_APNS"), true)
+  try await dave.registerPush(.apns, token: "0a0a", language: "pt-BR", credentials: "org.example.chat")
+  let settings = try await dave.call("Push/GetSettings")
+  same(settings.contains("pt-br") && settings.contains("org.example.chat"), true)
   try await dave.unregisterPush()
   return chat
 }

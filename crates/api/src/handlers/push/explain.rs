@@ -6,8 +6,8 @@ use stentor_engine::{
     push::{
         SMALL_PARTICIPANTS,
         decide::{Judge, Verdict},
-        is_configured,
         message::Message,
+        providers::is_configured,
     },
 };
 use stentor_proto::{
@@ -68,7 +68,7 @@ impl Handlers {
         for device in &user.registrations {
             let verdict = match judge.as_ref().map_or(Verdict::NotAParticipant, |judge| judge.verdict(&message, device))
             {
-                Verdict::Notify if !is_configured(&integrations, provider_of(device)) => Verdict::NotConfigured,
+                Verdict::Notify if !is_configured(&integrations, device.token.as_ref()) => Verdict::NotConfigured,
                 verdict => verdict,
             };
             let mut found = PushDecision {

@@ -106,6 +106,8 @@ private suspend fun signals(clara: StentorClient, dora: StentorClient, tea: Stri
 
     dora.registerPush(PushProvider.APNS, "0a".repeat(32), "Europe/Berlin")
     check("Europe/Berlin" in dora.call("Push/GetSettings"))
+    dora.registerPush(PushProvider.APNS, "0a".repeat(32), "Europe/Berlin", language = "pt-BR")
+    check("pt-br" in dora.call("Push/GetSettings"))
     dora.unregisterPush()
     check("Europe/Berlin" !in dora.call("Push/GetSettings"))
 }

@@ -15,6 +15,7 @@ import kotlinx.coroutines.flow.transform
 import kotlinx.coroutines.runBlocking
 import kotlinx.coroutines.withContext
 import java.io.File
+import java.util.Locale
 import java.util.TimeZone
 
 /** A device's session and store. Any thread can call it, and every failure is a [StentorException]. */
@@ -161,12 +162,27 @@ class StentorClient private constructor(private val native: NativeClient, privat
     suspend fun files(conversation: String, ids: List<String>): List<FileInfo> =
         await { native.files(conversation, ids) }
 
-    /** Sets this device's push token. Call it at each start, and when the token changes. */
+    /**
+     * Sets this device's push token. Call it at each start, and when the token or the language changes.
+     *
+     * [credentials] is the Firebase project or bundle id, if the app has several. With [dataOnly], the app shows
+     * FCM's messages itself.
+     */
     suspend fun registerPush(
         provider: PushProvider,
         token: String,
         timeZone: String = TimeZone.getDefault().id,
-    ): Unit = await { native.registerPush(provider, token, "", timeZone) }
+        language: String = Locale.getDefault().toLanguageTag(),
+        credentials: String = "",
+        dataOnly: Boolean = false,
+    ): Unit = await { native.registerPush(provider, token, "", timeZone, language, credentials, dataOnly) }
+
+    /** The same with the device's language. Code that was compiled against 0.3.0 links to this overload. */
+    suspend fun registerPush(
+        provider: PushProvider,
+        token: String,
+        timeZone: String = TimeZone.getDefault().id,
+    ): Unit = registerPush(provider, token, timeZone, dataOnly = false)
 
     /** Removes this device's push token. */
     suspend fun unregisterPush(): Unit = await { native.unregisterPush() }
