@@ -34,6 +34,7 @@ cfg_if::cfg_if! {
         pub mod lists;
         pub mod rtc;
         mod sealed;
+        pub mod tcp;
         pub mod view;
         pub mod xmpp;
 

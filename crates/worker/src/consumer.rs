@@ -254,6 +254,11 @@ impl ShardFeed {
         self.read(None, 0).await
     }
 
+    /// The entries after any position, possibly none. It does not affect [`Self::next`].
+    pub async fn read_after(&self, position: u64, max_entries: u32) -> Result<FeedBatch, Refusal> {
+        self.read(Some(position), max_entries).await
+    }
+
     /// Waits for the next entries, and returns at least one. It is cancel-safe and retries transient errors. After
     /// `FEED_EXPIRED`, [`Self::seek`] to the first readable position.
     pub async fn next(&mut self, max_entries: u32) -> Result<Vec<FeedItem>, Refusal> {

@@ -3,28 +3,30 @@
 
 #![forbid(unsafe_code)]
 
+mod connection;
+mod cursors;
+mod layout;
+mod pool;
 mod producer;
+mod records;
+mod shard;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     sync::{Arc, Weak},
-    time::Duration,
 };
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use prometheus_client::{metrics::counter::Counter, registry::Registry};
-use stentor_engine::webhook::{kafka::CONSUMER, passes};
+use stentor_engine::webhook::kafka::CONSUMER;
 use stentor_gateway::extension::Extension;
 use stentor_proto::{
     ids::AppId,
-    internal::{FeedItem, Integrations},
-    reason::Reason,
+    internal::Integrations,
     v1::{KafkaSink, Refusal},
 };
-use stentor_webhooks::export::Report;
 use stentor_worker::{Consumer, ShardFeed};
-use tokio::time::sleep;
 
 use self::producer::Producer;
 
@@ -37,16 +39,13 @@ pub const EXTENSION: Extension = Extension {
     },
 };
 
-const READ_ENTRIES: u32 = 500;
-/// The first and the longest wait after a failure, in ms.
-const RETRY_MS: (u64, u64) = (250, 10_000);
-
 #[derive(Clone, Default)]
 struct Metrics {
     records: Counter,
     truncated: Counter,
     failures: Counter,
     expirations: Counter,
+    throttled: Counter,
 }
 
 /// The consumer for all Kafka sinks of one worker.
@@ -61,8 +60,9 @@ impl Kafka {
         let metrics = Metrics::default();
         for (name, help, counter) in [
             ("kafka_records", "Records that Kafka has acknowledged", &metrics.records),
-            ("kafka_truncated", "Records that were too large, and lost their content", &metrics.truncated),
+            ("kafka_truncated", "Records that were too large or invalid, and lost their content", &metrics.truncated),
             ("kafka_failures", "Attempts to write to Kafka that failed", &metrics.failures),
+            ("kafka_throttled", "Responses in which Kafka asked for a pause because of a quota", &metrics.throttled),
             ("kafka_feed_expired", "Times that a sink was behind the feed's retention", &metrics.expirations),
         ] {
             registry.register(name, help, counter.clone());
@@ -73,7 +73,7 @@ impl Kafka {
     /// The producer that the app's shards share. New settings get a new one.
     fn producer(&self, feed: &ShardFeed, sink: &KafkaSink) -> Arc<Producer> {
         let mut all = self.producers.lock();
-        if let Some(known) = all.get(feed.app()).and_then(Weak::upgrade).filter(|known| known.sink == *sink) {
+        if let Some(known) = all.get(feed.app()).and_then(Weak::upgrade).filter(|known| known.sink() == sink) {
             return known;
         }
         let new =
@@ -82,62 +82,6 @@ impl Kafka {
         all.insert(feed.app().clone(), Arc::downgrade(&new));
         new
     }
-
-    async fn consume(self: Arc<Self>, mut feed: ShardFeed) -> Result<(), Refusal> {
-        let (mut report, progress, cluster) = (Report::load(&feed).await?, feed.progress(), feed.cluster().clone());
-        // After a split, the failing conversations can all be in the other half. The next attempt counts them again.
-        report.status().failing_conversations = 0;
-        // Positions that Kafka has, beyond the last complete batch. A retry leaves them out.
-        let mut written = BTreeSet::new();
-        let (mut wait_ms, mut producer) = (RETRY_MS.0, None);
-        // The text is removed later, since the settings can change while the read waits.
-        feed.with_content(true);
-        feed.stop_when_idle(|_| true);
-        loop {
-            report.save(&progress);
-            let start = feed.position();
-            let items = match feed.next(READ_ENTRIES).await {
-                Err(refusal) if refusal.reason == Reason::FeedExpired.code() => {
-                    feed.skip_expired(&self.metrics.expirations).await?;
-                    report.status().expired_ms = cluster.host().wall_ms();
-                    progress.done(feed.position());
-                    continue;
-                }
-                read => read?,
-            };
-            let integrations = cluster.integrations(feed.app());
-            let Some(sink) = &integrations.kafka else { return Ok(()) };
-            let wanted = wanted(items, sink, &written);
-            let conversations = wanted.iter().map(|(_, entry)| &entry.conversation).collect::<BTreeSet<_>>().len();
-            let result = Box::pin(producer.insert(self.producer(&feed, sink)).write(wanted, &mut written)).await;
-            let now_ms = cluster.host().wall_ms();
-            let Err(error) = result else {
-                written.retain(|&position| position > feed.position());
-                progress.done(feed.position());
-                let status = report.status();
-                status.failing_conversations = 0;
-                if conversations > 0 {
-                    status.last_success_ms = now_ms;
-                }
-                wait_ms = RETRY_MS.0;
-                continue;
-            };
-            self.metrics.failures.inc();
-            report.note_error(now_ms, &error);
-            report.status().failing_conversations = conversations as u32;
-            report.save(&progress);
-            sleep(Duration::from_millis(wait_ms / 2 + cluster.host().random::<u64>() % (wait_ms / 2))).await;
-            wait_ms = (wait_ms * 2).min(RETRY_MS.1);
-            // Reading again keeps out the text that was deleted meanwhile.
-            feed.seek(start);
-        }
-    }
-}
-
-fn wanted(items: Vec<FeedItem>, sink: &KafkaSink, written: &BTreeSet<u64>) -> Vec<producer::Item> {
-    let filter = sink.filter.clone().unwrap_or_default();
-    let entries = items.into_iter().filter_map(|item| Some((item.position, item.entry?)));
-    entries.filter(|(position, entry)| !written.contains(position) && passes(&filter, entry)).collect()
 }
 
 impl Consumer for Kafka {
@@ -146,6 +90,6 @@ impl Consumer for Kafka {
     }
 
     fn run(self: Arc<Self>, feed: ShardFeed) -> BoxFuture<'static, Result<(), Refusal>> {
-        Box::pin(self.consume(feed))
+        Box::pin(shard::run(self, feed))
     }
 }

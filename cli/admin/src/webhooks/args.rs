@@ -4,7 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, Subcommand, ValueEnum, builder::BoolishValueParser};
 use stentor_cli_core::args::{ContextArgs, duration, duration_or_none};
-use stentor_proto::v1::{ConversationKind, DeliveryFilter, SaslMechanism, WebhookSettings};
+use stentor_proto::v1::{ConversationKind, DeliveryFilter, KafkaCompression, SaslMechanism, WebhookSettings};
 
 /// What to do with the app's webhooks.
 #[derive(Debug, Subcommand)]
@@ -169,6 +169,15 @@ pub(super) enum Sasl {
     ScramSha512 = SaslMechanism::ScramSha512 as isize,
 }
 
+#[derive(Debug, Clone, Copy, ValueEnum)]
+pub(super) enum Compression {
+    None = KafkaCompression::Unspecified as isize,
+    Gzip = KafkaCompression::Gzip as isize,
+    Snappy = KafkaCompression::Snappy as isize,
+    Lz4 = KafkaCompression::Lz4 as isize,
+    Zstd = KafkaCompression::Zstd as isize,
+}
+
 /// Options of `kafka set`.
 #[derive(Debug, Args)]
 pub struct KafkaArgs {
@@ -188,6 +197,12 @@ pub struct KafkaArgs {
     /// Connect with TLS
     #[arg(long)]
     pub(super) tls: bool,
+    /// A PEM file with the certificate chain for mutual TLS
+    #[arg(long, value_name = "FILE", requires_all = ["tls", "client_key"])]
+    pub(super) client_cert: Option<PathBuf>,
+    /// A PEM file with its unencrypted private key
+    #[arg(long, value_name = "FILE", requires = "client_cert")]
+    pub(super) client_key: Option<PathBuf>,
     /// Authenticate with this SASL mechanism
     #[arg(long, requires_all = ["username", "password_file"])]
     pub(super) sasl: Option<Sasl>,
@@ -197,7 +212,10 @@ pub struct KafkaArgs {
     /// A file with the SASL password
     #[arg(long, value_name = "FILE", requires = "sasl")]
     pub(super) password_file: Option<PathBuf>,
-    /// The most bytes in one batch; default: 900000
+    /// How batches are compressed
+    #[arg(long, default_value = "none")]
+    pub(super) compression: Compression,
+    /// The most bytes in one batch before compression; default: 900000
     #[arg(long, value_name = "N")]
     pub(super) max_batch_bytes: Option<u32>,
 }

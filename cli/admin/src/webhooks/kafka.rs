@@ -1,6 +1,6 @@
 //! `stentor admin kafka`.
 
-use std::fs;
+use std::{fs, path::PathBuf};
 
 use serde_json::json;
 use stentor_cli_core::{failure::Failure, output::Output};
@@ -39,13 +39,12 @@ pub(crate) async fn run(verb: KafkaVerb, for_app: Option<&str>, output: Output) 
     }
 }
 
+fn read(file: Option<PathBuf>) -> Result<String, Failure> {
+    let Some(file) = file else { return Ok(String::new()) };
+    fs::read_to_string(&file).map_err(|error| Failure::misuse(format!("{}: {error}", file.display())))
+}
+
 fn sink(args: KafkaArgs) -> Result<KafkaSink, Failure> {
-    let password = match &args.password_file {
-        Some(file) => {
-            fs::read_to_string(file).map_err(|error| Failure::misuse(format!("{}: {error}", file.display())))?
-        }
-        None => String::new(),
-    };
     Ok(KafkaSink {
         brokers: args.brokers,
         topic: args.topic,
@@ -54,8 +53,11 @@ fn sink(args: KafkaArgs) -> Result<KafkaSink, Failure> {
         tls: args.tls,
         sasl: args.sasl.map_or(SaslMechanism::Unspecified as i32, |sasl| sasl as i32),
         username: args.username.unwrap_or_default(),
-        password: password.trim_end_matches(['\r', '\n']).to_owned(),
+        password: read(args.password_file)?.trim_end_matches(['\r', '\n']).to_owned(),
         max_batch_bytes: args.max_batch_bytes.unwrap_or(0),
+        compression: args.compression as i32,
+        client_certificate: read(args.client_cert)?,
+        client_key: read(args.client_key)?,
     })
 }
 
@@ -64,10 +66,12 @@ fn print(GetKafkaSinkResponse { sink, status }: GetKafkaSinkResponse, output: Ou
     let status = status.unwrap_or_default();
     if output.json() {
         let sasl = sink.sasl().as_str_name().trim_start_matches("SASL_MECHANISM_").to_lowercase().replace('_', "-");
+        let compression = sink.compression().as_str_name().trim_start_matches("KAFKA_COMPRESSION_").to_lowercase();
         let sink = json!({
             "brokers": sink.brokers, "topic": sink.topic, "filter": show::filter_value(sink.filter.clone()),
             "with_text": sink.with_text, "tls": sink.tls, "sasl": (sink.sasl != 0).then_some(sasl),
             "username": sink.username, "max_batch_bytes": sink.max_batch_bytes,
+            "compression": (sink.compression != 0).then_some(compression), "client_certificate": sink.client_certificate,
         });
         return output.value(&json!({ "sink": sink, "status": show::status_value(&status) }));
     }

@@ -19,6 +19,7 @@ use crate::{
     rows::Rows,
     rules::{LEVEL_5, LEVEL_6, Rules},
     state,
+    webhook::kafka,
 };
 
 /// Every node keeps the integrations of every app in memory.
@@ -45,7 +46,11 @@ impl Operation for PutIntegrations {
 
     fn since(&self) -> ApplyLevel {
         let Some(all) = self.integrations.as_deref() else { return Self::SINCE };
-        if providers::needs_level_6(all) { LEVEL_6 } else { Self::SINCE }
+        if providers::needs_level_6(all) || all.kafka.as_ref().is_some_and(kafka::needs_level_6) {
+            LEVEL_6
+        } else {
+            Self::SINCE
+        }
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {

@@ -3,7 +3,7 @@
 use stentor_proto::{
     reason::Reason,
     text::quoted,
-    v1::{KafkaSink, Refusal, SaslMechanism},
+    v1::{KafkaCompression, KafkaSink, Refusal, SaslMechanism},
 };
 
 use super::{OFFLINE, ONLINE, filter, settings::within, wants_type};
@@ -15,10 +15,16 @@ const DEFAULT_BATCH_BYTES: usize = 900_000;
 const MAX_BROKERS: usize = 16;
 const MAX_NAME_BYTES: usize = 249;
 const MAX_PASSWORD_BYTES: usize = 1_024;
+const MAX_PEM_BYTES: usize = 16 << 10;
 
 /// The most bytes in one batch.
 pub fn batch_bytes(sink: &KafkaSink) -> usize {
     if sink.max_batch_bytes == 0 { DEFAULT_BATCH_BYTES } else { sink.max_batch_bytes as usize }
+}
+
+/// Whether the sink has settings that nodes below apply level 6 would drop.
+pub fn needs_level_6(sink: &KafkaSink) -> bool {
+    sink.compression != 0 || !sink.client_certificate.is_empty() || !sink.client_key.is_empty()
 }
 
 /// Checks the settings without connecting.
@@ -45,6 +51,20 @@ pub fn check(sink: &KafkaSink) -> Result<(), Refusal> {
     }
     bad.at_most("username", sink.username.len(), MAX_NAME_BYTES, "bytes")?;
     bad.at_most("password", sink.password.len(), MAX_PASSWORD_BYTES, "bytes")?;
+    KafkaCompression::try_from(sink.compression)
+        .map_err(|_| bad.invalid("compression", sink.compression, "a KafkaCompression"))?;
+    if sink.client_certificate.is_empty() != sink.client_key.is_empty() {
+        return Err(bad.with("`clientCertificate` and `clientKey` must be set together"));
+    }
+    if !sink.client_certificate.is_empty() && !sink.tls {
+        return Err(bad.with("`clientCertificate` needs `tls`"));
+    }
+    // The certificate is returned to the app's admins.
+    if sink.client_certificate.contains("PRIVATE KEY") {
+        return Err(bad.with("`clientCertificate` must not contain a private key"));
+    }
+    bad.at_most("clientCertificate", sink.client_certificate.len(), MAX_PEM_BYTES, "bytes")?;
+    bad.at_most("clientKey", sink.client_key.len(), MAX_PEM_BYTES, "bytes")?;
     within("maxBatchBytes", batch_bytes(sink) as u64, 4_096..=16 << 20)?;
     let Some(selection) = &sink.filter else { return Ok(()) };
     if wants_type(selection, ONLINE) || wants_type(selection, OFFLINE) {

@@ -121,11 +121,16 @@ fn keys_hash_as_in_kafka() {
 fn a_kafka_sink_needs_addresses_a_topic_and_complete_credentials() {
     let good = KafkaSink { brokers: vec!["kafka-1:9092".into()], topic: "chat.events".into(), ..Default::default() };
     assert_eq!(kafka::check(&good), Ok(()));
+    let mutual = KafkaSink { tls: true, client_certificate: "c".into(), client_key: "k".into(), ..good.clone() };
     let presence = Some(DeliveryFilter { types: vec!["presence.*".into()], ..Default::default() });
     for (bad, field) in [
         (KafkaSink { brokers: vec!["kafka-1".into()], ..good.clone() }, "`brokers`"),
         (KafkaSink { topic: "a b".into(), ..good.clone() }, "`topic`"),
         (KafkaSink { username: "u".into(), ..good.clone() }, "`sasl`"),
+        (KafkaSink { compression: 9, ..good.clone() }, "`compression`"),
+        (KafkaSink { client_key: "k".into(), ..good.clone() }, "set together"),
+        (KafkaSink { tls: false, ..mutual.clone() }, "`tls`"),
+        (KafkaSink { client_certificate: "BEGIN EC PRIVATE KEY".into(), ..mutual }, "private key"),
         (KafkaSink { max_batch_bytes: 1, ..good.clone() }, "`maxBatchBytes`"),
         (KafkaSink { filter: presence, ..good.clone() }, "`filter.types`"),
     ] {

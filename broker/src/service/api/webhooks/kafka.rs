@@ -1,11 +1,15 @@
 //! The admin calls for the Kafka sink. Its client connects to whatever addresses Kafka advertises, so only the operator sets it.
 
-use stentor_engine::webhook::kafka::{self, CONSUMER};
+use stentor_engine::{
+    rules::LEVEL_6,
+    webhook::kafka::{self, CONSUMER},
+};
 use stentor_proto::{
     ids::AppId,
     reason::Reason,
     v1::{GetKafkaSinkRequest, GetKafkaSinkResponse, KafkaSink, Refusal, SetKafkaSinkRequest, SetKafkaSinkResponse},
 };
+use stentor_transport::tcp::ClientIdentity;
 use tonic::metadata::MetadataMap;
 
 use super::{
@@ -19,7 +23,10 @@ pub(crate) async fn get(api: &Api, app: &AppId, request: GetKafkaSinkRequest) ->
     if request.with_status {
         status = status::of(api, app, &[CONSUMER.to_owned()]).await?.pop().and_then(|total| total.status);
     }
-    Ok(GetKafkaSinkResponse { sink: Some(KafkaSink { password: String::new(), ..sink }), status })
+    Ok(GetKafkaSinkResponse {
+        sink: Some(KafkaSink { password: String::new(), client_key: String::new(), ..sink }),
+        status,
+    })
 }
 
 pub(crate) async fn set(
@@ -34,7 +41,16 @@ pub(crate) async fn set(
     if sink.is_some() == remove {
         return Err(Reason::Malformed.with("exactly one of `sink` and `remove` must be set"));
     }
-    sink.as_ref().map_or(Ok(()), kafka::check)?;
+    if let Some(sink) = &sink {
+        kafka::check(sink)?;
+        if kafka::needs_level_6(sink) {
+            api.handlers().check_level(LEVEL_6)?;
+        }
+        if !sink.client_key.is_empty() {
+            ClientIdentity::from_pem(&sink.client_certificate, &sink.client_key)
+                .map_err(|error| Reason::Malformed.with(format!("`clientCertificate` and `clientKey`: {error}")))?;
+        }
+    }
     let changed = integrations::change(api, app, |all| {
         all.kafka.clone_from(&sink);
         Ok(())
