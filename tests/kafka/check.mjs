@@ -1,11 +1,12 @@
 // Runs the Kafka sink against a real broker on loopback: a missing topic, order and partitions, size limits, an outage with
-// splits, TLS and SASL. `make kafka-test` calls it, with STENTOR_BIN set.
+// splits, TLS, SASL, client certificates, compression, a leader change and a quota. `make soak ONLY=kafka-test` runs it.
 
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
 import { Cluster, exitOnSignals, STENTOR } from "../../web/tests/dist/cluster.js";
 
 const cluster = new Cluster();
@@ -117,12 +118,90 @@ async function tlsAndSasl() {
   assert(!stentor(["admin", "kafka", "show", "--json"]).includes("stentor-secret"));
 }
 
+/** Needs the authority that `tlsAndSasl` has configured. */
+async function clientCertificate() {
+  const file = (name) => join(kafkaDir, name);
+  const sink = [`--brokers=${readFileSync(file("mutual"), "utf8").trim()}`, "--topic=mutual", "--tls", "--with-text"];
+  const key = `--client-key=${file("client.key")}`;
+  setSink(...sink);
+  kafka("create", "mutual", "1");
+  send("a", ["known"]);
+  await until("a missing certificate is reported", (it) => it.failing_conversations > 0);
+  assert.throws(() => setSink(...sink, `--client-cert=${file("ca.pem")}`, key), /does not belong/);
+  setSink(...sink, `--client-cert=${file("client.pem")}`, key);
+  await caughtUp();
+  assert.deepEqual(texts(records("mutual"), "a"), ["known"]);
+  assert.equal((await cluster.call("Admin/GetKafkaSink", {})).sink.clientKey, undefined);
+}
+
+async function compression(address) {
+  const lines = Array.from({ length: 100 }, (_, n) => `${n} ${"tea ".repeat(500)}.`);
+  for (const [index, codec] of ["gzip", "snappy", "lz4", "zstd"].entries()) {
+    setSink(`--brokers=${address}`, `--topic=${codec}`, "--with-text", `--compression=${codec}`);
+    kafka("create", codec, "1");
+    send("a", lines);
+    await caughtUp();
+    assert.deepEqual(texts(records(codec), "a"), lines);
+    const log = readFileSync(join(kafkaDir, "data", `${codec}-0`, `${"0".repeat(20)}.log`));
+    assert.equal(log.readInt16BE(21) & 7, index + 1, "the attributes of the first batch name the codec");
+  }
+}
+
+async function oldTimestamp(address) {
+  setSink(`--brokers=${address}`, "--topic=recent", "--with-text");
+  await sleep(5_000); // workers follow the change
+  send("a", ["old"]);
+  const sentMs = Date.now();
+  await until("the message is too old", (it) => it.last_error_ms > sentMs + 3_000);
+  kafka("create", "recent", "1", "message.timestamp.before.max.ms=3000");
+  await caughtUp();
+  assert.deepEqual(texts(records("recent"), "a"), ["old"]);
+}
+
+/** The leader is the only bootstrap address, and shuts down during traffic. */
+async function leaderChange() {
+  const second = (verb, ...words) => promisify(execFile)("tests/servers/kafka.sh", [verb, join(dir, "second"), ...words]);
+  cluster.cleanups.push(() => second("stop"));
+  const { stdout: address } = await second("join", kafkaDir);
+  setSink(`--brokers=${address.trim()}`, "--topic=moving", "--with-text");
+  kafka("replicated", "moving");
+  const lines = [];
+  const sendNext = () => {
+    lines.push(`line ${lines.length}`);
+    send("a", lines.slice(-1));
+  };
+  sendNext();
+  await caughtUp();
+  const stopped = second("stop");
+  while (!(await Promise.race([stopped, sleep(100)]))) sendNext();
+  sendNext();
+  await caughtUp();
+  assert.deepEqual(texts(records("moving"), "a"), lines);
+}
+
+async function quota(address) {
+  const [names, lines] = [["a", "bb", "ccc", "dddd"], Array.from({ length: 500 }, (_, n) => `${n} ${"x".repeat(200)}`)];
+  setSink(`--brokers=${address}`, "--topic=limited", "--with-text");
+  kafka("create", "limited", "4");
+  kafka("quota", "20000");
+  const began = Date.now();
+  for (const name of names) send(name, lines);
+  await caughtUp();
+  const seconds = Math.round((Date.now() - began) / 1_000);
+  const [all, stored] = [records("limited"), kafka("print", "limited").split("\n").length];
+  const [throttled] = await cluster.metric("gateway-1", "stentor_worker_kafka_throttled_total");
+  console.log(`20,000 bytes/s: ${all.length} messages, ${stored} records, ${throttled} throttled responses, ${seconds} s`);
+  for (const name of names) assert.deepEqual(texts(all, name), lines);
+  assert(throttled > 0, "the quota took effect");
+  assert(stored < all.length * 1.01, "under 1 % duplicates");
+}
+
 exitOnSignals();
 cluster.cleanups.push(() => kafka("stop"));
 try {
   const address = kafka("start");
   await cluster.up();
-  for (const check of [missingTopicAndOrder, outage, tlsAndSasl]) {
+  for (const check of [missingTopicAndOrder, outage, tlsAndSasl, clientCertificate, compression, oldTimestamp, leaderChange, quota]) {
     await check(address);
     console.log(`check Kafka: ${check.name} ... ok`);
   }
