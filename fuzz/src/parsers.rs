@@ -11,7 +11,7 @@ use stentor_proto::{
     internal::StoredBot,
     v1::{Bot, BotUpdate, event::Content},
 };
-use stentor_search::Query;
+use stentor_search::{Languages, Query};
 use stentor_telegram::{Params, markup, updates_json};
 
 const MAX_BODY_BYTES: usize = 60 * 1024;
@@ -97,7 +97,8 @@ pub fn xmpp_event(data: &[u8]) {
 /// A line with a query, and a text to match. Highlights are whole characters, ascending and disjoint.
 pub fn search_query(data: &[u8]) {
     let (query, text) = first_line(data);
-    let query = Query::parse(&query, query.ends_with(char::is_lowercase));
+    let languages = Languages::new(&stentor_api::SEARCH_LANGUAGES);
+    let query = Query::parse(&query, query.ends_with(char::is_lowercase), languages);
     let highlights = query.highlights(&text);
     assert!(!(query.matches(&text) && query.has_words() && highlights.is_empty()));
     assert!(highlights.iter().all(|range| text.get(range.clone()).is_some()), "{highlights:?}");

@@ -103,7 +103,7 @@ pub(super) async fn run(
     let found = time_until_found(&reader, settings.new_messages).await?;
 
     let began = Instant::now();
-    let rebuild = v1::ChangeSearchRequest { rebuild: true, client_id: "rebuild".into(), enabled: None };
+    let rebuild = v1::ChangeSearchRequest { rebuild: true, client_id: "rebuild".into(), ..Default::default() };
     admin.call::<admin::ChangeSearch>(&rebuild).await?;
     let status = wait_until_indexed(&admin, 0).await?;
     let rebuild_s = began.elapsed().as_secs_f64();

@@ -35,7 +35,7 @@ pub use audit::{Act, AuditQueue, Recording, Repeats, store_audit_records};
 pub use cluster::{Cluster, MetaChange, MetaChanged, Subscription, until_disowned};
 pub use feed_hints::FeedHints;
 pub use grpc::{Answers, bearer, caller, while_good};
-pub use handlers::search::{SEARCH_CONSUMER, Searchable, SearchablePage};
+pub use handlers::search::{SEARCH_CONSUMER, SEARCH_LANGUAGES, Searchable, SearchablePage};
 pub use handlers::{Handlers, PresenceChanges, ProfileWatch, RtcCounters, member_id};
 pub use names::{check_new_user, clean_user};
 pub use push_extension::{PushChecks, PushTester, vapid_public_key};

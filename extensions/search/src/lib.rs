@@ -17,6 +17,7 @@ mod tests;
 mod types;
 
 pub use self::{
+    analyzer::Languages,
     extension::EXTENSION,
     index::Index,
     query::Query,

@@ -2,12 +2,14 @@
 
 use std::ops::Range;
 
-use crate::analyzer::{END, Token, analyze, head};
+use crate::analyzer::{DASH, END, Languages, Token, alternatives, analyze, head, tokenize};
 
 /// The rest of a longer query is ignored.
 const MAX_QUERY_BYTES: usize = 1024;
 /// Words, or characters of unspaced scripts. Each costs one term lookup.
 const MAX_TERMS: usize = 64;
+/// The terms of stems and other alternatives. Later words match only as they are written.
+const MAX_ALTERNATIVE_TERMS: usize = 128;
 /// Later matches in a text get no highlight.
 const MAX_HIGHLIGHTS: usize = 100;
 
@@ -22,11 +24,21 @@ pub(crate) const TYPICAL_LENGTH: f32 = 60.0;
 /// Terms at consecutive positions.
 pub(crate) type Phrase = Vec<String>;
 
+/// A phrase that must not occur.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Exclusion {
+    pub(crate) phrase: Phrase,
+    /// The phrase with its dash. A message that has it is not excluded, so that pasted text finds itself.
+    pub(crate) unless: Phrase,
+}
+
 /// A parsed query: all its words and "phrases" must occur, `word*` is a prefix, and `-word` must not occur.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Query {
-    pub(crate) required: Vec<Phrase>,
-    pub(crate) excluded: Vec<Phrase>,
+    /// One phrase of each list must occur. The first is as it was typed, and each that occurs adds to the score.
+    pub(crate) required: Vec<Vec<Phrase>>,
+    pub(crate) excluded: Vec<Exclusion>,
+    languages: Languages,
     has_text: bool,
     is_truncated: bool,
 }
@@ -38,35 +50,59 @@ fn is_quote(c: char) -> bool {
 impl Query {
     /// Parses any text. With `last_is_prefix`, a word at the very end also matches longer words, for search as you type.
     /// A blank text matches every message; a text of nothing but punctuation matches none.
-    pub fn parse(text: &str, last_is_prefix: bool) -> Self {
+    pub fn parse(text: &str, last_is_prefix: bool, languages: Languages) -> Self {
         let mut rest = head(text, MAX_QUERY_BYTES);
         let was_cut = rest.len() < text.len();
-        let mut query = Self { has_text: !text.trim().is_empty(), is_truncated: was_cut, ..Self::default() };
-        let mut room = MAX_TERMS;
+        let mut query = Self { has_text: !text.trim().is_empty(), is_truncated: was_cut, languages, ..Self::default() };
+        let (mut room, mut alternative_room, length) = (MAX_TERMS, MAX_ALTERNATIVE_TERMS, rest.len());
         loop {
+            let follows_space = rest.len() == length || rest.starts_with(char::is_whitespace);
             rest = rest.trim_start();
             if rest.is_empty() {
                 return query;
             }
-            // Two dashes begin an option of a command, which is a word.
-            let negated = rest.strip_prefix('-').filter(|after| !after.starts_with('-'));
-            let (words, has_star, is_open, after) = split(negated.unwrap_or(rest));
+            let (has_star, is_open, after) = split(rest.strip_prefix(DASH).unwrap_or(rest));
+            let words = &rest[..rest.len() - after.len()];
             rest = after;
-            let mut phrase: Phrase = analyze(words).into_iter().map(|token| token.text).collect();
-            let is_unfinished = is_open && (was_cut || (last_is_prefix && negated.is_none()));
-            if let Some(last) = phrase.last_mut().filter(|last| (has_star || is_unfinished) && last.ends_with(END)) {
-                last.pop();
-            }
+            let tokens = tokenize(words);
+            let is_negated = follows_space && words.starts_with(DASH) && tokens.first().is_some_and(|it| it.has_dash);
+            let mut phrases: Vec<Phrase> = vec![tokens.iter().map(|token| token.text.clone()).collect()];
             // A shortened exclusion would hide messages that the whole query matches.
-            let is_partial = phrase.len() > room || (is_open && was_cut);
+            let is_partial = tokens.len() > room || (is_open && was_cut);
             query.is_truncated |= is_partial;
-            phrase.truncate(if is_partial && negated.is_some() { 0 } else { room });
-            let list = if negated.is_some() { &mut query.excluded } else { &mut query.required };
-            if !phrase.is_empty() && !list.contains(&phrase) {
-                room -= phrase.len();
-                list.push(phrase);
+            if tokens.is_empty() || room == 0 || (is_partial && is_negated) {
+                continue;
             }
+            if !is_negated && !words.contains(is_quote) {
+                let more = alternatives(&tokens, words, languages);
+                if let Some(left) = alternative_room.checked_sub(more.iter().map(Vec::len).sum()) {
+                    alternative_room = left;
+                    phrases.extend(more);
+                }
+            }
+            if has_star || (is_open && (was_cut || (last_is_prefix && !is_negated))) {
+                for last in phrases.iter_mut().filter_map(|phrase| phrase.last_mut()).filter(|it| it.ends_with(END)) {
+                    last.pop();
+                }
+            }
+            phrases[0].truncate(room);
+            room -= query.add(phrases, is_negated);
         }
+    }
+
+    /// Adds a phrase with its alternatives. Returns the number of its own terms, or 0 for a repeat.
+    fn add(&mut self, mut phrases: Vec<Phrase>, is_negated: bool) -> usize {
+        let terms = phrases[0].len();
+        if is_negated && self.excluded.iter().all(|known| known.phrase != phrases[0]) {
+            let mut unless = phrases[0].clone();
+            unless[0].insert(0, DASH);
+            self.excluded.push(Exclusion { phrase: phrases.swap_remove(0), unless });
+        } else if !is_negated && !self.required.contains(&phrases) {
+            self.required.push(phrases);
+        } else {
+            return 0;
+        }
+        terms
     }
 
     /// Whether the query has a word that must occur. Without one, only exclusions and filters select messages.
@@ -84,28 +120,33 @@ impl Query {
         self.has_text && self.required.is_empty() && self.excluded.is_empty()
     }
 
-    /// Phrases that raise the score: a prefix as a whole word, and all words next to each other.
+    /// Phrases that raise the score: a prefix as a whole word, all words next to each other, and options with their dash.
     pub(crate) fn preferred(&self) -> Vec<Phrase> {
-        let completed = self.required.iter().filter_map(|phrase| {
+        let typed = || self.required.iter().filter_map(|phrases| phrases.first());
+        let completed = typed().filter_map(|phrase| {
             let mut phrase = phrase.clone();
             phrase.last_mut().filter(|last| !last.ends_with(END))?.push(END);
             Some(phrase)
         });
-        completed.chain((self.required.len() > 1).then(|| self.required.concat())).collect()
+        let adjacent = (self.required.len() > 1).then(|| typed().flatten().cloned().collect::<Phrase>());
+        completed.chain(adjacent).chain(self.excluded.iter().map(|it| it.unless.clone())).collect()
     }
 
     /// Whether an index would find this text.
     pub fn matches(&self, text: &str) -> bool {
-        let tokens = analyze(text);
+        let tokens = analyze(text, self.languages);
         let occurs = |phrase: &Phrase| occurrences(phrase, &tokens).next().is_some();
-        !self.matches_nothing() && self.required.iter().all(occurs) && !self.excluded.iter().any(occurs)
+        !self.matches_nothing()
+            && self.required.iter().all(|phrases| phrases.iter().any(occurs))
+            && !self.excluded.iter().any(|it| occurs(&it.phrase) && !occurs(&it.unless))
     }
 
     /// The matches in a text, as ranges of UTF-8 bytes: ascending, disjoint, and at most 100. A prefix marks its whole word.
     pub fn highlights(&self, text: &str) -> Vec<Range<usize>> {
-        let tokens = analyze(text);
+        let tokens = analyze(text, self.languages);
         let of_phrase = |phrase| occurrences(phrase, &tokens).take(MAX_HIGHLIGHTS);
-        let mut ranges: Vec<Range<usize>> = self.required.iter().flat_map(of_phrase).collect();
+        let phrases = self.required.iter().flatten().chain(self.excluded.iter().map(|it| &it.unless));
+        let mut ranges: Vec<Range<usize>> = phrases.flat_map(of_phrase).collect();
         ranges.sort_by_key(|range| range.start);
         ranges.dedup_by(|next, kept| {
             let touches = next.start <= kept.end;
@@ -119,8 +160,8 @@ impl Query {
     }
 }
 
-/// Takes one word or quoted phrase. Returns it, whether a star ends it, whether the text ends within it, and the rest.
-fn split(text: &str) -> (&str, bool, bool, &str) {
+/// Takes one word or quoted phrase. Returns whether a star ends it, whether the text ends within it, and the rest.
+fn split(text: &str) -> (bool, bool, &str) {
     let (words, after, is_closed) = match text.strip_prefix(is_quote) {
         Some(quoted) => quoted.split_once(is_quote).map_or((quoted, "", false), |(words, after)| (words, after, true)),
         None => {
@@ -131,7 +172,7 @@ fn split(text: &str) -> (&str, bool, bool, &str) {
     };
     let is_star = |c: char| matches!(c, '*' | '＊');
     let has_star = words.ends_with(is_star) || after.starts_with(is_star);
-    (words, has_star, !is_closed && !words.ends_with(char::is_whitespace), after)
+    (has_star, !is_closed && !words.ends_with(char::is_whitespace), after)
 }
 
 /// The byte ranges at which a phrase occurs.
@@ -139,8 +180,11 @@ fn occurrences<'a>(phrase: &'a Phrase, tokens: &'a [Token]) -> impl Iterator<Ite
     tokens.windows(phrase.len()).filter_map(move |window| {
         let mut range: Option<Range<usize>> = None;
         for (term, token) in phrase.iter().zip(window) {
-            // A part comes last among the forms, and is the closer match.
-            let form = token.forms().filter(|form| form.text.starts_with(term.as_str())).last()?;
+            // The shortest part is the closest match.
+            let form = token
+                .forms()
+                .filter(|form| form.text.starts_with(term.as_str()))
+                .min_by_key(|form| form.range.len())?;
             range = Some(range.map_or(form.range.start, |range| range.start)..form.range.end);
         }
         range

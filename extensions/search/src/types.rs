@@ -6,7 +6,7 @@ use stentor_proto::ids::{AppId, ConversationId, UserId};
 use stentor_queue::Owner;
 use thiserror::Error;
 
-use crate::Query;
+use crate::{Languages, Query};
 
 /// The most conversations in one search.
 pub const MAX_CONVERSATIONS: usize = 100_000;
@@ -32,6 +32,8 @@ pub struct Document {
     pub has_file: bool,
     /// Everything that should be found, such as the body and file names.
     pub text: String,
+    /// The languages whose stems are indexed.
+    pub languages: Languages,
 }
 
 /// One change of an app's part of the index. Changes take effect in order, and repeating them is harmless.

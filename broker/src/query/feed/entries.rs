@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use stentor_api::SEARCH_CONSUMER;
 use stentor_engine::{feed::Span, key::Entity, limits};
 use stentor_proto::{
     Bytes, Message,
@@ -113,11 +114,20 @@ pub(super) async fn items(cx: Context<'_>, spans: &[Span], read: &FeedRead) -> R
             if span.kind == FeedEntryKind::Event {
                 // Each conversation reads ahead by its share, which bounds the memory of all of them.
                 let share = (max_bytes as u64 * (run_end - seq + 1) / total) as usize;
-                let record = source.record(cx, seq, (run_end, share)).await?;
-                record_bytes = record.as_ref().map_or(0, Bytes::len);
-                let event = record.map(|record| event(cx, &source.id, record, read.with_content)).transpose()?;
+                let event = source.record(cx, seq, (run_end, share)).await.and_then(|record| {
+                    record_bytes = record.as_ref().map_or(0, Bytes::len);
+                    record.map(|record| event(cx, &source.id, record, read.with_content)).transpose()
+                });
+                let is_damaged = matches!(&event, Err(NotRead::Refused(it)) if it.reason == Reason::Damaged.code());
+                if is_damaged && read.consumer == SEARCH_CONSUMER {
+                    // The event may have changed any earlier one. The indexer reads them all once it can.
+                    (entry.kind, entry.from_seq, entry.to_seq) = (FeedEntryKind::Restored as i32, 1, seq);
+                    bytes += entry.encoded_len();
+                    items.push(FeedItem { position, entry: Some(entry) });
+                    continue;
+                }
                 // Only an interrupted removal of the app lets another event take the seq.
-                let event = event.filter(|event| event.time_ms == span.time_ms);
+                let event = event?.filter(|event| event.time_ms == span.time_ms);
                 entry.event = Some(event.unwrap_or_else(|| Event { seq, deleted: true, ..Event::default() }));
                 (entry.id, entry.from_seq, entry.to_seq) = (event_id(app, &source.id, seq), seq, seq);
             } else {

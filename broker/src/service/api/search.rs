@@ -1,10 +1,12 @@
 //! `Admin/GetSearchStatus` and `Admin/ChangeSearch`. Both run on the leader of the meta shard.
 
-use stentor_api::SEARCH_CONSUMER;
+use stentor_api::{SEARCH_CONSUMER, SEARCH_LANGUAGES};
+use stentor_engine::rules::LEVEL_6;
 use stentor_proto::{
     ids::AppId,
     internal::SearchSettings,
     reason::Reason,
+    text::quoted,
     v1::{ChangeSearchRequest, ChangeSearchResponse, Refusal, SearchStatus},
 };
 use stentor_transport::token::Claims;
@@ -12,6 +14,7 @@ use stentor_transport::token::Claims;
 use super::{Api, integrations};
 
 const CLIENT_ID_BYTES: usize = 128;
+const MAX_LANGUAGES: usize = 8;
 
 /// A confined admin learns nothing about nodes or other apps.
 pub(super) async fn status(api: &Api, admin: &Claims, is_confined: bool) -> Result<SearchStatus, Refusal> {
@@ -21,9 +24,9 @@ pub(super) async fn status(api: &Api, admin: &Claims, is_confined: bool) -> Resu
         (status.state, status.built_shards) = ("off".into(), 0);
     }
     if is_confined {
-        return Ok(SearchStatus { state: status.state, ..SearchStatus::default() });
+        return Ok(SearchStatus { state: status.state, languages: settings.languages, ..SearchStatus::default() });
     }
-    Ok(status)
+    Ok(SearchStatus { languages: settings.languages, ..status })
 }
 
 /// The nodes with the index follow the setting within seconds.
@@ -33,8 +36,10 @@ pub(super) async fn change(
     request: &ChangeSearchRequest,
 ) -> Result<ChangeSearchResponse, Refusal> {
     Reason::Malformed.at_most("clientId", request.client_id.len(), CLIENT_ID_BYTES, "bytes")?;
-    if request.enabled.is_none() && !request.rebuild {
-        return Err(Reason::Malformed.with("`enabled` or `rebuild` must be set"));
+    if request.languages.is_some() {
+        api.handlers().check_level(LEVEL_6)?;
+    } else if request.enabled.is_none() && !request.rebuild {
+        return Err(Reason::Malformed.with("`enabled`, `rebuild` or `languages` must be set"));
     }
     integrations::change(api, app, |all| {
         let settings = changed(all.search.clone().unwrap_or_default(), request, api.node.wall_ms())?;
@@ -59,12 +64,27 @@ fn changed(
         return Err(Reason::SearchOff.refusal());
     }
     let is_repeat = !request.client_id.is_empty() && request.client_id == settings.client_id;
-    if (settings.off && !off) || (request.rebuild && !is_repeat) {
+    let languages =
+        request.languages.as_ref().map_or_else(|| Ok(settings.languages.clone()), |it| checked(&it.codes))?;
+    if (settings.off && !off) || languages != settings.languages || (request.rebuild && !is_repeat) {
         // The clock keeps it above a generation that the index has and a rescue has lost.
         settings.generation = settings.generation.saturating_add(1).max(now_ms);
         settings.client_id.clone_from(&request.client_id);
     }
-    Ok(SearchSettings { off, ..settings })
+    Ok(SearchSettings { off, languages, ..settings })
+}
+
+/// Valid language codes, sorted and distinct.
+fn checked(codes: &[String]) -> Result<Vec<String>, Refusal> {
+    Reason::Malformed.at_most("languages", codes.len(), MAX_LANGUAGES, "entries")?;
+    if let Some(unknown) = codes.iter().find(|code| !SEARCH_LANGUAGES.contains(&code.as_str())) {
+        return Err(Reason::Malformed.invalid(
+            "languages",
+            quoted(unknown),
+            format!("one of {}", SEARCH_LANGUAGES.join(", ")),
+        ));
+    }
+    Ok(SEARCH_LANGUAGES.into_iter().map(String::from).filter(|code| codes.contains(code)).collect())
 }
 
 #[cfg(test)]
@@ -72,10 +92,26 @@ mod tests {
     use super::*;
 
     #[test]
+    fn only_other_valid_languages_start_a_generation() {
+        let mut settings = SearchSettings::default();
+        let mut set = |codes: &str| {
+            let codes = codes.split_whitespace().map(String::from).collect();
+            let request = ChangeSearchRequest {
+                languages: Some(stentor_proto::v1::SearchLanguages { codes }),
+                ..Default::default()
+            };
+            settings = changed(settings.clone(), &request, 100).ok()?;
+            Some((settings.languages.len(), settings.generation))
+        };
+        assert_eq!([set("en de"), set("de en de")], [Some((2, 100)); 2]);
+        assert_eq!([set("english"), set(&"en ".repeat(9)), set("")], [None, None, Some((0, 101))]);
+    }
+
+    #[test]
     fn a_rebuild_and_switching_on_start_a_generation_and_their_repeats_do_not() {
         let mut settings = SearchSettings::default();
         let mut step = |enabled, rebuild, client_id: &str| {
-            let request = ChangeSearchRequest { enabled, rebuild, client_id: client_id.into() };
+            let request = ChangeSearchRequest { enabled, rebuild, client_id: client_id.into(), languages: None };
             settings = changed(settings.clone(), &request, 100).ok()?;
             Some((settings.off, settings.generation))
         };

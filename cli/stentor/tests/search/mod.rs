@@ -153,6 +153,7 @@ async fn search_obeys_access_and_changes_and_its_index_is_kept_right() {
     Box::pin(upkeep::erasure(&setup)).await;
     Box::pin(upkeep::absence_and_damage(&setup)).await;
     Box::pin(upkeep::empty_app(&setup)).await;
+    Box::pin(upkeep::languages(&setup)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -194,6 +195,7 @@ async fn two_nodes_on_real_opensearch() {
     opensearch::request("DELETE", &index_url);
     setup.until_found("admin", "merger", 62).await;
     setup.until_found("admin", "ancient", 38).await;
+    Box::pin(upkeep::languages(&setup)).await;
     setup.run("cluster kill gateway-1").well();
     for conversation in ["old", "late", "plaza", "own", "kinds", "stale"] {
         setup.say("ann", conversation, "takeover").await;

@@ -97,3 +97,16 @@ pub(super) async fn absence_and_damage(setup: &Setup) {
     assert_eq!(json!([ready["state"], ready["engine"], ready["nodes"]]), json!(["ready", "embedded", ["gateway-1"]]));
     assert_eq!(setup.metric("rebuilds_total") as u64, 1);
 }
+
+/// A change of the languages reaches history and new messages.
+pub(super) async fn languages(setup: &Setup) {
+    setup.group("stems", &[]).await;
+    setup.say("ann", "stems", "juggling").await;
+    setup.until_found("ann", "juggling", 1).await;
+    assert!(setup.found("ann", "juggles").await.is_empty());
+    setup.run("admin search languages ru en --wait").well();
+    assert_eq!(setup.status()["languages"], json!(["en", "ru"]));
+    setup.say("ann", "stems", "juggled").await;
+    setup.until_found("ann", "juggles", 2).await;
+    assert_eq!(setup.found("ann", "\"juggled\"").await, ["juggled"]);
+}

@@ -27,6 +27,11 @@ use crate::{audit::truncate, event, poll};
 
 /// The name of the indexer as a consumer of the feed.
 pub const SEARCH_CONSUMER: &str = "search";
+/// The languages with stemming, by ISO 639-1.
+pub const SEARCH_LANGUAGES: [&str; 27] = [
+    "ar", "ca", "cs", "da", "de", "el", "en", "es", "et", "fa", "fi", "fr", "he", "hi", "hu", "id", "it", "lt", "nl",
+    "no", "pl", "pt", "ro", "ru", "sv", "tr", "uk",
+];
 
 /// More of a query is ignored, so it need not travel. The parser has a lower limit.
 const QUERY_BYTES: usize = 2_048;

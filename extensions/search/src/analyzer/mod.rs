@@ -4,17 +4,28 @@
 //! a token is a term of the index. A prefix search is therefore the lookup of one term, and needs no expansion.
 
 mod fold;
+mod semitic;
+mod stem;
+mod variants;
 
 use std::ops::Range;
 
 use unicode_segmentation::UnicodeSegmentation;
 
 use self::fold::{Class, class, fold};
+pub use self::stem::Languages;
+pub(crate) use self::variants::{alternatives, analyze};
 
 /// Ends a whole word. It is a separator in texts, so no word contains it.
 pub(crate) const END: char = '_';
+/// Begins the variant of a token that is written as an option, such as `-n`.
+pub(crate) const DASH: char = '-';
 /// The rest of a longer word is ignored.
 pub(crate) const MAX_WORD_CHARS: usize = 40;
+/// The parts of an identifier are indexed up to this character.
+const MAX_IDENTIFIER_CHARS: usize = 128;
+/// A word that changes more often between letters and digits is a hash, and is not split there.
+const MAX_DIGIT_EDGES: usize = 3;
 /// The rest of a longer text is ignored.
 pub(crate) const MAX_TEXT_BYTES: usize = 64 * 1024;
 /// Compatibility forms can expand to many words, so tokens have a limit of their own.
@@ -26,18 +37,27 @@ pub(crate) struct Token {
     pub(crate) text: String,
     /// The bytes of the word, or of the first character of a pair.
     pub(crate) range: Range<usize>,
-    /// The parts of a word in camel case, which share its position.
-    pub(crate) parts: Vec<Token>,
+    /// The parts of a word in camel case or with digits, which share its position.
+    parts: Vec<Token>,
+    /// Stems and other forms at the same position. Only [`analyze`] adds them.
+    variants: Vec<Token>,
+    /// It is the first token after white space and a single dash. In a query, that excludes it.
+    pub(crate) has_dash: bool,
 }
 
 impl Token {
     fn new(text: String, range: Range<usize>) -> Self {
-        Self { text, range, parts: Vec::new() }
+        Self { text, range, parts: Vec::new(), variants: Vec::new(), has_dash: false }
     }
 
-    /// The token and its parts.
+    /// `None` for characters of unspaced scripts.
+    fn word(&self) -> Option<&str> {
+        self.text.strip_suffix(END)
+    }
+
+    /// The token, its parts and its variants.
     pub(crate) fn forms(&self) -> impl Iterator<Item = &Token> {
-        std::iter::once(self).chain(&self.parts)
+        std::iter::once(self).chain(&self.parts).chain(&self.variants)
     }
 }
 
@@ -47,7 +67,11 @@ pub(crate) fn head(text: &str, bytes: usize) -> &str {
     &text[..end.unwrap_or(0)]
 }
 
-pub(crate) fn analyze(text: &str) -> Vec<Token> {
+fn term(word: &str, end: char) -> String {
+    word.chars().take(MAX_WORD_CHARS).chain([end]).collect()
+}
+
+pub(crate) fn tokenize(text: &str) -> Vec<Token> {
     let text = head(text, MAX_TEXT_BYTES);
     let (mut splitter, mut folded, mut at) = (Splitter::default(), String::new(), 0);
     while at < text.len() && splitter.tokens.len() < MAX_TOKENS {
@@ -65,6 +89,13 @@ pub(crate) fn analyze(text: &str) -> Vec<Token> {
     }
     splitter.end_word();
     splitter.tokens.truncate(MAX_TOKENS);
+    let mut end = 0;
+    for token in &mut splitter.tokens {
+        let gap = text.get(end..token.range.start).unwrap_or_default();
+        let lead = gap.rsplit_once(char::is_whitespace).map_or(if end == 0 { gap } else { "" }, |(_, lead)| lead);
+        token.has_dash = lead.strip_prefix(DASH).is_some_and(|rest| !rest.starts_with(DASH));
+        end = token.range.end;
+    }
     splitter.tokens
 }
 
@@ -76,6 +107,8 @@ struct Splitter {
     range: Range<usize>,
     /// Where the later parts of the word start: in `word`, and in the text.
     humps: Vec<(usize, usize)>,
+    /// The same for changes between letters and digits.
+    digit_edges: Vec<(usize, usize)>,
     /// The word's last character in the text.
     previous: char,
     /// The last token is an unspaced character that the next one completes.
@@ -99,8 +132,12 @@ impl Splitter {
         }
         let is_next_lower = rest.chars().next().is_some_and(char::is_lowercase);
         let is_hump = first.is_uppercase() && (self.previous.is_lowercase() || is_next_lower);
-        if is_hump && (1..MAX_WORD_CHARS).contains(&self.chars) && !folded.is_empty() {
-            self.humps.push((self.word.len(), at));
+        if (1..MAX_IDENTIFIER_CHARS).contains(&self.chars) && folded.starts_with(|c| class(c) == Class::Word) {
+            if is_hump {
+                self.humps.push((self.word.len(), at));
+            } else if folded.starts_with(char::is_numeric) != self.word.ends_with(char::is_numeric) {
+                self.digit_edges.push((self.word.len(), at));
+            }
         }
         for c in folded.chars() {
             self.char(c, range.clone());
@@ -120,7 +157,7 @@ impl Splitter {
     fn symbol(&mut self, folded: &str, range: Range<usize>) {
         self.end_word();
         self.is_pair_open = false;
-        self.tokens.push(Token::new(folded.chars().take(MAX_WORD_CHARS).chain([END]).collect(), range));
+        self.tokens.push(Token::new(term(folded, END), range));
     }
 
     fn char(&mut self, c: char, range: Range<usize>) {
@@ -128,7 +165,7 @@ impl Splitter {
             Class::Word => {
                 self.is_pair_open = false;
                 self.range = if self.chars == 0 { range } else { self.range.start..range.end };
-                if self.chars < MAX_WORD_CHARS {
+                if self.chars < MAX_IDENTIFIER_CHARS {
                     self.word.push(c);
                     self.chars += 1;
                 }
@@ -153,9 +190,12 @@ impl Splitter {
         if self.chars == 0 {
             return;
         }
-        let whole = |text: &str| text.chars().chain([END]).collect::<String>();
+        let whole = |text: &str| term(text, END);
         let mut token = Token::new(whole(&self.word), self.range.clone());
-        self.humps.retain(|&(start, _)| start < self.word.len());
+        if self.digit_edges.len() <= MAX_DIGIT_EDGES {
+            self.humps.extend(&self.digit_edges);
+            self.humps.sort_unstable();
+        }
         if !self.humps.is_empty() {
             self.humps.insert(0, (0, self.range.start));
             self.humps.push((self.word.len(), self.range.end));
@@ -166,6 +206,7 @@ impl Splitter {
         self.tokens.push(token);
         self.word.clear();
         self.humps.clear();
+        self.digit_edges.clear();
         self.chars = 0;
     }
 }

@@ -4,7 +4,7 @@
 use std::{
     cmp::Reverse,
     collections::BinaryHeap,
-    io,
+    io, slice,
     time::{Duration, Instant},
 };
 
@@ -87,19 +87,24 @@ impl Finder<'_> {
 
     fn scan(&mut self, number: usize, segment: &Segment) -> tantivy::Result<()> {
         let search = self.search;
-        let mut required = Matcher::open_all(segment, &search.query.required)?;
-        if required.len() < search.query.required.len() {
+        let required = search.query.required.iter().map(|phrases| Matcher::open_all(segment, phrases));
+        let mut required = required.collect::<tantivy::Result<Vec<Vec<Matcher>>>>()?;
+        if required.iter().any(Vec::is_empty) {
             return Ok(());
         }
         let Some(mut scope) = self.scope(segment)? else { return Ok(()) };
-        let mut excluded = Matcher::open_all(segment, &search.query.excluded)?;
+        let mut excluded = Vec::new();
+        for exclusion in &search.query.excluded {
+            let open = |phrase| Matcher::open_all(segment, slice::from_ref(phrase));
+            excluded.push((open(&exclusion.phrase)?, open(&exclusion.unless)?));
+        }
         let mut preferred = Matcher::open_all(segment, &self.preferred)?;
         let lengths = segment.reader.get_fieldnorms_reader(TEXT)?;
         let mut next = 0;
         loop {
             self.charge(1)?;
             let doc = scope.seek(next);
-            next = required.iter_mut().fold(doc, |target, phrase| phrase.seek(target));
+            next = required.iter_mut().fold(doc, |target, phrases| seek_any(phrases, target));
             if next == TERMINATED {
                 break;
             }
@@ -110,10 +115,12 @@ impl Finder<'_> {
             let Some(mut cursor) = self.admit(segment, doc) else { continue };
             let length = lengths.fieldnorm(doc) as f32;
             self.charge(length as u64)?;
-            let Some(score) = required.iter_mut().map(|phrase| phrase.score(doc, length)).sum::<Option<f32>>() else {
+            let Some(score) = required.iter_mut().map(|phrases| score_any(phrases, doc, length)).sum::<Option<f32>>()
+            else {
                 continue;
             };
-            if excluded.iter_mut().any(|phrase| phrase.count(doc) > 0) {
+            let occurs = |phrases: &mut [Matcher]| phrases.iter_mut().any(|phrase| phrase.count(doc) > 0);
+            if excluded.iter_mut().any(|(phrase, unless)| occurs(phrase) && !occurs(unless)) {
                 continue;
             }
             if search.order == Order::Relevance && search.query.has_words() {
@@ -198,6 +205,16 @@ fn seek(postings: &mut SegmentPostings, target: DocId) -> DocId {
         _ if target == TERMINATED => TERMINATED,
         _ => postings.seek(target),
     }
+}
+
+/// As [`Matcher::seek`], for alternatives.
+fn seek_any(phrases: &mut [Matcher], target: DocId) -> DocId {
+    phrases.iter_mut().map(|phrase| phrase.seek(target)).min().unwrap_or(TERMINATED)
+}
+
+/// The sum of the scores; `None` if no alternative occurs.
+fn score_any(phrases: &mut [Matcher], doc: DocId, length: f32) -> Option<f32> {
+    phrases.iter_mut().filter_map(|phrase| phrase.score(doc, length)).reduce(|sum, score| sum + score)
 }
 
 /// A phrase in one segment. It moves only forward.

@@ -8,7 +8,7 @@ use tantivy::{
 };
 
 use crate::{
-    Document,
+    Document, Languages,
     analyzer::{self, MAX_TEXT_BYTES, analyze, head},
     keys::{self, MAX_NUMBER},
 };
@@ -79,7 +79,7 @@ impl Entry<'_> {
         out.add_bytes(KEY, &self.conversation.to_be_bytes());
         out.add_bytes(KEY, &message_key(self.conversation, self.seq));
         if let Some(document) = self.document {
-            out.add_text(TEXT, head(&document.text, MAX_TEXT_BYTES));
+            out.add_text(TEXT, format!("{} {}", document.languages.0, head(&document.text, MAX_TEXT_BYTES)));
             out.add_text(NAME, document.conversation.as_str());
         }
         let (time, has_file) = self.document.map_or((0, false), |it| (it.time_ms.min(MAX_NUMBER), it.has_file));
@@ -92,7 +92,7 @@ impl Entry<'_> {
     }
 }
 
-/// Emits every prefix of every token.
+/// Emits every prefix of every token. A tokenizer gets only a string, so that begins with the document's languages.
 #[derive(Clone)]
 pub(super) struct Prefixes;
 
@@ -100,7 +100,8 @@ impl Tokenizer for Prefixes {
     type TokenStream<'a> = PrefixStream;
 
     fn token_stream<'a>(&'a mut self, text: &'a str) -> PrefixStream {
-        let tokens = analyze(text).into_iter();
+        let (languages, text) = text.split_once(' ').unwrap_or_default();
+        let tokens = analyze(text, Languages(languages.parse().unwrap_or(0))).into_iter();
         PrefixStream { tokens, forms: Vec::new(), form: 0, length: 0, term: Token::default() }
     }
 }
@@ -120,8 +121,9 @@ impl TokenStream for PrefixStream {
             let Some(text) = self.forms.get(self.form) else {
                 let Some(token) = self.tokens.next() else { return false };
                 self.forms.clear();
-                self.forms.push(token.text);
-                self.forms.extend(token.parts.into_iter().map(|part| part.text));
+                self.forms.extend(token.forms().map(|form| form.text.clone()));
+                // In this order, a prefix is a repeat only if the previous form has it.
+                self.forms.sort_unstable();
                 self.form = 0;
                 self.term.position = self.term.position.wrapping_add(1);
                 continue;
@@ -132,7 +134,7 @@ impl TokenStream for PrefixStream {
             };
             self.length += next.len_utf8();
             let prefix = &text[..self.length];
-            if !self.forms[..self.form].iter().any(|earlier| earlier.starts_with(prefix)) {
+            if !self.forms[..self.form].last().is_some_and(|earlier| earlier.starts_with(prefix)) {
                 self.term.text.clear();
                 self.term.text.push_str(prefix);
                 return true;

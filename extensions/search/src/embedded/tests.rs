@@ -137,7 +137,7 @@ fn replace(file: &Path, old: &str, new: &str) {
 #[tokio::test]
 async fn damage_is_reported_and_repaired() {
     type Harm = fn(&Path);
-    let harms: [(&str, Harm); 10] = [
+    let harms: [(&str, Harm); 11] = [
         (".idx", |file| rewrite(file, |bytes| bytes[9] ^= 1)),
         (".term", |file| rewrite(file, |bytes| bytes.truncate(bytes.len() / 2))),
         (".fast", |file| rewrite(file, |bytes| bytes.truncate(5))),
@@ -146,6 +146,8 @@ async fn damage_is_reported_and_repaired() {
         (".json", |file| fs::remove_file(file).unwrap()),
         (".json", |file| rewrite(file, |bytes| bytes.truncate(100))),
         (".json", |file| replace(file, "\"payload\": \"", "\"payload\": \"9")),
+        // The format of 0.3.0.
+        (".json", |file| replace(file, "\"payload\": \"2 ", "\"payload\": \"1 ")),
         (".json", |file| replace(file, "shard/1", "shard/2")),
         (".json", |file| replace(file, "\"max_doc\": 1", "\"max_doc\": 2")),
     ];
@@ -349,7 +351,7 @@ async fn figures() {
         let mut times = Vec::new();
         for n in 0..100 {
             let text = word(&mut random);
-            let query = Query::parse(if n % 2 == 0 { &text[..1] } else { &text }, true);
+            let query = Query::parse(if n % 2 == 0 { &text[..1] } else { &text }, true, crate::Languages::default());
             let (request, started) = (Search::new(app("app"), scope.clone(), query), Instant::now());
             index.search(request).await.unwrap();
             times.push(started.elapsed());

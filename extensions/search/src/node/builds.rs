@@ -14,14 +14,14 @@ use std::{
     time::Duration,
 };
 
-use crate::{Change, Epoch, Index, IndexError};
+use crate::{Change, Epoch, Index, IndexError, Languages};
 use futures_util::{StreamExt, stream};
 use stentor_api::{Cluster, Handlers};
 use stentor_engine::health::NEWS;
 use stentor_proto::{
     Message,
     ids::{AppId, ShardId},
-    internal::{SearchBuild, SearchShard},
+    internal::{SearchBuild, SearchSettings, SearchShard},
 };
 use tokio::{
     sync::{Mutex, watch},
@@ -42,6 +42,7 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct Mark {
     pub(super) epoch: Epoch,
     pub(super) build: u64,
+    pub(super) languages: Languages,
 }
 
 /// What this node knows of one app's part of the index.
@@ -69,8 +70,8 @@ pub(super) async fn stored<T: Message + Default>(
     Ok(index.state(app, key).await?.map(|bytes| T::decode(&bytes[..]).unwrap_or_default()))
 }
 
-fn generation_of(cluster: &dyn Cluster, app: &AppId) -> u64 {
-    cluster.integrations(app).search.as_ref().map_or(0, |search| search.generation)
+fn settings_of(cluster: &dyn Cluster, app: &AppId) -> SearchSettings {
+    cluster.integrations(app).search.clone().unwrap_or_default()
 }
 
 /// An app's shards by their state in the index.
@@ -143,6 +144,12 @@ impl SearchNode {
         self.apps.lock().entry(app.clone()).or_default().clone()
     }
 
+    /// The languages of the app's build, as far as this node knows it.
+    pub(super) fn languages(&self, cluster: &dyn Cluster, app: &AppId) -> Languages {
+        let mark = self.apps.lock().get(app).and_then(|known| *known.mark.borrow());
+        mark.map_or_else(|| Languages::new(&settings_of(cluster, app).languages), |mark| mark.languages)
+    }
+
     /// The app's build. A new one begins if the stored one is missing, foreign or outdated, or if its id is `broken`.
     pub(super) async fn mark(
         &self,
@@ -153,7 +160,8 @@ impl SearchNode {
     ) -> Result<Mark, IndexError> {
         let known = self.app(app);
         let mut missing_since = known.deciding.lock().await;
-        let (epoch, instance, generation) = (index.epoch().await?, cluster.instance(), generation_of(cluster, app));
+        let (epoch, instance) = (index.epoch().await?, cluster.instance());
+        let SearchSettings { generation, languages, .. } = settings_of(cluster, app);
         let current = stored::<SearchBuild>(index, app, BUILD_KEY).await?;
         let previous = known.mark.borrow().filter(|mark| mark.epoch == epoch);
         // Another node is removing the app. A second removal would delete its new build, and both would restart each other.
@@ -173,23 +181,23 @@ impl SearchNode {
             Some(build) if build.instance != instance => Err("the index is that of another cluster"),
             Some(build) if build.generation < generation => Err("an admin has asked for it"),
             Some(build) if Some(build.id) == broken => Err("the index cannot continue from its position in the feed"),
-            Some(build) => Ok(build.id),
+            Some(build) => Ok(build),
         };
         let build = match decided {
             Ok(build) => build,
             Err(cause) => {
-                let build = SearchBuild { id: cluster.host().random(), instance, generation };
+                let build = SearchBuild { id: cluster.host().random(), instance, generation, languages };
                 let state = Change::State { key: BUILD_KEY.to_owned(), value: Some(build.encode_to_vec()) };
                 known.is_built.store(false, Ordering::Relaxed);
                 let purge = Change::PurgeBy(self.purge_deadline_ms(cluster.host().wall_ms()));
                 index.write(epoch, app, vec![Change::RemoveApp, purge, state]).await?;
                 self.metrics.rebuilds.inc();
                 tracing::info!(target: NEWS, event = "search_building", app = app.as_str(), cause, "indexing the app's history");
-                build.id
+                build
             }
         };
         *missing_since = None;
-        let mark = Mark { epoch, build };
+        let mark = Mark { epoch, build: build.id, languages: Languages::new(&build.languages) };
         if *known.mark.borrow() != Some(mark) {
             known.is_built.store(false, Ordering::Relaxed);
             known.mark.send_replace(Some(mark));
@@ -214,7 +222,7 @@ impl SearchNode {
     ) -> Result<usize, IndexError> {
         let is_known = self.apps.lock().contains_key(app);
         // The first build is left to the indexer that finds a conversation.
-        if !is_known && generation_of(cluster, app) == 0 && index.state(app, BUILD_KEY).await?.is_none() {
+        if !is_known && settings_of(cluster, app).generation == 0 && index.state(app, BUILD_KEY).await?.is_none() {
             return Ok(0);
         }
         self.mark(index, cluster, app, None).await?;

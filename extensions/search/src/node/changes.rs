@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::{Change, Document};
+use crate::{Change, Document, Languages};
 use stentor_api::Searchable;
 use stentor_proto::{
     ids::{ConversationId, UserId},
@@ -39,6 +39,11 @@ impl Plan {
                     self.seqs.entry(conversation).or_default().extend(entry.from_seq..=entry.to_seq);
                 } else {
                     let (after_seq, last_seq) = (entry.from_seq.saturating_sub(1), entry.to_seq);
+                    // Each damaged event asks for all before it.
+                    self.ranges.retain(|(known, it)| {
+                        (*known, &it.conversation, it.after_seq) != (kind, &entry.conversation, after_seq)
+                            || it.last_seq > last_seq
+                    });
                     self.ranges.push((kind, SearchRange { conversation: entry.conversation, after_seq, last_seq }));
                 }
                 kind == FeedEntryKind::Erased
@@ -86,6 +91,8 @@ pub(super) fn put(conversation: &ConversationId, message: &Searchable) -> Option
         time_ms: event.time_ms,
         has_file: message.has_file(),
         text,
+        // The indexer sets those of its build.
+        languages: Languages::default(),
     }))
 }
 

@@ -20,7 +20,7 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 use tokio::{
     sync::{mpsc, watch},
-    time::{Instant, timeout},
+    time::{Instant, sleep_until, timeout},
 };
 
 use super::{
@@ -28,6 +28,7 @@ use super::{
     builds::{Mark, shard_key},
     changes::{Plan, put, refresh},
     splits, unavailable,
+    unreadable::{is_unreadable, remember},
 };
 use stentor_worker::{Progress, ShardFeed, retried};
 
@@ -47,6 +48,8 @@ const READ_COST: u32 = 10;
 const IDLE: Duration = Duration::from_secs(20);
 /// The pause before the indexer continues after a transient failure.
 const PAUSE: Duration = Duration::from_secs(1);
+/// How often a running indexer retries the ranges that it has skipped.
+const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 /// The key of the note that identifies this feed.
 const TOKEN_NOTE: &[u8] = b"token";
 
@@ -215,6 +218,7 @@ impl<'a> Indexer<'a> {
         let node = self.node;
         // It keeps its place in the queue while entries are written.
         let mut turn = pin!(node.pace.turn());
+        let mut retry_at = Instant::now();
         loop {
             let is_built = self.state.built && self.state.ranges.is_empty();
             *self.complete_at.lock() = is_built.then_some(self.state.position);
@@ -225,6 +229,10 @@ impl<'a> Indexer<'a> {
                     granted.spend(*scanned.as_ref().unwrap_or(&0));
                     turn.set(node.pace.turn());
                     scanned.map(drop)
+                }
+                () = sleep_until(retry_at), if is_built && !self.state.unreadable.is_empty() => {
+                    retry_at = Instant::now() + RETRY_INTERVAL;
+                    self.retry_skipped().await
                 }
                 else => Err(Reason::Internal.refusal()),
             };
@@ -240,11 +248,17 @@ impl<'a> Indexer<'a> {
         self.write_changes(changes).await
     }
 
-    async fn write_changes(&self, changes: Vec<Change>) -> Result<(), Refusal> {
-        let documents = changes.iter().filter(|change| matches!(change, Change::Put(_))).count();
+    async fn write_changes(&self, mut changes: Vec<Change>) -> Result<(), Refusal> {
+        let mut documents = 0;
+        for change in &mut changes {
+            if let Change::Put(document) = change {
+                document.languages = self.mark.languages;
+                documents += 1;
+            }
+        }
         self.index.write(self.mark.epoch, &self.claims.app, changes).await.map_err(unavailable)?;
         self.node.check_soon(&self.claims.app);
-        self.node.metrics.indexed.inc_by(documents as u64);
+        self.node.metrics.indexed.inc_by(documents);
         Ok(())
     }
 
@@ -256,10 +270,22 @@ impl<'a> Indexer<'a> {
         let Plan { mut changes, seqs, ranges, removed_ms } = plan;
         let mut reads = Vec::new();
         for (conversation, seqs) in seqs {
-            reads.push(self.reread(conversation, seqs.into_iter().collect()));
+            let (after_seq, last_seq) =
+                (seqs.first().map_or(0, |seq| seq.saturating_sub(1)), seqs.last().copied().unwrap_or(0));
+            let range = SearchRange { conversation: conversation.to_string(), after_seq, last_seq };
+            let read = self.reread(conversation, seqs.into_iter().collect());
+            reads.push(async move {
+                match read.await {
+                    Err(refusal) if is_unreadable(&refusal) => Ok(Err(range)),
+                    changes => changes.map(Ok),
+                }
+            });
         }
-        let reread: Vec<Change> = stream::iter(reads).buffer_unordered(READS_AT_ONCE).try_concat().await?;
-        changes.extend(reread);
+        let reread: Vec<Result<Vec<Change>, SearchRange>> =
+            stream::iter(reads).buffer_unordered(READS_AT_ONCE).try_collect().await?;
+        for result in reread {
+            changes.extend(result.unwrap_or_else(|range| self.skip(range)));
+        }
         for (kind, mut range) in ranges {
             let is_long = range.last_seq.saturating_sub(range.after_seq) > u64::from(BATCH);
             if kind == FeedEntryKind::Restored && is_long && self.state.ranges.len() < WAITING_RANGES {
@@ -267,7 +293,7 @@ impl<'a> Indexer<'a> {
                 continue;
             }
             while range.after_seq < range.last_seq {
-                changes.extend(self.reread_page(&mut range, BATCH).await?);
+                changes.extend(self.reread_or_skip(&mut range, BATCH).await?);
                 if changes.len() >= BATCH as usize {
                     self.store(std::mem::take(&mut changes)).await?;
                 }
@@ -294,11 +320,51 @@ impl<'a> Indexer<'a> {
         Ok(page.events.iter().filter_map(|message| refresh(&conversation, message, page.head)).collect())
     }
 
+    /// As [`Self::reread_page`], but the rest of an unreadable range is skipped.
+    async fn reread_or_skip(&mut self, range: &mut SearchRange, limit: u32) -> Result<Vec<Change>, Refusal> {
+        match self.reread_page(range, limit).await {
+            Err(refusal) if is_unreadable(&refusal) => Ok(self.skip(std::mem::take(range))),
+            changes => changes,
+        }
+    }
+
+    /// Notes an unreadable range for a retry. Returns its removal, since it may have words that were erased.
+    fn skip(&mut self, range: SearchRange) -> Vec<Change> {
+        let is_retried = remember(&mut self.state.unreadable, range.clone());
+        let (app, conversation) = (self.claims.app.as_str(), range.conversation.as_str());
+        tracing::warn!(
+            event = "search_skipped",
+            app,
+            conversation,
+            is_retried,
+            "a damaged conversation is not indexed"
+        );
+        self.node.metrics.skipped_ranges.inc();
+        let seqs = range.after_seq.saturating_add(1)..=range.last_seq;
+        // An open range is that of a scan, and has only what the feed has added since.
+        let conversation = ConversationId::new(conversation).ok().filter(|_| range.last_seq < u64::MAX);
+        conversation.map(|conversation| Change::RemoveRange { conversation, seqs, sender: None }).into_iter().collect()
+    }
+
+    /// Hands the skipped ranges whose first page can be read now to the scan.
+    async fn retry_skipped(&mut self) -> Result<(), Refusal> {
+        for mut range in self.state.unreadable.clone() {
+            let changes = match self.reread_page(&mut range, self.node.pace.step_events()).await {
+                Err(refusal) if is_unreadable(&refusal) => continue,
+                changes => changes?,
+            };
+            self.state.unreadable.retain(|known| known.conversation != range.conversation);
+            self.state.ranges.extend(Some(range).filter(|range| range.after_seq < range.last_seq));
+            self.store(changes).await?;
+        }
+        Ok(())
+    }
+
     /// One step through history. Returns its cost in events.
     async fn scan(&mut self) -> Result<u32, Refusal> {
         let (began, budget) = (Instant::now(), self.node.pace.step_events());
         if let Some(mut range) = self.state.ranges.pop() {
-            let changes = self.reread_page(&mut range, budget).await?;
+            let changes = self.reread_or_skip(&mut range, budget).await?;
             self.state.ranges.extend(Some(range).filter(|range| range.after_seq < range.last_seq));
             return self.store(changes).await.map(|()| budget);
         }
@@ -310,8 +376,17 @@ impl<'a> Indexer<'a> {
                 }
                 break;
             };
+            let page = match self.handlers.searchable_after(&self.claims, &self.state.conversation, after, budget).await
+            {
+                Err(refusal) if is_unreadable(&refusal) => {
+                    let conversation = self.state.conversation.clone();
+                    changes.extend(self.skip(SearchRange { conversation, after_seq: after, last_seq: u64::MAX }));
+                    (self.state.seq, cost) = (None, cost + READ_COST);
+                    continue;
+                }
+                page => page?,
+            };
             let conversation = ConversationId::from_field("conversation", &self.state.conversation)?;
-            let page = self.handlers.searchable_after(&self.claims, conversation.as_str(), after, budget).await?;
             changes.extend(page.events.iter().filter_map(|message| put(&conversation, message)));
             cost += READ_COST.max(page.events.len() as u32);
             let upto = *self.scan_upto.get_or_insert(page.head);

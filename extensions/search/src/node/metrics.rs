@@ -18,6 +18,7 @@ pub(super) struct Metrics {
     pub(super) indexed: Counter,
     pub(super) rebuilds: Counter,
     pub(super) dropped_hits: Counter,
+    pub(super) skipped_ranges: Counter,
     pub(super) query_seconds: Histogram,
 }
 
@@ -37,10 +38,11 @@ impl Metrics {
             registry.register(name, help, gauge.clone());
             gauge
         });
-        let [indexed, rebuilds, dropped_hits] = [
+        let [indexed, rebuilds, dropped_hits, skipped_ranges] = [
             ("indexed", "Messages written to the index"),
             ("rebuilds", "Times that this node has emptied an app's part of the index to build it from history"),
             ("dropped_hits", "Hits of the index that the caller could not read, or that no longer matched"),
+            ("skipped_ranges", "Ranges of damaged conversations that the indexer has skipped"),
         ]
         .map(|(name, help)| {
             let counter: Counter = Counter::default();
@@ -58,6 +60,7 @@ impl Metrics {
             indexed,
             rebuilds,
             dropped_hits,
+            skipped_ranges,
             query_seconds,
         }
     }

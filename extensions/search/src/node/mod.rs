@@ -13,6 +13,7 @@ mod metrics;
 mod pace;
 mod query;
 mod splits;
+mod unreadable;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

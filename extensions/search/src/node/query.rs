@@ -16,7 +16,7 @@ use stentor_proto::{
 };
 use stentor_transport::token::Claims;
 
-use super::{SearchNode, cursor::Sealer};
+use super::{SearchNode, cursor::Sealer, unreadable::is_unreadable};
 
 const DEFAULT_LIMIT: usize = 20;
 /// Pages of the index that one search reads at most. Each has four times the hits of the one before, up to 1,000.
@@ -53,19 +53,33 @@ pub(super) async fn run(
         order: if request.newest_first { Order::Newest } else { Order::Relevance },
         after,
         limit: limit + 1,
-        ..Search::new(claims.app.clone(), scope, Query::parse(&request.query, false))
+        ..Search::new(
+            claims.app.clone(),
+            scope,
+            Query::parse(&request.query, false, node.languages(&**cluster, &claims.app)),
+        )
     };
     let index = node.opened().ok_or(Reason::SearchUnavailable)?;
     let is_nowhere = matches!(&search.scope, Scope::Conversations(visible) if visible.is_empty());
     let is_built = is_nowhere || Box::pin(node.is_built(&index, handlers, &claims.app)).await;
-    let mut finder =
-        Finder { node, handlers, claims, index, search, hidden, queue: VecDeque::new(), pages: 0, more: true };
+    let mut finder = Finder {
+        node,
+        handlers,
+        claims,
+        index,
+        search,
+        hidden,
+        queue: VecDeque::new(),
+        pages: 0,
+        more: true,
+        has_skipped: false,
+    };
     let (hits, next) = finder.page(limit, max_bytes.saturating_sub(TRAILER_BYTES)).await?;
     let next = match next {
         Some(cursor) => sealer.seal(cursor, cluster.host().random()).ok_or(Reason::SearchUnavailable)?,
         None => String::new(),
     };
-    Ok(SearchResponse { hits, next, building: !is_built, partial: handlers.is_partial() })
+    Ok(SearchResponse { hits, next, building: !is_built, partial: handlers.is_partial() || finder.has_skipped })
 }
 
 type HiddenRanges = BTreeMap<ConversationId, Vec<HiddenSeqs>>;
@@ -99,6 +113,8 @@ struct Finder<'a> {
     pages: usize,
     /// The index has hits after the queue.
     more: bool,
+    /// Hits of an unreadable conversation are left out.
+    has_skipped: bool,
 }
 
 impl Finder<'_> {
@@ -153,7 +169,7 @@ impl Finder<'_> {
     }
 
     /// Those of the hits that the caller sees now.
-    async fn read(&self, hits: &[Hit]) -> Result<BTreeMap<(ConversationId, u64), Searchable>, Refusal> {
+    async fn read(&mut self, hits: &[Hit]) -> Result<BTreeMap<(ConversationId, u64), Searchable>, Refusal> {
         let mut seqs = BTreeMap::<ConversationId, Vec<u64>>::new();
         for hit in hits {
             seqs.entry(hit.conversation.clone()).or_default().push(hit.seq);
@@ -167,6 +183,10 @@ impl Finder<'_> {
         }
         let (mut pages, mut messages) = (stream::iter(reads).buffer_unordered(READS_AT_ONCE), BTreeMap::new());
         while let Some((conversation, page)) = pages.next().await {
+            if page.as_ref().is_err_and(is_unreadable) {
+                self.has_skipped = true;
+                continue;
+            }
             for message in page?.events {
                 messages.insert((conversation.clone(), message.event.seq), message);
             }
@@ -176,7 +196,7 @@ impl Finder<'_> {
 
     /// Reads the candidates, and matches them on another thread. It stops once the hits overflow a page of `max_bytes`.
     async fn verify(
-        &self,
+        &mut self,
         candidates: Vec<Hit>,
         max_bytes: usize,
     ) -> Result<Vec<(Cursor, Option<SearchHit>)>, Refusal> {

@@ -68,6 +68,7 @@ pub(super) async fn find(
 pub(super) fn narrow(state: &mut SearchShard, app: &str, slots: &Range<u16>) {
     state.end_slot = slots.end.into();
     state.ranges.retain(|range| is_own(slots, app, range.conversation.as_bytes()));
+    state.unreadable.retain(|range| is_own(slots, app, range.conversation.as_bytes()));
     if !is_own(slots, app, state.conversation.as_bytes()) {
         state.seq = None;
     }

@@ -10,7 +10,7 @@ use crate::{
     Change, MAX_CONVERSATIONS, Order, Scope, Search,
     analyzer::analyze,
     keys::{self, FORMAT, MAX_NUMBER},
-    query::{B, K1, Phrase, TYPICAL_LENGTH},
+    query::{B, Exclusion, K1, Phrase, TYPICAL_LENGTH},
 };
 
 /// A search in more conversations asks all shards.
@@ -81,7 +81,7 @@ pub(super) fn state_id(app: &AppId, key: &str) -> String {
 pub(super) fn bulk_lines(app: &AppId, change: &Change) -> Option<String> {
     let (conversation, seq, version, mut source) = match change {
         Change::Put(document) => {
-            let tokens = analyze(&document.text);
+            let tokens = analyze(&document.text, document.languages);
             let forms =
                 tokens.iter().map(|token| token.forms().map(|form| &*form.text).collect::<Vec<&str>>().join("|"));
             let source = json!({
@@ -157,14 +157,16 @@ pub(super) fn search(search: &Search) -> (Value, Option<String>) {
             filter.push(json!({ "script": { "script": { "source": VISIBLE, "params": { "first": first } } } }));
         }
     }
-    let phrases = |phrases: &[Phrase]| -> Vec<Value> {
-        phrases.iter().map(|phrase| json!({ "match_phrase": { "text": phrase.join(" ") } })).collect()
-    };
+    let phrase = |terms: &Phrase| json!({ "match_phrase": { "text": terms.join(" ") } });
+    let phrases = |all: &[Phrase]| -> Vec<Value> { all.iter().map(phrase).collect() };
     let is_ranked = is_ranked(search);
     let preferred = if is_ranked { search.query.preferred() } else { Vec::new() };
     let fields = &["_score", "time", "seq", "tie"][usize::from(!is_ranked)..];
     let sort: Vec<Value> = fields.iter().map(|&field| json!({ field: "desc" })).collect();
-    let (must, must_not) = (phrases(&search.query.required), phrases(&search.query.excluded));
+    let must: Vec<Value> =
+        search.query.required.iter().map(|any| json!({ "bool": { "should": phrases(any) } })).collect();
+    let exclusion = |it: &Exclusion| json!({ "bool": { "must": phrase(&it.phrase), "must_not": phrase(&it.unless) } });
+    let must_not: Vec<Value> = search.query.excluded.iter().map(exclusion).collect();
     let mut body = json!({
         "size": search.limit + 1,
         "track_total_hits": false,

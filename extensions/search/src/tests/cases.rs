@@ -88,6 +88,31 @@ pub(super) const TABLE: &[(&str, &[&str], &[&str])] = &[
     ),
     ("getUserById in HTTPServer", &["getuserbyid", "user", "id", "getUser*", "http", "server", "httpserver"], &["ser"]),
     ("C++ or F#, run --force, don't", &["c++", "c", "f#", "--force", "force", "don’t"], &["c#", "f++", "run -force"]),
+    (
+        "findUserById(order_id)",
+        &["UserById", "userby", "finduser", "user_by_id", "orderId", "orderI…"],
+        &["findId", "id_user"],
+    ),
+    ("INV2024 on iPhone15, sha256sum", &["inv", "2024", "iphone", "15", "sha256", "sum"], &["202", "inv15"]),
+    ("AbstractSingletonProxyFactoryBeanConfigurationException", &["exception", "ProxyFactoryBean"], &["except"]),
+    (
+        "kubectl get pods -n prod",
+        &["kubectl get pods -n prod", "pods -n", "kubectl -n…"],
+        &["pods -prod", "pods -n -get"],
+    ),
+    ("find . -name name -5 -支付", &["find . -name name -5 -支付", "find -na*"], &["name -find"]),
+    ("re-run - now -> later @bob", &["re-run - now -> later"], &["re -run", "re -now", "re -later", "re -@bob"]),
+    (
+        "أرسلت الفاتورة للاجتماع ومحمد وبالقلم",
+        &["فاتورة", "فات*", "اجتماع", "الاجتماع", "محمد", "قلم", "القلم"],
+        &["تورة", "لم"],
+    ),
+    ("له كتاب", &["الكتاب", "والكتاب"], &["الله", "\"الكتاب\""]),
+    (
+        "החשבונית בפגישה וכשהילד הים",
+        &["חשבונית", "פגישה", "הפגישה", "ילד", "ים", "חשבונית -פגישה"],
+        &["גישה", "לד", "\"פגישה\""],
+    ),
     ("only C here", &["c"], &["c++"]),
     (
         "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855 end",
@@ -99,7 +124,7 @@ pub(super) const TABLE: &[(&str, &[&str], &[&str])] = &[
 ];
 
 pub(super) fn parse(text: &str) -> Query {
-    Query::parse(text.trim_end_matches('…'), text.ends_with('…'))
+    Query::parse(text.trim_end_matches('…'), text.ends_with('…'), Languages::default())
 }
 
 fn within(conversations: &[(&str, u64)]) -> Scope {
@@ -109,6 +134,7 @@ fn within(conversations: &[(&str, u64)]) -> Scope {
 
 pub(super) async fn run(index: &Index) {
     texts(index).await;
+    languages::check(index).await;
     ranking(index).await;
     filters(index).await;
     large_sets(index).await;

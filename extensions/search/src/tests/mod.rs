@@ -1,6 +1,7 @@
 //! Tests that hold for both engines, and what the tests of each engine share.
 
 mod cases;
+mod languages;
 pub(crate) mod model;
 mod text;
 
@@ -8,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use stentor_proto::ids::{AppId, ConversationId, UserId};
 
-use crate::{Change, Document, EmbeddedConfig, Hit, Index, OpenSearchConfig, Query, Scope, Search};
+use crate::{Change, Document, EmbeddedConfig, Hit, Index, Languages, OpenSearchConfig, Query, Scope, Search};
 
 pub(crate) fn app(name: &str) -> AppId {
     AppId::new(name).unwrap()
@@ -25,7 +26,16 @@ pub(crate) fn user(name: &str) -> Option<UserId> {
 /// A message of Ada's whose version and time are its seq.
 pub(crate) fn message(conversation: &str, seq: u64, text: &str) -> Document {
     let (conversation, text) = (room(conversation), text.to_owned());
-    Document { conversation, seq, version: seq, sender: user("ada"), time_ms: seq, has_file: false, text }
+    Document {
+        conversation,
+        seq,
+        version: seq,
+        sender: user("ada"),
+        time_ms: seq,
+        has_file: false,
+        text,
+        languages: Languages::default(),
+    }
 }
 
 pub(crate) fn put(conversation: &str, seq: u64, text: &str) -> Change {
@@ -41,7 +51,7 @@ pub(crate) fn state(key: &str, value: &[u8]) -> Change {
 }
 
 pub(crate) fn search(name: &str, text: &str) -> Search {
-    Search::new(app(name), Scope::App, Query::parse(text, false))
+    Search::new(app(name), Scope::App, Query::parse(text, false, Languages::default()))
 }
 
 /// Writes changes and makes them searchable.

@@ -6,7 +6,8 @@ use super::*;
 use crate::{Order, Visible};
 
 pub(crate) const APP: &str = "model";
-const WORDS: [&str; 12] = ["a", "ab", "abc", "Ab", "b", "aB", "支付", "微信支", "付", "é", "🚀", "a-b"];
+const WORDS: [&str; 16] =
+    ["a", "ab", "abc", "Ab", "b", "aB", "支付", "微信支", "付", "é", "🚀", "a-b", "-b", "abcs", "a_b", "b1"];
 
 pub(crate) struct Random(pub(crate) u64);
 
@@ -40,7 +41,16 @@ pub(crate) fn changes(position: u64) -> Vec<Change> {
             20..70 => Change::Remove { conversation, seq, version },
             kind => {
                 let (time_ms, text) = (random.below(20), random.text(6, &[" ", " ", ""]));
-                Change::Put(Document { conversation, seq, version, sender, time_ms, has_file: kind % 3 == 0, text })
+                Change::Put(Document {
+                    conversation,
+                    seq,
+                    version,
+                    sender,
+                    time_ms,
+                    has_file: kind % 3 == 0,
+                    text,
+                    languages: Languages::new(&["en"]),
+                })
             }
         }
     };
@@ -109,7 +119,11 @@ impl Model {
 fn random_search(seed: u64) -> Search {
     let mut random = Random(seed);
     let text = random.text(3, &[" ", " ", " ", "", " -", "* ", " \"", "."]);
-    let mut request = Search { query: Query::parse(&text, random.below(2) == 0), limit: 9, ..search(APP, "") };
+    let mut request = Search {
+        query: Query::parse(&text, random.below(2) == 0, Languages::new(&["en"])),
+        limit: 9,
+        ..search(APP, "")
+    };
     match random.below(8) {
         0 => request.sender = user("ada"),
         1 => request.time_ms = 5..=12,

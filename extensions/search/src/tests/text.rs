@@ -4,8 +4,8 @@ use proptest::{prelude::*, test_runner::RngSeed};
 
 use super::cases::{TABLE, parse};
 use crate::{
-    Cursor, Query,
-    analyzer::{MAX_WORD_CHARS, analyze},
+    Cursor, Languages, Query,
+    analyzer::{MAX_WORD_CHARS, analyze, tokenize},
 };
 
 #[test]
@@ -42,18 +42,22 @@ fn highlights_cover_the_original_characters() {
 #[test]
 fn long_input_is_cut() {
     let words: String = (0..100).map(|n| format!("w{n} ")).collect();
-    let query = Query::parse(&words, false);
+    let query = parse(&words);
     assert!(query.is_truncated() && query.required.len() == 64 && query.matches(&words));
     // A pasted text finds itself, wherever the cut falls.
     for text in ["abcdefghijklmnopqrstuvwxyz0123 ".repeat(50), "支付".repeat(500)] {
-        assert!(Query::parse(&text, false).is_truncated() && Query::parse(&text, false).matches(&text));
+        assert!(parse(&text).is_truncated() && parse(&text).matches(&text));
     }
-    assert!(analyze(&"\u{fdfa}".repeat(30_000)).len() <= 32_768);
-    assert_eq!(analyze(&format!("z{}", "\u{301}".repeat(100_000)))[0].text, "z_");
+    assert!(tokenize(&"\u{fdfa}".repeat(30_000)).len() <= 32_768);
+    assert_eq!(tokenize(&format!("z{}", "\u{301}".repeat(100_000)))[0].text, "z_");
+}
+
+fn all_languages() -> Languages {
+    Languages::new(&stentor_api::SEARCH_LANGUAGES)
 }
 
 fn any_text() -> impl Strategy<Value = String> {
-    let special = "[-*\"“ +#_|aAbİßﬃ™½㍿支付ｶﾞ한ป่ำ👍🏽🇩🇪\u{200b}\u{200d}\u{301}\u{600}\u{fe0f}\u{fdfa}]{1,4}";
+    let special = "[-*\"“ +#_|aAb1яוהלالİßﬃ™½㍿支付ｶﾞ한ป่ำ👍🏽🇩🇪\u{200b}\u{200d}\u{301}\u{600}\u{fe0f}\u{fdfa}]{1,4}";
     prop::collection::vec(prop_oneof![special.boxed(), any::<char>().prop_map(String::from).boxed()], 0..40)
         .prop_map(|pieces| pieces.concat())
 }
@@ -63,8 +67,10 @@ proptest! {
 
     #[test]
     fn any_text_is_a_query_of_bounded_cost(query in any_text(), text in any_text(), is_typing in any::<bool>()) {
-        let parsed = Query::parse(&query, is_typing);
-        prop_assert!(parsed.required.iter().chain(&parsed.excluded).map(Vec::len).sum::<usize>() <= 64);
+        let parsed = Query::parse(&query, is_typing, all_languages());
+        prop_assert!(parsed.required.iter().flatten().map(Vec::len).sum::<usize>() <= 64 + 128);
+        let typed = parsed.required.iter().map(|any| &any[0]).chain(parsed.excluded.iter().map(|it| &it.phrase));
+        prop_assert!(typed.map(Vec::len).sum::<usize>() <= 64);
         for text in [&text, &query] {
             let ranges = parsed.highlights(text);
             prop_assert!(ranges.iter().all(|range| text.get(range.clone()).is_some_and(|marked| !marked.is_empty())));
@@ -75,15 +81,16 @@ proptest! {
 
     #[test]
     fn tokens_are_bounded_and_a_text_finds_itself(text in any_text()) {
-        let tokens = analyze(&text);
+        let tokens = analyze(&text, all_languages());
+        prop_assert!(tokens.is_empty() || Query::parse(&text, false, all_languages()).matches(&text));
         for form in tokens.iter().flat_map(|token| token.forms()) {
-            prop_assert!((1..=MAX_WORD_CHARS + 1).contains(&form.text.chars().count()));
+            prop_assert!((1..=MAX_WORD_CHARS + 2).contains(&form.text.chars().count()));
             // OpenSearch splits at these.
             prop_assert!(!form.text.contains([' ', '|']), "{:?}", form);
         }
         let text = text.replace(['"', '“', '”', '„', '«', '»', '＂'], " ");
-        let query = Query::parse(&format!("\"{text}\""), false);
-        prop_assert_eq!(query.matches(&text), !analyze(&text).is_empty());
+        let query = Query::parse(&format!("\"{text}\""), false, all_languages());
+        prop_assert_eq!(query.matches(&text), !tokenize(&text).is_empty());
     }
 
     #[test]

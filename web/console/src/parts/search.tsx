@@ -5,6 +5,7 @@ import type { VNode } from "preact";
 import { admin } from "../api.js";
 import { count, number } from "../format.js";
 import { usePoll } from "../poll.js";
+import { Input } from "./basic.js";
 import { Action, Confirm } from "./confirm.js";
 
 function inWords({ state, engine, nodes, documents, shards, builtShards, problem }: SearchStatus): string {
@@ -26,7 +27,25 @@ export function SearchState(): VNode {
           <Rebuild />
         </Action>
       )}
+      {(value?.state === "ready" || value?.state === "building") && (
+        <Action text="Languages" of="of search">
+          <Languages current={value.languages} />
+        </Action>
+      )}
     </span>
+  );
+}
+
+function Languages({ current }: { current: string[] }): VNode {
+  async function act(field: (name: string) => string): Promise<string> {
+    await admin.changeSearch({ languages: { codes: field("codes").match(/[^\s,]+/g) ?? [] } });
+    return "The languages are saved.";
+  }
+  return (
+    <Confirm title="Languages of search" verb="Save" act={act}>
+      <Input label="Language codes, such as en, de" name="codes" defaultValue={current.join(", ")} />
+      <p>Search finds inflected forms in these languages. A change indexes this app's history again.</p>
+    </Confirm>
   );
 }
 
