@@ -158,7 +158,7 @@ fn begin(
     // A receiver may still have the tables of a transfer from before this start.
     links.transfers.store(host.wall_ms() << 20 | 1, Ordering::Relaxed);
     let keys = Credentials::load(&config.tls)?;
-    let media_servers = config.calls.open(config.outbound.ca.clone())?;
+    let media_servers = config.calls.open(&config.outbound)?;
     metrics.describe(&config.name, keys.clone());
     let (server_tls, api_tls) = (keys.peer_server()?, keys.api_server()?);
     let tls = Outgoing { peers: keys.peer_client(Some(config.allows(&[Role::Broker])))?, api: keys.api_client()? };

@@ -164,7 +164,7 @@ pub async fn start_on(
     config.check()?;
     config.outbound.check()?;
     extension::check_present(&config, extensions)?;
-    let media_servers = config.calls.open(config.outbound.ca.clone())?;
+    let media_servers = config.calls.open(&config.outbound)?;
     let brokers = Allowed { roles: &[Role::Broker], without: true };
     let keys = Credentials::load(&config.tls)?.with_public(config.public_tls.as_ref())?;
     let peer_tls = keys.peer_client(Some(brokers))?;

@@ -51,7 +51,7 @@ good:
   workers: &workers
     worker: { replicas: 2, settings: { worker: { save_interval_ms: 1000 } } }
     gateway: { settings: { worker: { close_after_ms: 120000 } } }
-    outbound: { allow: [10.1.0.0/16, backend.shop.svc], allowForUsers: [push.internal.example] }
+    outbound: { allow: [10.1.0.0/16, backend.shop.svc], allowForUsers: [push.internal.example], proxy: "http://proxy:3128", noProxy: [svc], proxyResolves: true }
     networkPolicy: { workerEgress: [{ to: [{ ipBlock: { cidr: 10.1.0.0/16 } }], ports: [{ port: 443 }] }] }
   search beside workers: &search
     search: { enabled: true, eraseWithin: 2h, rebuildEventsPerS: 2000000, persistence: { size: 20Gi, storageClass: ssd } }
@@ -182,7 +182,7 @@ upgrades:
   workers take over from the gateways:
     values: *workers
     cluster: []
-    has: [worker.enabled = false, 'outbound.allow = ["10.1.0.0/16","backend.shop.svc"]', "policyTypes: [Ingress, Egress]"]
+    has: [worker.enabled = false, 'outbound.allow = ["10.1.0.0/16","backend.shop.svc"]', outbound.proxy_resolves = true, "policyTypes: [Ingress, Egress]"]
   gateways do the workers' work by default:
     values: {}
     cluster: []

@@ -23,9 +23,9 @@ use stentor_proto::{
 };
 use stentor_transport::{
     Address,
-    fetch::{self, FetchError},
     for_app::OPERATOR_APP,
     jwks::{self, Discovered},
+    outbound::{Outbound, OutboundConfig, OutboundError, Url},
 };
 use thiserror::Error;
 use tokio::time::{Instant, timeout};
@@ -54,7 +54,9 @@ enum NoKeys {
     #[error("{} is no public key in PEM", .0.display())]
     NoKey(PathBuf),
     #[error(transparent)]
-    Fetch(#[from] FetchError),
+    Fetch(#[from] OutboundError),
+    #[error("keys are fetched only from https URLs")]
+    NotHttps,
     #[error("it is no JWKS")]
     NoSet,
     #[error("{0} is no OpenID configuration with `issuer` and `jwks_uri`")]
@@ -139,7 +141,7 @@ async fn store_rules(node: &Node, of: &AppKeys, config: Option<AppConfig>) -> Re
 
 /// Reads a source, and as the leader of the meta shard stores its rules and keys if they have changed.
 async fn bring(node: &Node, of: &AppKeys, leads: bool) -> Result<(), NoKeys> {
-    let keys = read(of).await;
+    let keys = read(of, &node.config.outbound).await;
     let view = node.meta.view();
     let known = view.as_ref().and_then(|view| view.settings.keys(&of.app));
     // The rules come first: without them, a provider's keys would admit all of its customers.
@@ -169,17 +171,19 @@ async fn bring(node: &Node, of: &AppKeys, leads: bool) -> Result<(), NoKeys> {
     Ok(())
 }
 
-async fn read(of: &AppKeys) -> Result<Vec<SigningKey>, NoKeys> {
+async fn read(of: &AppKeys, outbound: &OutboundConfig) -> Result<Vec<SigningKey>, NoKeys> {
+    // A client for each read, so that a renewed `ca` applies.
+    let client = Outbound::for_identity_provider(outbound, of.ca.clone());
     match &of.keys {
-        KeySource::Url(url) => fetch_set(url, of).await,
+        KeySource::Url(url) => fetch_set(&client, url).await,
         KeySource::Discovery => {
             let url = Discovered::url(&of.issuer);
-            let document = fetch::https(&url, of.ca.as_deref(), MAX_BYTES).await?;
+            let document = fetch(&client, &url).await?;
             let found = Discovered::parse(&document).ok_or(NoKeys::NoDiscovery(url))?;
             if found.issuer != of.issuer {
                 return Err(NoKeys::OtherIssuer(found.issuer.chars().take(256).collect()));
             }
-            fetch_set(&found.jwks_uri, of).await
+            fetch_set(&client, &found.jwks_uri).await
         }
         KeySource::Path(path) if path.is_dir() => of_folder(path),
         KeySource::Path(path) => {
@@ -194,8 +198,15 @@ async fn read(of: &AppKeys) -> Result<Vec<SigningKey>, NoKeys> {
     }
 }
 
-async fn fetch_set(url: &str, of: &AppKeys) -> Result<Vec<SigningKey>, NoKeys> {
-    jwks::of_set(&fetch::https(url, of.ca.as_deref(), MAX_BYTES).await?).ok_or(NoKeys::NoSet)
+async fn fetch(client: &Outbound, url: &str) -> Result<Vec<u8>, NoKeys> {
+    if !Url::parse(url).is_ok_and(|url| url.scheme() == "https") {
+        return Err(NoKeys::NotHttps);
+    }
+    Ok(client.document(url, MAX_BYTES).await?)
+}
+
+async fn fetch_set(client: &Outbound, url: &str) -> Result<Vec<SigningKey>, NoKeys> {
+    jwks::of_set(&fetch(client, url).await?).ok_or(NoKeys::NoSet)
 }
 
 /// A public key for each file. One that is none may be half written: then all stay as they are.
@@ -244,8 +255,9 @@ mod tests {
 
     async fn kids(path: &Path) -> Result<Vec<String>, String> {
         let keys = KeySource::Path(path.to_owned());
-        let keys =
-            read(&AppKeys { app: "a".into(), keys, ..AppKeys::default() }).await.map_err(|error| error.to_string())?;
+        let keys = read(&AppKeys { app: "a".into(), keys, ..AppKeys::default() }, &OutboundConfig::default())
+            .await
+            .map_err(|error| error.to_string())?;
         Ok(keys.iter().map(|key| String::from_utf8_lossy(&key.kid).into_owned()).collect())
     }
 

@@ -172,6 +172,9 @@ outbound:
   allow: [] # networks and host names that an app's admin may use: 10.1.0.0/16, backend.shop.svc
   allowForUsers: [] # the same for the Web Push endpoints that users register
   ca: "" # the path of further authorities to trust; mount the file with pods.extraVolumes
+  proxy: "" # the egress proxy: http://proxy.internal:3128. With a password, set STENTOR__OUTBOUND__PROXY from a Secret instead
+  noProxy: [] # domains and networks that are reached directly: svc, 10.0.0.0/8
+  proxyResolves: false # the proxy gets names instead of checked addresses, and must refuse private addresses itself
 
 # Files in messages. Their limits, the scanner and the sweeper are in gateway.settings.files.
 files:

@@ -8,7 +8,7 @@ use stentor_gateway::{
     config::OpenSearchSection,
     extension::{Extension, Setup},
 };
-use stentor_transport::{Address, grpc};
+use stentor_transport::{Address, grpc, outbound::OutboundConfig};
 
 use crate::{Index, OpenSearchConfig, node::SearchNode};
 
@@ -23,7 +23,11 @@ fn start(setup: &mut Setup<'_>) -> Result<(), StartError> {
     if !config.has_index() {
         return Ok(());
     }
-    let remote = config.opensearch.as_ref().map(|section| Index::opensearch(opensearch(section))).transpose();
+    let remote = config
+        .opensearch
+        .as_ref()
+        .map(|section| Index::opensearch(opensearch(section, &core.config().outbound)))
+        .transpose();
     let remote = remote.map_err(|error| ConfigError::Contradiction(format!("`search.opensearch`: {error}")))?;
     let own_ip = core.gossip().nodes().first().map_or(std::net::Ipv4Addr::UNSPECIFIED.into(), |own| own.addr.ip());
     let listen = config.listen.clone().unwrap_or_else(|| Address::from(SocketAddr::new(own_ip, DEFAULT_PORT)));
@@ -44,13 +48,14 @@ fn start(setup: &mut Setup<'_>) -> Result<(), StartError> {
     Ok(())
 }
 
-fn opensearch(section: &OpenSearchSection) -> OpenSearchConfig {
+fn opensearch(section: &OpenSearchSection, outbound: &OutboundConfig) -> OpenSearchConfig {
     let (section, usual) = (section.clone(), OpenSearchConfig::new(section.url.clone()));
     OpenSearchConfig {
         index: section.index.unwrap_or_else(|| usual.index.clone()),
         username: section.username,
         password_file: section.password_file,
         ca: section.ca,
+        outbound: outbound.clone(),
         shards: section.shards.unwrap_or(usual.shards),
         ..usual
     }

@@ -4,6 +4,7 @@ use std::{ops::RangeInclusive, path::PathBuf, time::Duration};
 
 use stentor_proto::ids::{AppId, ConversationId, UserId};
 use stentor_queue::Owner;
+use stentor_transport::outbound::OutboundConfig;
 use thiserror::Error;
 
 use crate::{Languages, Query};
@@ -235,6 +236,8 @@ pub struct OpenSearchConfig {
     pub password_file: Option<PathBuf>,
     /// Authorities that are trusted besides those of this machine.
     pub ca: Option<PathBuf>,
+    /// The node's proxy and further authorities.
+    pub outbound: OutboundConfig,
     /// The primary shards of a new index.
     pub shards: u32,
     /// The time limit of a search. Writes get six times as long.
@@ -245,7 +248,16 @@ impl OpenSearchConfig {
     /// The index `stentor` with 4 shards, no authentication and a time limit of 5 s.
     pub fn new(url: impl Into<String>) -> Self {
         let (url, index, timeout) = (url.into(), "stentor".to_owned(), Duration::from_secs(5));
-        Self { url, index, username: None, password_file: None, ca: None, shards: 4, timeout }
+        Self {
+            url,
+            index,
+            username: None,
+            password_file: None,
+            ca: None,
+            outbound: OutboundConfig::default(),
+            shards: 4,
+            timeout,
+        }
     }
 }
 

@@ -26,7 +26,7 @@ struct Sections {
 pub(super) async fn diagnose(source: &Source) -> Vec<Finding> {
     let sections = source.written.part::<Sections>().filter(|it| it.calls.contradictions().is_empty());
     let Some(Sections { calls, outbound }) = sections else { return Vec::new() };
-    let servers = match calls.in_folder(&source.folder).open(outbound.ca.clone()) {
+    let servers = match calls.in_folder(&source.folder).open(&outbound) {
         Ok(servers) => servers,
         Err(error) => {
             let finding = Finding::new("calls", State::Problem, error.to_string());

@@ -1,5 +1,4 @@
-//! An HTTPS client for servers outside the cluster, such as key sets and an orchestrator's API. It follows no redirects and
-//! bounds the size of responses.
+//! An HTTPS client for an orchestrator's API. It follows no redirects and bounds the size of responses.
 
 use std::{error::Error, io, path::Path, time::Duration};
 
@@ -21,9 +20,6 @@ pub enum FetchError {
     /// The server cannot be reached, or does not speak HTTPS.
     #[error("{}", in_full(.0))]
     Http(#[from] reqwest::Error),
-    /// It has answered something else than a document.
-    #[error("the server answered {0}")]
-    Status(StatusCode),
     /// The answer is longer than allowed.
     #[error("the answer has more than {0} bytes")]
     TooLong(usize),
@@ -92,14 +88,6 @@ impl Https {
     }
 }
 
-/// Fetches a document; see [`Https::new`].
-pub async fn https(url: &str, ca: Option<&Path>, max_bytes: usize) -> Result<Vec<u8>, FetchError> {
-    match Https::new(ca, max_bytes)?.call((Method::GET, url), &[], String::new()).await? {
-        (StatusCode::OK, document) => Ok(document),
-        (other, _) => Err(FetchError::Status(other)),
-    }
-}
-
 pub(super) fn add_authorities(roots: &mut RootCertStore, ca: Option<&Path>) -> Result<(), TlsError> {
     let Some(ca) = ca else { return Ok(()) };
     let add = |authority| roots.add(authority).map_err(|source| TlsError::Unusable { path: ca.to_owned(), source });
@@ -151,12 +139,13 @@ mod tests {
         let routes = Routes::from(router);
         let server = tokio::spawn(grpc::serve(listener, &ServerTls::api(&files).unwrap(), routes, pending()));
         let get = async |scheme: &str, path: &str, ca: &Path, max_bytes| {
-            https(&format!("{scheme}://localhost:{port}/{path}"), Some(ca), max_bytes).await
+            let url = format!("{scheme}://localhost:{port}/{path}");
+            Https::new(Some(ca), max_bytes).unwrap().call((Method::GET, &url), &[], String::new()).await
         };
-        assert_eq!(get("https", "keys", &files.ca, 10).await.unwrap(), b"a document");
+        assert_eq!(get("https", "keys", &files.ca, 10).await.unwrap().1, b"a document");
         assert!(matches!(get("https", "keys", &files.ca, 9).await, Err(FetchError::TooLong(9))));
-        assert!(matches!(get("https", "moved", &files.ca, 10).await, Err(FetchError::Status(StatusCode::FOUND))));
-        assert!(matches!(get("https", "gone", &files.ca, 10).await, Err(FetchError::Status(StatusCode::NOT_FOUND))));
+        assert!(matches!(get("https", "moved", &files.ca, 10).await, Ok((StatusCode::FOUND, _))));
+        assert!(matches!(get("https", "gone", &files.ca, 10).await, Ok((StatusCode::NOT_FOUND, _))));
         assert!(matches!(get("http", "keys", &files.ca, 10).await, Err(FetchError::Http(_))));
         let stranger = Pki::create(elsewhere.path()).unwrap();
         let refused = get("https", "keys", stranger.ca_path(), 10).await.unwrap_err().to_string();

@@ -1,39 +1,41 @@
-//! The HTTP client for addresses that tenants or users supply: webhooks, hooks and push services. It refuses private
-//! addresses, literal or resolved, and connects only to an address that it has checked. It follows no redirects, uses no
-//! proxy and bounds the size of responses.
+//! The HTTP client for hooks, webhooks, push services, identity providers, OpenSearch and LiveKit. For URLs from tenants and
+//! users it refuses private addresses, literal or resolved. It follows no redirects and bounds the size of responses.
 
 mod allow;
+mod connect;
 mod lookup;
+#[cfg(test)]
+mod peer_tests;
+mod pool;
+mod proxy;
 #[cfg(test)]
 mod tests;
 
-use std::{
-    error::Error,
-    net::{IpAddr, SocketAddr},
-    path::PathBuf,
-    sync::{Arc, OnceLock},
-    time::Duration,
-};
+use std::{error::Error, net::IpAddr, path::PathBuf, sync::Arc, time::Duration};
 
+use base64::{Engine, prelude::BASE64_STANDARD};
 use bytes::Bytes;
-use reqwest::{
-    Client,
-    dns::{Addrs, Name, Resolve, Resolving},
-    header::HeaderMap,
-    redirect::Policy,
-};
+use futures_util::FutureExt;
+use http::{HeaderMap, HeaderValue, Uri, header};
+use http_body_util::Full;
+use percent_encoding::percent_decode_str;
 pub use reqwest::{Method, Url};
 use rustls::{ClientConfig, RootCertStore};
 use serde::{Deserialize, Serialize};
 use stentor_proto::{reason::Reason, v1::Refusal};
 use thiserror::Error;
 
-pub use self::allow::Allowed;
-use self::allow::Rules;
-use super::fetch::{FetchError, add_authorities, with_roots};
+pub use self::{allow::Allowed, proxy::ProxyUrl};
+use self::{
+    allow::Rules,
+    connect::{CONNECT_TIMEOUT, Dialer, Trust},
+    pool::Pools,
+    proxy::Proxy,
+};
+use super::fetch::add_authorities;
 use crate::tls::TlsError;
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+const USER_AGENT: &str = concat!("Stentor/", env!("CARGO_PKG_VERSION"));
 const MAX_URL_BYTES: usize = 2048;
 
 /// The section `[outbound]` of a node's configuration.
@@ -49,6 +51,15 @@ pub struct OutboundConfig {
     /// Authorities that are trusted besides those of this machine.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ca: Option<PathBuf>,
+    /// The egress proxy for HTTPS requests.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub proxy: Option<ProxyUrl>,
+    /// Domains, and networks of literal addresses, that are reached without the proxy.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub no_proxy: Vec<String>,
+    /// The proxy gets names instead of checked addresses, and must refuse private addresses itself.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub proxy_resolves: bool,
 }
 
 impl OutboundConfig {
@@ -78,13 +89,31 @@ pub struct Request {
     pub timeout: Duration,
     /// The rest of a longer response is not read; 4 KiB by default.
     pub max_response_bytes: usize,
+    /// Whether it is sent once more if its connection closes or seems dead, so that the peer can get it twice. True by default.
+    pub may_repeat: bool,
 }
 
 impl Request {
     /// A `POST` with the default limits.
     pub fn post(url: impl Into<String>, headers: Vec<(&'static str, String)>, body: impl Into<Bytes>) -> Self {
         let (url, body, timeout) = (url.into(), body.into(), Duration::from_secs(10));
-        Self { method: Method::POST, url, headers, body, timeout, max_response_bytes: 4096 }
+        Self { method: Method::POST, url, headers, body, timeout, max_response_bytes: 4096, may_repeat: true }
+    }
+
+    fn into_http(self, mut url: Url) -> Result<http::Request<Full<Bytes>>, OutboundError> {
+        let mut builder = http::Request::builder().method(self.method);
+        if !url.username().is_empty() || url.password().is_some() {
+            let pair = format!("{}:{}", url.username(), url.password().unwrap_or_default());
+            let credentials = BASE64_STANDARD.encode(percent_decode_str(&pair).collect::<Vec<u8>>());
+            builder = builder.header(header::AUTHORIZATION, format!("Basic {credentials}"));
+            url.set_password(None).and_then(|()| url.set_username("")).map_err(|()| OutboundError::BadUrl)?;
+        }
+        let builder = builder.uri(url.as_str().parse::<Uri>().map_err(|_| OutboundError::BadUrl)?);
+        let builder = self.headers.into_iter().fold(builder, |builder, (name, value)| builder.header(name, value));
+        let mut request = builder.body(Full::new(self.body)).map_err(|error| OutboundError::caused_by(&error))?;
+        request.headers_mut().entry(header::USER_AGENT).or_insert(HeaderValue::from_static(USER_AGENT));
+        request.headers_mut().entry(header::ACCEPT).or_insert(HeaderValue::from_static("*/*"));
+        Ok(request)
     }
 }
 
@@ -138,46 +167,46 @@ pub enum OutboundError {
     Failed(String),
 }
 
-impl From<reqwest::Error> for OutboundError {
-    fn from(error: reqwest::Error) -> Self {
-        let mut causes = std::iter::successors(error.source(), |&cause| cause.source());
-        if let Some(own) = causes.find_map(|cause| cause.downcast_ref::<Self>()) {
-            return own.clone();
-        }
-        if error.is_timeout() { Self::Timeout } else { Self::Failed(FetchError::from(error.without_url()).to_string()) }
+impl OutboundError {
+    /// The connector's own error if a library has wrapped one, or else the texts of all causes.
+    fn caused_by(error: &(dyn Error + 'static)) -> Self {
+        let causes = std::iter::successors(Some(error), |&cause| cause.source()).collect::<Vec<_>>();
+        let own = causes.iter().find_map(|cause| cause.downcast_ref::<Self>()).cloned();
+        own.unwrap_or_else(|| Self::Failed(causes.iter().map(ToString::to_string).collect::<Vec<_>>().join(": ")))
     }
 }
 
 /// The client; cheap to clone. It opens connections and reads the machine's authorities when they are first needed.
 #[derive(Clone)]
 pub struct Outbound {
-    own: Arc<Clients>,
-    users: Arc<Clients>,
-}
-
-struct Clients {
-    rules: Arc<Rules>,
-    ca: Option<PathBuf>,
-    https: OnceLock<Client>,
-    http: OnceLock<Client>,
-}
-
-impl Clients {
-    fn new(rules: Rules, ca: Option<PathBuf>) -> Arc<Self> {
-        Arc::new(Self { rules: Arc::new(rules), ca, https: OnceLock::new(), http: OnceLock::new() })
-    }
+    own: Arc<Pools>,
+    users: Arc<Pools>,
 }
 
 impl Outbound {
     /// The client for the addresses that an app's admin sets. A development cluster also allows loopback.
     pub fn new(config: &OutboundConfig, development: bool) -> Self {
-        let clients = |allowed: &[Allowed]| Clients::new(Rules::new(allowed, development), config.ca.clone());
-        Self { own: clients(&config.allow), users: clients(&config.allow_for_users) }
+        let pools = |allowed: &[Allowed]| {
+            let trust = Trust::MachineAnd(config.ca.iter().cloned().collect());
+            Pools::new(Dialer::new(Rules::new(allowed, development), trust, Proxy::configured(config)))
+        };
+        Self { own: pools(&config.allow), users: pools(&config.allow_for_users) }
     }
 
-    /// A client without restrictions, for an address from the node's own configuration.
-    pub fn unrestricted(ca: Option<PathBuf>) -> Self {
-        let own = Clients::new(Rules::everything(), ca);
+    /// A client without address rules, for a URL from the node's own configuration. It also trusts `ca`.
+    pub fn unrestricted(config: &OutboundConfig, ca: Option<PathBuf>) -> Self {
+        Self::without_rules(Trust::MachineAnd(config.ca.iter().cloned().chain(ca).collect()), Proxy::configured(config))
+    }
+
+    /// The same for an identity provider. With `ca`, it trusts no other authority. Without a configured proxy, it follows
+    /// `HTTPS_PROXY`, on which deployments of 0.3.0 rely for key sets.
+    pub fn for_identity_provider(config: &OutboundConfig, ca: Option<PathBuf>) -> Self {
+        let trust = ca.map_or_else(|| Trust::MachineAnd(config.ca.iter().cloned().collect()), Trust::Only);
+        Self::without_rules(trust, Some(Proxy::configured(config).unwrap_or_else(Proxy::from_environment)))
+    }
+
+    fn without_rules(trust: Trust, proxy: Option<Proxy>) -> Self {
+        let own = Pools::new(Dialer::new(Rules::everything(), trust, proxy));
         Self { users: own.clone(), own }
     }
 
@@ -190,9 +219,7 @@ impl Outbound {
     /// A client with the same rules that shares no connection with this one.
     #[must_use]
     pub fn with_own_connections(&self) -> Self {
-        let (rules, ca) = (self.own.rules.clone(), self.own.ca.clone());
-        let own = Arc::new(Clients { rules, ca, https: OnceLock::new(), http: OnceLock::new() });
-        Self { own, users: self.users.clone() }
+        Self { own: Pools::new(self.own.dialer.clone()), users: self.users.clone() }
     }
 
     /// Checks a URL before it is stored. A name that does not resolve now passes, since each request checks again.
@@ -201,10 +228,10 @@ impl Outbound {
             let url = self.parse(url)?;
             let Some(name) = url.domain() else { return Ok(()) };
             let is_tls = url.scheme() == "https";
-            match tokio::time::timeout(CONNECT_TIMEOUT, resolve(&self.own.rules, name, is_tls)).await {
+            match tokio::time::timeout(CONNECT_TIMEOUT, self.own.dialer.resolve(name, is_tls)).await {
                 Ok(Ok(_)) => Ok(()),
                 Ok(Err(OutboundError::Denied)) => Err(OutboundError::Denied),
-                _ if is_tls || self.own.rules.allows_name(name) => Ok(()),
+                _ if is_tls || self.own.dialer.rules.allows_name(name) => Ok(()),
                 _ => Err(OutboundError::Denied),
             }
         };
@@ -216,83 +243,38 @@ impl Outbound {
 
     /// Sends a request, by HTTP/2 if the server offers it.
     pub async fn send(&self, request: Request) -> Result<Response, OutboundError> {
-        let Request { method, url, headers, body, timeout, max_response_bytes } = request;
-        let url = self.parse(&url)?;
-        let builder = self.client(url.scheme() == "https")?.request(method, url).timeout(timeout).body(body);
-        let builder = headers.into_iter().fold(builder, |builder, (name, value)| builder.header(name, value));
-        let mut response = builder.send().await?;
-        let mut body = Vec::new();
-        // The status is the result, also if the body breaks off.
-        let is_truncated = loop {
-            match response.chunk().await {
-                Ok(None) => break false,
-                Ok(Some(chunk)) if body.len() + chunk.len() <= max_response_bytes => body.extend_from_slice(&chunk),
-                Ok(Some(chunk)) => {
-                    body.extend_from_slice(&chunk[..max_response_bytes - body.len()]);
-                    break true;
-                }
-                Err(_) => break true,
+        let url = self.parse(&request.url)?;
+        self.own.clone().send(url, request).boxed().await
+    }
+
+    /// Gets a whole document within 10 s. Any status but 200 is an error.
+    pub async fn document(&self, url: &str, max_bytes: usize) -> Result<Vec<u8>, OutboundError> {
+        let empty = Request::post(url, Vec::new(), Bytes::new());
+        let response = self.send(Request { method: Method::GET, max_response_bytes: max_bytes, ..empty }).await?;
+        match (response.status, response.is_truncated) {
+            (200, false) => Ok(response.body),
+            (200, true) => {
+                Err(OutboundError::Failed(format!("the response broke off, or has more than {max_bytes} bytes")))
             }
-        };
-        let headers = std::mem::take(response.headers_mut());
-        Ok(Response { status: response.status().as_u16(), body, is_truncated, headers })
+            (status, _) => Err(OutboundError::Failed(format!("the server answered {status}"))),
+        }
     }
 
     /// The TLS settings of this client, for a library that opens its own connections.
     pub fn tls(&self) -> Result<Arc<ClientConfig>, OutboundError> {
-        trusted(self.own.ca.as_ref()).map(Arc::new).map_err(|error| OutboundError::Failed(error.to_string()))
+        self.own.dialer.trust.load().map(Arc::new).map_err(|error| OutboundError::Failed(error.to_string()))
     }
 
-    /// Parses a URL and checks a literal address, which no resolver sees.
+    /// Parses a URL and checks a literal address.
     fn parse(&self, text: &str) -> Result<Url, OutboundError> {
         let url = Some(text).filter(|text| text.len() <= MAX_URL_BYTES).and_then(|text| Url::parse(text).ok());
         let url = url.filter(|url| matches!(url.scheme(), "http" | "https")).ok_or(OutboundError::BadUrl)?;
         let literal = url.host_str().and_then(|host| host.trim_matches(['[', ']']).parse::<IpAddr>().ok());
         match literal {
-            Some(address) if !self.own.rules.allows(address, url.scheme() == "https") => Err(OutboundError::Denied),
+            Some(address) if !self.own.dialer.rules.allows(address, url.scheme() == "https") => {
+                Err(OutboundError::Denied)
+            }
             _ => Ok(url),
         }
     }
-
-    fn client(&self, is_tls: bool) -> Result<&Client, OutboundError> {
-        let cell = if is_tls { &self.own.https } else { &self.own.http };
-        if let Some(client) = cell.get() {
-            return Ok(client);
-        }
-        let tls = if is_tls { trusted(self.own.ca.as_ref()) } else { with_roots(RootCertStore::empty()) };
-        let mut tls = tls.map_err(|error| OutboundError::Failed(error.to_string()))?;
-        tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-        let resolver = Arc::new(Resolver { rules: self.own.rules.clone(), is_tls });
-        let builder = Client::builder().tls_backend_preconfigured(tls).no_proxy().dns_resolver(resolver);
-        let builder = builder.user_agent(concat!("Stentor/", env!("CARGO_PKG_VERSION")));
-        let client = builder.redirect(Policy::none()).connect_timeout(CONNECT_TIMEOUT).build()?;
-        Ok(cell.get_or_init(|| client))
-    }
-}
-
-fn trusted(ca: Option<&PathBuf>) -> Result<ClientConfig, TlsError> {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    add_authorities(&mut roots, ca.map(PathBuf::as_path))?;
-    with_roots(roots)
-}
-
-/// Returns only the allowed addresses of a name, so a connection cannot go to another one.
-struct Resolver {
-    rules: Arc<Rules>,
-    is_tls: bool,
-}
-
-impl Resolve for Resolver {
-    fn resolve(&self, name: Name) -> Resolving {
-        let (rules, is_tls) = (self.rules.clone(), self.is_tls);
-        Box::pin(async move { Ok(Box::new(resolve(&rules, name.as_str(), is_tls).await?.into_iter()) as Addrs) })
-    }
-}
-
-async fn resolve(rules: &Rules, name: &str, is_tls: bool) -> Result<Vec<SocketAddr>, OutboundError> {
-    let found = lookup::addresses(name, &rules.lookups).await.map_err(OutboundError::Failed)?.into_iter();
-    let is_named = rules.allows_name(name);
-    let allowed: Vec<_> = found.filter(|address| is_named || rules.allows(address.ip(), is_tls)).collect();
-    if allowed.is_empty() { Err(OutboundError::Denied) } else { Ok(allowed) }
 }

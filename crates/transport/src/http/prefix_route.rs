@@ -32,10 +32,12 @@ pub enum Prefix {
     Slack,
     /// `/payments/`: callbacks of payment providers.
     Payments,
+    /// `/sign-in/`: requests of the pages to an identity provider that demands a client secret.
+    SignIn,
 }
 
 impl Prefix {
-    const ALL: [Self; 5] = [Self::Files, Self::Bot, Self::BotFile, Self::Slack, Self::Payments];
+    const ALL: [Self; 6] = [Self::Files, Self::Bot, Self::BotFile, Self::Slack, Self::Payments, Self::SignIn];
 
     /// The prefix as text.
     pub const fn path(self) -> &'static str {
@@ -45,6 +47,7 @@ impl Prefix {
             Self::BotFile => "/file/bot",
             Self::Slack => "/slack/",
             Self::Payments => "/payments/",
+            Self::SignIn => "/sign-in/",
         }
     }
 

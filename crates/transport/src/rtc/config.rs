@@ -12,7 +12,10 @@ use serde::{Deserialize, Serialize};
 use stentor_proto::text::quoted;
 
 use super::{LiveKit, MediaServers, Turn};
-use crate::config::{self, ConfigError, NodeConfig, Written};
+use crate::{
+    config::{self, ConfigError, NodeConfig, Written},
+    outbound::{Outbound, OutboundConfig},
+};
 
 /// URLs in one list. Every response to a joining device has them all.
 const MAX_URLS: usize = 16;
@@ -120,8 +123,8 @@ impl CallsConfig {
         origin.into_iter().flat_map(|origin| [as_http(&origin), origin]).collect()
     }
 
-    /// Checks the section and reads its secrets. `ca` is trusted for LiveKit's API, besides the machine's authorities.
-    pub fn open(&self, ca: Option<PathBuf>) -> Result<MediaServers, ConfigError> {
+    /// Checks the section and reads its secrets. LiveKit's API is called with the authorities and the proxy of `outbound`.
+    pub fn open(&self, outbound: &OutboundConfig) -> Result<MediaServers, ConfigError> {
         if let Some(first) = self.contradictions().into_iter().next() {
             return Err(ConfigError::Contradiction(first));
         }
@@ -132,7 +135,7 @@ impl CallsConfig {
             (Some(url), Some(key), Some(path)) => {
                 let secret = secret("livekit_secret_file", path, MIN_LIVEKIT_SECRET_BYTES)?;
                 let api_url = self.livekit_api_url.clone().unwrap_or_else(|| as_http(url.as_str()));
-                Some(LiveKit::new((url.as_str(), &api_url), (key, &secret), ca))
+                Some(LiveKit::new((url.as_str(), &api_url), (key, &secret), Outbound::unrestricted(outbound, None)))
             }
             _ => None,
         };

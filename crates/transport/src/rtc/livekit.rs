@@ -1,6 +1,6 @@
 //! LiveKit's room service (Twirp with JSON) and its access tokens (JWT with HS256).
 
-use std::{path::PathBuf, time::Duration};
+use std::time::Duration;
 
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use ring::hmac;
@@ -44,13 +44,13 @@ pub struct LiveKit {
 }
 
 impl LiveKit {
-    pub(super) fn new((url, api_url): (&str, &str), (key, secret): (&str, &str), ca: Option<PathBuf>) -> Self {
+    pub(super) fn new((url, api_url): (&str, &str), (key, secret): (&str, &str), client: Outbound) -> Self {
         Self {
             url: url.trim_end_matches('/').to_owned(),
             api_url: api_url.trim_end_matches('/').to_owned(),
             key: key.to_owned(),
             secret: hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()),
-            client: Outbound::unrestricted(ca),
+            client,
         }
     }
 

@@ -21,7 +21,7 @@ use super::{
     IceUrl,
     stun::{self, Login, Message},
 };
-use crate::outbound::Outbound;
+use crate::outbound::{Outbound, OutboundConfig};
 
 /// For the look-up of the name, and for the whole check of one address.
 const TIMEOUT: Duration = Duration::from_secs(4);
@@ -107,7 +107,9 @@ impl Link {
         if !url.is_tls {
             return Ok(Self::Tcp(Box::new(stream)));
         }
-        let tls = Outbound::unrestricted(ca.map(Path::to_path_buf)).tls().map_err(io::Error::other)?;
+        let tls = Outbound::unrestricted(&OutboundConfig::default(), ca.map(Path::to_path_buf))
+            .tls()
+            .map_err(io::Error::other)?;
         let name = ServerName::try_from(url.host.clone()).map_err(io::Error::other)?;
         Ok(Self::Tcp(Box::new(TlsConnector::from(tls).connect(name, stream).await?)))
     }

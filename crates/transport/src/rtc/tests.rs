@@ -33,7 +33,7 @@ fn claims(token: &str) -> Value {
 
 #[test]
 fn by_default_no_server_is_named() {
-    let servers = config("").open(None).unwrap();
+    let servers = config("").open(&Default::default()).unwrap();
     assert!(servers.ice_servers("ann", NOW_MS).is_empty() && servers.livekit().is_none() && !servers.has_turn());
     assert!(config("").page_origins().is_empty());
 }
@@ -43,7 +43,7 @@ fn turn_credentials_expire_and_ignore_the_line_end_of_the_secret() {
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("turn"), "north\r\n").unwrap();
     let calls = config("stun_urls = ['stun:a.test']\nturn_urls = ['turn:a.test']\nturn_secret_file = 'turn'");
-    let servers = calls.in_folder(dir.path()).open(None).unwrap().ice_servers("ann", NOW_MS);
+    let servers = calls.in_folder(dir.path()).open(&Default::default()).unwrap().ice_servers("ann", NOW_MS);
     let stun = IceServer { urls: vec!["stun:a.test".into()], ..IceServer::default() };
     // The credential is from Python's `hmac`.
     let (username, credential) = ("1700086400:ann".into(), "7FWQB06tq8mR4TsnapfLHms2f5Y=".into());
@@ -97,7 +97,7 @@ fn an_incomplete_section_or_an_unusable_secret_names_its_key() {
         (turn("empty"), "1 to 1024 bytes"),
         (turn("long"), "1 to 1024 bytes"),
     ] {
-        let error = config(&text).in_folder(dir.path()).open(None).err().unwrap().to_string();
+        let error = config(&text).in_folder(dir.path()).open(&Default::default()).err().unwrap().to_string();
         assert!(error.contains(expected) && !error.contains("hunter2"), "{text}: {error}");
     }
 }
@@ -107,7 +107,7 @@ fn a_participants_token_joins_one_room_and_nothing_else() {
     let dir = tempfile::tempdir().unwrap();
     let calls = with_livekit(dir.path(), "wss://news.test:8443/media/");
     assert_eq!(calls.page_origins(), ["https://news.test:8443", "wss://news.test:8443"]);
-    let access = calls.open(None).unwrap().livekit().unwrap().access("room", "17", NOW_MS);
+    let access = calls.open(&Default::default()).unwrap().livekit().unwrap().access("room", "17", NOW_MS);
     assert_eq!(access.url, "wss://news.test:8443/media");
     let video =
         json!({ "roomJoin": true, "room": "room", "canPublish": true, "canSubscribe": true, "canPublishData": false });
@@ -130,7 +130,7 @@ async fn respond(listener: &TcpListener, status: u16, body: &str) -> String {
 async fn a_room_counts_as_deleted_only_if_livekit_says_so() {
     let (dir, listener) = (tempfile::tempdir().unwrap(), TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap());
     let url = format!("ws://{}/media/", listener.local_addr().unwrap());
-    let servers = with_livekit(dir.path(), &url).open(None).unwrap();
+    let servers = with_livekit(dir.path(), &url).open(&Default::default()).unwrap();
     let livekit = servers.livekit().unwrap();
     for (status, body, expected) in [
         (200, "{}", Ok(())),

@@ -14,7 +14,7 @@
 {{- define "stentor.outboundKeys" -}}
 {{- $values := .Values.outbound | default dict -}}
 {{- $keys := dict -}}
-{{- range $key, $value := dict "allow" $values.allow "allow_for_users" $values.allowForUsers "ca" $values.ca -}}
+{{- range $key, $value := dict "allow" $values.allow "allow_for_users" $values.allowForUsers "ca" $values.ca "proxy" $values.proxy "no_proxy" $values.noProxy "proxy_resolves" $values.proxyResolves -}}
 {{- if $value -}}{{- $_ := set $keys $key $value -}}{{- end -}}
 {{- end -}}
 {{- if and $keys (not (include "stentor.hasCommands" .)) -}}

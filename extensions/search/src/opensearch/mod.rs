@@ -102,7 +102,7 @@ impl OpenSearch {
             return invalid(&format!("`ca`: {error}"));
         }
         config.url.truncate(config.url.trim_end_matches('/').len());
-        Ok(Self { outbound: Outbound::unrestricted(config.ca.clone()), config })
+        Ok(Self { outbound: Outbound::unrestricted(&config.outbound, config.ca.clone()), config })
     }
 
     async fn send(&self, method: Method, path: &str, body: String, timeout: Duration) -> Result<Reply, IndexError> {

@@ -64,27 +64,28 @@ impl From<Allowed> for String {
 pub(super) struct Rules {
     allowed: Vec<Allowed>,
     loopback: bool,
+    everything: bool,
     pub(super) lookups: super::lookup::Lookups,
 }
 
 impl Rules {
     pub(super) fn new(allowed: &[Allowed], loopback: bool) -> Self {
-        Self { allowed: allowed.to_vec(), loopback, lookups: Default::default() }
+        Self { allowed: allowed.to_vec(), loopback, everything: false, lookups: Default::default() }
     }
 
     pub(super) fn everything() -> Self {
-        let all = [IpNet::V4(Ipv4Net::default()), IpNet::V6(Ipv6Net::default())];
-        Self::new(&all.map(Allowed::Network), true)
+        Self { everything: true, ..Self::new(&[], true) }
     }
 
     pub(super) fn allows(&self, address: IpAddr, is_tls: bool) -> bool {
         let address = address.to_canonical();
         let is_listed = self.allowed.iter().any(|it| matches!(it, Allowed::Network(net) if net.contains(&address)));
-        is_listed || (self.loopback && address.is_loopback()) || (is_tls && is_public(address))
+        self.everything || is_listed || (self.loopback && address.is_loopback()) || (is_tls && is_public(address))
     }
 
     pub(super) fn allows_name(&self, name: &str) -> bool {
-        self.allowed.iter().any(|it| matches!(it, Allowed::Name(known) if known == name.trim_end_matches('.')))
+        self.everything
+            || self.allowed.iter().any(|it| matches!(it, Allowed::Name(known) if known == name.trim_end_matches('.')))
     }
 }
 
