@@ -14,11 +14,15 @@ use stentor_proto::{
     v1::{EntityKind, Refusal, TextEntity},
 };
 use stentor_queue::Owner;
-use stentor_transport::{outbound::Request, webhook};
+use stentor_transport::{
+    outbound::{Outbound, Request},
+    webhook,
+};
 
 use super::{
     Checks,
     content::{Content, Format},
+    hook_queue::{Cause, Failure},
 };
 
 /// The timeout of a hook that names none.
@@ -60,32 +64,47 @@ struct Entity {
     value: String,
 }
 
-/// The hook's decision. An error says why there is none, and quotes no content.
+/// The time that a call has once it is sent.
+pub(super) fn timeout(stored: Option<&StoredSendHook>) -> Duration {
+    let timeout_ms = stored.and_then(|it| it.hook.as_ref()).map_or(DEFAULT_TIMEOUT_MS, |hook| hook.timeout_ms);
+    Duration::from_millis(timeout_ms.clamp(1, MAX_TIMEOUT_MS).into())
+}
+
+/// The hook's decision, or why there is none.
 pub(super) async fn call(
     checks: &Checks,
     stored: &StoredSendHook,
     subject: &Subject<'_>,
     content: &Content,
-) -> Result<Decision, String> {
+) -> Result<Decision, Failure> {
     let (node, Some(hook)) = (&checks.node, &stored.hook) else { return Ok(Ok(None)) };
-    let timeout = Duration::from_millis(hook.timeout_ms.clamp(1, MAX_TIMEOUT_MS).into());
-    let sent = async {
-        let _permit = checks.hook_calls.acquire(&Owner::new(checks.app.as_str(), subject.user), 1).await;
-        let now_ms = node.host.wall_ms();
-        let body = request(checks.app.as_str(), subject, content, now_ms).to_string();
-        let previous = Some(&stored.previous_secret[..]).filter(|_| now_ms < stored.previous_until_ms);
-        let secrets: Vec<&[u8]> = std::iter::once(&stored.secret[..]).chain(previous).collect();
-        let id = format!("hook_{:032x}", node.host.random::<u128>());
-        let post = Request::post(&hook.url, webhook::headers(&id, now_ms, body.as_bytes(), &secrets), body);
-        // JSON can take 6 bytes for a byte of text.
-        node.outbound.send(Request { max_response_bytes: 6 * node.max_body_bytes + 16 * 1024, ..post }).await
+    let now_ms = node.host.wall_ms();
+    let body = request(checks.app.as_str(), subject, content, now_ms).to_string();
+    let previous = Some(&stored.previous_secret[..]).filter(|_| now_ms < stored.previous_until_ms);
+    let secrets: Vec<&[u8]> = std::iter::once(&stored.secret[..]).chain(previous).collect();
+    let id = format!("hook_{:032x}", node.host.random::<u128>());
+    let post = Request::post(&hook.url, webhook::headers(&id, now_ms, body.as_bytes(), &secrets), body);
+    // JSON can take 6 bytes for a byte of text.
+    let post =
+        Request { timeout: timeout(Some(stored)), max_response_bytes: 6 * node.max_body_bytes + 16 * 1024, ..post };
+    let user = Owner::new(checks.app.as_str(), subject.user);
+    let body = checks.hook_calls.clone().run(user, Box::pin(send(node.outbound.clone(), post))).await?;
+    decision(&body, content, node.max_body_bytes).map_err(|problem| (Cause::Invalid, problem))
+}
+
+/// The body of a successful response.
+async fn send(outbound: Outbound, request: Request) -> Result<Vec<u8>, Failure> {
+    let response = outbound.send(request).await.map_err(|error| (Cause::Unavailable, error.to_string()))?;
+    let cause = match response.status {
+        200..300 if response.is_truncated => {
+            return Err((Cause::Unavailable, "the response is too long, or broke off".into()));
+        }
+        200..300 => return Ok(response.body),
+        429 => Cause::RateLimited,
+        500..=504 => Cause::Unavailable,
+        _ => Cause::Invalid,
     };
-    let response = tokio::time::timeout(timeout, sent).await.map_err(|_| format!("no response within {timeout:?}"))?;
-    match response.map_err(|error| error.to_string())? {
-        response if !response.is_success() => Err(format!("the status is {}", response.status)),
-        response if response.is_truncated => Err("the response is too long, or broke off".into()),
-        response => decision(&response.body, content, node.max_body_bytes),
-    }
+    Err((cause, format!("the status is {}", response.status)))
 }
 
 fn request(app: &str, subject: &Subject<'_>, content: &Content, now_ms: u64) -> Value {

@@ -7,6 +7,7 @@ mod fold;
 #[doc(hidden)]
 pub mod fuzz;
 mod hook;
+mod hook_queue;
 mod requests;
 #[cfg(test)]
 mod tests;
@@ -25,15 +26,17 @@ use stentor_proto::{
 use stentor_queue::{INLINE_BYTES, Owner, QueueLimits, WorkQueue};
 use stentor_transport::{Host, outbound::Outbound};
 
-use self::{content::Content, hook::Subject, words::WordFilters};
+use self::{
+    content::Content,
+    hook::Subject,
+    hook_queue::{Cause, HookQueue},
+    words::WordFilters,
+};
 pub use self::{
     hook::{DEFAULT_TIMEOUT_MS, MAX_TIMEOUT_MS},
     words::check_filter,
 };
 
-/// Calls of one app's hook that a node makes at a time. The wait for a turn counts towards the timeout.
-const HOOK_CALLS: QueueLimits =
-    QueueLimits { capacity: 512, per_app: 512, per_user: 128, waiting: ALL, waiting_per_user: ALL };
 /// Threads that filter large texts.
 const FILTER_THREADS: QueueLimits =
     QueueLimits { capacity: 2, per_app: 2, per_user: 1, waiting: ALL, waiting_per_user: ALL };
@@ -77,7 +80,7 @@ pub struct Checks {
     /// What they were compiled from.
     source: Arc<Integrations>,
     filters: Arc<WordFilters>,
-    hook_calls: WorkQueue,
+    hook_calls: Arc<HookQueue>,
     logged_ms: Mutex<u64>,
 }
 
@@ -94,13 +97,15 @@ impl Screener {
             return None;
         }
         let known = self.apps.lock().get(app).cloned();
+        let same_hook = known.as_ref().filter(|known| known.source.send_hook == integrations.send_hook);
+        let hook_calls = same_hook.map(|known| known.hook_calls.clone());
         let filters = match known {
             Some(known) if Arc::ptr_eq(&known.source, &integrations) => return Some(known),
             Some(known) if known.source.word_filters == integrations.word_filters => known.filters.clone(),
             _ => Arc::new(WordFilters::new(&integrations.word_filters)),
         };
-        let (node, hook_calls, logged_ms) =
-            (self.node.clone(), WorkQueue::new("hook calls", HOOK_CALLS), Mutex::new(0));
+        let hook_calls = hook_calls.unwrap_or_else(|| HookQueue::new(hook::timeout(integrations.send_hook.as_ref())));
+        let (node, logged_ms) = (self.node.clone(), Mutex::new(0));
         let checks = Arc::new(Checks { node, app: app.clone(), source: integrations, filters, hook_calls, logged_ms });
         let mut apps = self.apps.lock();
         if apps.len() >= CACHED_APPS {
@@ -157,16 +162,16 @@ impl Checks {
         verdict
     }
 
-    /// The hook's decision, or the configured result if there is none.
+    /// The hook's decision, or the configured result if there is none. Overload always refuses.
     async fn ask(
         &self,
         stored: &StoredSendHook,
         subject: &Subject<'_>,
         content: &Content,
     ) -> Result<Option<Content>, Refusal> {
-        let problem = match hook::call(self, stored, subject, content).await {
+        let (cause, problem) = match hook::call(self, stored, subject, content).await {
             Ok(decision) => return decision,
-            Err(problem) => problem,
+            Err(failure) => failure,
         };
         self.node.counters.hook_failures.inc();
         let (now_ms, mut logged_ms) = (self.node.host.wall_ms(), self.logged_ms.lock());
@@ -175,7 +180,7 @@ impl Checks {
             tracing::warn!(event = "send_hook_failed", app = %self.app, problem, "the hook before a send has failed");
         }
         match stored.hook.as_ref().map(|hook| hook.on_failure()) {
-            Some(HookFailure::Allow) => Ok(None),
+            Some(HookFailure::Allow) if cause != Cause::Overloaded => Ok(None),
             _ => Err(Reason::HookFailed.refusal()),
         }
     }
