@@ -12,12 +12,16 @@ use stentor_transport::{
     origins::Origins,
 };
 
-use crate::{ConfigError, GatewayConfig, config::XmppConfig, oidc::Oidc};
+use crate::{
+    ConfigError, GatewayConfig,
+    config::XmppConfig,
+    oidc::{Oidc, PublicOidc},
+};
 
 /// How the pages sign people in.
 #[derive(Serialize)]
 struct SignIn<'a> {
-    oidc: Option<&'a Oidc>,
+    oidc: Option<PublicOidc>,
     #[serde(skip_serializing_if = "Option::is_none")]
     xmpp: Option<XmppService<'a>>,
 }
@@ -37,7 +41,8 @@ pub(crate) fn beside(routes: Routes, assets: &[File], config: &GatewayConfig, or
     let xmpp = (on.chat && !domains.is_empty()).then_some(XmppService { domains, port, tls_port });
     let is_off = |path: &str| path.starts_with("/chat/") && !on.chat || path.starts_with("/console/") && !on.console;
     let files: Vec<File> = assets.iter().filter(|file| !is_off(file.path)).copied().collect();
-    let routes = assets::with_document(routes, "/sign-in.json", &SignIn { oidc: on.oidc.as_ref(), xmpp });
+    let routes =
+        assets::with_document(routes, "/sign-in.json", &SignIn { oidc: on.oidc.as_ref().map(Oidc::public), xmpp });
     let routes = assets::with_cache_clearing(routes, "/signed-out");
     assets::beside(routes, &files, on.chat.then_some("/chat/"), origins)
 }

@@ -44,6 +44,7 @@ impl Callers {
         let routes = files::beside(routes, core.clone(), cut.clone());
         let routes = added.routes.drain(..).fold(routes, |routes, add| add(routes));
         let routes = crate::payments::beside(routes, core.clone());
+        let routes = crate::oidc::relay::beside(routes, core.clone())?;
         let devices = core.clone();
         let serve = move |writer, reader| {
             let serving = session::serve_frames(devices.clone(), writer, reader);

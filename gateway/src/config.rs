@@ -240,6 +240,10 @@ impl GatewayConfig {
     pub fn in_folder(mut self, folder: &Path) -> Self {
         self.search = std::mem::take(&mut self.search).in_folder(folder);
         self.zone_file.iter_mut().for_each(|path| config::beside(folder, path));
+        if let Some(oidc) = &mut self.pages.oidc {
+            let secrets = oidc.client_secret_file.iter_mut().chain(&mut oidc.console_client_secret_file);
+            secrets.for_each(|path| config::beside(folder, path));
+        }
         let public_tls = self.public_tls.map(|files| files.in_folder(folder));
         let calls = self.calls.in_folder(folder);
         Self { tls: self.tls.in_folder(folder), public_tls, calls, files: self.files.in_folder(folder), ..self }

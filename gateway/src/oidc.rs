@@ -1,5 +1,12 @@
 //! The OpenID Connect provider at which the chat and the console sign people in. The pages read these settings at
-//! `/sign-in.json`, so none of them may be a secret.
+//! `/sign-in.json`, except the files of client secrets.
+
+pub(crate) mod relay;
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
 use serde::{Deserialize, Serialize};
 use tonic::codegen::http::Uri;
@@ -14,13 +21,19 @@ const RESERVED: [&str; 8] =
 pub struct Oidc {
     /// The provider's issuer URL, at which its endpoints are discovered.
     pub issuer: String,
-    /// A public client, without a secret.
+    /// The chat's client.
     pub client_id: String,
+    /// A file with its secret, if the provider demands one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub client_secret_file: Option<PathBuf>,
     /// The scopes that the chat asks for.
     pub scopes: Vec<String>,
     /// The console's client; by default the chat's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub console_client_id: Option<String>,
+    /// A file with the secret of `console_client_id`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub console_client_secret_file: Option<PathBuf>,
     /// The scopes that the console asks for; by default the chat's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub console_scopes: Option<Vec<String>>,
@@ -51,7 +64,9 @@ impl Default for Oidc {
             issuer: String::new(),
             client_id: String::new(),
             scopes: vec!["openid".into(), "profile".into()],
+            client_secret_file: None,
             console_client_id: None,
+            console_client_secret_file: None,
             console_scopes: None,
             name: None,
             token: TokenKind::Access,
@@ -61,7 +76,29 @@ impl Default for Oidc {
     }
 }
 
+/// The section as the pages get it.
+#[derive(Serialize)]
+pub(crate) struct PublicOidc {
+    #[serde(flatten)]
+    settings: Oidc,
+    /// The clients whose token requests go through the gateway.
+    relayed_clients: Vec<String>,
+}
+
 impl Oidc {
+    pub(crate) fn public(&self) -> PublicOidc {
+        let settings = Self { client_secret_file: None, console_client_secret_file: None, ..self.clone() };
+        PublicOidc { settings, relayed_clients: self.secret_files().into_keys().map(str::to_owned).collect() }
+    }
+
+    /// By client id.
+    fn secret_files(&self) -> BTreeMap<&str, &Path> {
+        let chat = self.client_secret_file.as_deref().map(|file| (self.client_id.as_str(), file));
+        chat.into_iter()
+            .chain(self.console_client_id.as_deref().zip(self.console_client_secret_file.as_deref()))
+            .collect()
+    }
+
     /// The origins that the pages may call.
     pub(crate) fn origins(&self) -> Vec<String> {
         [&self.issuer].into_iter().chain(&self.endpoint_origins).filter_map(|url| origin(url)).collect()
@@ -79,6 +116,8 @@ impl Oidc {
         unless(is_issuer, "issuer", "the provider's issuer, such as `https://login.example/realms/team`");
         unless(!self.client_id.is_empty(), "client_id", "given");
         unless(self.console_client_id.as_deref() != Some(""), "console_client_id", "left out instead of empty");
+        let has_client = self.console_client_id.is_some() || self.console_client_secret_file.is_none();
+        unless(has_client, "console_client_id", "given with `console_client_secret_file`");
         for (key, scopes) in [("scopes", Some(&self.scopes)), ("console_scopes", self.console_scopes.as_ref())] {
             let has_openid = scopes.is_none_or(|scopes| scopes.iter().any(|scope| scope == "openid"));
             unless(has_openid, key, "a list that contains `openid`");
@@ -120,6 +159,7 @@ mod tests {
             (format!("{good}endpoint_origins = [\"https://api.example/token\"]"), "endpoint_origins"),
             (format!("{good}parameters = [\"client_secret=x\"]"), "parameters"),
             (format!("{good}client_secret = \"x\""), "client_secret"),
+            (format!("{good}console_client_secret_file = \"x\""), "console_client_id"),
         ] {
             let message = read(&lines).unwrap_err().to_string();
             assert!(message.contains(key), "{message}");

@@ -16,6 +16,8 @@ export interface Provider {
   name?: string;
   token: "access" | "id";
   parameters: string[];
+  /** Clients with a secret, which the gateway adds. */
+  relayed_clients?: string[];
 }
 
 /** What a sign-in or a renewal has yielded. */
@@ -146,6 +148,12 @@ function addressOf(page: Page): string {
   return new URL(`${page}/`, GATEWAY).href;
 }
 
+/** Sends a request through the gateway if the client has a secret. */
+function route(config: Provider, clientId: string, path: "token" | "revoke"): oauth.TokenEndpointRequestOptions {
+  if (!config.relayed_clients?.includes(clientId)) return {};
+  return { [oauth.customFetch]: (_, request) => fetch(new URL(`sign-in/${path}`, GATEWAY), request) };
+}
+
 /** An address that the page may go to. The provider's metadata must not name a script. */
 function endpoint(address: string | undefined, { issuer }: Provider): URL {
   const url = address && URL.canParse(address) ? new URL(address) : undefined;
@@ -203,7 +211,8 @@ export function finishSignIn(
     const [{ state, nonce, verifier }, client] = [callback.attempt, clientOf(clientIdOf(config, page))];
     const code = oauth.validateAuthResponse(server, client, callback.parameters, state);
     const [auth, back] = [oauth.None(), addressOf(page)];
-    const response = await oauth.authorizationCodeGrantRequest(server, client, auth, code, back, verifier, options);
+    const routed = { ...options, ...route(config, client.client_id, "token") };
+    const response = await oauth.authorizationCodeGrantRequest(server, client, auth, code, back, verifier, routed);
     const tokens = await oauth.processAuthorizationCodeResponse(server, client, response, { expectedNonce: nonce });
     const [grant, claims] = [grantOf(config, client, tokens), oauth.getValidatedIdTokenClaims(tokens)];
     write("localStorage", ASK_AGAIN, undefined);
@@ -240,16 +249,18 @@ export function refresh(grant: Grant): Promise<Grant> {
   return withProvider(async ({ config, server, options }) => {
     if (!grant.refreshToken) throw new ProviderError("refused", "the provider has issued no refresh token");
     const client = clientOf(grant.clientId);
-    const response = await oauth.refreshTokenGrantRequest(server, client, oauth.None(), grant.refreshToken, options);
+    const routed = { ...options, ...route(config, grant.clientId, "token") };
+    const response = await oauth.refreshTokenGrantRequest(server, client, oauth.None(), grant.refreshToken, routed);
     return grantOf(config, client, await oauth.processRefreshTokenResponse(server, client, response), grant);
   });
 }
 
 /** Revokes a refresh token, if the provider has an endpoint for that. */
 export function revokeRefreshToken(clientId: string, refreshToken: string): Promise<void> {
-  return withProvider(async ({ server, options }) => {
+  return withProvider(async ({ config, server, options }) => {
     if (!server.revocation_endpoint) return;
-    const hinted = { ...options, additionalParameters: { token_type_hint: "refresh_token" } };
+    const routed = { ...options, ...route(config, clientId, "revoke") };
+    const hinted = { ...routed, additionalParameters: { token_type_hint: "refresh_token" } };
     const response = await oauth.revocationRequest(server, clientOf(clientId), oauth.None(), refreshToken, hinted);
     await oauth.processRevocationResponse(response);
   });

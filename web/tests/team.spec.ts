@@ -69,7 +69,7 @@ async function leave(site: Site, { page }: Tab, login: string): Promise<void> {
     new URLSearchParams({ grant_type: "refresh_token", client_id: "chat", refresh_token: refreshToken }),
   );
   const headers = { "content-type": "application/x-www-form-urlencoded" };
-  expect((await site.fetch(`${site.provider.issuer}/token`, headers, form)).text).toContain("invalid_grant");
+  expect((await site.fetch("sign-in/token", headers, form)).text).toContain("invalid_grant");
 }
 
 /** Waits until Ann's tokens have been renewed and the first has expired, while she has something typed. */
@@ -218,12 +218,9 @@ test("a message waits while the provider is away, and after its session has ende
   await expect(dan.connection).toContainText("sign-in could not be renewed");
   await dan.say("written meanwhile");
   await dan.box.fill("still typing");
-  const form = String(new URLSearchParams({ client_id: "chat", token: (await grantOf(dan.page)).refreshToken }));
-  await site.fetch(
-    `${site.provider.issuer}/token/revocation`,
-    { "content-type": "application/x-www-form-urlencoded" },
-    form,
-  );
+  const { refreshToken: token } = await grantOf(dan.page);
+  const form = String(new URLSearchParams({ client_id: "chat", token }));
+  await site.fetch("sign-in/revoke", { "content-type": "application/x-www-form-urlencoded" }, form);
   [site.provider.isDown, site.provider.tokenSeconds.dan] = [false, 600];
   await expect(dan.page.getByRole("alert")).toContainText("Your session has ended");
   await expect(dan.button("Remove my data from this browser")).toBeVisible();
@@ -251,6 +248,18 @@ test("reserved fields stay, and an invitation works on a machine whose clock is 
   await expect.poll(profile).toContain('"username":"fay"');
   expect(await profile()).not.toContain('"name"');
   await site.call("Admin/SetAppConfig", token, { config: { policy: {} } });
+});
+
+test("the client secret stays at the gateway, and serves only the grants of the pages", async ({ site }) => {
+  const post = async (url: string, form: string): Promise<string> =>
+    JSON.parse((await site.fetch(url, { "content-type": "application/x-www-form-urlencoded" }, form)).text).error;
+  const renewal = "grant_type=refresh_token&refresh_token=unknown&client_id=";
+  expect((await site.fetch("sign-in.json")).text).not.toMatch(/s[3e]cret/);
+  expect(await post(`${site.provider.issuer}/token`, `${renewal}chat`)).toBe("invalid_client");
+  expect(await post("sign-in/token", `${renewal}chat`)).toBe("invalid_grant");
+  expect(await post("sign-in/token", `${renewal}console`)).toBe("invalid_client");
+  expect(await post("sign-in/token", "grant_type=client_credentials&client_id=chat")).toBe("unsupported_grant_type");
+  expect(await post("sign-in/token", `${renewal}chat&x=${"x".repeat(17_000)}`)).toBe("invalid_request");
 });
 
 test("the console lets in only an admin, at the view of the link, and signs out", async ({ site, newBrowser }) => {

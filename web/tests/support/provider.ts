@@ -24,6 +24,8 @@ interface Library {
 type Exchange = [IncomingMessage, ServerResponse];
 
 export const RESOURCE = "urn:stentor";
+/** The chat's client has this secret, and the console's has none. */
+export const CLIENT_SECRET = "s3cret+with:odd/signs%";
 const LOGIN = `<!doctype html><title>Example login</title><form method="post">
   <label>Username <input name="login"></label><button>Continue</button><button name="deny" value="1">Deny</button></form>`;
 
@@ -66,7 +68,7 @@ export class Provider {
   #configuration(base: string): object {
     const client = (page: string): object => ({
       client_id: page,
-      token_endpoint_auth_method: "none",
+      ...(page === "chat" ? { client_secret: CLIENT_SECRET } : { token_endpoint_auth_method: "none" }),
       grant_types: ["authorization_code", "refresh_token"],
       redirect_uris: [`${base}${page}/`],
       post_logout_redirect_uris: [`${base}${page}/`],

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { expect } from "@playwright/test";
 import { Cluster, run } from "./cluster.js";
-import { Provider, RESOURCE } from "./provider.js";
+import { CLIENT_SECRET, Provider, RESOURCE } from "./provider.js";
 
 const ROOT = join(import.meta.dirname, "../../..");
 
@@ -36,6 +36,8 @@ export class Site {
     const { issuer } = this.provider;
     const broker = `broker = 1, name = "broker", peer_addr = "${peer}"`;
     mkdirSync(join(this.dir, "files"));
+    writeFileSync(join(this.dir, "client-secret"), `${CLIENT_SECRET}\n`);
+    this.#cluster.env.NO_PROXY = "127.0.0.1";
     const settings = {
       broker: `data_dir = "data"
         peer_listen = "${peer}"
@@ -52,10 +54,12 @@ export class Site {
       gateway: `quic_listen = "${gateway}"
         brokers = [{ ${broker} }]
         files = { store = "${join(this.dir, "files")}" }
+        outbound = { ca = "${join(this.dir, "ca.pem")}" }
         [pages.oidc]
         issuer = "${issuer}"
         name = "Example ID"
         client_id = "chat"
+        client_secret_file = "client-secret"
         console_client_id = "console"
         scopes = ["openid", "profile", "chat"]
         parameters = ["resource=${RESOURCE}"]`,
