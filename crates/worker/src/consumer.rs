@@ -42,7 +42,8 @@ pub trait Consumer: Send + Sync + 'static {
     /// those of this kind that have been absent for a minute, so all nodes that list the consumer must answer alike.
     fn names(&self, app: &AppId, integrations: &Integrations) -> Vec<String>;
 
-    /// False: shards are divided among the workers. True: this worker takes all shards, without a lease.
+    /// False: shards are divided among the workers. True: this worker takes all shards, without a lease. Its run
+    /// then restarts if it saves a note after another worker has done so.
     fn takes_all_shards(&self) -> bool {
         false
     }
@@ -99,8 +100,8 @@ pub struct Lease {
     pub(crate) name: String,
     /// 0 for a consumer that takes all shards.
     pub(crate) holder: u64,
-    /// The consumer's version at the claim; `None` without a holder.
-    pub(crate) version: Option<u64>,
+    /// The consumer's version at the claim.
+    pub(crate) version: u64,
     /// The shard's slots at the claim. A split ends the lease.
     pub(crate) slots: Range<u16>,
     /// The feed's head at the last read.

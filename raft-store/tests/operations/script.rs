@@ -187,7 +187,7 @@ fn group() -> Vec<Op> {
 fn feed() -> Vec<Op> {
     let notes = vec![FeedNote { key: "k".into(), value: "v".into() }];
     vec![
-        op!(ChangeFeed { progress: vec![FeedProgress { consumer: "push".into(), position: Some(2), rewind: true, notes, holder: 7, version: Some(0), end_slot: 8_192 }] }),
+        op!(ChangeFeed { progress: vec![FeedProgress { consumer: "push".into(), position: Some(2), rewind: true, notes, holder: 7, version: Some(0), end_slot: 8_192, serial: 1, writer: 0 }] }),
         op!(ChangeFeed { close: "push".into(), open: "kafka".into() }),
         op!(TrimFeed { first: 3, rows: vec![name(Kind::FeedNote, b"\0\0\0\0\0\0\0\x01k")], purged: 1 }),
     ]

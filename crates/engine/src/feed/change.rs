@@ -24,7 +24,7 @@ use crate::{
     key::RowKey,
     operation::{Operation, Scope, Stop},
     rows::Rows,
-    rules::Rules,
+    rules::{LEVEL_6, Rules},
     state,
 };
 
@@ -71,7 +71,7 @@ impl Operation for ChangeFeed {
         let before = state::read::<FeedConsumersRow>(txn.rows, &keys.consumers())?.cloned().unwrap_or_default();
         let (head, mut row) = (super::head(&feed, txn.seq_floor()), before.clone());
         let is_closed = close(&mut row, &self.close);
-        open(&mut row, &self.open, head)?;
+        open(&mut row, &self.open, head, txn.ctx.level)?;
         let is_switched = feed.on == row.consumers.is_empty();
         if is_switched {
             // Earlier pages are of no consumer any more. The leader removes them.
@@ -86,7 +86,9 @@ impl Operation for ChangeFeed {
             if txn.rows.split_slot().is_some_and(|end| u32::from(end) < progress.end_slot) {
                 return Err(Reason::FeedTaken.into());
             }
-            check_writer(found, progress)?;
+            if !check_writer(found, progress, txn.ctx.level)? {
+                continue;
+            }
             move_position(found, progress, (feed.first, head))?;
             count_notes(txn, &keys, found, progress, &mut notes)?;
         }
@@ -117,29 +119,44 @@ fn close(row: &mut FeedConsumersRow, name: &str) -> bool {
     true
 }
 
-fn open(row: &mut FeedConsumersRow, name: &str, head: u64) -> Result<(), Reason> {
+fn open(row: &mut FeedConsumersRow, name: &str, head: u64, level: ApplyLevel) -> Result<(), Reason> {
     if name.is_empty() || consumer(row, name).is_some() {
         return Ok(());
     }
     if row.consumers.len() >= MAX_CONSUMERS || row.closed.len() >= MAX_CLOSED {
         return Err(Reason::TooManyConsumers);
     }
+    // A holder of an earlier consumer with this name must not meet the version of its claim again.
+    let version = if level >= LEVEL_6 { row.last_number << 32 } else { 0 };
     row.last_number += 1;
     let at = row.consumers.partition_point(|it| it.name.as_str() < name);
-    let new = FeedConsumerRow { name: name.into(), number: row.last_number, saved: head, ..FeedConsumerRow::default() };
+    let new = FeedConsumerRow {
+        name: name.into(),
+        number: row.last_number,
+        saved: head,
+        version,
+        ..FeedConsumerRow::default()
+    };
     row.consumers.insert(at, new);
     Ok(())
 }
 
 /// A compare-and-set: a holder may save only if it has seen all saves of other holders. Leases alone do not ensure that,
-/// since a new leader does not know them.
-fn check_writer(row: &mut FeedConsumerRow, progress: &FeedProgress) -> Result<(), Reason> {
-    let Some(seen) = progress.version else { return Ok(()) };
-    if row.writer != progress.holder && row.version != seen {
+/// since a new leader does not know them. A save that has timed out can still arrive, so one holder's saves are ordered too.
+/// Returns false for a repeat of the last save, which would undo what an admin has changed since.
+fn check_writer(row: &mut FeedConsumerRow, progress: &FeedProgress, level: ApplyLevel) -> Result<bool, Reason> {
+    let Some(seen) = progress.version else { return Ok(true) };
+    let (writer, serial) = if level >= LEVEL_6 { (progress.writer, progress.serial) } else { (0, 0) };
+    let writer = if writer == 0 { progress.holder } else { writer };
+    let is_stale = if row.writer == writer { serial < row.serial } else { row.version != seen };
+    if is_stale {
         return Err(Reason::FeedTaken);
     }
-    (row.writer, row.version) = (progress.holder, row.version + 1);
-    Ok(())
+    if serial > 0 && (row.writer, row.serial) == (writer, serial) {
+        return Ok(false);
+    }
+    (row.writer, row.serial, row.version) = (writer, serial, row.version + 1);
+    Ok(true)
 }
 
 fn move_position(row: &mut FeedConsumerRow, progress: &FeedProgress, (first, head): (u64, u64)) -> Result<(), Reason> {

@@ -3,11 +3,20 @@
 //!
 //! A shard refuses saves after it was split. What is unsaved at that point therefore fits the notes of both halves.
 
-use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    ops::Range,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
+use stentor_engine::rules::LEVEL_6;
 use stentor_proto::{
     ids::ShardId,
     internal::{FeedNote, FeedProgress},
@@ -31,6 +40,10 @@ struct Shared {
     pending: Mutex<Pending>,
     /// Held while a save is under way, so that an older value of a note cannot overtake a newer one.
     saving: tokio::sync::Mutex<()>,
+    /// The serial of the next save. It fences off earlier saves whose outcome is unknown.
+    serial: AtomicU64,
+    /// Names this run if it has no lease; otherwise 0.
+    writer: u64,
 }
 
 #[derive(Clone)]
@@ -74,7 +87,14 @@ impl Pending {
 impl Progress {
     pub(super) fn new(lease: Arc<Lease>, saved: u64) -> Self {
         let pending = Mutex::new(Pending { done: saved, saved, skipped: 0..0, notes: BTreeMap::new() });
-        Self(Arc::new(Shared { lease, pending, saving: tokio::sync::Mutex::new(()) }))
+        let writer = if lease.holder == 0 { lease.cluster.host().random::<u64>().max(1) } else { 0 };
+        Self(Arc::new(Shared {
+            lease,
+            pending,
+            saving: tokio::sync::Mutex::new(()),
+            serial: AtomicU64::new(1),
+            writer,
+        }))
     }
 
     /// All entries up to `position` are handled, or covered by a note. A lower position changes nothing.
@@ -161,9 +181,15 @@ impl Progress {
         position: Option<u64>,
         notes: Vec<FeedNote>,
     ) -> Result<(), Refusal> {
-        let Lease { handlers, app, name, holder, version, .. } = &*self.0.lease;
-        let (consumer, version, end_slot) = (name.clone(), *version, end_slot.into());
-        let progress = FeedProgress { consumer, position, notes, version, end_slot, ..Default::default() };
+        let Lease { cluster, handlers, app, name, holder, version, .. } = &*self.0.lease;
+        let (consumer, end_slot) = (name.clone(), end_slot.into());
+        let mut progress = FeedProgress { consumer, position, notes, end_slot, ..Default::default() };
+        if cluster.level() >= LEVEL_6 {
+            (progress.serial, progress.writer) = (self.0.serial.fetch_add(1, Ordering::Relaxed), self.0.writer);
+        }
+        // Workers without a lease run side by side, and all move the position.
+        let is_fenced = *holder != 0 || (progress.writer != 0 && !progress.notes.is_empty());
+        progress.version = is_fenced.then_some(*version);
         Box::pin(handlers.save_progress(app, shard, *holder, vec![progress])).await
     }
 }

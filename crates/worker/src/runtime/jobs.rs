@@ -174,7 +174,7 @@ impl Consuming<'_> {
             batch => batch?,
         };
         let (cluster, handlers, holder) = (cluster.clone(), handlers.clone(), if claim { batch.holder } else { 0 });
-        let (version, slots) = (claim.then_some(batch.version), batch.first_slot as u16..batch.end_slot as u16);
+        let (version, slots) = (batch.version, batch.first_slot as u16..batch.end_slot as u16);
         let (head, idle_check) = (batch.head.into(), Default::default());
         let lease = Lease {
             cluster,

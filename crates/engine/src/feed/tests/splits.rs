@@ -106,3 +106,34 @@ fn a_holder_cannot_replace_notes_that_it_has_not_seen() {
     assert_eq!(save(7, Some(0), ""), taken, "a new leader has accepted the old lease");
     assert_eq!(shard.notes().len(), 1);
 }
+
+/// Whether the save of a writer that has seen `version` is accepted.
+fn saves(shard: &mut Shard, level: ApplyLevel, (writer, version, serial): (u64, u64, u64)) -> bool {
+    let (consumer, notes, version) = ("one".into(), vec![note("retry", "x")], Some(version));
+    let progress = vec![FeedProgress { consumer, notes, version, serial, writer, ..FeedProgress::default() }];
+    let op = Op::ChangeFeed(ChangeFeed { progress, ..ChangeFeed::default() });
+    shard.apply_at(level, &command::wrap("app".into(), "".into(), op)) == Outcome::Done
+}
+
+#[test]
+fn late_and_repeated_saves_change_no_note_from_level_6() {
+    for (level, is_fenced) in [(crate::rules::LEVEL_5, false), (LEVEL, true)] {
+        let mut shard = Shard::new();
+        assert!(saves(&mut shard, level, (7, 0, 2)));
+        assert_eq!(shard.save(None, false, vec![note("retry", "")]), Outcome::Done);
+        assert!(saves(&mut shard, level, (7, 0, 2)), "a repeat");
+        assert_eq!(saves(&mut shard, level, (7, 0, 1)), !is_fenced, "an earlier save");
+        assert_eq!(saves(&mut shard, level, (8, 0, 3)), !is_fenced, "another writer without a lease");
+        assert_eq!(shard.notes().is_empty(), is_fenced);
+        assert!(saves(&mut shard, level, (8, 1, 1)), "a writer that has seen the save");
+    }
+}
+
+#[test]
+fn a_holder_of_a_closed_consumer_cannot_save_for_its_successor() {
+    let mut shard = Shard::new();
+    assert_eq!(shard.change("one", "one"), Outcome::Done);
+    let version = shard.consumers().consumers[0].version;
+    assert!(saves(&mut shard, LEVEL, (8, version, 1)));
+    assert!(!saves(&mut shard, LEVEL, (7, 1, 1)));
+}
