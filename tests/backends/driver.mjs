@@ -56,6 +56,10 @@ const operations = {
     const event = new WebhookVerifier(secrets).verify(Buffer.from(body, "base64"), headers, nowMs);
     return { ...event, entry: event.entry ? toJson(api.FeedEntrySchema, event.entry) : null };
   },
+  verifyAll({ secrets, body, headers, nowMs }) {
+    const events = new WebhookVerifier(secrets).verifyAll(Buffer.from(body, "base64"), headers, nowMs);
+    return events.map((event) => ({ ...event, entry: event.entry ? toJson(api.FeedEntrySchema, event.entry) : null }));
+  },
   async subscribe(command) {
     const subscription = clientOf(command).subscribe(fromJson(api.SubscribeRequestSchema, command.request), options);
     for await (const response of subscription) say({ item: toJson(api.SubscribeResponseSchema, response) });

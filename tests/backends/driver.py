@@ -129,8 +129,14 @@ async def verify(command):
     return {**vars(event), "entry": as_json(event.entry)}
 
 
+async def verify_all(command):
+    verifier = stentor.WebhookVerifier(*command["secrets"])
+    events = verifier.verify_all(base64.b64decode(command["body"]), command["headers"], now=command["nowMs"] / 1000)
+    return [{**vars(event), "entry": as_json(event.entry)} for event in events]
+
+
 async def main():
-    operations = {"sign": sign, "verify": verify, "subscribe": subscribe, "feed": feed}
+    operations = {"sign": sign, "verify": verify, "verifyAll": verify_all, "subscribe": subscribe, "feed": feed}
     for command in map(json.loads, sys.stdin):
         try:
             say(result=await operations.get(command["op"], unary)(command))

@@ -54,7 +54,7 @@ def test_receivers_verify_the_servers_webhooks_through_a_rotation(sdks, closing,
         with socket.create_server(("127.0.0.1", 0)) as free:
             port = free.getsockname()[1]
         url = f"http://127.0.0.1:{port}/"
-        settings = {"url": url, "filter": {"conversationPrefix": conversation}}
+        settings = {"url": url, "filter": {"conversationPrefix": conversation}, "maxBatch": 1 if release else 10}
         made = sdks[language].call("Admin/CreateWebhook", {"settings": settings}, {"token": sdk.token("a", adm=True)})
         variables = {"SECRET": made["secret"], "PORT": str(port)}
         receiver = closing(Process(program("receiver", language, release), variables))

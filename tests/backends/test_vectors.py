@@ -1,6 +1,7 @@
 """Tokens and webhooks: the vectors that all SDKs share, and the keys that the server takes."""
 
 import base64
+import hmac
 import json
 from pathlib import Path
 
@@ -42,6 +43,26 @@ def test_webhook_vectors(sdk):
         if isinstance(result, dict):
             assert result.pop("payload") == json.loads(vector["body"])
         assert result == vector["result"], vector["name"]
+
+
+def test_batches_are_unpacked(sdk):
+    def verify_all(payload, key=bytes(24)):
+        body = json.dumps(payload).encode()
+        signature = base64.b64encode(hmac.digest(key, b"request.1." + body, "sha256")).decode()
+        headers = {"webhook-id": "request", "webhook-timestamp": "1", "webhook-signature": f"v1,{signature}"}
+        fields = {"secrets": ["whsec_" + "A" * 32], "headers": headers, "nowMs": 1000}
+        return outcome(sdk, "verifyAll", body=base64.b64encode(body).decode(), **fields)
+
+    def batch(events):
+        return {"type": "webhook.batch", "data": {"events": events}}
+
+    items = [{"type": "message.created", "data": {"id": name, "kind": "FEED_ENTRY_KIND_EVENT"}} for name in "ab"]
+    events = [{"id": it["data"]["id"], "type": it["type"], "payload": it, "entry": it["data"]} for it in items]
+    assert verify_all(batch(items)) == events
+    assert verify_all(items[0]) == [{**events[0], "id": "request"}]
+    assert verify_all(batch(items), key=b"another") == "BAD_SIGNATURE"
+    for bad in None, {}, [None], [{"data": {"id": 1}}], [{"data": {**items[0]["data"], "fromSeq": "x"}}]:
+        assert verify_all(batch(bad)) == "MALFORMED", bad
 
 
 def test_an_unset_secret_is_no_key(sdk):

@@ -80,6 +80,39 @@ func (v *WebhookVerifier) VerifyAt(body []byte, header http.Header, now time.Tim
 	return eventOf(id, body)
 }
 
+// VerifyAll is Verify for a webhook that may send batches. It returns a batch's events in order, or the one event of another request.
+func (v *WebhookVerifier) VerifyAll(body []byte, header http.Header) ([]*WebhookEvent, error) {
+	return v.VerifyAllAt(body, header, time.Now())
+}
+
+// VerifyAllAt is VerifyAll for a request that has arrived at another time.
+func (v *WebhookVerifier) VerifyAllAt(body []byte, header http.Header, now time.Time) ([]*WebhookEvent, error) {
+	request, err := v.VerifyAt(body, header, now)
+	if err != nil {
+		return nil, err
+	}
+	if request.Type != "webhook.batch" {
+		return []*WebhookEvent{request}, nil
+	}
+	var batch struct {
+		Data struct{ Events []json.RawMessage }
+	}
+	if json.Unmarshal(body, &batch) != nil || batch.Data.Events == nil {
+		return nil, malformed("the batch has no list of events")
+	}
+	events := make([]*WebhookEvent, len(batch.Data.Events))
+	for at, payload := range batch.Data.Events {
+		var item struct{ Data struct{ ID string } }
+		if json.Unmarshal(payload, &item) != nil || item.Data.ID == "" {
+			return nil, malformed("an event of the batch has no id")
+		}
+		if events[at], err = eventOf(item.Data.ID, payload); err != nil {
+			return nil, err
+		}
+	}
+	return events, nil
+}
+
 func eventOf(id string, body []byte) (*WebhookEvent, error) {
 	var payload map[string]json.RawMessage
 	if err := json.Unmarshal(body, &payload); err != nil || payload == nil {

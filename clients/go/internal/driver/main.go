@@ -71,7 +71,7 @@ func run(ctx context.Context, c command) (any, error) {
 	switch c.Op {
 	case "sign":
 		return sign(c)
-	case "verify":
+	case "verify", "verifyAll":
 		return verify(c)
 	}
 	client, err := clientOf(c)
@@ -137,15 +137,27 @@ func verify(c command) (any, error) {
 	for name, value := range c.Headers {
 		header.Add(name, value)
 	}
+	if c.Op == "verifyAll" {
+		events, err := verifier.VerifyAllAt(c.Body, header, time.UnixMilli(c.NowMs))
+		results := []object{}
+		for _, event := range events {
+			results = append(results, eventJSON(event))
+		}
+		return results, err
+	}
 	event, err := verifier.VerifyAt(c.Body, header, time.UnixMilli(c.NowMs))
 	if err != nil {
 		return nil, err
 	}
+	return eventJSON(event), nil
+}
+
+func eventJSON(event *stentor.WebhookEvent) object {
 	result := object{"id": event.ID, "type": event.Type, "payload": event.Payload, "entry": nil}
 	if event.Entry != nil {
 		result["entry"] = asJSON(event.Entry)
 	}
-	return result, nil
+	return result
 }
 
 func clientOf(c command) (*stentor.Client, error) {

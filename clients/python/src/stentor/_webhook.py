@@ -66,6 +66,26 @@ class WebhookVerifier:
         except (ValueError, json_format.ParseError) as error:
             raise StentorError("MALFORMED", f"the body is not a webhook's JSON: {error}") from error
 
+    def verify_all(self, body: bytes, headers: Headers, *, now: float | None = None) -> list[WebhookEvent]:
+        """As `verify`. Returns the events of a batch in order, or the one event of another request."""
+        request = self.verify(body, headers, now=now)
+        if request.type != "webhook.batch":
+            return [request]
+        match request.payload:
+            case {"data": {"events": list(payloads)}}:
+                return [_batched(payload) for payload in payloads]
+        raise StentorError("MALFORMED", "the batch has no list of events")
+
+
+def _batched(payload: object) -> WebhookEvent:
+    match payload:
+        case {"data": {"id": str(event_id)}} if event_id:
+            try:
+                return _event(event_id, payload)
+            except json_format.ParseError as error:
+                raise StentorError("MALFORMED", f"the body is not a webhook's JSON: {error}") from error
+    raise StentorError("MALFORMED", "an event of the batch has no id")
+
 
 def _key(secret: object) -> bytes:
     if isinstance(secret, str):

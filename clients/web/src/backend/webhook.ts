@@ -54,6 +54,23 @@ export class WebhookVerifier {
       throw failure("MALFORMED", `the body is not a webhook's JSON: ${describe(error)}`);
     }
   }
+
+  /** As `verify`. Returns the events of a batch in order, or the one event of another request. */
+  verifyAll(body: Uint8Array | string, headers: WebhookHeaders, nowMs: number = Date.now()): WebhookEvent[] {
+    const request = this.verify(body, headers, nowMs);
+    if (request.type !== "webhook.batch") return [request];
+    try {
+      const events = (request.payload.data as JsonObject | undefined)?.events;
+      if (!Array.isArray(events)) throw new Error("the batch has no list of events");
+      return (events as JsonObject[]).map((payload) => {
+        const id = (payload?.data as JsonObject | undefined)?.id;
+        if (typeof id !== "string" || !id) throw new Error("an event of the batch has no id");
+        return eventOf(id, payload);
+      });
+    } catch (error) {
+      throw failure("MALFORMED", `the body is not a webhook's JSON: ${describe(error)}`);
+    }
+  }
 }
 
 function keyOf(secret: unknown): Buffer {
