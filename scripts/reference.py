@@ -42,6 +42,7 @@ ON_FIRST_USE = {
     "push_skipped": ("counter", ["reason"]),
     "restarts": ("counter", ["consumer"]),
     "webhook_dead_letters": ("gauge", ["app", "webhook"]),
+    "webhook_deferred": ("gauge", ["app", "webhook"]),
     "webhook_failing_conversations": ("gauge", ["app", "webhook"]),
     "webhook_pending_conversations": ("gauge", ["app", "webhook"]),
     "webhook_requests": ("counter", ["result"]),

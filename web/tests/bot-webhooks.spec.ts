@@ -113,6 +113,11 @@ async function retries(): Promise<void> {
   await hook.call("Bots/SetWebhook", { url: `${hook.url}/new`, secret: SECRET });
   await hook.send("third");
   await until(() => hook.attempts.at(-1)).toMatchObject({ path: "/secret-path/new", text: "third" });
+
+  hook.respond = async (text) => [text === "too long" ? 413 : 204];
+  for (const text of ["too long", "fourth", "fifth"]) await hook.send(text);
+  await until(hook.texts).toEqual(["second", "third", "fourth", "fifth"]);
+  await until(hook.inbox).toEqual({});
 }
 
 async function suspension(): Promise<void> {

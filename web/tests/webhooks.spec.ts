@@ -107,6 +107,26 @@ async function deadLetters(): Promise<void> {
   await until(() => receiver.accepted("dead").at(-1)?.type).toBe("history.expired");
 }
 
+async function batchesAndRefusedEvents(): Promise<void> {
+  const options = ["--prefix=batch", "--type=message.created", "--max-batch=20"];
+  const [{ id, secret, receiver }, strict] = await Promise.all([add(...options), add(...options, "--strict-order=on")]);
+  receiver.respond = ({ data }) => [data.events?.some((it) => it.data.event?.text === "line 7") ? 413 : 200];
+  strict.receiver.respond = receiver.respond;
+  await create("batch");
+  const lines = Array.from({ length: 60 }, (_, n) => `line ${n}`);
+  await cluster.send("ann", "batch", lines);
+  await until(() => receiver.batchedTexts()).toEqual(lines.filter((line) => line !== "line 7"));
+  await until(async () => (await listed(id)).status).toMatchObject({ deferred: 1, failing_conversations: 0 });
+  await until(() => strict.receiver.batchedTexts()).toEqual(lines.slice(0, 7));
+  const largest = Math.max(...receiver.requests.map(({ data }) => data.events?.length ?? 0));
+  expect(largest > 1 && largest <= 20, `${largest} events in a batch`).toBe(true);
+  expect(receiver.requests.every((it) => verifies(secret, it) && it.type === "webhook.batch")).toBe(true);
+
+  receiver.respond = () => [200];
+  await admin("test", id);
+  await until(() => receiver.batchedTexts().at(-1)).toBe("line 7");
+}
+
 async function gone(): Promise<void> {
   const { id, receiver } = await add("--prefix=gone", "--type=message.created");
   receiver.respond = () => [410];
@@ -181,6 +201,7 @@ test("events arrive signed and in order, through failures", async () => {
     orderFiltersAndRotation,
     retriesWithoutDeletedText,
     deadLetters,
+    batchesAndRefusedEvents,
     gone,
     presence,
     refusals,

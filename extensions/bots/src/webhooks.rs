@@ -12,10 +12,13 @@ use std::{
 
 use futures_util::{FutureExt, future::BoxFuture};
 use prometheus_client::registry::Registry;
-use stentor_engine::bot::{
-    audience::CONSUMER,
-    delivery::{Delivery, ROUND_MS, webhook_of},
-    scope::user_of,
+use stentor_engine::{
+    bot::{
+        audience::CONSUMER,
+        delivery::{AfterFailure, Delivery, ROUND_MS, webhook_of},
+        scope::user_of,
+    },
+    webhook::Failure,
 };
 use stentor_proto::{
     ids::AppId,
@@ -170,7 +173,7 @@ impl Courier {
                     Err(refusal) => {
                         let (app, bot, reason) = (self.lease.app.as_str(), bot.user.as_str(), refusal.reason.as_str());
                         tracing::debug!(app, bot, reason, "cannot read a bot's inbox");
-                        Duration::from_millis(self.delivery.wait_ms(0, self.lease.cluster.host().random::<u64>()))
+                        self.backoff(0)
                     }
                 }
             } else {
@@ -211,6 +214,7 @@ impl Courier {
     async fn deliver(&mut self, stored: &StoredBot, bot: &Bot, updates: &[BotUpdate]) -> Result<Duration, Refusal> {
         self.delivery.begin_round();
         if updates.is_empty() {
+            self.delivery.end_probing();
             return Ok(Duration::ZERO);
         }
         if self.confirmed_at.is_none_or(|at| at.elapsed() >= LEASE) {
@@ -223,19 +227,38 @@ impl Courier {
         }
         let began = Instant::now();
         for update in updates {
-            if let Err(failure) = Box::pin(request::send(&self.lease, &self.metrics, stored, update)).await {
-                self.confirm(bot).await;
-                self.report(bot, &failure.error).await;
-                let random = self.lease.cluster.host().random::<u64>();
-                return Ok(Duration::from_millis(self.delivery.wait_ms(failure.retry_after_ms, random)));
+            if self.delivery.skips(update.number) {
+                continue;
             }
-            self.delivery.delivered(update.number);
-            if began.elapsed() >= Duration::from_millis(ROUND_MS) {
+            if let Err(failure) = Box::pin(request::send(&self.lease, &self.metrics, stored, update)).await {
+                return Ok(self.after_failure(bot, update.number, &failure).await);
+            }
+            if !self.delivery.accepted(update.number) || began.elapsed() >= Duration::from_millis(ROUND_MS) {
                 break;
             }
         }
+        if self.delivery.end_probing() {
+            return Ok(self.backoff(0));
+        }
         self.report(bot, "").await;
         Ok(Duration::ZERO)
+    }
+
+    /// Returns the wait before the next round.
+    async fn after_failure(&mut self, bot: &Bot, update: u64, failure: &Failure) -> Duration {
+        let next = self.delivery.failed(update, failure);
+        if next == AfterFailure::Dropped {
+            self.metrics.dropped.inc();
+            let (app, bot) = (self.lease.app.as_str(), bot.user.as_str());
+            tracing::warn!(event = "bot_update_dropped", app, bot, update, "{}", failure.error);
+        }
+        self.confirm(bot).await;
+        self.report(bot, &failure.error).await;
+        if next == AfterFailure::Wait { self.backoff(failure.retry_after_ms) } else { Duration::ZERO }
+    }
+
+    fn backoff(&mut self, retry_after_ms: u64) -> Duration {
+        Duration::from_millis(self.delivery.wait_ms(retry_after_ms, self.lease.cluster.host().random::<u64>()))
     }
 
     /// Stores the error of the last attempt, which is empty after a success, if it is news.

@@ -12,7 +12,7 @@ use std::{
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
 use stentor_api::Cluster;
-use stentor_engine::webhook::{Failure, MAX_FAILING, MAX_RETRY_AFTER_MS, settings::signing_secrets};
+use stentor_engine::webhook::{Cause, Failure, MAX_FAILING, MAX_RETRY_AFTER_MS, settings::signing_secrets};
 use stentor_proto::{
     ids::AppId,
     internal::WebhookEndpoint,
@@ -67,12 +67,15 @@ struct Shared {
     requests: Mutex<(u32, Arc<Semaphore>)>,
     own_request: Arc<Semaphore>,
     is_slow: AtomicBool,
-    /// The failing conversations come first.
-    gauges: [Gauge; 3],
+    gauges: [Gauge; 4],
+    /// The conversations whose backlog waits for a retry. It is not exported.
+    blocked: Gauge,
     /// The `resumed_ms` at which the receiver answered 410.
     gone_at_resume: Mutex<Option<u64>>,
     /// A 429 has asked for no requests before this time.
     hold_until_ms: AtomicU64,
+    /// When the receiver last accepted a request.
+    accepted_ms: AtomicU64,
 }
 
 /// The result of a request.
@@ -95,7 +98,7 @@ pub(super) struct Endpoint {
     labels: Labels,
     shared: Arc<Shared>,
     /// This shard's part of the gauges.
-    published: Mutex<[usize; 4]>,
+    published: Mutex<[usize; 6]>,
 }
 
 impl Endpoint {
@@ -106,8 +109,10 @@ impl Endpoint {
             own_request: Arc::new(Semaphore::new(1)),
             is_slow: AtomicBool::new(false),
             gauges: webhooks.metrics.gauges.each_ref().map(|family| family.get_or_create(&labels).clone()),
+            blocked: Gauge::default(),
             gone_at_resume: Mutex::default(),
             hold_until_ms: AtomicU64::new(0),
+            accepted_ms: AtomicU64::new(0),
         };
         let shared = {
             let mut all = webhooks.endpoints.all.lock();
@@ -122,17 +127,17 @@ impl Endpoint {
         self.cluster.time_ms()
     }
 
-    /// Sets this shard's part of the webhook's gauges, and of the late shards.
-    pub(super) fn publish(&self, values: [usize; 4]) {
+    /// Sets this shard's part of the webhook's gauges, of its blocked conversations, and of the late shards.
+    pub(super) fn publish(&self, values: [usize; 6]) {
         let old = std::mem::replace(&mut *self.published.lock(), values);
-        let gauges = self.shared.gauges.iter().chain([&self.webhooks.metrics.late_shards]);
+        let gauges = self.shared.gauges.iter().chain([&self.shared.blocked, &self.webhooks.metrics.late_shards]);
         for ((gauge, new), old) in gauges.zip(values).zip(old) {
             gauge.inc_by(new as i64 - old as i64);
         }
     }
 
     pub(super) fn has_too_many_failures(&self) -> bool {
-        self.shared.gauges[0].get() >= MAX_FAILING as i64
+        self.shared.blocked.get() >= MAX_FAILING as i64
     }
 
     pub(super) fn gone_at_resume(&self) -> Option<u64> {
@@ -154,6 +159,10 @@ impl Endpoint {
 
     pub(super) fn hold_until_ms(&self) -> u64 {
         self.shared.hold_until_ms.load(Relaxed)
+    }
+
+    pub(super) fn accepted_ms(&self) -> u64 {
+        self.shared.accepted_ms.load(Relaxed)
     }
 
     pub(super) fn end_hold(&self) {
@@ -185,9 +194,12 @@ impl Endpoint {
         let headers = headers(id, now_ms, body.as_bytes(), &signing_secrets(&config.stored, now_ms));
         let timeout = Duration::from_millis(config.settings.timeout_ms().into());
         let request = Request { timeout, ..Request::post(config.settings.url(), headers, body) };
-        let failed = |error: String, retry_after_ms| Sent::Failed(Failure { error, retry_after_ms });
+        let failed = |error: String, retry_after_ms, cause| Sent::Failed(Failure { error, retry_after_ms, cause });
         let (result, sent) = match Box::pin(self.cluster.services().outbound.send(request)).await {
-            Ok(response) if response.is_success() => ("delivered", Sent::Delivered),
+            Ok(response) if response.is_success() => {
+                self.shared.accepted_ms.store(self.now_ms(), Relaxed);
+                ("delivered", Sent::Delivered)
+            }
             Ok(response) if response.status == 410 => {
                 if self.mark_gone(Some(config.stored.resumed_ms)) {
                     let (app, webhook) = (self.app.as_str(), self.id.as_str());
@@ -202,11 +214,14 @@ impl Endpoint {
                 if response.status == 429 {
                     self.shared.hold_until_ms.fetch_max(now_ms + wait_ms, Relaxed);
                 }
-                ("refused", failed(format!("HTTP status {}", response.status), wait_ms))
+                (
+                    "refused",
+                    failed(format!("HTTP status {}", response.status), wait_ms, Cause::of_status(response.status)),
+                )
             }
-            Err(error @ OutboundError::Timeout) => ("timeout", failed(error.to_string(), 0)),
-            Err(error @ OutboundError::Denied) => ("denied", failed(error.to_string(), 0)),
-            Err(error) => ("unreachable", failed(error.to_string(), 0)),
+            Err(error @ OutboundError::Timeout) => ("timeout", failed(error.to_string(), 0, Cause::NoResponse)),
+            Err(error @ OutboundError::Denied) => ("denied", failed(error.to_string(), 0, Cause::Receiver)),
+            Err(error) => ("unreachable", failed(error.to_string(), 0, Cause::NoResponse)),
         };
         self.shared.is_slow.store(self.now_ms() >= now_ms + SLOW_MS, Relaxed);
         self.webhooks.metrics.count_request(result);
@@ -216,7 +231,7 @@ impl Endpoint {
 
 impl Drop for Endpoint {
     fn drop(&mut self) {
-        self.publish([0; 4]);
+        self.publish([0; 6]);
         let mut all = self.webhooks.endpoints.all.lock();
         let Some((handles, _)) = all.get_mut(&self.labels) else { return };
         *handles -= 1;

@@ -53,7 +53,7 @@ impl Consumer for Webhooks {
     }
 
     fn has_work(&self, stored: &FeedConsumerRow) -> bool {
-        // One note is the status. Backlogs, replays and dead letters are never saved without it.
+        // One note is the status. The others are never saved without it.
         stored.notes > 1
     }
 

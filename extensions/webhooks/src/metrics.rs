@@ -15,14 +15,15 @@ pub(super) struct Metrics {
     pub(super) expirations: Counter,
     pub(super) presence_dropped: Counter,
     /// In the order of [`GAUGES`].
-    pub(super) gauges: [Family<Labels, Gauge>; 3],
+    pub(super) gauges: [Family<Labels, Gauge>; 4],
     pub(super) late_shards: Gauge,
 }
 
-const GAUGES: [(&str, &str); 3] = [
+const GAUGES: [(&str, &str); 4] = [
     ("webhook_failing_conversations", "Conversations whose last delivery failed"),
     ("webhook_pending_conversations", "Conversations with entries that are read, but not delivered"),
     ("webhook_dead_letters", "Stored dead letters"),
+    ("webhook_deferred", "Refused entries, or runs of them, that are retried separately"),
 ];
 
 impl Metrics {

@@ -5,7 +5,14 @@ use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use stentor_api::Handlers;
-use stentor_engine::webhook::{Action, Counts, JobId, Lanes, RetryRules, notes, passes};
+use stentor_engine::{
+    rules::LEVEL_6,
+    webhook::{
+        Action, Cause, Counts, Failure, JobId, Lanes, RetryRules,
+        batch::{self, Batch},
+        notes, passes,
+    },
+};
 use stentor_proto::{
     internal::{FeedEventsRead, FeedItem, FeedNote, Integrations},
     reason::Reason,
@@ -30,7 +37,7 @@ const TICK: Duration = Duration::from_secs(1);
 /// After this long without entries, the reader reports a position that has passed only skipped ones.
 const QUIET: Duration = Duration::from_secs(10);
 const READ_ENTRIES: u32 = 256;
-/// Events per read of a backlog. A failing conversation uses only the first.
+/// Events per read of a backlog, unless a batch takes more. A failing conversation uses only the first.
 const LOAD_ENTRIES: u32 = 32;
 /// The wait after a failed read of a backlog, in ms.
 const LOAD_RETRY_MS: u64 = 2_000;
@@ -85,14 +92,16 @@ pub(super) async fn run(webhooks: Arc<Webhooks>, feed: ShardFeed) -> Result<(), 
 impl Delivery {
     async fn start(webhooks: Arc<Webhooks>, feed: &ShardFeed) -> Result<Self, Refusal> {
         let id = feed.name().split_once(':').unwrap_or_default().1.to_owned();
-        let (report, backlogs) =
+        let (report, mut backlogs) =
             (Report::load(feed).await?, feed.own_notes(notes::BACKLOG, notes::conversation).await?);
+        backlogs.extend(feed.own_notes(notes::DEFERRED, notes::conversation).await?);
         let integrations = feed.cluster().integrations(feed.app());
         let config = Config::new(integrations.webhooks.iter().find(|it| it.id == id));
         let presence = webhooks.presence.get(feed.app(), feed.name(), feed.shard());
         let endpoint = Endpoint::new(webhooks, feed.cluster().clone(), feed.app().clone(), id);
         endpoint.mark_gone(report.current.gone_at_resume);
         let mut lanes = Lanes::new(feed.app().as_str(), feed.cluster().host().random::<u64>());
+        lanes.set_max_batch(config.settings.max_batch());
         backlogs.into_iter().for_each(|note| lanes.restore(endpoint.now_ms(), config.stored.woken_ms, note));
         lanes.recount_dead_letters(0, &feed.own_notes(notes::DEAD, notes::conversation).await?);
         Ok(Self {
@@ -119,6 +128,7 @@ impl Delivery {
         if new != old {
             let now_ms = self.endpoint.now_ms();
             state.lanes.expire(now_ms, true);
+            state.lanes.set_max_batch(new.settings.max_batch());
             if new.stored.woken_ms != old.stored.woken_ms {
                 self.endpoint.end_hold();
                 state.lanes.wake(now_ms);
@@ -140,12 +150,14 @@ impl Delivery {
     fn update<T>(&self, change: impl FnOnce(&mut State, u64) -> T) -> T {
         let (mut state, now_ms) = (self.state.lock(), self.endpoint.now_ms());
         let result = change(&mut state, now_ms);
-        let Counts { pending, failing, dead_letters } = state.lanes.counts();
+        let Counts { pending, failing, blocked, deferred, dead_letters } = state.lanes.counts();
         let oldest_ms = state.report.current.oldest_ms;
         self.endpoint.publish([
             failing,
             pending,
             dead_letters,
+            deferred,
+            blocked,
             usize::from(oldest_ms > 0 && oldest_ms + LATE_MS < now_ms),
         ]);
         self.has_work.notify_one();
@@ -164,7 +176,7 @@ impl Delivery {
             let (counts, status) = (state.lanes.counts(), state.report.status());
             (status.pending_conversations, status.failing_conversations) =
                 (counts.pending as u32, counts.failing as u32);
-            status.dead_letters = counts.dead_letters as u32;
+            (status.dead_letters, status.deferred) = (counts.dead_letters as u32, counts.deferred as u32);
             state.report.current.oldest_ms = state.lanes.oldest_ms().unwrap_or(0);
             state.report.current.gone_at_resume = self.endpoint.gone_at_resume();
             state.report.save(&self.progress);
@@ -174,6 +186,7 @@ impl Delivery {
     async fn keep_saving(&self) {
         loop {
             self.config();
+            self.update(|state, now_ms| state.lanes.recheck(now_ms));
             self.save();
             sleep(TICK).await;
         }
@@ -250,7 +263,7 @@ impl Delivery {
         let mut requests = JoinSet::new();
         loop {
             while let Some(ended) = requests.try_join_next() {
-                ended.unwrap_or_else(|_| Err(Reason::Internal.with("a delivery has panicked")))?;
+                ended.map_err(|_| Reason::Internal.with("a delivery has panicked"))?;
             }
             let config = self.config();
             let wait_ms = self.due_ms(&config).map(|due_ms| due_ms.saturating_sub(self.endpoint.now_ms()));
@@ -266,20 +279,20 @@ impl Delivery {
         }
     }
 
-    async fn perform(self: Arc<Self>, mut next: Option<Action>, _permit: Permit) -> Result<(), Refusal> {
+    async fn perform(self: Arc<Self>, mut next: Option<Action>, _permit: Permit) {
         while let Some(action) = next.take() {
             match action {
                 Action::Load(id, from_seq, to_seq) => next = Box::pin(self.load(id, from_seq, to_seq)).await,
-                Action::Send(id, entry) => self.send(&id, &entry).await?,
+                Action::Send(id, entries) => self.send(&id, &entries).await,
             }
         }
-        Ok(())
     }
 
     async fn load(&self, id: JobId, from_seq: u64, to_seq: u64) -> Option<Action> {
         let config = self.config();
         let (conversation, with_content) = (id.conversation.clone(), config.settings.with_text());
-        let read = FeedEventsRead { conversation, from_seq, to_seq, max_entries: LOAD_ENTRIES, with_content };
+        let max_entries = LOAD_ENTRIES.max(config.settings.max_batch());
+        let read = FeedEventsRead { conversation, from_seq, to_seq, max_entries, with_content };
         let page = self.handlers.read_feed_events(&self.endpoint.app, read).await;
         self.update(|state, now_ms| match page {
             Ok(mut page) => {
@@ -297,14 +310,24 @@ impl Delivery {
         })
     }
 
-    async fn send(&self, id: &JobId, entry: &FeedEntry) -> Result<(), Refusal> {
+    async fn send(&self, id: &JobId, entries: &[FeedEntry]) {
         let config = self.config();
-        let sent = self.endpoint.send(&config, &entry.id, export::body(entry, config.settings.with_text())?).await;
-        let rules = RetryRules { retry_for_ms: config.settings.retry_for_ms(), resumed_ms: config.stored.resumed_ms };
+        let (sent, entries) = match encode(&config, entries) {
+            Ok(batch) => (self.endpoint.send(&config, &batch.id, batch.body).await, &entries[..batch.count]),
+            Err(refusal) => {
+                (Sent::Failed(Failure { error: refusal.message, retry_after_ms: 0, cause: Cause::Body }), entries)
+            }
+        };
+        let rules = RetryRules {
+            retry_for_ms: config.settings.retry_for_ms(),
+            resumed_ms: config.stored.resumed_ms,
+            // Until then the cluster can return to a release that does not read deferred entries.
+            may_defer: !config.settings.strict_order() && self.endpoint.cluster.level() >= LEVEL_6,
+        };
         self.update(|state, now_ms| match sent {
             Sent::Delivered => {
                 state.report.status().last_success_ms = now_ms;
-                state.lanes.delivered(now_ms, id, entry);
+                state.lanes.delivered(now_ms, id, entries);
             }
             Sent::Gone => {
                 state.report.note_error(now_ms, "HTTP status 410");
@@ -312,11 +335,22 @@ impl Delivery {
             }
             Sent::Failed(failure) => {
                 state.report.note_error(now_ms, &failure.error);
-                if state.lanes.failed(now_ms, id, entry, &failure, rules) {
+                state.lanes.accepted_at(self.endpoint.accepted_ms());
+                if state.lanes.failed(now_ms, id, entries, &failure, rules) {
                     self.endpoint.webhooks.metrics.given_up.inc();
                 }
             }
         });
-        Ok(())
+    }
+}
+
+/// The request for the first of these entries. With batches on, a single entry is a batch too.
+fn encode(config: &Config, entries: &[FeedEntry]) -> Result<Batch, Refusal> {
+    let body = |entry: &FeedEntry| export::body(entry, config.settings.with_text());
+    match entries.first() {
+        Some(first) if config.settings.max_batch() <= 1 => {
+            Ok(Batch { id: first.id.clone(), body: body(first)?, count: 1 })
+        }
+        _ => batch::encode(entries, body),
     }
 }

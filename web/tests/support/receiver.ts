@@ -13,6 +13,7 @@ export interface Payload {
     conversation?: string;
     fromSeq?: string;
     event?: { text?: string; deleted?: boolean };
+    events?: Payload[];
   };
 }
 
@@ -70,6 +71,12 @@ export class Receiver {
 
   texts(conversation: string): string[] {
     return this.accepted(conversation).flatMap(({ data }) => data.event?.text ?? []);
+  }
+
+  /** The texts in accepted batches, without repeats. */
+  batchedTexts(): string[] {
+    const events = this.accepted().flatMap(({ data }) => data.events ?? []);
+    return [...new Set(events.flatMap(({ data }) => data.event?.text ?? []))];
   }
 
   stop(): void {

@@ -132,6 +132,12 @@ pub struct SettingsArgs {
     /// Concurrent requests per worker, up to 128; default: 16
     #[arg(long, value_name = "N")]
     max_in_flight: Option<u32>,
+    /// Send up to this many events of a conversation in one request of the type webhook.batch, up to 500; default: 1, no batches
+    #[arg(long, value_name = "N")]
+    max_batch: Option<u32>,
+    /// Whether an event that the receiver refuses holds up its conversation; default: off
+    #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    strict_order: Option<bool>,
 }
 
 impl SettingsArgs {
@@ -145,6 +151,8 @@ impl SettingsArgs {
             retry_for_ms: self.retry_for.map(|time| time.as_millis() as u64),
             timeout_ms: self.timeout.map(|time| u32::try_from(time.as_millis()).unwrap_or(u32::MAX)),
             max_in_flight: self.max_in_flight,
+            max_batch: self.max_batch,
+            strict_order: self.strict_order,
         }
     }
 }

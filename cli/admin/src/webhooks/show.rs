@@ -21,7 +21,7 @@ pub(super) fn status_value(status: &DeliveryStatus) -> Value {
         "pending_conversations": status.pending_conversations, "failing_conversations": status.failing_conversations,
         "dead_letters": status.dead_letters, "last_success_ms": status.last_success_ms, "last_error": status.last_error,
         "last_error_ms": status.last_error_ms, "expired_ms": status.expired_ms,
-        "unreachable_shards": status.unreachable_shards,
+        "unreachable_shards": status.unreachable_shards, "deferred": status.deferred,
     })
 }
 
@@ -32,6 +32,7 @@ pub(super) fn webhook_value(webhook: &Webhook) -> Value {
         "state": last_word(webhook.state().as_str_name()), "filter": filter_value(settings.filter.clone()),
         "with_text": settings.with_text(), "retry_for_ms": settings.retry_for_ms(), "timeout_ms": settings.timeout_ms(),
         "max_in_flight": settings.max_in_flight(), "created_ms": webhook.created_ms,
+        "max_batch": settings.max_batch().max(1), "strict_order": settings.strict_order(),
         "old_secret_until_ms": webhook.old_secret_until_ms, "status": webhook.status.as_ref().map(status_value),
     })
 }
@@ -53,6 +54,9 @@ pub(super) fn warn(name: &str, status: &DeliveryStatus, output: Output) {
     if status.expired_ms > 0 {
         let time = moment(status.expired_ms);
         output.news(&format!("warning: {name} has missed events that expired from the feed (FEED_EXPIRED, {time})"));
+    }
+    if status.deferred > 0 {
+        output.news(&format!("warning: {name} has refused events, which are retried ({} deferred)", status.deferred));
     }
     if status.unreachable_shards > 0 {
         output.news(&format!("warning: the status of {name} lacks {} shards", status.unreachable_shards));

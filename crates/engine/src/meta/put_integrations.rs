@@ -19,7 +19,7 @@ use crate::{
     rows::Rows,
     rules::{LEVEL_5, LEVEL_6, Rules},
     state,
-    webhook::kafka,
+    webhook::{kafka, settings},
 };
 
 /// Every node keeps the integrations of every app in memory.
@@ -49,7 +49,7 @@ impl Operation for PutIntegrations {
         if providers::needs_level_6(all) || all.kafka.as_ref().is_some_and(kafka::needs_level_6) {
             LEVEL_6
         } else {
-            Self::SINCE
+            all.webhooks.iter().filter_map(|it| it.settings.as_ref()).map(settings::since).max().unwrap_or(Self::SINCE)
         }
     }
 

@@ -3,7 +3,9 @@
 //! The driver adds entries with [`Lanes::push`], asks [`Lanes::take`] for work, and reports each action's result. The notes
 //! of [`Lanes::take_notes`] cover every pushed entry that is not delivered, so the feed's position can be saved after them.
 
-use std::collections::{BTreeMap, BTreeSet};
+pub(super) mod retries;
+
+use std::collections::{BTreeMap, BTreeSet, btree_map::Range};
 
 use bytes::Bytes;
 use stentor_proto::{
@@ -11,28 +13,22 @@ use stentor_proto::{
     internal::{FeedNote, WebhookBacklog},
     v1::{FeedEntry, FeedEntryKind},
 };
-use twox_hash::XxHash3_64;
 
 use super::{
-    MAX_RETRY_AFTER_MS,
     job::{Job, Next},
-    notes, short_error,
+    notes,
 };
 
 /// Reading waits while this many conversations that are not failing have work.
 const MAX_WAITING: usize = 256;
 /// Reading waits while the entries in memory take this much.
 const MAX_CACHED_BYTES: usize = 1 << 20;
-/// At this many dead letters and replays, entries are retried instead of given up. A shard takes 10,000 notes.
-const MAX_DEAD_LETTERS: usize = 5_000;
-/// A dead letter is closed when it spans this many seqs.
-const DEAD_LETTER_SEQS: u64 = 1_000;
-/// The first and the longest wait before a retry, in ms.
-const BACKOFF_MS: (u64, u64) = (1_000, 900_000);
 /// The rank of a backlog, which comes after the conversation's replays.
 const BACKLOG_RANK: u64 = u64::MAX;
+/// The rank of deferred entries, between the replays and the backlog.
+const DEFERRED_RANK: u64 = u64::MAX - 1;
 
-/// Names a backlog or a replay.
+/// Names a backlog, deferred entries or a replay.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct JobId {
     /// The conversation.
@@ -42,27 +38,30 @@ pub struct JobId {
 }
 
 impl JobId {
+    fn backlog(conversation: &str) -> Self {
+        Self { conversation: conversation.into(), rank: BACKLOG_RANK, key: notes::backlog_key(conversation) }
+    }
+
+    fn is_backlog(&self) -> bool {
+        self.rank == BACKLOG_RANK
+    }
+
+    fn is_deferred(&self) -> bool {
+        self.rank == DEFERRED_RANK
+    }
+
     fn is_replay(&self) -> bool {
-        self.rank != BACKLOG_RANK
+        self.rank < DEFERRED_RANK
     }
 }
 
 /// Work for the driver. The conversation gets no other until the result is reported.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Action {
-    /// Send the entry; then call `delivered`, `failed` or `postpone`.
-    Send(JobId, Box<FeedEntry>),
+    /// Send the entries, or the first of them, in one request; then call `delivered`, `failed` or `postpone`.
+    Send(JobId, Vec<FeedEntry>),
     /// Read events of this range of seqs; then call `loaded` or `postpone`.
     Load(JobId, u64, u64),
-}
-
-/// A failed attempt.
-#[derive(Debug, Clone, Default)]
-pub struct Failure {
-    /// For admins.
-    pub error: String,
-    /// The wait that the receiver has asked for; 0: none.
-    pub retry_after_ms: u64,
 }
 
 /// When an entry is given up.
@@ -72,6 +71,8 @@ pub struct RetryRules {
     pub retry_for_ms: u64,
     /// Failures before this time do not count.
     pub resumed_ms: u64,
+    /// Whether later entries may overtake one that the receiver refuses.
+    pub may_defer: bool,
 }
 
 /// Figures for status and metrics.
@@ -81,6 +82,10 @@ pub struct Counts {
     pub pending: usize,
     /// Conversations whose last attempt failed.
     pub failing: usize,
+    /// Those among them whose backlog waits for a retry. Deferred entries do not count, since any user can cause them.
+    pub blocked: usize,
+    /// Notes with deferred entries.
+    pub deferred: usize,
     /// Stored dead letters.
     pub dead_letters: usize,
 }
@@ -97,10 +102,19 @@ pub struct Lanes {
     /// Dead letters and removals that were not handed out yet.
     changes: BTreeMap<Bytes, Bytes>,
     failing: usize,
+    blocked: usize,
+    deferred: usize,
     replays: usize,
     dead_letters: usize,
     cached_bytes: usize,
     last_serial: u64,
+    max_batch: usize,
+    /// When the receiver last accepted a request.
+    accepted_ms: u64,
+    /// When a retry was last brought forward.
+    rechecked_ms: u64,
+    /// A job that was failing has reached the receiver since.
+    has_recovered: bool,
 }
 
 impl Lanes {
@@ -109,21 +123,30 @@ impl Lanes {
         Self { app: app.into(), seed, ..Self::default() }
     }
 
-    /// Takes a stored backlog or replay, unless it is known. One whose last attempt was before `woken_ms` is due at once.
+    /// Sets the most entries of an [`Action::Send`]. Up to 1, there are no batches.
+    pub fn set_max_batch(&mut self, max_batch: u32) {
+        self.max_batch = max_batch as usize;
+    }
+
+    /// Takes a stored job, unless it is known. One whose last attempt was before `woken_ms` is due at once.
     pub fn restore(&mut self, now_ms: u64, woken_ms: u64, FeedNote { key, value }: FeedNote) {
         let (Some(conversation), Ok(mut note)) = (notes::conversation(&key), WebhookBacklog::decode(value)) else {
             return;
         };
         let rank = match key.starts_with(notes::BACKLOG) {
             true => BACKLOG_RANK,
-            false => note.markers.first().map_or(note.to_seq, |marker| marker.to_seq).min(BACKLOG_RANK - 1),
+            false if key.starts_with(notes::DEFERRED) => DEFERRED_RANK,
+            false => note.markers.first().map_or(note.to_seq, |marker| marker.to_seq).min(DEFERRED_RANK - 1),
         };
         let id = JobId { conversation: conversation.into(), rank, key: key.clone() };
         if self.jobs.contains_key(&id) || self.changes.contains_key(&key) {
             return;
         }
         if note.failed_ms <= woken_ms {
-            note.due_ms = 0;
+            (note.due_ms, note.not_before_ms) = (0, 0);
+        }
+        if id.is_deferred() {
+            self.last_serial = self.last_serial.max(notes::serial(&key).unwrap_or(0));
         }
         self.edit(&id, |job| *job = Job::saved(note));
         self.close_if_finished(now_ms, &id);
@@ -144,15 +167,16 @@ impl Lanes {
 
     /// Whether the driver should read more of the feed.
     pub fn has_room(&self) -> bool {
-        self.jobs.len() - self.replays - self.failing < MAX_WAITING && self.cached_bytes < MAX_CACHED_BYTES
+        self.jobs.len() - self.replays - self.deferred - self.blocked < MAX_WAITING
+            && self.cached_bytes < MAX_CACHED_BYTES
     }
 
     /// Adds an entry that has passed the filter.
     pub fn push(&mut self, now_ms: u64, position: u64, entry: FeedEntry) {
-        let key = notes::backlog_key(&entry.conversation);
-        let id = JobId { conversation: entry.conversation.clone(), rank: BACKLOG_RANK, key };
+        let id = JobId::backlog(&entry.conversation);
+        let is_new = !self.jobs.contains_key(&id);
         self.change(&id, |job| job.push(now_ms, position, entry));
-        if !self.turns.contains_key(&id.conversation) {
+        if is_new {
             self.schedule(now_ms, &id.conversation);
         }
     }
@@ -166,7 +190,7 @@ impl Lanes {
     pub fn take(&mut self, now_ms: u64) -> Option<Action> {
         self.due_ms().filter(|&due_ms| due_ms <= now_ms)?;
         let (_, conversation) = self.queue.pop_first()?;
-        let id = self.first_job(&conversation)?.0.clone();
+        let id = self.next_job(now_ms, &conversation)?.0.clone();
         self.turns.insert(conversation, None);
         Some(self.next(now_ms, id))
     }
@@ -183,46 +207,33 @@ impl Lanes {
         None
     }
 
-    /// The receiver has accepted the entry.
-    pub fn delivered(&mut self, now_ms: u64, id: &JobId, sent: &FeedEntry) {
-        let dead = self.change(id, |job| {
-            let dead = job.take_dead();
-            job.advance(sent);
-            (job.note.attempts, job.note.failing_since_ms, job.note.due_ms) = (0, 0, 0);
-            job.note.error.clear();
-            dead
-        });
-        self.bury(now_ms, id, dead);
-        self.release(now_ms, id);
+    /// The receiver has accepted a request at this time, possibly of another shard.
+    pub fn accepted_at(&mut self, time_ms: u64) {
+        self.accepted_ms = self.accepted_ms.max(time_ms);
     }
 
-    /// The attempt has failed. Returns true if the entry is given up; the next one is then tried without a wait.
-    pub fn failed(&mut self, now_ms: u64, id: &JobId, sent: &FeedEntry, failure: &Failure, rules: RetryRules) -> bool {
-        self.seed = XxHash3_64::oneshot(&self.seed.to_le_bytes());
-        let (jitter, is_replay) = (self.seed, id.is_replay());
-        // A replay must be able to end, so it has some more room.
-        let limit = if is_replay { MAX_DEAD_LETTERS + 1_000 } else { MAX_DEAD_LETTERS };
-        let has_room = self.dead_letters + self.replays < limit;
-        let (is_given_up, dead) = self.change(id, |job| {
-            let note = &mut job.note;
-            if note.attempts == 0 {
-                note.failing_since_ms = now_ms;
+    /// The receiver has accepted the entries.
+    pub fn delivered(&mut self, now_ms: u64, id: &JobId, sent: &[FeedEntry]) {
+        self.accepted_at(now_ms);
+        if self.edit(id, |job| job.end_probe(true)) {
+            self.overtake(&id.conversation);
+            return self.release(now_ms, id);
+        }
+        let (dead, was_failing) = self.change(id, |job| {
+            let before = (job.take_dead(), job.note.attempts > 0);
+            for entry in sent {
+                job.advance(entry);
             }
-            (note.attempts, note.failed_ms) = (note.attempts.saturating_add(1), now_ms);
-            (note.error, note.oldest_ms) = (short_error(&failure.error), sent.time_ms);
-            let deadline_ms = note.failing_since_ms.max(rules.resumed_ms).max(sent.time_ms) + rules.retry_for_ms;
-            let retry_after_ms = failure.retry_after_ms.min(MAX_RETRY_AFTER_MS);
-            if has_room && (is_replay || deadline_ms <= now_ms) {
-                note.due_ms = now_ms + retry_after_ms;
-                return (true, give_up(job, sent));
-            }
-            note.due_ms = now_ms + backoff_ms(note.attempts, rules.retry_for_ms, jitter).max(retry_after_ms);
-            job.clear_cache();
-            (false, job.take_dead().into_iter().collect())
+            job.clear_failures();
+            (job.probes, job.batch_limit) = (0, job.batch_limit.and_then(|limit| limit.checked_mul(2)));
+            before
         });
+        self.has_recovered |= was_failing;
+        if id.is_backlog() {
+            self.overtake(&id.conversation);
+        }
         self.bury(now_ms, id, dead);
         self.release(now_ms, id);
-        is_given_up
     }
 
     /// The action was not carried out, through no fault of the receiver.
@@ -233,7 +244,7 @@ impl Lanes {
 
     /// Makes all retries due.
     pub fn wake(&mut self, now_ms: u64) {
-        self.jobs.values_mut().for_each(|job| job.note.due_ms = 0);
+        self.jobs.values_mut().for_each(|job| (job.note.due_ms, job.note.not_before_ms) = (0, 0));
         for (_, conversation) in self.queue.split_off(&(now_ms + 1, String::new())) {
             self.schedule(now_ms, &conversation);
         }
@@ -259,29 +270,36 @@ impl Lanes {
 
     /// The current figures.
     pub fn counts(&self) -> Counts {
-        Counts { pending: self.turns.len(), failing: self.failing, dead_letters: self.dead_letters }
+        let Self { failing, blocked, deferred, dead_letters, .. } = *self;
+        Counts { pending: self.turns.len(), failing: failing.min(self.turns.len()), blocked, deferred, dead_letters }
     }
 
-    /// The time of the oldest entry in a backlog.
+    /// The time of the oldest entry that is neither replayed nor overtaken.
     pub fn oldest_ms(&self) -> Option<u64> {
-        self.jobs.iter().filter(|(id, _)| !id.is_replay()).map(|(_, job)| job.note.oldest_ms).min()
+        self.jobs
+            .iter()
+            .filter(|(id, job)| !id.is_replay() && !job.note.overtaken)
+            .map(|(_, job)| job.note.oldest_ms)
+            .min()
     }
 
     fn next(&mut self, now_ms: u64, id: JobId) -> Action {
-        match self.edit(&id, |job| job.next(now_ms)) {
+        let max_batch = self.max_batch;
+        match self.edit(&id, |job| job.next(now_ms, max_batch)) {
             Next::Load(from_seq, to_seq) => Action::Load(id, from_seq, to_seq),
-            Next::Send(mut entry) => {
-                if entry.kind() != FeedEntryKind::Event {
+            Next::Send(mut entries) => {
+                for entry in entries.iter_mut().filter(|entry| entry.kind() != FeedEntryKind::Event) {
                     (entry.app, entry.conversation) = (self.app.clone(), id.conversation.clone());
                 }
-                Action::Send(id, entry)
+                Action::Send(id, entries)
             }
         }
     }
 
-    fn first_job(&self, conversation: &str) -> Option<(&JobId, &Job)> {
-        let start = JobId { conversation: conversation.into(), rank: 0, key: Bytes::new() };
-        self.jobs.range(start..).next().filter(|(id, _)| id.conversation == conversation)
+    /// The jobs of a conversation, from this rank on.
+    fn jobs_of(&self, conversation: &str, rank: u64) -> Range<'_, JobId, Job> {
+        let start = JobId { conversation: conversation.into(), rank, key: Bytes::new() };
+        self.jobs.range(start..=JobId::backlog(conversation))
     }
 
     /// Runs `edit` on a job, which it creates if necessary, and keeps the totals right.
@@ -289,13 +307,17 @@ impl Lanes {
         let (job, is_replay) = (self.jobs.entry(id.clone()), id.is_replay());
         let job = job.or_insert_with(|| {
             self.replays += usize::from(is_replay);
+            self.deferred += usize::from(id.is_deferred());
             Job::default()
         });
-        let failing = |job: &Job| usize::from(!is_replay && job.note.attempts > 0);
-        self.failing -= failing(job);
+        let failing = |job: &Job| usize::from(!is_replay && !job.note.overtaken && job.note.attempts > 0);
+        let before = failing(job);
         self.cached_bytes -= job.cached_bytes;
         let result = edit(job);
-        self.failing += failing(job);
+        self.failing = self.failing + failing(job) - before;
+        if id.is_backlog() {
+            self.blocked = self.blocked + failing(job) - before;
+        }
         self.cached_bytes += job.cached_bytes;
         result
     }
@@ -308,11 +330,16 @@ impl Lanes {
         })
     }
 
+    fn next_serial(&mut self, now_ms: u64) -> u64 {
+        self.last_serial = (self.last_serial + 1).max(now_ms * 1_000);
+        self.last_serial
+    }
+
     fn bury(&mut self, now_ms: u64, id: &JobId, letters: impl IntoIterator<Item = WebhookBacklog>) {
         for letter in letters {
-            self.last_serial = (self.last_serial + 1).max(now_ms * 1_000);
+            let serial = self.next_serial(now_ms);
             self.dead_letters += 1;
-            self.changes.insert(notes::dead_key(self.last_serial, &id.conversation), letter.encode_to_vec().into());
+            self.changes.insert(notes::dead_key(serial, &id.conversation), letter.encode_to_vec().into());
         }
     }
 
@@ -323,6 +350,7 @@ impl Lanes {
         let mut job = self.edit(id, std::mem::take);
         self.jobs.remove(id);
         self.replays -= usize::from(id.is_replay());
+        self.deferred -= usize::from(id.is_deferred());
         self.bury(now_ms, id, job.take_dead());
         if job.is_saved {
             self.changes.insert(id.key.clone(), Bytes::new());
@@ -336,7 +364,7 @@ impl Lanes {
         self.schedule(now_ms, &id.conversation);
     }
 
-    /// Queues the conversation's first job, unless an action is under way.
+    /// Queues the conversation's next job, unless an action is under way.
     fn schedule(&mut self, now_ms: u64, conversation: &str) {
         match self.turns.get(conversation) {
             Some(None) => return,
@@ -345,29 +373,9 @@ impl Lanes {
             }
             None => {}
         }
-        if let Some(due_ms) = self.first_job(conversation).map(|(_, job)| job.note.due_ms.max(now_ms)) {
+        if let Some((_, due_ms)) = self.next_job(now_ms, conversation) {
             self.turns.insert(conversation.into(), Some(due_ms));
             self.queue.insert((due_ms, conversation.into()));
         }
     }
-}
-
-/// Moves past an entry without delivering it. Consecutive events share a dead letter. Returns those that are complete.
-fn give_up(job: &mut Job, sent: &FeedEntry) -> Vec<WebhookBacklog> {
-    if let Some(marker) = job.advance(sent) {
-        let own = WebhookBacklog { markers: vec![marker], ..job.empty_dead_letter() };
-        return job.take_dead().into_iter().chain([own]).collect();
-    }
-    if job.note.dead_from_seq == 0 {
-        job.note.dead_from_seq = sent.from_seq;
-    }
-    job.note.dead_to_seq = sent.from_seq;
-    let is_full = job.note.dead_from_seq + DEAD_LETTER_SEQS <= sent.from_seq + 1;
-    if is_full { job.take_dead().into_iter().collect() } else { Vec::new() }
-}
-
-/// Doubles with each attempt, up to an eighth of the retry period. Jitter takes off up to a half.
-pub(super) fn backoff_ms(attempts: u32, retry_for_ms: u64, jitter: u64) -> u64 {
-    let full = (BACKOFF_MS.0 << attempts.saturating_sub(1).min(20)).min(BACKOFF_MS.1).min(retry_for_ms / 8);
-    full - jitter % (full / 2 + 1)
 }

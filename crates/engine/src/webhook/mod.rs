@@ -1,5 +1,7 @@
 //! The decisions of webhooks and the Kafka sink: type names, filters, valid settings, and the order and retries of deliveries.
 
+pub mod batch;
+mod failure;
 mod filter;
 mod job;
 pub mod kafka;
@@ -12,8 +14,9 @@ mod tests;
 use stentor_proto::text::utc_exact;
 
 pub use self::{
+    failure::{Cause, Failure},
     filter::{OFFLINE, ONLINE, TYPES, passes, strip_content, type_of, wants_type},
-    lanes::{Action, Counts, Failure, JobId, Lanes, RetryRules},
+    lanes::{Action, Counts, JobId, Lanes, RetryRules},
 };
 
 /// A worker stops reading a webhook's feed while this many conversations are failing.

@@ -3,12 +3,14 @@
 use std::ops::RangeInclusive;
 
 use stentor_proto::{
+    ids::ApplyLevel,
     internal::{WebhookEndpoint, WebhookSecret},
     reason::Reason,
     v1::{DeliveryFilter, Refusal, WebhookSettings},
 };
 
 use super::filter;
+use crate::rules::{LEVEL_5, LEVEL_6};
 
 /// Webhooks per app.
 pub const MAX_WEBHOOKS: usize = 16;
@@ -28,6 +30,8 @@ pub fn defaults() -> WebhookSettings {
         retry_for_ms: Some(3 * DAY_MS),
         timeout_ms: Some(15_000),
         max_in_flight: Some(16),
+        max_batch: None,
+        strict_order: None,
     }
 }
 
@@ -41,6 +45,9 @@ pub fn merged(old: WebhookSettings, change: WebhookSettings) -> Result<WebhookSe
         retry_for_ms: change.retry_for_ms.or(old.retry_for_ms),
         timeout_ms: change.timeout_ms.or(old.timeout_ms),
         max_in_flight: change.max_in_flight.or(old.max_in_flight),
+        // Their defaults stay unset, since brokers below level 6 would not store them.
+        max_batch: change.max_batch.or(old.max_batch).filter(|&max| max != 1),
+        strict_order: change.strict_order.or(old.strict_order).filter(|&is_on| is_on),
     };
     if new.url().is_empty() {
         return Err(Reason::Malformed.with("`url` is required"));
@@ -55,8 +62,14 @@ pub fn merged(old: WebhookSettings, change: WebhookSettings) -> Result<WebhookSe
     within("retryForMs", new.retry_for_ms(), 1_000..=7 * DAY_MS)?;
     within("timeoutMs", new.timeout_ms().into(), 100..=30_000)?;
     within("maxInFlight", new.max_in_flight().into(), 1..=128)?;
+    within("maxBatch", new.max_batch.unwrap_or(1).into(), 1..=500)?;
     new.filter.as_ref().map_or(Ok(()), filter::check)?;
     Ok(new)
+}
+
+/// The first apply level that can store these settings.
+pub fn since(settings: &WebhookSettings) -> ApplyLevel {
+    if settings.max_batch() > 1 || settings.strict_order() { LEVEL_6 } else { LEVEL_5 }
 }
 
 pub(super) fn within(field: &str, value: u64, range: RangeInclusive<u64>) -> Result<(), Refusal> {

@@ -1,15 +1,16 @@
 //! Tests of filters, settings and partitions, and a model of deliveries with failures, crashes and replays.
 
 mod model;
+mod receivers;
 
 use stentor_proto::{
     internal::{WebhookEndpoint, WebhookSecret},
     v1::{ConversationKind, DeliveryFilter, Event, EventKind, FeedEntry, FeedEntryKind, KafkaSink, WebhookSettings},
 };
 
-use super::{lanes::backoff_ms, *};
+use super::{lanes::retries::backoff_ms, *};
 
-const RULES: RetryRules = RetryRules { retry_for_ms: 60_000, resumed_ms: 0 };
+const RULES: RetryRules = RetryRules { retry_for_ms: 60_000, resumed_ms: 0, may_defer: true };
 
 fn message(conversation: &str, seq: u64, time_ms: u64) -> FeedEntry {
     FeedEntry {
@@ -25,7 +26,7 @@ fn message(conversation: &str, seq: u64, time_ms: u64) -> FeedEntry {
     }
 }
 
-fn sent(action: Option<Action>) -> (JobId, Box<FeedEntry>) {
+fn sent(action: Option<Action>) -> (JobId, Vec<FeedEntry>) {
     let Some(Action::Send(id, entry)) = action else { unreachable!("{action:?}") };
     (id, entry)
 }
@@ -91,6 +92,9 @@ fn an_update_keeps_unset_fields_and_refuses_values_out_of_range() {
     let url = WebhookSettings { url: Some("https://example.com".into()), ..Default::default() };
     let old = settings::merged(settings::defaults(), url).unwrap();
     assert_eq!(settings::merged(old.clone(), WebhookSettings::default()), Ok(old.clone()));
+    let batched = |old, max| settings::merged(old, WebhookSettings { max_batch: Some(max), ..Default::default() });
+    assert_eq!([0, 2, 500, 501].map(|max| batched(old.clone(), max).is_ok()), [false, true, true, false]);
+    assert_eq!(batched(batched(old.clone(), 9).unwrap(), 1), Ok(old.clone()));
     let refused = settings::merged(old, WebhookSettings { timeout_ms: Some(0), ..Default::default() });
     assert_eq!(refused.unwrap_err().message, "`timeoutMs` is 0; expected 100 to 30000");
     assert!(settings::merged(settings::defaults(), WebhookSettings::default()).is_err());
@@ -146,7 +150,13 @@ fn retries_back_off_with_jitter_and_obey_retry_after() {
     let mut lanes = Lanes::new("app", 1);
     lanes.push(10, 1, message("c", 1, 10));
     let (id, entry) = sent(lanes.take(10));
-    assert!(!lanes.failed(10, &id, &entry, &Failure { error: "429".into(), retry_after_ms: u64::MAX }, RULES));
+    assert!(!lanes.failed(
+        10,
+        &id,
+        &entry,
+        &Failure { error: "429".into(), retry_after_ms: u64::MAX, cause: Cause::Receiver },
+        RULES
+    ));
     assert_eq!(lanes.due_ms(), Some(10 + MAX_RETRY_AFTER_MS));
     lanes.wake(20);
     assert_eq!(lanes.take(20), Some(Action::Load(id, 1, 1)), "a retry reads the event again");
@@ -166,7 +176,7 @@ fn an_entry_that_is_given_up_does_not_take_younger_ones_with_it() {
         assert_eq!(lanes.failed(now_ms, &id, &sent(action).1, &Failure::default(), RULES), is_given_up);
         action = lanes.take(now_ms);
     }
-    assert_eq!(lanes.counts(), Counts { pending: 1, failing: 1, dead_letters: 1 });
+    assert_eq!(lanes.counts(), Counts { pending: 1, failing: 1, blocked: 1, deferred: 0, dead_letters: 1 });
 }
 
 #[test]
@@ -178,6 +188,12 @@ fn the_largest_note_fits_its_limit() {
         lanes.push(large, large + n, FeedEntry { id, kind, event: None, ..message("c", large, large) });
     }
     let (id, entry) = sent(lanes.take(large));
-    lanes.failed(large, &id, &entry, &Failure { error: "é".repeat(500), retry_after_ms: 0 }, RULES);
+    lanes.failed(
+        large,
+        &id,
+        &entry,
+        &Failure { error: "é".repeat(500), retry_after_ms: 0, cause: Cause::Unclear },
+        RULES,
+    );
     assert!(lanes.take_notes().iter().all(|note| note.value.len() <= 1_000));
 }

@@ -10,7 +10,7 @@ use prometheus_client::{
 use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor};
 use stentor_engine::{
     bot::delivery::{request_id, type_name, webhook_of},
-    webhook::{Failure, payload, short_error},
+    webhook::{Cause, Failure, payload, short_error},
 };
 use stentor_proto::{DESCRIPTORS, Message, internal::StoredBot, v1::BotUpdate};
 use stentor_transport::{
@@ -31,6 +31,7 @@ static UPDATE: LazyLock<Option<MessageDescriptor>> =
 pub(super) struct Metrics {
     requests: Family<[(&'static str, &'static str); 1], Counter>,
     failed_methods: Counter,
+    pub(super) dropped: Counter,
 }
 
 impl Metrics {
@@ -39,6 +40,8 @@ impl Metrics {
         registry.register("bot_webhook_requests", "Requests to bots' webhooks, by result", metrics.requests.clone());
         let help = "Methods in the responses of bots' webhooks that have failed";
         registry.register("bot_webhook_failed_methods", help, metrics.failed_methods.clone());
+        let help = "Updates that were dropped because a bot's webhook refused them and accepted a later one";
+        registry.register("bot_webhook_dropped", help, metrics.dropped.clone());
         metrics
     }
 }
@@ -97,7 +100,8 @@ async fn post(lease: &Lease, metrics: &Metrics, request: Request) -> Result<Resp
             Ok(response) => {
                 let wait = response.retry_after(lease.cluster.host().wall_ms()).unwrap_or_default();
                 let wait_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
-                ("refused", Err(failure(&format!("HTTP status {}", response.status), wait_ms)))
+                let failure = failure(&format!("HTTP status {}", response.status), wait_ms);
+                ("refused", Err(Failure { cause: Cause::of_status(response.status), ..failure }))
             }
             Err(error @ OutboundError::Timeout) => ("timeout", Err(failure(&error.to_string(), 0))),
             Err(error @ OutboundError::Denied) => ("denied", Err(failure(&error.to_string(), 0))),
@@ -108,7 +112,7 @@ async fn post(lease: &Lease, metrics: &Metrics, request: Request) -> Result<Resp
 }
 
 fn failure(error: &str, retry_after_ms: u64) -> Failure {
-    Failure { error: short_error(error), retry_after_ms }
+    Failure { error: short_error(error), retry_after_ms, cause: Cause::Receiver }
 }
 
 /// Its `data` is the update in the JSON of the API.

@@ -32,7 +32,14 @@ export function EditWebhook({ webhook }: { webhook?: Webhook }): VNode {
       conversationPrefix: field("prefix"),
       conversationKinds: Object.entries(KINDS).flatMap(([name, kind]) => (field(name) ? [kind] : [])),
     };
-    const settings = { url: field("url"), description: field("description"), filter, withText: !!field("text") };
+    const settings = {
+      url: field("url"),
+      description: field("description"),
+      filter,
+      withText: !!field("text"),
+      maxBatch: Number(field("batch")),
+      strictOrder: !!field("strict"),
+    };
     if (webhook) {
       await admin.updateWebhook({ webhook: webhook.id, settings });
       return "The webhook is saved.";
@@ -66,6 +73,11 @@ export function EditWebhook({ webhook }: { webhook?: Webhook }): VNode {
           <Check key={name} name={name} text={name} on={!!old?.filter?.conversationKinds.includes(kind)} />
         ))}
       </div>
+      <label>
+        Events per request; above 1, the receiver gets batches
+        <input name="batch" type="number" required min={1} max={500} defaultValue={String(old?.maxBatch ?? 1)} />
+      </label>
+      <Check name="strict" text="A refused event holds up its conversation" on={!!old?.strictOrder} />
       <Check name="text" text="Include the text of messages" on={old?.withText ?? true} />
     </Confirm>
   );

@@ -65,6 +65,7 @@ function progress(status: DeliveryStatus | undefined): Record<string, string> {
   return {
     Lag: `${number(status.lagMs / 1_000n)} s`,
     Failing: count(status.failingConversations, "conversation"),
+    ...(status.deferred ? { Deferred: count(status.deferred, "refused event") } : {}),
     "Last success": status.lastSuccessMs ? moment(status.lastSuccessMs) : "–",
     "Last error": status.lastErrorMs ? `${moment(status.lastErrorMs)}: ${status.lastError}` : "–",
   };

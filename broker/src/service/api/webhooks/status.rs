@@ -62,6 +62,7 @@ fn add(total: &mut DeliveryReport, report: DeliveryReport) {
     sum.unread_entries += part.unread_entries;
     sum.pending_conversations += part.pending_conversations;
     sum.failing_conversations += part.failing_conversations;
+    sum.deferred += part.deferred;
     sum.dead_letters += part.dead_letters;
     sum.lag_ms = sum.lag_ms.max(part.lag_ms);
     sum.last_success_ms = sum.last_success_ms.max(part.last_success_ms);

@@ -11,7 +11,7 @@ use stentor_proto::{
 use twox_hash::XxHash3_64;
 
 use super::{RULES, message};
-use crate::webhook::{Action, Failure, Lanes, job::FRESH_MS, notes};
+use crate::webhook::{Action, Cause, Failure, Lanes, job::FRESH_MS, notes};
 
 #[derive(Default)]
 struct World {
@@ -25,7 +25,7 @@ struct World {
     read: usize,
     lanes: Lanes,
     in_flight: Vec<Action>,
-    /// The ids that the receiver has accepted, or that were given up.
+    /// The ids that the receiver has accepted or refused, or that were given up.
     settled: BTreeSet<String>,
     accepted: Vec<FeedEntry>,
 }
@@ -92,12 +92,15 @@ impl World {
             Action::Send(id, _) | Action::Load(id, ..) => id.conversation.clone(),
         };
         assert!(self.in_flight.iter().all(|other| conversation(other) != conversation(&action)), "seed {}", self.seed);
-        if let Action::Send(_, entry) = &action {
+        let batch: &[FeedEntry] = if let Action::Send(_, entries) = &action { entries } else { &[] };
+        for (at, entry) in batch.iter().enumerate() {
             let age_ms = entry.event.as_ref().map_or(0, |event| self.now_ms - event.sent_at_ms);
             assert!(is_wanted(entry) && age_ms <= FRESH_MS, "seed {}: {entry:?}", self.seed);
             let before = self.feed.iter().take_while(|other| other.id != entry.id);
             let mut before = before.filter(|it| it.conversation == entry.conversation && is_event(it) && is_wanted(it));
-            assert!(before.all(|it| self.settled.contains(&it.id)), "seed {}: {} is early", self.seed, entry.id);
+            let is_ahead =
+                |it: &FeedEntry| self.settled.contains(&it.id) || batch[..at].iter().any(|sent| sent.id == it.id);
+            assert!(before.all(is_ahead), "seed {}: {} is early", self.seed, entry.id);
         }
         self.in_flight.push(action);
     }
@@ -119,16 +122,22 @@ impl World {
                 let next = self.lanes.loaded(self.now_ms, id, found, upto);
                 self.start(next);
             }
-            Action::Send(id, entry) if dice < failures_of_ten => {
-                if self.lanes.failed(self.now_ms, &id, &entry, &Failure::default(), RULES) {
-                    assert!(entry.time_ms + RULES.retry_for_ms <= self.now_ms, "seed {}", self.seed);
-                    self.settled.insert(entry.id);
+            Action::Send(id, entries) if dice < failures_of_ten => {
+                let causes = [Cause::Receiver, Cause::Body, Cause::Unclear, Cause::NoResponse];
+                let cause = causes[self.below(1 + self.seed as usize / 10 % 4)];
+                let failure = Failure { cause, ..Failure::default() };
+                let is_given_up = self.lanes.failed(self.now_ms, &id, &entries, &failure, RULES);
+                let is_old = entries[0].time_ms + RULES.retry_for_ms <= self.now_ms;
+                assert!(!is_given_up || is_old, "seed {}", self.seed);
+                if is_given_up || (entries.len() == 1 && cause != Cause::Receiver) {
+                    self.settled.insert(entries[0].id.clone());
                 }
             }
-            Action::Send(id, entry) => {
-                self.lanes.delivered(self.now_ms, &id, &entry);
-                self.settled.insert(entry.id.clone());
-                self.accepted.push(*entry);
+            Action::Send(id, mut entries) => {
+                entries.truncate(1 + page as usize);
+                self.lanes.delivered(self.now_ms, &id, &entries);
+                self.settled.extend(entries.iter().map(|entry| entry.id.clone()));
+                self.accepted.extend(entries);
             }
         }
     }
@@ -174,6 +183,8 @@ impl World {
     }
 
     fn take(&mut self) {
+        self.lanes.set_max_batch(self.seed as u32 % 3 * 3);
+        self.lanes.recheck(self.now_ms);
         let action = self.lanes.take(self.now_ms);
         self.start(action);
     }
