@@ -7,19 +7,18 @@ use std::{
     time::Duration,
 };
 
-use futures_util::future::join_all;
 use stentor_proto::{
-    ids::{AppId, META_SHARD},
-    internal::{DiskUsageRequest, DiskUsageResponse, ShardPlacement, peer_client::PeerClient},
+    ids::{AppId, META_SHARD, ShardId},
+    internal::{DiskUsageRequest, DiskUsageResponse},
     reason::Reason,
     v1::{AppUsage, Refusal},
 };
 use stentor_transport::token::Keys;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use crate::node::{
     Node,
-    quota::{Measured, Reported, quota_bytes},
+    quota::{Basis, MEASUREMENT_WAIT, Measured, Reported, Totals, ask_peers, led_shards, quotas, top_users_per_shard},
 };
 
 /// Between two rounds, and the least time for which a measurement is valid.
@@ -37,6 +36,25 @@ const MAX_VALIDITY: Duration = Duration::from_secs(600);
 
 /// Runs until the broker stops.
 pub(crate) async fn run(node: Arc<Node>) {
+    tokio::select! {
+        biased;
+        () = measure_urgent(&node) => {}
+        () = run_rounds(&node) => {}
+    }
+}
+
+/// Measures for waiting uploads. A round would be too late, since it waits for silent brokers.
+async fn measure_urgent(node: &Node) {
+    loop {
+        node.app_bytes.has_urgent.notified().await;
+        let apps = std::mem::take(&mut *node.app_bytes.urgent.lock());
+        for app in apps {
+            local(node, &app).await;
+        }
+    }
+}
+
+async fn run_rounds(node: &Node) {
     let mut changes = node.meta.watch();
     let (mut seen, mut apps) = (Arc::<Keys>::default(), BTreeSet::<String>::new());
     let mut turn = 0;
@@ -44,7 +62,7 @@ pub(crate) async fn run(node: Arc<Node>) {
         let view = changes.borrow_and_update().clone();
         if let Some(view) = view {
             for app in view.keys.changed_apps(&seen) {
-                if quota_bytes(&view, &app) == 0 {
+                if quotas(&view, &app).is_unlimited() {
                     apps.remove(app.as_str());
                 } else {
                     node.app_bytes.reported.write().entry(app.to_string()).or_default();
@@ -54,11 +72,11 @@ pub(crate) async fn run(node: Arc<Node>) {
             seen = view.keys.clone();
         }
         node.app_bytes.reported.write().retain(|name, _| apps.contains(name));
-        node.app_bytes.measured.lock().await.retain(|name, _| apps.contains(name));
+        node.app_bytes.accounts.lock().retain(|name, _| apps.contains(name));
         let round = next_round(&node.app_bytes.reported.read(), &mut turn);
         node.app_bytes.round_apps.store(round.len(), Relaxed);
         for app in &round {
-            collect(&node, app).await;
+            collect(node, app).await;
             sleep(APP_PAUSE).await;
         }
         if !apps.is_empty() {
@@ -79,69 +97,57 @@ fn next_round(apps: &BTreeMap<String, Reported>, turn: &mut usize) -> Vec<AppId>
 
 /// An app's bytes in each shard that this broker leads.
 pub(crate) async fn local(node: &Node, app: &str) -> DiskUsageResponse {
-    let mut led = node.replicas.all().to_vec();
-    led.retain(|hosted| hosted.shard != META_SHARD && hosted.leadership().leads);
-    let mut response = DiskUsageResponse::default();
+    let (led, account) = (led_shards(node), node.app_bytes.account(app));
     for hosted in &led {
-        let mut measured = node.app_bytes.measured.lock().await;
+        let _turn = node.app_bytes.measuring.lock().await;
         let (count, began) = ((led.len() * node.app_bytes.round_apps.load(Relaxed).max(1)) as u32, Instant::now());
-        let shards = measured.entry(app.to_owned()).or_default();
-        let end_slot = hosted.slots().end;
-        if shards.get(&hosted.shard).is_none_or(|known| known.valid_until <= began || known.end_slot != end_slot) {
-            let Ok(bytes) = hosted.reader.app_bytes(app, EXACT_BYTES).await else { continue };
-            let Ok(file_bytes) = hosted.reader.app_file_bytes(app).await else { continue };
-            let bytes = bytes.saturating_add(file_bytes);
-            let validity = began.elapsed().saturating_mul(count.saturating_mul(IDLE_FACTOR));
-            let valid_until = began + validity.clamp(INTERVAL, MAX_VALIDITY);
-            shards.insert(hosted.shard, Measured { bytes, valid_until, end_slot });
+        let basis = Basis::of(node, app, hosted);
+        if !hosted.ready() || account.lock().current(hosted.shard, basis).is_some_and(|it| began < it.valid_until) {
+            continue;
         }
-        response.replica_bytes.extend(shards.get(&hosted.shard).map(|known| (hosted.shard.0, known.bytes)));
+        let Ok(row_bytes) = hosted.reader.app_bytes(app, EXACT_BYTES).await else { continue };
+        // These are applied, so the scan finds them unless they were removed.
+        let covered = account.lock().added.get(&hosted.shard).cloned().unwrap_or_default();
+        let Ok(files) = hosted.reader.app_file_bytes(app, basis.by_user).await else { continue };
+        let top_users = files.top_users(top_users_per_shard(led.len()));
+        let validity = began.elapsed().saturating_mul(count.saturating_mul(IDLE_FACTOR));
+        let repeatable_at = (began.elapsed() < MEASUREMENT_WAIT / 2).then_some(began + validity / 10);
+        let valid_until = began + validity.clamp(INTERVAL, MAX_VALIDITY);
+        let mut account = account.lock();
+        account.added.entry(hosted.shard).and_modify(|added| added.subtract(&covered));
+        account
+            .measured
+            .insert(hosted.shard, Measured { row_bytes, files, top_users, valid_until, repeatable_at, basis });
     }
-    response
+    let mut account = account.lock();
+    let leads = |shard: ShardId| node.replicas.get(shard).is_some_and(|hosted| hosted.leadership().leads);
+    account.measured.retain(|shard, _| leads(*shard));
+    account.added.retain(|shard, _| leads(*shard));
+    account.report(node, app, None)
 }
 
 /// Asks all brokers. Returns the app's bytes, and the number of shards that they cover.
-async fn collect(node: &Node, app: &AppId) -> (u64, usize) {
+async fn collect(node: &Node, app: &AppId) -> (Totals, usize) {
     let view = node.meta.view().unwrap_or_default();
-    let reached = node.links.peers().into_iter().filter(|peer| node.links.reaches(*peer));
-    let channels: Vec<_> = reached.filter_map(|peer| node.links.channel(peer)).collect();
-    let mut asked = Vec::new();
-    for channel in channels {
-        let request = DiskUsageRequest { app: app.to_string(), ..Default::default() };
-        asked.push(timeout(REQUEST_TIMEOUT, async move { PeerClient::new(channel).disk_usage(request).await }));
-    }
-    let (own, others) = tokio::join!(local(node, app.as_str()), join_all(asked));
-    let others = others.into_iter().flatten().flatten().map(tonic::Response::into_inner);
+    let request = DiskUsageRequest { app: app.to_string(), ..Default::default() };
+    let (_, mut reports) = tokio::join!(local(node, app.as_str()), ask_peers(node, request, REQUEST_TIMEOUT));
+    reports.push(node.app_bytes.account(app.as_str()).lock().report(node, app.as_str(), None));
     let mut reported = node.app_bytes.reported.write();
     let known = reported.entry(app.to_string()).or_default();
-    add_reports(
-        &mut known.shards,
-        &view.placement.shards,
-        others.chain([own]).flat_map(|it| it.replica_bytes).collect(),
-    );
-    known.total = known.shards.values().fold(0, |sum, bytes| sum.saturating_add(*bytes));
-    (known.total, known.shards.len())
-}
-
-/// Takes a round's reports. The child of a split counts only once its parent has been measured without it: the child must be
-/// in the placement from before the round, and the parent must have answered in it.
-fn add_reports(known: &mut BTreeMap<u32, u64>, placement: &[ShardPlacement], reports: BTreeMap<u32, u64>) {
-    for ShardPlacement { shard, parent, .. } in placement {
-        let is_in_parent = known.contains_key(parent) && !reports.contains_key(parent) && !known.contains_key(shard);
-        known.extend(reports.get(shard).filter(|_| !is_in_parent).map(|bytes| (*shard, *bytes)));
-    }
+    known.update(&view.placement.shards, reports, None);
+    (known.totals, known.shards.len())
 }
 
 /// Answers `Admin/GetAppUsage`.
 pub(crate) async fn usage(node: &Node, app: &AppId) -> Result<AppUsage, Refusal> {
     let view = node.meta.view().ok_or(Reason::Unavailable)?;
-    let (storage_bytes, measured) = collect(node, app).await;
+    let (Totals { bytes: storage_bytes, file_bytes }, measured) = collect(node, app).await;
     let shards = view.slots.shards().filter(|(shard, _)| *shard != META_SHARD).count();
-    let storage_quota_bytes = quota_bytes(&view, app);
+    let quotas = quotas(&view, app);
     Ok(AppUsage {
         storage_bytes,
-        storage_quota_bytes,
-        storage_full: (1..=storage_bytes).contains(&storage_quota_bytes),
+        storage_quota_bytes: quotas.app_bytes,
+        storage_full: quotas.is_full(storage_bytes, file_bytes),
         unmeasured_shards: shards.saturating_sub(measured) as u32,
     })
 }
@@ -158,17 +164,5 @@ mod tests {
         let rounds: Vec<_> = (0..40).map(|_| next_round(&apps, &mut turn)).collect();
         assert!(rounds[..30].iter().all(|round| round.contains(&active) && round.len() <= IDLE_APPS + 1));
         assert!(rounds[30..].iter().flatten().map(AppId::as_str).eq(apps.keys().map(String::as_str)));
-    }
-
-    #[test]
-    fn the_bytes_of_a_child_are_never_counted_twice() {
-        let placement = [(1, 0), (2, 1)].map(|(shard, parent)| ShardPlacement { shard, parent, ..Default::default() });
-        let mut known = BTreeMap::new();
-        add_reports(&mut known, &placement[..1], [(1, 100), (2, 40)].into());
-        add_reports(&mut known, &placement, [(2, 40)].into());
-        assert_eq!(known, [(1, 100)].into());
-        add_reports(&mut known, &placement, [(1, 60), (2, 40)].into());
-        add_reports(&mut known, &placement, [(2, 45)].into());
-        assert_eq!(known, [(1, 60), (2, 45)].into());
     }
 }

@@ -31,7 +31,7 @@ pub(crate) async fn local(node: &Node) -> DiskUsageResponse {
         spare_bytes: node.store.disk_space().map(|disk| disk.spare),
         staged_bytes: node.store.staged_bytes(),
         reclaimable_bytes,
-        ranges: Vec::new(),
+        ..Default::default()
     }
 }
 
@@ -150,7 +150,7 @@ mod tests {
                 spare_bytes: Some(spare),
                 staged_bytes,
                 reclaimable_bytes,
-                ranges: Vec::new(),
+                ..Default::default()
             };
             let mut reports = UsageReports::default();
             record(reports.brokers.entry(BrokerId(1)).or_default(), report, Instant::now());

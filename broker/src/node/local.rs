@@ -75,6 +75,9 @@ pub(crate) fn checked(node: &Node, shard: ShardId, command: &Bytes) -> Result<Fi
         return Err(Unfit::Refused(Reason::StorageQuota));
     }
     check_leases(&hosted, &decoded).map_err(Unfit::Refused)?;
+    if matches!(decoded.op, Some(Op::RemoveUpload(_))) {
+        quota::note_removed_upload(node, &decoded.app, shard);
+    }
     let outcomes = command::outcomes(&decoded);
     node.slot_writes.add(slot, outcomes);
     let owner = Owner::of_command(&decoded);

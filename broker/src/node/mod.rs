@@ -13,6 +13,7 @@ pub(crate) mod refusals;
 pub(crate) mod router;
 pub(crate) mod slot_writes;
 pub(crate) mod space;
+pub(crate) mod uploads;
 pub(crate) mod user_access;
 
 pub(crate) use context::Node;

@@ -25,8 +25,9 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{
     Node,
-    local::{Fit, Unfit, checked},
+    local::{Unfit, checked},
     reads, redirect, refusals,
+    uploads::Upload,
 };
 use crate::{
     network::forward::NoAnswer,
@@ -200,9 +201,10 @@ async fn attempt(
     let Some(target) = target else { return Ok(Err(nobody)) };
     if target == node.broker {
         return match checked(node, shard, command) {
-            Ok(Fit { hosted, outcomes, owner, .. }) => {
-                Ok(hosted.proposer.call_for(owner, command.clone(), outcomes).await)
-            }
+            Ok(fit) => match Upload::of(node, &fit.decoded) {
+                Some(upload) => Box::pin(upload.propose(node, fit, command.clone())).await,
+                None => Ok(fit.hosted.proposer.call_for(fit.owner, command.clone(), fit.outcomes).await),
+            },
             Err(Unfit::NotHere | Unfit::Early) => Ok(Err(nobody)),
             Err(Unfit::Refused(reason)) => Err(reason.refusal()),
         };

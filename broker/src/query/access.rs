@@ -74,13 +74,17 @@ pub(super) struct Standing {
 
 impl Access for Standing {
     async fn check(Context { hosted, lookup, .. }: Context<'_>, target: &str) -> Result<Self, NotRead> {
-        let caller = Self::read(hosted, (&lookup.app, target), &lookup.user, lookup.admin).await?;
-        let is_foreign = caller.kind == ConversationKind::Direct && caller.rights.role().is_none();
-        if is_foreign { Err(Reason::UnknownConversation.into()) } else { Ok(caller) }
+        Self::read(hosted, (&lookup.app, target), &lookup.user, lookup.admin).await?.unless_foreign_direct()
     }
 }
 
 impl Standing {
+    /// The direct conversation of other users looks absent.
+    pub(super) fn unless_foreign_direct(self) -> Result<Self, NotRead> {
+        let is_foreign = self.kind == ConversationKind::Direct && self.rights.role().is_none();
+        if is_foreign { Err(Reason::UnknownConversation.into()) } else { Ok(self) }
+    }
+
     pub(super) async fn read(
         hosted: &HostedShard,
         (app, conversation): (&str, &str),

@@ -11,7 +11,7 @@ use stentor_engine::{
 };
 use stentor_proto::{
     file_queries::Find,
-    ids::{ConversationId, Seq},
+    ids::{ConversationId, Seq, StampMs},
     internal::{Audience, ChangedFiles, FileCursor, FileQuery, FileRow, FoundFiles, file_query::Purpose},
     reason::Reason,
     v1::{ListFilesRequest, Permission},
@@ -23,6 +23,7 @@ use super::{
     public::Viewer,
     reader::{NotRead, bad_id},
 };
+use crate::replica::shard::HostedShard;
 
 /// Messages of one scan.
 const ROWS: usize = 64;
@@ -95,6 +96,22 @@ impl Query for FileCursor {
         }
         Ok(page)
     }
+}
+
+/// Refuses a user who may not send in the conversation.
+pub(crate) async fn check_uploader(
+    hosted: &HostedShard,
+    (app, conversation): (&str, &str),
+    user: &str,
+    admin: bool,
+    now: StampMs,
+) -> Result<(), NotRead> {
+    if staging::is_own(app, user, conversation) {
+        return Ok(());
+    }
+    let caller = Standing::read(hosted, (app, conversation), user, admin).await?.unless_foreign_direct()?;
+    caller.rights.may(Permission::Send, now).map_err(|denied| denied.refusal())?;
+    Ok(())
 }
 
 async fn rows(cx: Context<'_>, entity: &Entity, ids: &[String]) -> Result<Vec<FileRow>, NotRead> {

@@ -18,7 +18,7 @@ pub(crate) mod dispatch;
 mod encryption;
 mod erased_messages;
 pub(crate) mod feed;
-mod files;
+pub(crate) mod files;
 pub(crate) mod filtered;
 mod hold;
 mod inbox;

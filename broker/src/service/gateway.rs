@@ -22,7 +22,7 @@ use stentor_proto::{
     },
     line,
     reason::Reason,
-    v1::{GetPushKeyResponse, SignOutResponse},
+    v1::{GetPushKeyResponse, Refusal, SignOutResponse},
 };
 use stentor_raft_store::Pause;
 use stentor_transport::{
@@ -45,6 +45,7 @@ use crate::{
         meta_view::Meta,
         ping,
         reads::{self, Arrival, QueuedRead},
+        uploads::Upload,
     },
     query::{
         dispatch, feed,
@@ -225,6 +226,11 @@ async fn serve_reads(node: Arc<Node>, stream: Arc<Attached>, mut queued: mpsc::U
     }
 }
 
+fn refuse(stream: &Attached, id: u64, reply: &Reply, refusal: Refusal) {
+    reply.note_refusal(refusal.clone().into());
+    stream.answer(Out::Proposed(Proposed { id, result: Some(proposed::Result::Refusal(refusal)) }), 64);
+}
+
 fn answer(stream: &Attached, out: Out) {
     let bytes = out.encoded_len();
     stream.answer(out, bytes);
@@ -315,7 +321,20 @@ impl GatewayStream {
                     None
                 }));
             }
-            Ok(Fit { hosted, outcomes, owner, decoded }) => {
+            Ok(fit) => {
+                if let Some(upload) = Upload::of(&self.node, &fit.decoded) {
+                    let (node, stream) = (self.node.clone(), self.stream.clone());
+                    // It waits for other brokers, so it must not take a place in `work` from the gateway's other calls.
+                    tokio::spawn(async move {
+                        match node.stop.run_until_cancelled(Box::pin(upload.propose(&node, fit, command))).await {
+                            Some(Ok(answer)) => reply.answer(answer.as_deref().map_err(|not| *not)),
+                            Some(Err(refusal)) => refuse(&stream, id, &reply, refusal),
+                            None => reply.answer(Err(NotProposed::Unknown { leader: None })),
+                        }
+                    });
+                    return;
+                }
+                let Fit { hosted, outcomes, owner, decoded } = fit;
                 match hosted.proposer.deferred.register(decoded, defer_ms) {
                     Some(deferral) => hosted.proposer.defer(deferral, owner, command, reply),
                     None => hosted.proposer.propose(owner, command, outcomes, reply),
@@ -323,11 +342,7 @@ impl GatewayStream {
             }
             Err(Unfit::NotHere) => reply.answer(Err(NotProposed::NotLeader { leader: None, retry_here: false })),
             Err(Unfit::Early) => reply.answer(Err(NotProposed::NotLeader { leader: None, retry_here: true })),
-            Err(Unfit::Refused(reason)) => {
-                reply.note_refusal(reason);
-                let result = Some(proposed::Result::Refusal(reason.refusal()));
-                self.stream.answer(Out::Proposed(Proposed { id, result }), 64);
-            }
+            Err(Unfit::Refused(reason)) => refuse(&self.stream, id, &reply, reason.refusal()),
         }
     }
 

@@ -120,7 +120,10 @@ impl Peer for PeerService {
         Ok(Response::new(match request.app.as_str() {
             "" if !request.ranges.is_empty() => crate::cluster::split_planner::local(&self.node, &request).await,
             "" => usage::local(&self.node).await,
-            app => crate::cluster::quota::local(&self.node, app).await,
+            app => match &request.uploader {
+                Some(user) => crate::node::quota::report_for_upload(&self.node, app, user),
+                None => crate::cluster::quota::local(&self.node, app).await,
+            },
         }))
     }
 

@@ -1,8 +1,9 @@
 //! Measures the bytes that one app has in a replica, as of its last checkpoint, and the bytes of its files as of now.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use stentor_engine::{
+    conversation::files::quota::FileBytes,
     key::{Kind, Parts, RowKey, prefix_end},
     rows::Row,
 };
@@ -22,9 +23,9 @@ impl ShardReader {
     }
 
     /// The sizes of `app`'s files, unsent ones included. It takes two seeks per conversation or user, and reads each file's row.
-    pub async fn app_file_bytes(&self, app: &str) -> Result<u64, ReadError> {
+    pub async fn app_file_bytes(&self, app: &str, by_user: bool) -> Result<FileBytes, ReadError> {
         let app = app.as_bytes().to_vec();
-        self.blocking(move |core, db| file_bytes(core, db, &app)).await
+        self.blocking(move |core, db| file_bytes(core, db, &app, by_user)).await
     }
 }
 
@@ -58,22 +59,24 @@ fn app_bytes(core: &ShardCore, db: &Db, app: &[u8], exact_bytes: u64) -> Result<
     Ok(bytes)
 }
 
-fn size_of_file(row: Option<&Row>) -> u64 {
-    if let Some(Row::File(row)) = row { row.file.as_ref().map_or(0, |file| file.size) } else { 0 }
-}
-
-fn file_bytes(core: &ShardCore, db: &Db, app: &[u8]) -> Result<u64, ReadError> {
+fn file_bytes(core: &ShardCore, db: &Db, app: &[u8], by_user: bool) -> Result<FileBytes, ReadError> {
+    let mut bytes = FileBytes::default();
+    let mut count = |row: &Row| {
+        if let Row::File(row) = row
+            && let Some(file) = &row.file
+        {
+            bytes.add(by_user.then_some(file.sender.as_str()), file.size);
+        }
+    };
     let is_file = |key: &&RowKey| Parts::of(key.as_bytes()).is_some_and(|it| it.kind == Kind::File && it.app == app);
     // One upload can fill a quota, so the rows in memory count too.
     let state = core.state.lock();
-    let changed = state.cache.changed_keys().filter(is_file);
-    let changed: BTreeMap<RowKey, u64> =
-        changed.map(|key| (key.clone(), size_of_file(state.cache.peek(key).flatten()))).collect();
+    let changed: BTreeSet<RowKey> = state.cache.changed_keys().filter(is_file).cloned().collect();
+    changed.iter().filter_map(|key| state.cache.peek(key).flatten()).for_each(&mut count);
     let snapshot = db.snapshot();
     drop(state);
     let (start, end) = key_range(&core.slots());
     let app_start = |slot: u16| [&slot.to_be_bytes()[..], &[app.len() as u8], app].concat();
-    let mut bytes = changed.values().fold(0, |sum: u64, size| sum.saturating_add(*size));
     let mut iter = snapshot.iter(KeyRange::new(start, end).once());
     iter.seek_to_first();
     while let Some((key, value)) = iter.item() {
@@ -86,8 +89,8 @@ fn file_bytes(core: &ShardCore, db: &Db, app: &[u8]) -> Result<u64, ReadError> {
                 let entity = &key[..key.len() - parts.sub.len() - 1];
                 Some(if parts.kind < Kind::File { [entity, &[Kind::File as u8]].concat() } else { prefix_end(entity) })
             }
-            Some(_) if !changed.contains_key(key) => {
-                bytes = bytes.saturating_add(size_of_file(Some(&decode_row(key, value)?)));
+            Some(_) if !changed.contains(key) => {
+                count(&decode_row(key, value)?);
                 None
             }
             _ => None,

@@ -240,8 +240,8 @@ impl Play {
         for reader in self.replicas.readers() {
             let newest = reader.scan_back(entity.attached(Seq(0)), entity.attached(Seq(u64::MAX)), 3).await.unwrap();
             assert!(newest.iter().map(|(key, _)| number(key)).eq(seqs.iter().rev().take(3).copied()), "the newest");
-            assert_eq!(reader.app_file_bytes(APP).await, Ok(3 * self.files.len() as u64));
-            assert_eq!(reader.app_file_bytes("other").await, Ok(0));
+            assert_eq!(reader.app_file_bytes(APP, true).await.unwrap().total(), 3 * self.files.len() as u64);
+            assert_eq!(reader.app_file_bytes("other", false).await.unwrap().total(), 0);
         }
     }
 }

@@ -3,6 +3,7 @@
 mod access;
 mod downloads;
 mod faults;
+mod quota;
 mod uploads;
 pub(crate) mod wire;
 

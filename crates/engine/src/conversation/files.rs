@@ -3,6 +3,7 @@
 
 pub(super) mod attach;
 pub mod policy;
+pub mod quota;
 pub mod read;
 pub(crate) mod removal;
 pub mod staging;

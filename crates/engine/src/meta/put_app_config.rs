@@ -15,7 +15,7 @@ use crate::{
     effect::Outcome,
     operation::{Operation, Scope, Stop, id},
     rows::Rows,
-    rules::{LEVEL_5, Rules},
+    rules::{LEVEL_5, LEVEL_6, Rules},
     state,
 };
 
@@ -40,6 +40,11 @@ fn of(app: &AppId, config: AppConfig, restored: bool) -> Command {
 impl Operation for PutAppConfig {
     const SCOPE: Scope = Scope::Meta;
     const SINCE: ApplyLevel = LEVEL_5;
+
+    fn since(&self) -> ApplyLevel {
+        let policy = self.config.as_ref().and_then(|config| config.policy.as_ref());
+        if policy.is_some_and(|policy| policy.user_file_bytes > 0) { LEVEL_6 } else { Self::SINCE }
+    }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         id(AppId::check(&self.app))?;
