@@ -1,7 +1,7 @@
 //! Bounds the memory of all transfers together, and each user's share of it.
 //!
-//! A transfer waits for the little that it needs in the pool of its direction. It runs faster with memory from the spare
-//! pool, for which nobody waits. So slow transfers can cost others speed, but no user can stop them.
+//! A transfer waits for one frame in the pool of its direction, and gets more of that pool only while it is mostly free. The
+//! spare pool is for transfers that are fast at this moment, so slow ones cost them no speed.
 
 use std::{
     collections::HashMap,
@@ -26,10 +26,12 @@ const UNIT: usize = 1024;
 const MIN_USERS: usize = 64;
 /// Transfers that are within their users' shares and wait for a pool.
 const MAX_WAITING: usize = 4_096;
+/// The spare pool has a twelfth of the memory, and at least this much if two fifths allow it.
+const MIN_SPARE_BYTES: usize = 16 * 1024 * 1024;
 
 /// Whose share a transfer uses.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) struct User(Owner);
+pub(super) struct User(pub(super) Owner);
 
 impl User {
     /// A separate share for inspections, so that the user's paused downloads cannot hold up the inspector's queues.
@@ -54,11 +56,12 @@ pub(super) struct Buffers {
 
 impl Buffers {
     pub(super) fn new(bytes: usize) -> Self {
-        let fifth = bytes / 5;
+        let spare = (bytes / 12).max(MIN_SPARE_BYTES.min(bytes / 5 * 2));
+        let half = (bytes - spare) / 2;
         Self {
-            uploads: Pool::new(2 * fifth, (fifth / 2).max(PIECE_BYTES)),
-            downloads: Pool::new(fifth, fifth / 4),
-            spare: Pool::new(2 * fifth, fifth),
+            uploads: Pool::new(half, (half / 8).max(PIECE_BYTES)),
+            downloads: Pool::new(half, (half / 8).max(PIECE_BYTES / 2)),
+            spare: Pool::new(spare, spare / 2),
         }
     }
 }
@@ -81,7 +84,7 @@ pub(super) struct Lease {
 impl Lease {
     /// A guard that counts against the pool for at most `time`, and against the user's share until it is dropped. Bytes
     /// cannot be taken back from a connection, and an HTTP/2 client can pause a response for good, as video players do.
-    pub(super) fn pooled_for(self, time: Duration) -> impl Send + 'static {
+    pub(super) fn pooled_for(self, time: Duration) -> impl Send + Sync + 'static {
         let Self { share, pooled } = self;
         let (held, dropped) = oneshot::channel::<()>();
         tokio::spawn(async move {
@@ -122,6 +125,13 @@ impl Pool {
     pub(super) fn try_lease(&self, user: &User, bytes: usize) -> Option<Lease> {
         let own = self.share(user).try_acquire_many_owned(units(bytes)).ok()?;
         Some(Lease { share: own, pooled: self.queue.try_acquire(&user.0, units(bytes) as usize)? })
+    }
+
+    /// Takes memory that a transfer can do without: only from the first quarter of the pool and of the user's share.
+    pub(super) fn try_lease_extra(&self, user: &User, bytes: usize) -> Option<Lease> {
+        let own = self.share_bytes - self.share(user).available_permits() * UNIT;
+        let is_plentiful = self.usage().0 + bytes <= self.bytes / 4 && own + bytes <= self.share_bytes / 4;
+        if is_plentiful { self.try_lease(user, bytes) } else { None }
     }
 
     fn share(&self, user: &User) -> Arc<Semaphore> {
@@ -196,6 +206,17 @@ mod tests {
         let held: Vec<_> = (0..99).filter_map(|number| pool.try_lease(&user(number), UNIT)).collect();
         assert_eq!(held.len(), 8);
         assert!(pool.try_lease(&User(Owner::new("other", "ann")), UNIT).is_some());
+    }
+
+    #[test]
+    fn the_default_pools_have_a_frame_for_each_of_1000_transfers_beside_all_extras() {
+        let Buffers { uploads, downloads, .. } = Buffers::new(super::super::FilesConfig::default().buffer_bytes);
+        for pool in [uploads, downloads] {
+            let frame = stentor_files::FRAME_BYTES;
+            let extras: Vec<_> = (0..9_999).filter_map(|at| pool.try_lease_extra(&user(at % 12), frame)).collect();
+            let frames: Vec<_> = (0..1_001).filter_map(|at| pool.try_lease(&user(at % 12), frame)).collect();
+            assert!(!extras.is_empty() && frames.len() == 1_001);
+        }
     }
 
     #[test]

@@ -1,69 +1,97 @@
-//! Streams a range of a file within the gateway's buffers. A fast reader gets large chunks that are read ahead. For a slow
-//! or paused one, the gateway keeps only what its connection has already taken.
+//! Streams a range of a file within the gateway's buffers. Bytes cannot be taken back from a connection, so it gets one frame
+//! at a time, unless it is very fast. The read-ahead follows the reader's rate, and is dropped when the reader pauses.
 
 use std::{collections::VecDeque, ops::Range, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::{
-    StreamExt,
+    StreamExt, TryStreamExt,
     stream::{self, BoxStream},
 };
-use stentor_files::{FRAME_BYTES, Reader, Span};
+use stentor_files::{FRAME_BYTES, Reader};
 use stentor_proto::{reason::Reason, v1::Refusal};
 use tokio::{
-    sync::{Semaphore, mpsc, oneshot},
+    sync::{mpsc, oneshot},
     task::JoinHandle,
     time::{Instant, timeout},
 };
 
 use super::{
     Files,
-    buffers::{User, guarded},
+    buffers::{Lease, User, guarded},
 };
 
-/// How long a download waits for a buffer.
+/// How long a transfer waits for a download's buffer, or for its turn at the store.
 pub(super) const PATIENCE: Duration = Duration::from_secs(20);
-/// How long unsent bytes count against the pool `downloads`. It is below [`PATIENCE`], so paused downloads stop no others.
+/// How long a download's frame counts against the pool `downloads`. It is below [`PATIENCE`], so paused downloads stop no others.
 pub(super) const POOLED: Duration = Duration::from_secs(10);
-const MAX_CHUNK_BYTES: usize = 512 * 1024;
-const READ_AHEAD: usize = 4;
-/// Each read from a bucket is a request, so a long and fast download makes larger ones while memory is plentiful.
+const READ_BYTES: usize = 512 * 1024;
+/// Each read from a bucket is a request, so a fast download makes larger ones while memory is plentiful.
 const LARGE_READ_BYTES: usize = 2 * 1024 * 1024;
-const LARGE_READ_AHEAD: usize = 3;
-/// What a download has sent before its reads become large.
-const LARGE_AFTER_BYTES: u64 = 4 * 1024 * 1024;
-/// Frames that one download holds at most when no spare memory is free.
-const BASE_FRAMES: usize = 2;
-/// A reader that asks for the next chunk within this time is fast.
-const FAST: Duration = Duration::from_millis(100);
-/// After this time without a request, what was read ahead is dropped.
-const PAUSE: Duration = Duration::from_secs(1);
+/// The reads into which the read-ahead is divided. Small pieces need more of them.
+const READS: usize = 3;
+const MAX_READS: usize = 16;
+/// A reader with this window gets whole reads. Socket buffers alone do not take that much.
+const MAX_WINDOW: usize = (READS + 1) * LARGE_READ_BYTES;
+/// The read-ahead is what the reader takes in this time. A reader that needs longer for one frame has paused.
+const HORIZON: Duration = Duration::from_millis(500);
+/// A socket's buffer takes up to this much at once after a pause, however slow its path is.
+const BURST_BYTES: usize = 2 * 1024 * 1024;
 
 type Chunk = Result<Bytes, Refusal>;
-/// A reader's request for the next chunk.
-type Demand = oneshot::Sender<Chunk>;
 
 /// The bytes of `range`, which must lie within the file. The stream ends after an error.
 pub(super) fn read(files: Arc<Files>, user: User, reader: Reader, range: Range<u64>) -> BoxStream<'static, Chunk> {
-    let (demands, demanded) = mpsc::channel(1);
-    let (base, remaining) = (Arc::new(Semaphore::new(BASE_FRAMES)), range.end - range.start);
-    let large_from = if files.store.local_folder().is_some() { u64::MAX } else { range.start + LARGE_AFTER_BYTES };
-    let (ahead, large) = (VecDeque::new(), Bytes::new());
-    let producer =
-        Producer { files, user, reader, range, large, ahead, chunk_bytes: MAX_CHUNK_BYTES, large_from, base };
-    tokio::spawn(producer.run(demanded));
-    let chunks = stream::try_unfold((demands, remaining), |(demands, remaining)| async move {
+    frames(files, user, reader, range).map_ok(|frame| Bytes::copy_from_slice(&frame)).boxed()
+}
+
+/// Like [`read`], for a connection: the next frame comes only after the last one is dropped.
+pub(super) fn frames(files: Arc<Files>, user: User, reader: Reader, range: Range<u64>) -> BoxStream<'static, Chunk> {
+    let ((sender, receiver), remaining) = (mpsc::channel(1), range.end - range.start);
+    let (current, ahead) = (Bytes::new(), VecDeque::new());
+    let producer = Producer { files, user, reader, range, current, current_lease: None, ahead, pace: Pace::START };
+    tokio::spawn(async move {
+        tokio::select! {
+            biased;
+            result = Box::pin(producer.run(&sender)) => {
+                if let Err(refusal) = result {
+                    let _ = sender.send(Err(refusal)).await;
+                }
+            }
+            () = sender.closed() => {}
+        }
+    });
+    let frames = stream::try_unfold((receiver, remaining), |(mut receiver, remaining)| async move {
         if remaining == 0 {
             return Ok(None);
         }
-        let (demand, reply) = oneshot::channel();
-        // If the producer is gone, the demand is dropped and its reply fails.
-        let _ = demands.send(demand).await;
-        let chunk: Bytes = reply.await.map_err(|_| Reason::Internal.refusal())??;
-        let remaining = remaining - chunk.len() as u64;
-        Ok::<_, Refusal>(Some((chunk, (demands, remaining))))
+        let frame: Bytes = receiver.recv().await.ok_or(Reason::Internal)??;
+        let remaining = remaining - frame.len() as u64;
+        Ok::<_, Refusal>(Some((frame, (receiver, remaining))))
     });
-    chunks.boxed()
+    frames.boxed()
+}
+
+/// Estimates a reader's rate. The time that the store takes does not count.
+struct Pace {
+    /// What the reader takes within [`HORIZON`].
+    window: usize,
+    /// What it must still take before its last pause is forgotten.
+    probation: usize,
+}
+
+impl Pace {
+    const START: Self = Self { window: READS * READ_BYTES, probation: 0 };
+
+    fn record(&mut self, bytes: usize, waited: Duration) {
+        let kept = 1.0 - waited.div_duration_f64(HORIZON).min(1.0);
+        self.window = ((self.window as f64 * kept) as usize + bytes).min(MAX_WINDOW);
+        self.probation = if waited >= HORIZON { BURST_BYTES } else { self.probation.saturating_sub(bytes) };
+    }
+
+    fn is_fast(&self) -> bool {
+        self.probation == 0 && self.window >= READ_BYTES
+    }
 }
 
 /// Runs as a task, so that it can drop its buffers while nobody polls the stream.
@@ -73,98 +101,120 @@ struct Producer {
     reader: Reader,
     /// What has not been handed out.
     range: Range<u64>,
-    /// The rest of a large read, from `range.start`.
-    large: Bytes,
+    /// The rest of a read, from `range.start`.
+    current: Bytes,
+    current_lease: Option<Lease>,
     /// The reads that follow it, each with its end.
-    ahead: VecDeque<(u64, JoinHandle<Chunk>)>,
-    chunk_bytes: usize,
-    /// The offset from which reads can be large.
-    large_from: u64,
-    base: Arc<Semaphore>,
+    ahead: VecDeque<(u64, JoinHandle<(Chunk, Lease)>)>,
+    pace: Pace,
 }
 
 impl Producer {
-    async fn run(mut self, mut demands: mpsc::Receiver<Demand>) {
+    async fn run(mut self, frames: &mpsc::Sender<Chunk>) -> Result<(), Refusal> {
+        let frame_bytes = (self.range.end - self.range.start).min(FRAME_BYTES as u64) as usize;
+        let lease = self.files.buffers.downloads.lease(&self.user, frame_bytes, PATIENCE).await?;
+        // The last frame can outlive the stream.
+        let lease = Arc::new(lease.pooled_for(POOLED));
         while !self.range.is_empty() {
-            let began = Instant::now();
-            let demand = match timeout(PAUSE, demands.recv()).await {
-                Ok(demand) => demand,
-                Err(_) => {
-                    self.large = Bytes::new();
-                    self.ahead.clear();
-                    self.chunk_bytes = FRAME_BYTES;
-                    demands.recv().await
-                }
-            };
-            let Some(mut demand) = demand else { return };
-            let chunk = tokio::select! {
-                chunk = self.next(began.elapsed() < FAST) => chunk,
-                () = demand.closed() => return,
-            };
-            self.range.start += chunk.as_ref().map_or(0, |bytes| bytes.len() as u64);
-            let _ = demand.send(chunk);
-        }
-    }
-
-    async fn next(&mut self, is_fast: bool) -> Chunk {
-        if self.large.is_empty() {
-            let bytes = self.next_read(is_fast).await?;
-            if bytes.len() <= MAX_CHUNK_BYTES {
-                return Ok(bytes);
+            let frame = self.next_frame().await?;
+            let (length, began) = (frame.len(), Instant::now());
+            self.range.start += length as u64;
+            let (held, mut dropped) = oneshot::channel::<()>();
+            frames.send(Ok(guarded(frame, (held, lease.clone())))).await.map_err(|_| Reason::Unavailable)?;
+            if timeout(HORIZON, &mut dropped).await.is_err() {
+                (self.current, self.current_lease) = (Bytes::new(), None);
+                self.ahead.clear();
+                let _ = dropped.await;
             }
-            self.large = bytes;
+            self.pace.record(length, began.elapsed());
         }
-        // The connection gets a copy, because a slice would keep the whole read in memory during a pause.
-        let length = self.large.len().min(MAX_CHUNK_BYTES);
-        Ok(match self.files.buffers.spare.try_lease(&self.user, length) {
-            Some(lease) => guarded(Bytes::copy_from_slice(&self.large.split_to(length)), lease),
-            None => self.large.split_to(length),
-        })
+        Ok(())
     }
 
-    async fn next_read(&mut self, is_fast: bool) -> Chunk {
-        let (used, limit) = self.files.buffers.spare.usage();
-        if is_fast && self.range.start >= self.large_from && used <= limit / 2 {
-            self.read_ahead(LARGE_READ_AHEAD, LARGE_READ_BYTES);
-            self.read_ahead(1, self.chunk_bytes);
-        } else {
-            self.read_ahead(if is_fast { READ_AHEAD } else { 1 }, self.chunk_bytes);
+    async fn next_frame(&mut self) -> Chunk {
+        if self.current.is_empty() {
+            self.current_lease = None;
+            self.read_ahead();
+            self.current = match self.ahead.pop_front() {
+                Some((_, read)) => {
+                    let (bytes, lease) = read.await.map_err(|_| Reason::Internal)?;
+                    self.current_lease = Some(lease);
+                    bytes?
+                }
+                None => self.read_frame().await?,
+            };
+            // This saves copies and wake-ups. The connection keeps the read during a pause, so it needs a lease outside `spare`.
+            if self.pace.window == MAX_WINDOW
+                && let Some(lease) = self.files.buffers.downloads.try_lease_extra(&self.user, self.current.len())
+            {
+                return Ok(guarded(std::mem::take(&mut self.current), lease));
+            }
         }
-        if is_fast {
-            self.chunk_bytes = (2 * self.chunk_bytes).min(MAX_CHUNK_BYTES);
-        }
-        let (_, read) = match self.ahead.pop_front() {
-            Some(read) => read,
-            None => self.read_frame().await?,
-        };
-        read.await.map_err(|_| Reason::Internal.refusal())?
+        // A slice would keep the whole read in memory during a pause. An empty slice keeps nothing.
+        let frame = Bytes::copy_from_slice(&self.current[..self.current.len().min(FRAME_BYTES)]);
+        self.current = self.current.slice(frame.len()..);
+        Ok(frame)
     }
 
-    /// Starts reads with spare memory until `count` are under way.
-    fn read_ahead(&mut self, count: usize, max_bytes: usize) {
-        while self.ahead.len() < count {
+    /// Starts reads until they fill the window, as far as memory is free.
+    fn read_ahead(&mut self) {
+        let (buffers, is_fast) = (&self.files.buffers, self.pace.is_fast());
+        let (used, limit) = buffers.spare.usage();
+        let is_large = is_fast && used <= limit / 2 && self.files.store.local_folder().is_none();
+        let window = self.pace.window.min(READS * if is_large { LARGE_READ_BYTES } else { READ_BYTES });
+        let mut read_bytes = window / READS;
+        while self.ahead.len() < MAX_READS && read_bytes >= FRAME_BYTES {
             let start = self.ahead.back().map_or(self.range.start, |(end, _)| *end);
-            let Some(span) = self.reader.span(start..self.range.end, max_bytes) else { return };
-            let Some(lease) = self.files.buffers.spare.try_lease(&self.user, span.buffer_bytes()) else { return };
-            let read = self.start(span, lease);
-            self.ahead.push_back(read);
+            let span = self.reader.span(start..self.range.end, read_bytes);
+            let Some(span) = span.filter(|span| span.end() - self.range.start <= window as u64) else { return };
+            let lease = match is_fast {
+                true => buffers.spare.try_lease(&self.user, span.buffer_bytes()),
+                false => buffers.downloads.try_lease_extra(&self.user, span.buffer_bytes()),
+            };
+            let Some(lease) = lease else {
+                read_bytes = if self.ahead.is_empty() { read_bytes / 2 } else { 0 };
+                continue;
+            };
+            let (files, reader, end) = (self.files.clone(), self.reader.clone(), span.end());
+            let read = async move {
+                let bytes = reader.read_span(&span).await;
+                (bytes.map_err(|error| files.refusal(error)), lease)
+            };
+            self.ahead.push_back((end, tokio::spawn(read)));
         }
     }
 
-    /// Waits for the memory of one frame, and starts its read.
-    async fn read_frame(&self) -> Result<(u64, JoinHandle<Chunk>), Refusal> {
+    async fn read_frame(&self) -> Chunk {
         let span = self.reader.span(self.range.clone(), FRAME_BYTES).ok_or(Reason::Internal)?;
-        let turn = self.base.clone().acquire_owned().await.map_err(|_| Reason::Internal.refusal())?;
-        let lease = self.files.buffers.downloads.lease(&self.user, span.buffer_bytes(), PATIENCE).await?;
-        Ok(self.start(span, (turn, lease.pooled_for(POOLED))))
+        let _turn = self.files.small_requests.acquire_within(&self.user.0, 1, PATIENCE).await?;
+        self.reader.read_span(&span).await.map_err(|error| self.files.refusal(error))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_read_ahead_follows_the_readers_rate() {
+        for (frame_ms, frames, is_fast) in [(250, 2, false), (100, 5, false), (10, 50, true)] {
+            let mut pace = Pace::START;
+            (0..999).for_each(|_| pace.record(FRAME_BYTES, Duration::from_millis(frame_ms)));
+            assert!(pace.window.abs_diff(frames * FRAME_BYTES) < 999 && pace.is_fast() == is_fast, "{frame_ms}");
+        }
     }
 
-    fn start(&self, span: Span, guard: impl Send + 'static) -> (u64, JoinHandle<Chunk>) {
-        let (files, reader, end) = (self.files.clone(), self.reader.clone(), span.end());
-        let read = async move {
-            let bytes = reader.read_span(&span).await;
-            bytes.map(|bytes| guarded(bytes, guard)).map_err(|error| files.refusal(error))
-        };
-        (end, tokio::spawn(read))
+    #[test]
+    fn a_burst_into_a_socket_buffer_is_not_fast() {
+        let mut pace = Pace::START;
+        pace.record(FRAME_BYTES, HORIZON);
+        assert_eq!(pace.window, FRAME_BYTES);
+        for _ in 0..BURST_BYTES / FRAME_BYTES {
+            assert!(!pace.is_fast());
+            pace.record(FRAME_BYTES, Duration::ZERO);
+        }
+        assert!(pace.is_fast() && pace.window < MAX_WINDOW);
+        (0..200).for_each(|_| pace.record(FRAME_BYTES, Duration::from_millis(1)));
+        assert_eq!(pace.window, MAX_WINDOW);
     }
 }

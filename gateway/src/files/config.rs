@@ -42,7 +42,7 @@ impl Default for FilesConfig {
         Self {
             store: String::new(),
             max_bytes: 4 << 30,
-            buffer_bytes: 40 * MIB,
+            buffer_bytes: 192 * MIB,
             max_pixels,
             keep_deleted: "7d".into(),
             take_over_from: None,

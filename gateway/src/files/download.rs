@@ -180,7 +180,7 @@ async fn content(
     let range = part.unwrap_or(0..size);
     let length = range.end - range.start;
     if context.head.method == Method::GET {
-        let mut rest = chunks::read(files.clone(), user, reader, range);
+        let mut rest = chunks::frames(files.clone(), user, reader, range);
         // A failure of the first read still gets its status.
         let first = rest.try_next().await?;
         let sent = files.metrics.downloaded_bytes.clone();

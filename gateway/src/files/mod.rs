@@ -50,6 +50,9 @@ const GRANT_CHECKS: QueueLimits =
 /// Copies that run at a time. Each has several requests to the store in flight.
 const COPIES: QueueLimits =
     QueueLimits { capacity: 20, per_app: 16, per_user: 4, waiting: 1_024, waiting_per_user: 128 };
+/// Requests to the store of transfers without spare memory. Each takes a connection or a thread, with its own buffers.
+const SMALL_REQUESTS: QueueLimits =
+    QueueLimits { capacity: 72, per_app: 64, per_user: 16, waiting: 16_384, waiting_per_user: 2_048 };
 
 /// What a gateway with a store has.
 pub(crate) struct Files {
@@ -60,6 +63,7 @@ pub(crate) struct Files {
     completions: Completions,
     grant_checks: WorkQueue,
     copies: WorkQueue,
+    small_requests: WorkQueue,
     metrics: Arc<Metrics>,
     /// When a failure and when damage were last logged.
     logged: Mutex<[Option<Instant>; 2]>,
@@ -78,6 +82,7 @@ impl Files {
             completions: Completions::default(),
             grant_checks: WorkQueue::new("downloads", GRANT_CHECKS),
             copies: WorkQueue::new("copies", COPIES),
+            small_requests: WorkQueue::new("transfers", SMALL_REQUESTS),
             metrics,
             logged: Mutex::default(),
         };

@@ -5,7 +5,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use http::{Method, StatusCode};
 use stentor_engine::rate::{Cost, Meter};
-use stentor_files::Chain;
+use stentor_files::{Chain, FRAME_BYTES, inspect::takes_thumbnail};
 use stentor_proto::{
     reason::Reason,
     text::quoted,
@@ -196,10 +196,13 @@ pub(super) async fn set_poster(context: &Context, target: &Target, mut body: Req
     let length = content_length(context).map_or(MAX_POSTER_BYTES, |it| usize::try_from(it).unwrap_or(usize::MAX));
     let check = |bytes| Reason::FileTooLarge.at_most("thumbnail", bytes, MAX_POSTER_BYTES, "bytes");
     check(length)?;
-    let _lease = files.buffers.uploads.lease(&(&claims).into(), length, PATIENCE).await?;
-    let mut picture = Vec::with_capacity(length);
+    let (mut picture, mut leases) = (Vec::new(), Vec::new());
     while let Some(chunk) = body.chunk().await? {
         check(picture.len() + chunk.len())?;
+        while leases.len() * FRAME_BYTES < picture.len() + chunk.len() {
+            leases.push(files.buffers.uploads.lease(&(&claims).into(), FRAME_BYTES, PATIENCE).await?);
+        }
+        picture.reserve_exact(leases.len() * FRAME_BYTES - picture.len());
         picture.extend_from_slice(&chunk);
     }
     let preview = files.inspector.preview(&stentor_api::queue_owner(&claims), picture.into()).await?;

@@ -43,9 +43,10 @@ fn ranges_and_validators_work(setup: &Setup, path: &str, bytes: &[u8]) {
 fn stalled_downloads_of_one_user_leave_room_for_others(setup: &Setup, path: &str, bytes: &[u8]) {
     let held = |pool: &str| setup.metric("gateway-1", &format!("file_buffer_bytes{{pool=\"{pool}\"}}"));
     let stalled: Vec<_> = (0..48).map(|_| setup.ann.begin("GET", path, &[])).collect();
-    wait_until("the user has taken a whole share", || held("downloads") >= 2 * MIB);
+    stalled.iter().for_each(|stream| assert_eq!(stream.peek(&mut [0]).unwrap(), 1));
+    wait_until("each holds one frame", || held("downloads") <= 48 * 64 * 1024 && held("spare") == 0);
     assert!(setup.user("bob", "gateway-1").get(path, &[]).expect(200).body == bytes);
-    wait_until("only that share is held", || held("downloads") <= 2 * MIB && held("spare") <= 8 * MIB);
+    assert!(super::wire::Message::read(&stalled[0]).body == bytes, "a paused download continues");
     drop(stalled);
     wait_until("all buffers are free", || held("downloads") + held("spare") == 0);
 }

@@ -127,12 +127,18 @@ fn stalled_uploads_of_one_user_leave_room_for_others(setup: &Setup) {
         let held = || setup.metric("gateway-1", "file_buffer_bytes{pool=\"uploads\"}");
         wait_until("the buffers are as expected", || held() == bytes);
     };
-    let stalled: Vec<_> = (0..16).map(|_| ann.begin_patch(&ann.create(MIB, &[]), MIB, b"x")).collect();
-    wait_for(4 * MIB);
-    let path = ann.create(1, &[]);
-    assert_eq!(ann.patch(&path, 0, b"x").outcome(), (503, "OVERLOADED"));
+    let stalled: Vec<_> = (0..20).map(|_| ann.begin_patch(&ann.create(4_000 * MIB, &[]), MIB, b"x")).collect();
+    wait_for(20 * 64 * 1024);
+    ann.upload(b"x", &[]);
     bob.upload(&content(MIB), &[]);
     drop(stalled);
     wait_for(0);
-    ann.patch(&path, 0, b"x").expect(204);
+
+    let (bytes, path) = (content(7 * MIB), ann.create(7 * MIB, &[]));
+    let mut paused = ann.begin_patch(&path, 7 * MIB, &bytes[..6 * MIB]);
+    let spare = || setup.metric("gateway-1", "file_buffer_bytes{pool=\"spare\"}");
+    wait_until("a paused upload returns its spare memory", || ann.offset(&path) > 3 * MIB && spare() == 0);
+    paused.write_all(&bytes[6 * MIB..]).unwrap();
+    Message::read(&paused).expect(204);
+    assert!(ann.get(&path, &[]).body == bytes);
 }
