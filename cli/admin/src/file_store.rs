@@ -46,7 +46,8 @@ fn variables(all: Vec<(String, String)>) -> Vec<(String, String)> {
     // Kubernetes gives a Service's address such names too.
     let own: Vec<_> =
         own.filter(|(name, _)| ["AWS_", "AZURE_", "GOOGLE_"].iter().any(|it| name.starts_with(it))).collect();
-    if own.is_empty() { all } else { own }
+    // Profiles are in the home folder.
+    if own.is_empty() { all } else { all.into_iter().filter(|(name, _)| name == "HOME").chain(own).collect() }
 }
 
 #[cfg(test)]
@@ -56,8 +57,8 @@ mod tests {
     #[test]
     fn the_stores_own_variables_replace_all_others() {
         let named = |names: &[&str]| names.iter().map(|&name| (name.to_owned(), String::new())).collect::<Vec<_>>();
-        let both = named(&["AWS_ENDPOINT_URL", "STENTOR_FILES_AWS_REGION"]);
-        assert_eq!(variables(both), named(&["AWS_REGION"]));
+        let both = named(&["HOME", "AWS_ENDPOINT_URL", "STENTOR_FILES_AWS_REGION"]);
+        assert_eq!(variables(both), named(&["HOME", "AWS_REGION"]));
         let shared = named(&["AWS_REGION", "STENTOR_FILES_PORT"]);
         assert_eq!(variables(shared.clone()), shared);
     }

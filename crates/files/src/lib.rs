@@ -13,6 +13,7 @@
 #![forbid(unsafe_code)]
 
 mod chain;
+mod credentials;
 mod crypto;
 mod identity;
 pub mod inspect;

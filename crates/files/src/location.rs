@@ -3,18 +3,20 @@
 use std::{
     path::{PathBuf, absolute},
     sync::Arc,
+    time::Duration,
 };
 
 use object_store::{
-    ObjectStore, ObjectStoreScheme, RetryConfig, aws::AmazonS3Builder, azure::MicrosoftAzureBuilder,
+    ClientOptions, ObjectStore, ObjectStoreScheme, RetryConfig, aws::AmazonS3Builder, azure::MicrosoftAzureBuilder,
     gcp::GoogleCloudStorageBuilder, local::LocalFileSystem, path::Path,
 };
 use url::Url;
 
-use crate::StoreError;
+use crate::{StoreError, credentials::Variables};
 
-/// The prefixes of the environment variables that configure object stores.
-const VARIABLES: [&str; 3] = ["AWS_", "AZURE_", "GOOGLE_"];
+/// A balancer can drop connections silently, and each then costs one request its timeout. This bounds how long they are used.
+const POOL_IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_IDLE_CONNECTIONS: usize = 64;
 
 /// A folder, or a prefix in a bucket.
 #[derive(Debug, Clone)]
@@ -50,10 +52,16 @@ impl Location {
             }
         };
         let (scheme, prefix) = ObjectStoreScheme::parse(&url).map_err(|error| bad(&error))?;
+        let mut variables = Variables::new(variables);
+        let mut options = ClientOptions::new()
+            .with_pool_idle_timeout(POOL_IDLE_TIMEOUT)
+            .with_pool_max_idle_per_host(MAX_IDLE_CONNECTIONS);
         macro_rules! client {
             ($builder:ty) => {{
-                let mut builder = <$builder>::new().with_url(url.as_str()).with_retry(retry);
-                for (name, value) in options(variables) {
+                let mut builder =
+                    <$builder>::new().with_url(url.as_str()).with_retry(retry).with_client_options(options);
+                variables.log_warnings();
+                for (name, value) in variables.options() {
                     if let Ok(key) = name.to_ascii_lowercase().parse() {
                         builder = builder.with_config(key, value);
                     }
@@ -63,24 +71,24 @@ impl Location {
         }
         let objects: Arc<dyn ObjectStore> = match scheme {
             ObjectStoreScheme::Local => Arc::new(LocalFileSystem::new().with_fsync(true)),
-            ObjectStoreScheme::AmazonS3 => client!(AmazonS3Builder),
+            ObjectStoreScheme::AmazonS3 => {
+                variables.resolve_aws().map_err(|why| bad(&why))?;
+                for authority in variables.aws_authorities() {
+                    options = options.with_root_certificate(authority);
+                }
+                client!(AmazonS3Builder)
+            }
             ObjectStoreScheme::GoogleCloudStorage => client!(GoogleCloudStorageBuilder),
-            ObjectStoreScheme::MicrosoftAzure => client!(MicrosoftAzureBuilder),
+            ObjectStoreScheme::MicrosoftAzure => {
+                let account = url.host_str().and_then(|host| host.split_once('.')).map(|(account, _)| account);
+                variables.resolve_azure(account).map_err(|why| bad(&why))?;
+                client!(MicrosoftAzureBuilder)
+            }
             _ => return Err(bad(&"expected a folder, or a URL with s3://, gs:// or az://")),
         };
         let folder = (url.scheme() == "file").then(|| url.to_file_path().ok()).flatten();
         Ok(Self { objects, prefix, folder })
     }
-}
-
-/// The variables of object stores. An `http://` endpoint is taken as the permission to use plain HTTP.
-fn options(variables: impl Iterator<Item = (String, String)>) -> Vec<(String, String)> {
-    let mut options: Vec<_> =
-        variables.filter(|(name, _)| VARIABLES.iter().any(|start| name.starts_with(start))).collect();
-    if options.iter().any(|(name, value)| name.starts_with("AWS_ENDPOINT_URL") && value.starts_with("http://")) {
-        options.push(("AWS_ALLOW_HTTP".into(), "true".into()));
-    }
-    options
 }
 
 #[cfg(test)]
@@ -96,16 +104,5 @@ mod tests {
         }
         let folder = Location::open("/a/b/../c d", std::iter::empty(), RetryConfig::default()).unwrap().folder;
         assert_eq!(folder, Some("/a/c d".into()));
-    }
-
-    #[test]
-    fn only_variables_of_stores_are_read() {
-        let of = |vars: &[(&str, &str)]| {
-            let vars = vars.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-            options(vars).into_iter().map(|(name, _)| name).collect::<Vec<_>>()
-        };
-        assert_eq!(of(&[("TOKEN", "x"), ("AWS_REGION", "y")]), ["AWS_REGION"]);
-        assert_eq!(of(&[("AWS_ENDPOINT_URL", "http://a:1")]), ["AWS_ENDPOINT_URL", "AWS_ALLOW_HTTP"]);
-        assert_eq!(of(&[("AWS_ENDPOINT_URL", "https://a:1")]), ["AWS_ENDPOINT_URL"]);
     }
 }
