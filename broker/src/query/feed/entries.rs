@@ -75,7 +75,8 @@ impl Source {
 /// Reads the heads of all conversations together.
 async fn sources(cx: Context<'_>, spans: &[Span]) -> Result<BTreeMap<Bytes, Source>, NotRead> {
     let mut all = Vec::new();
-    for name in spans.iter().map(|span| &span.conversation).collect::<BTreeSet<_>>() {
+    for name in spans.iter().filter(|span| span.user.is_empty()).map(|span| &span.conversation).collect::<BTreeSet<_>>()
+    {
         let id = ConversationId::check(name).map_err(|_| Reason::Damaged)?;
         let entity = Entity::conversation(&cx.lookup.app, id);
         all.push((name.clone(), Source { id: id.into(), entity, head: None, records: VecDeque::new(), next_seq: 0 }));
@@ -104,6 +105,10 @@ pub(super) async fn items(cx: Context<'_>, spans: &[Span], read: &FeedRead) -> R
     let max_bytes = if read.max_bytes == 0 { limits::PAGE_BYTES } else { MAX_BYTES.min(read.max_bytes as usize) };
     let (mut sources, mut items, mut bytes) = (sources(cx, spans).await?, Vec::new(), 0);
     for (span, run_end) in spans.iter().zip(run_ends(spans)) {
+        if !span.user.is_empty() {
+            items.push(FeedItem { position: span.start + 1, entry: Some(user_entry(span)) });
+            continue;
+        }
         let source = sources.get_mut(&span.conversation).ok_or(Reason::Internal)?;
         for (seq, position) in (span.from_seq..).zip(span.start + 1..=span.start + span.entries()) {
             if bytes >= max_bytes {
@@ -138,6 +143,19 @@ pub(super) async fn items(cx: Context<'_>, spans: &[Span], read: &FeedRead) -> R
         }
     }
     Ok(items)
+}
+
+/// Its conversation can be in another shard.
+fn user_entry(span: &Span) -> FeedEntry {
+    let text = |id: &Bytes| String::from_utf8_lossy(id).into_owned();
+    FeedEntry {
+        conversation: text(&span.conversation),
+        from_seq: span.from_seq,
+        to_seq: span.to_seq,
+        time_ms: span.time_ms,
+        event: Some(Event { sender: text(&span.user), relation: span.relation.into(), ..Event::default() }),
+        ..FeedEntry::default()
+    }
 }
 
 fn event(cx: Context<'_>, conversation: &str, record: Bytes, with_content: bool) -> Result<Event, NotRead> {

@@ -8,6 +8,7 @@ use std::ops::Range;
 
 use stentor_engine::{
     feed::{self, Keys, Span, split},
+    push,
     rows::Row,
 };
 use stentor_proto::{
@@ -96,13 +97,20 @@ impl<'a> Feed<'a> {
         Ok(Pages { rows, first, end: is_all.then_some(self.head) })
     }
 
-    fn select(&self, pages: &Pages, after: u64, max: u64) -> Result<split::Selection, NotRead> {
-        Ok(split::select(&pages.rows, (self.app.as_str(), &self.slots), after, max).ok_or(Reason::Damaged)?)
+    fn select(&self, consumer: &str, pages: &Pages, after: u64, max: u64) -> Result<split::Selection, NotRead> {
+        Ok(split::select(&pages.rows, (self.app.as_str(), &self.slots), after, max, consumer == push::CONSUMER)
+            .ok_or(Reason::Damaged)?)
     }
 
     /// Up to `max` entries of this shard's conversations, and the position after them. It reads [`PAGES`] pages at most, so
     /// the position can move without entries.
-    async fn spans(&self, router: &dyn Router, after: u64, max: u64) -> Result<(Vec<Span>, u64), NotRead> {
+    async fn spans(
+        &self,
+        router: &dyn Router,
+        consumer: &str,
+        after: u64,
+        max: u64,
+    ) -> Result<(Vec<Span>, u64), NotRead> {
         if after > self.head {
             let expected = format!("at most the feed's head, {}", self.head);
             return Err(Reason::CursorBeyondHead.invalid("after", after, expected).into());
@@ -116,7 +124,7 @@ impl<'a> Feed<'a> {
             let problem = format!("entries after position {after} have expired{}", since.unwrap_or_default());
             return Err(Reason::FeedExpired.with(problem).into());
         }
-        let selection = self.select(&pages, after, max)?;
+        let selection = self.select(consumer, &pages, after, max)?;
         let next = pages.end.filter(|_| split::is_exhausted(&selection, &pages.rows)).unwrap_or(selection.next);
         Ok((selection.spans, next))
     }
@@ -143,7 +151,7 @@ impl<'a> Feed<'a> {
             if pages.first > after {
                 (consumer.first, after) = (pages.first, pages.first);
             }
-            let selection = self.select(&pages, after, u64::MAX)?;
+            let selection = self.select(&consumer.name, &pages, after, u64::MAX)?;
             own += selection.spans.iter().map(Span::entries).sum::<u64>();
             own_ms = own_ms.or(selection.spans.first().map(|span| span.time_ms));
             after = pages.end.unwrap_or(selection.next).max(after);
@@ -220,7 +228,7 @@ impl Query for FeedRead {
             seq_floor: feed.floor,
         };
         if self.max_entries > 0 {
-            let (spans, next) = feed.spans(cx.router, batch.next, self.max_entries.min(MAX_ITEMS).into()).await?;
+            let (spans, next) = feed.spans(cx.router, name, batch.next, self.max_entries.min(MAX_ITEMS).into()).await?;
             batch.items = entries::items(cx, &spans, self).await?;
             let is_complete = batch.items.len() as u64 == spans.iter().map(Span::entries).sum::<u64>();
             batch.next = if is_complete { next } else { batch.items.last().map_or(batch.next, |it| it.position) };

@@ -3,7 +3,7 @@
 use stentor_proto::{
     Bytes, DecodeError, Message,
     internal::{FeedPageRow, FeedRef},
-    v1::FeedEntryKind,
+    v1::{FeedEntryKind, Relation},
 };
 
 /// Consecutive entries of one conversation that one command has added.
@@ -21,6 +21,10 @@ pub struct Span {
     pub to_seq: u64,
     /// The display time of the command.
     pub time_ms: u64,
+    /// Empty, except in a user entry; see [`FeedRef::user`].
+    pub user: Bytes,
+    /// What that user has done.
+    pub relation: Relation,
 }
 
 impl Span {
@@ -63,6 +67,8 @@ pub fn spans(page: &FeedPageRow, after: u64) -> impl Iterator<Item = Result<Span
                     from_seq: found.seq.saturating_add(skipped),
                     to_seq: found.seq.saturating_add(found.more),
                     time_ms: first_ms.wrapping_add_signed(found.after_ms),
+                    relation: found.relation(),
+                    user: found.user,
                     conversation: found.conversation,
                 }));
             }

@@ -69,12 +69,20 @@ pub struct Selection {
     pub foreign: u64,
 }
 
-/// Selects the first `max` entries after a position that belong to these slots. `None` if a page is damaged.
-pub fn select(pages: &[FeedPageRow], (app, slots): (&str, &Range<u16>), after: u64, max: u64) -> Option<Selection> {
+/// Selects the first `max` entries after a position that belong to these slots. `None` if a page is damaged. User
+/// entries count as foreign, unless `with_users` is set.
+pub fn select(
+    pages: &[FeedPageRow],
+    (app, slots): (&str, &Range<u16>),
+    after: u64,
+    max: u64,
+    with_users: bool,
+) -> Option<Selection> {
     let (mut selection, mut left) = (Selection { next: after, ..Selection::default() }, max);
     for span in pages.iter().flat_map(|page| super::spans(page, after)) {
         let mut span = span.ok()?;
-        if !is_own(slots, app, &span.conversation) {
+        let owner = if span.user.is_empty() { Some(&span.conversation) } else { with_users.then_some(&span.user) };
+        if !owner.is_some_and(|owner| is_own(slots, app, owner)) {
             selection.foreign += span.entries();
             selection.next = span.start + span.entries();
             continue;

@@ -1,6 +1,7 @@
 //! Tests the feed's rows through `apply`. The model in `raft-store/tests/operations/feed.rs` covers all operations.
 
 mod splits;
+mod users;
 
 use bytes::Bytes;
 use stentor_proto::{

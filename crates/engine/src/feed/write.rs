@@ -1,21 +1,23 @@
 //! Adds what a command has changed in its conversation to the app's feed. The feed's head is read before the operation and
 //! written after it, so no operation can miss a row because of the feed.
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use stentor_proto::{
     Message,
-    internal::{FeedPageRow, FeedRef, FeedRow},
-    v1::FeedEntryKind,
+    internal::{FeedPageRow, FeedRef, FeedRow, PushTokensRow},
+    v1::{FeedEntryKind, Relation},
 };
 
 use super::{Changed, Keys, SINCE, end, page, turn_page};
 use crate::{
     apply::{ApplyError, Txn},
     effect::Effect,
-    key::RowKey,
+    key::{Entity, RowKey},
     operation::Scope,
     rows::Rows,
+    rules::LEVEL_6,
     state,
+    user::push::tokens_key,
 };
 
 /// A page is closed at this size. Frozen.
@@ -28,6 +30,7 @@ pub(crate) struct Pending {
     head: RowKey,
     /// Kind, first seq and last seq.
     changes: Vec<(FeedEntryKind, u64, u64)>,
+    user_entries: Vec<FeedRef>,
 }
 
 impl<R: Rows> Txn<'_, R> {
@@ -36,10 +39,37 @@ impl<R: Rows> Txn<'_, R> {
         if scope == Scope::Conversation && self.ctx.level >= SINCE {
             let head = RowKey::feed(self.rows.first_slot(), self.app());
             if state::read::<FeedRow>(self.rows, &head)?.is_some_and(|feed| feed.on) {
-                self.feed = Some(Pending { head, changes: Vec::new() });
+                self.feed = Some(Pending { head, changes: Vec::new(), user_entries: Vec::new() });
             }
         }
         Ok(())
+    }
+
+    /// The same for a user's operation. Only users with a push token get entries.
+    pub(crate) fn begin_user_feed(&mut self, user: &Entity) -> Result<(), ApplyError> {
+        if self.ctx.level >= LEVEL_6 {
+            self.begin_feed(Scope::Conversation)?;
+        }
+        if self.feed.is_some()
+            && state::read::<PushTokensRow>(self.rows, &tokens_key(user))?
+                .is_none_or(|row| row.registrations.is_empty())
+        {
+            self.feed = None;
+        }
+        Ok(())
+    }
+
+    /// Records a user entry about the seqs `from..=to`; see [`FeedRef::user`].
+    pub(crate) fn record_user(&mut self, conversation: &Bytes, relation: Relation, (from, to): (u64, u64)) {
+        let Some(pending) = &mut self.feed else { return };
+        pending.user_entries.push(FeedRef {
+            conversation: conversation.clone(),
+            user: self.command.target.clone(),
+            relation: relation.into(),
+            seq: from,
+            more: to.saturating_sub(from),
+            ..FeedRef::default()
+        });
     }
 
     /// Records a change of the seqs `from..=to`, unless that range is empty. It joins a change that it continues.
@@ -63,20 +93,25 @@ impl<R: Rows> Txn<'_, R> {
 
     /// Writes the recorded changes into the open page.
     pub(crate) fn end_feed(&mut self) -> Result<(), ApplyError> {
-        let Some(Pending { head, changes }) = self.feed.take().filter(|it| !it.changes.is_empty()) else {
-            return Ok(());
-        };
+        let pending = self.feed.take().filter(|it| !it.changes.is_empty() || !it.user_entries.is_empty());
+        let Some(Pending { head, changes, user_entries }) = pending else { return Ok(()) };
+        let command = self.command;
+        let changes = changes.into_iter().map(|(kind, from, to)| FeedRef {
+            conversation: command.target.clone(),
+            kind: kind as i32,
+            seq: from,
+            more: to - from,
+            ..FeedRef::default()
+        });
         let (floor, first_slot, now_ms) = (self.seq_floor(), self.rows.first_slot(), self.ctx.shown().0);
         let (feed, mut closed) = (state::change::<FeedRow>(self.rows, &head)?, Vec::new());
-        for (kind, from, to) in changes {
+        for added in changes.chain(user_entries) {
             let open = feed.open.get_or_insert_default();
             let is_old = open.entries > 0 && now_ms >= open.first_ms.saturating_add(PAGE_MS);
             if open.refs.len() >= PAGE_BYTES || is_old || end(open) < floor {
                 let start = end(open).max(floor);
                 closed.extend(Some(turn_page(feed, start)).filter(|page| page.entries > 0));
             }
-            let conversation = self.command.target.clone();
-            let added = FeedRef { conversation, kind: kind as i32, seq: from, more: to - from, after_ms: 0 };
             push(feed.open.get_or_insert_default(), added, now_ms);
         }
         let change = Changed::Appended { head: super::head(feed, floor) };

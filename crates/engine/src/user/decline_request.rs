@@ -4,6 +4,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, UserId},
     internal::{Command, DeclineRequest, UserConversationRow, UserRow, ViewRow, command::Op},
     reason::Reason,
+    v1::Relation,
 };
 
 use super::{conversation_key, user_key};
@@ -73,7 +74,9 @@ impl Operation for DeclineRequest {
         if !row.view.as_ref().is_some_and(|view| view.request) {
             return Err(Reason::UnknownRequest.into());
         }
+        txn.begin_user_feed(&entity)?;
         if decline(txn, &mut user, key, row) {
+            txn.record_user(&self.conversation, Relation::Unspecified, (0, 0));
             txn.rows.put(user_key, user.into());
         }
         Ok(Outcome::Done)

@@ -1,14 +1,15 @@
 //! Advances a device's delivered cursors and its user's read cursors. Superseded sessions are refused.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use stentor_proto::{
     ids::{AppId, ConversationId, DeviceId, Seq, SessionNo, UserId},
     internal::{Command, CursorMove, CursorRow, DeviceRow, MoveCursors, UserRow, command::Op},
     reason::Reason,
+    v1::Relation,
 };
 
-use super::{device_key, read_key, set_view, user_key};
+use super::{conversation_key, device_key, read_key, set_view, user_key};
 use crate::{
     apply::Txn,
     command::{self, bytes},
@@ -104,6 +105,7 @@ impl Operation for MoveCursors {
             }
             return Err(Reason::TooManyConversations.into());
         }
+        record_reads(txn, &entity, &self.read, &marked)?;
         let now_ms = txn.ctx.stamp.0;
         if txn.ctx.level >= LEVEL_4 && now_ms >= used_ms.saturating_add(txn.rules().device_used_step_ms) {
             state::change::<DeviceRow>(txn.rows, &device_key)?.used_ms = now_ms;
@@ -124,6 +126,31 @@ impl Operation for MoveCursors {
         }
         Ok(Outcome::Done)
     }
+}
+
+/// Tells the push consumer of the cursors that will move, and of the unread marks that will end.
+fn record_reads<R: Rows>(
+    txn: &mut Txn<'_, R>,
+    user: &Entity,
+    read: &[CursorMove],
+    marked: &BTreeSet<RowKey>,
+) -> Result<(), Stop> {
+    if !read.is_empty() {
+        txn.begin_user_feed(user)?;
+    }
+    if txn.feed.is_none() {
+        return Ok(());
+    }
+    for CursorMove { conversation, seq } in read {
+        let id = command::text(conversation);
+        let before = state::read::<CursorRow>(txn.rows, &read_key(user, id))?.map_or(0, |row| row.seq);
+        if marked.contains(&conversation_key(user, id)) {
+            txn.record_user(conversation, Relation::Unspecified, (0, 0));
+        } else if *seq > before {
+            txn.record_user(conversation, Relation::Opened, (before + 1, *seq));
+        }
+    }
+    Ok(())
 }
 
 /// The cursor rows that a command names, each with the seq that it asks for.

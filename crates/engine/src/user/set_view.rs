@@ -7,7 +7,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, UserId},
     internal::{Command, DraftRow, MoveCursors, OwnMarks, SetView, UserConversationRow, UserRow, ViewRow, command::Op},
     reason::Reason,
-    v1::ConversationView,
+    v1::{ConversationView, Relation},
 };
 
 use super::{conversation_key, draft_key, user_key};
@@ -103,6 +103,12 @@ impl Operation for SetView {
         if view == before && !has_new_words {
             return Ok(Outcome::Done);
         }
+        txn.begin_user_feed(&entity)?;
+        if self.deleted_seq > 0 {
+            txn.record_user(&self.conversation, Relation::Deleted, (self.deleted_seq, self.deleted_seq));
+        } else if self.cleared_seq > 0 || badge_inputs(&view) != badge_inputs(&before) {
+            txn.record_user(&self.conversation, Relation::Unspecified, (0, 0));
+        }
         // From here on nothing is read.
         if replaces_draft {
             txn.rows.scrub_replaced(&entity);
@@ -122,6 +128,11 @@ impl Operation for SetView {
     fn body_crc(&self) -> u32 {
         self.draft.as_ref().map_or(0, |draft| crc_of(draft))
     }
+}
+
+/// The parts of a view that decide whether its conversation counts in the unread total.
+fn badge_inputs(view: &ViewRow) -> (bool, bool, u64, u64) {
+    (view.archived, view.unread, view.muted_until_ms, view.hidden_seq)
 }
 
 fn changed(before: &ViewRow, set: &SetView) -> ViewRow {

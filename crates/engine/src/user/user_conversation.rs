@@ -5,6 +5,7 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, Seq, UserId},
     internal::{Command, UserConversation, UserConversationRow, UserLimitsRow, UserRow, command::Op},
     reason::Reason,
+    v1::Relation,
 };
 
 use super::{adder, block, conversation_key, draft_key, limits_key, user_key};
@@ -94,6 +95,10 @@ impl Operation for UserConversation {
                 txn.rows.put(user_key, UserRow { conversations, ..user }.into());
             }
             return Ok(Outcome::Done);
+        }
+        if was_in {
+            txn.begin_user_feed(&entity)?;
+            txn.record_user(&self.conversation, Relation::Unspecified, (0, 0));
         }
         if is_in {
             block::begin(txn, &entity, &mut user, command::text(&self.conversation))?;

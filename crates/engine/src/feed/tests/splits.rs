@@ -79,7 +79,7 @@ fn each_entry_is_selected_by_one_half_and_the_other_passes_it() {
     shard.send(2, 0);
     let (pages, tea) = (Vec::from_iter(shard.feed().open), Slot::of("app", "tea").0);
     let read = |slots: std::ops::Range<u16>, after, max| {
-        let selection = select(&pages, ("app", &slots), after, max).unwrap();
+        let selection = select(&pages, ("app", &slots), after, max, false).unwrap();
         let spans: Vec<_> = selection.spans.iter().map(|span| (span.start, span.entries())).collect();
         (spans, selection.next, selection.foreign, is_exhausted(&selection, &pages))
     };
