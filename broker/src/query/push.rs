@@ -90,8 +90,7 @@ async fn scan(
         let rows = cx.hosted.reader.scan(of.as_bytes(), after.as_ref(), SCAN_ROWS).await?;
         page.next = rows.get(SCAN_ROWS - 1).map(|(key, _)| sub(key)).transpose()?.unwrap_or_default();
         for (key, row) in rows {
-            let unread = reader(query, sub(&key)?, row, may_answer)
-                .filter(|it| (query.min_read..query.upto_seq).contains(&it.read));
+            let unread = reader(query, sub(&key)?, row, may_answer).filter(|it| it.read < query.upto_seq);
             bytes += unread.as_ref().map_or(0, Message::encoded_len);
             page.readers.extend(unread);
         }
@@ -203,7 +202,10 @@ impl Query for PushAttemptsRequest {
 
     async fn run(&self, cx: Context<'_>, _: Admin) -> Result<PushAttempts, NotRead> {
         let mut kept = cx.hosted.push_attempts.lock();
-        kept.add(&cx.lookup.app, &self.add);
+        if !self.add.is_empty() {
+            kept.add(&cx.lookup.app, &self.add);
+            return Ok(PushAttempts::default());
+        }
         Ok(PushAttempts { attempts: kept.of(&cx.lookup.app, &self.user, &self.conversation_id, cx.now.0) })
     }
 }

@@ -41,7 +41,9 @@ async fn receive(State(received): State<Shared>, uri: axum::http::Uri, body: Str
         }
         return StatusCode::INTERNAL_SERVER_ERROR;
     }
-    received.accepted.entry(uri.path().to_owned()).or_default().push(data);
+    if data["notification"]["kind"] != "clear" {
+        received.accepted.entry(uri.path().to_owned()).or_default().push(data);
+    }
     StatusCode::NO_CONTENT
 }
 

@@ -3,10 +3,10 @@
 use futures_util::{StreamExt, stream};
 use serde_json::json;
 
-use super::{World, mention, registration, set_of, until_some};
+use super::{World, mention, registration, until_some};
 
-/// The send, and a few saves of the consumer's progress in each shard.
-const MAX_COMMANDS: u64 = 20;
+/// The send, and the saves of the consumers' progress, which grow with the time and not with the participants.
+const MAX_COMMANDS: u64 = 30;
 
 /// The broker's log entries, and the commands in them.
 fn written(world: &World) -> (u64, u64) {
@@ -15,7 +15,7 @@ fn written(world: &World) -> (u64, u64) {
     (entries, world.cluster.metrics("broker-1")["stentor_store_commands_applied_total"] as u64)
 }
 
-async fn fill(world: &World, users: &[String]) {
+pub(super) async fn fill(world: &World, users: &[String]) {
     world.group("large", &[]).await;
     for some in users.chunks(100) {
         let changes: Vec<_> =
@@ -49,28 +49,33 @@ async fn a_large_group_costs_no_log_entry_per_participant() {
     fill(&world, &users).await;
 
     let before = written(&world);
+    let began = std::time::Instant::now();
     let first = world.send("large", json!({ "text": "to all" })).await;
     let count = || world.received.lock().unwrap().data.len();
     until_some("all notifications", async || (count() >= size).then_some(())).await;
     let after = written(&world);
     let (entries, commands) = (after.0 - before.0, after.1 - before.1);
-    eprintln!("{size} participants notified with {entries} log entries and {commands} commands");
+    eprintln!(
+        "{size} participants notified in {:.1?} with {entries} log entries and {commands} commands",
+        began.elapsed()
+    );
     assert_eq!(world.notified("large", first).len(), size);
     assert!(entries <= MAX_COMMANDS && commands <= MAX_COMMANDS);
 
-    // The next round is for those who have read. A mention does not depend on that.
-    world.call("u1", "Users/MoveCursors", json!({ "read": [{ "conversation": "large", "seq": first }] })).await;
-    let receipts = json!({ "conversation": "large", "after": "u0", "limit": 1 });
-    let has_read = async || {
-        let page = world.call("ann", "Conversations/ListParticipants", receipts.clone()).await;
-        (page["participants"][0]["read"] == first.to_string().as_str()).then_some(())
+    world.attempted("u0", "large", "SENT").await;
+    world.attempted(&users[size - 1], "large", "SENT").await;
+    let all_show = async |seq: Option<u64>, badge: u64| {
+        let shows = |user: &String| {
+            let screen = world.screen(user);
+            screen.badge == badge && screen.shown.get("large").and_then(|it| it["seq"].as_u64()) == seq
+        };
+        until_some(&format!("{seq:?} on all screens"), async || users.iter().all(shows).then_some(())).await;
     };
-    until_some("the receipt", has_read).await;
-    let second = world.send("large", mention("u2")).await;
-    assert_eq!(world.notification("u2", "large", second).await["badge"], 1);
-    assert!(world.notification("u1", "large", second).await["badge"].is_null());
-    let all = json!({ "text": "all", "entities": [{ "kind": "ENTITY_KIND_MENTION_ALL", "length": 3 }] });
-    let third = world.send("large", all).await;
-    until_some("the mention of everybody", async || (count() >= 2 * size + 2).then_some(())).await;
-    assert_eq!((world.notified("large", second), world.notified("large", third).len()), (set_of(&["u1", "u2"]), size));
+    all_show(Some(first), 1).await;
+    world.call("ann", "Messages/Delete", json!({ "conversation": "large", "seq": first })).await;
+    all_show(None, 0).await;
+
+    // The next round is also for those who have read nothing. A mention does not wait for a round.
+    all_show(Some(world.send("large", mention("u2")).await), 1).await;
+    assert_eq!(count(), 2 * size, "the mentioned user is notified once");
 }

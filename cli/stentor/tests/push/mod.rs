@@ -3,11 +3,13 @@
 mod cards;
 mod decisions;
 mod delivery;
+mod follow_ups;
+mod kills;
 mod large;
 mod rtc;
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex},
 };
 
@@ -22,15 +24,41 @@ use stentor_transport::grpc;
 
 use crate::{
     api::ways::Way,
-    support::{processes::Processes, until_some},
+    support::{list, processes::Processes, until_some},
 };
 
 #[derive(Default)]
 struct Received {
     webhook: Vec<(HeaderMap, String)>,
-    /// The `data` of each request to the webhook.
+    /// The `data` of each request to the webhook, except follow-ups.
     data: Vec<Value>,
     hanging: usize,
+    /// By token.
+    screens: BTreeMap<String, Screen>,
+    /// The response to all requests.
+    outage: Option<StatusCode>,
+}
+
+/// What a device shows if it handles pushes as the manual says.
+#[derive(Default, Clone)]
+struct Screen {
+    /// By conversation.
+    shown: BTreeMap<String, Value>,
+    badge: u64,
+    cleared_seq: u64,
+}
+
+impl Screen {
+    fn receive(&mut self, push: &Value) {
+        self.badge = push["badge"].as_u64().unwrap_or(self.badge);
+        if push["kind"] == "clear" {
+            let seq = push["seq"].as_u64();
+            self.shown.retain(|_, it| it["tag"] != push["tag"] || it["seq"].as_u64() > seq);
+            self.cleared_seq = seq.unwrap_or(self.cleared_seq);
+        } else {
+            self.shown.insert(push["conversation"].as_str().unwrap_or_default().into(), push.clone());
+        }
+    }
 }
 
 type Shared = Arc<Mutex<Received>>;
@@ -39,9 +67,15 @@ type Shared = Arc<Mutex<Received>>;
 async fn webhook(State(received): State<Shared>, headers: HeaderMap, body: String) -> (StatusCode, &'static str) {
     let data = serde_json::from_str::<Value>(&body).unwrap()["data"].take();
     let (token, mut received) = (data["token"].as_str().unwrap().to_owned(), received.lock().unwrap());
-    let is_repeat = token == "busy" && received.data.contains(&data);
-    received.webhook.push((headers, body));
-    received.data.push(data);
+    if let Some(status) = received.outage {
+        return (status, "");
+    }
+    let is_repeat = token == "busy" && received.screens.contains_key(&token);
+    received.screens.entry(token.clone()).or_default().receive(&data["notification"]);
+    if data["notification"]["kind"] != "clear" && data["notification"]["update"] != true {
+        received.webhook.push((headers, body));
+        received.data.push(data);
+    }
     match token.as_str() {
         "dead" => (StatusCode::OK, r#"{"deadToken": true}"#),
         "busy" if !is_repeat => (StatusCode::TOO_MANY_REQUESTS, ""),
@@ -68,12 +102,16 @@ struct World {
 
 impl World {
     async fn start() -> Self {
+        Self::with_nodes("1", "1").await
+    }
+
+    async fn with_nodes(brokers: &str, gateways: &str) -> Self {
         let (received, listener) = (Shared::default(), tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap());
         let url = format!("http://{}", listener.local_addr().unwrap());
         let routes =
             Router::new().route("/push", post(webhook)).route("/hang/{user}", post(hang)).with_state(received.clone());
         tokio::spawn(async move { axum::serve(listener, routes).await });
-        let cluster = Processes::with(&["--brokers", "1", "--gateways", "1", "--shards", "4"]);
+        let cluster = Processes::with(&["--brokers", brokers, "--gateways", gateways, "--shards", "4"]);
         let broker = cluster.channel("broker-1");
         let admin = Way::Http(broker.clone(), cluster.admin_token());
         let set = ["admin", "push", "delivery", "--delay", "0s", "--webhook", &format!("{url}/push"), "--json"];
@@ -105,6 +143,10 @@ impl World {
         self.call("ann", "Messages/Send", message).await["seq"].as_str().unwrap().parse().unwrap()
     }
 
+    fn screen(&self, token: &str) -> Screen {
+        self.received.lock().unwrap().screens.get(token).cloned().unwrap_or_default()
+    }
+
     /// The tokens that have got a message.
     fn notified(&self, conversation: &str, seq: u64) -> BTreeSet<String> {
         let received = self.received.lock().unwrap();
@@ -129,10 +171,12 @@ impl World {
         self.admin.ok("Push/Explain", request).await["devices"][0].take()
     }
 
-    /// Waits until the user's latest attempt has this result.
+    /// Waits until the user's latest attempt, other than a follow-up, has this result.
     async fn attempted(&self, user: &str, conversation: &str, result: &str) -> Value {
-        let latest =
-            async || Some(self.explain(user, conversation, 0).await).filter(|it| it["attempts"][0]["result"] == result);
+        let is_first = |it: &&Value| it["result"] != "CLEARED" && it["result"] != "UPDATED";
+        let has_result =
+            |it: &Value| list(&it["attempts"]).iter().find(is_first).is_some_and(|it| it["result"] == result);
+        let latest = async || Some(self.explain(user, conversation, 0).await).filter(has_result);
         until_some(&format!("{result} for {user}"), latest).await
     }
 }

@@ -1,33 +1,97 @@
 //! The latest attempts to notify devices, for `Push/Explain`. They are kept in memory only, since a durable log would cost a
 //! write per participant.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, sync::Arc};
 
 use stentor_proto::{internal::PushRecord, v1::PushAttempt};
+use twox_hash::XxHash3_64;
 
-use super::MAX_AGE_MS;
+use super::{MAX_AGE_MS, decide::Verdict};
 
 /// Attempts of one shard, of all apps together.
-const KEPT: usize = 512;
+const KEPT: usize = 32_768;
 /// Attempts in one response.
-const RETURNED: usize = 20;
+const RETURNED: usize = 256;
+/// An attempt shares its texts with one of this many before it.
+const SHARED: usize = 32;
 
-/// The attempts of one shard's conversations, with their apps.
+#[derive(Debug)]
+struct Attempt {
+    /// A hash of app, user and conversation.
+    key: u64,
+    seq: u64,
+    time_ms: u64,
+    device: Box<str>,
+    /// Result and message.
+    texts: Arc<(String, String)>,
+}
+
+/// The attempts of one shard's conversations.
 #[derive(Debug, Default)]
-pub struct Attempts(VecDeque<(String, PushRecord)>);
+pub struct Attempts(VecDeque<Attempt>);
+
+fn key(app: &str, user: &str, conversation: &str) -> u64 {
+    XxHash3_64::oneshot(format!("{app}/{user}/{conversation}").as_bytes())
+}
 
 impl Attempts {
     /// Adds attempts, and drops the oldest.
     pub fn add(&mut self, app: &str, records: &[PushRecord]) {
-        self.0.extend(records.iter().map(|record| (app.to_owned(), record.clone())));
-        self.0.drain(..self.0.len().saturating_sub(KEPT));
+        for record in records {
+            let Some(PushAttempt { device, seq, time_ms, result, message }) = record.attempt.clone() else { continue };
+            let texts = (result, message);
+            let equal = self.0.iter().rev().take(SHARED).find(|it| *it.texts == texts);
+            let texts = equal.map_or_else(|| Arc::new(texts), |it| it.texts.clone());
+            if self.0.len() == KEPT {
+                self.0.pop_front();
+            }
+            let key = key(app, &record.user, &record.conversation);
+            self.0.push_back(Attempt { key, seq, time_ms, device: device.into(), texts });
+        }
     }
 
-    /// The attempts of the last hour for one user and conversation, the newest first.
+    /// The attempts of the last day for one user and conversation, the newest first.
     pub fn of(&self, app: &str, user: &str, conversation: &str, now_ms: u64) -> Vec<PushAttempt> {
-        let own =
-            self.0.iter().rev().filter(|(of, it)| of == app && it.user == user && it.conversation == conversation);
-        let attempts = own.filter_map(|(_, record)| record.attempt.clone());
-        attempts.filter(|it| now_ms.saturating_sub(it.time_ms) < MAX_AGE_MS).take(RETURNED).collect()
+        let key = key(app, user, conversation);
+        let own = self.0.iter().rev().filter(|it| it.key == key && now_ms.saturating_sub(it.time_ms) < MAX_AGE_MS);
+        let shown = |it: &Attempt| {
+            let (result, message) = (*it.texts).clone();
+            PushAttempt { device: it.device.to_string(), seq: it.seq, time_ms: it.time_ms, result, message }
+        };
+        own.take(RETURNED).map(shown).collect()
     }
+}
+
+/// The verdict on a past message, and in words what became of its notification. `present` is the verdict by the present
+/// state, and `attempts` are one device's, the newest first.
+pub fn outcome(present: Verdict, seq: u64, attempts: &[PushAttempt]) -> (Verdict, &'static str) {
+    if let Some(at) = attempts.iter().position(|it| it.result == "SENT" && it.seq == seq) {
+        // A preference that was set later has not stopped it.
+        let is_preference = matches!(
+            present,
+            Verdict::Muted | Verdict::Paused | Verdict::QuietHours | Verdict::LevelNone | Verdict::NotMentioned
+        );
+        let text = if attempts[..at].iter().any(|it| it.result == "CLEARED" && it.seq >= seq) {
+            "the notification was sent, and later withdrawn"
+        } else {
+            "the notification was sent"
+        };
+        return (if is_preference { Verdict::Notify } else { present }, text);
+    }
+    let latest = attempts.iter().find(|it| it.seq == seq && it.result != "CLEARED").map(|it| it.result.as_str());
+    if let Some(verdict) = Verdict::ALL.iter().find(|verdict| Some(verdict.code()) == latest) {
+        return (*verdict, "this held when the message was due, so nothing was sent");
+    }
+    let text = match latest {
+        Some("UPDATED") => "it was sent as a silent update",
+        Some("REJECTED" | "DEAD_TOKEN") => "the push service has refused the notification",
+        Some("DROPPED") => "the notification was given up",
+        _ if present != Verdict::Notify => "",
+        _ if attempts.iter().any(|it| it.result == "SENT" && it.seq > seq) => {
+            "a later message's notification was sent instead"
+        }
+        Some(_) => "the notification is not sent yet, and will be retried",
+        None => "no attempt is recorded: it still waits, was merged with another message's, or the record is gone",
+    };
+    (present, text)
 }

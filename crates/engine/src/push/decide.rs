@@ -6,7 +6,7 @@ use stentor_proto::{
 };
 
 use super::{
-    MAX_AGE_MS,
+    MAX_AGE_MS, MAX_REMINDER_AGE_MS,
     message::{Kind, Message},
 };
 
@@ -42,7 +42,7 @@ verdicts! {
     Deleted "DELETED" "the message was deleted";
     Silent "SILENT" "the message is silent";
     Suppressed "SUPPRESSED" "the sender asked for no notification";
-    TooOld "TOO_OLD" "the message is older than an hour";
+    TooOld "TOO_OLD" "the message is older than a day";
     OwnMessage "OWN_MESSAGE" "the user sent the message";
     JoinedLater "JOINED_LATER" "the user joined after the message";
     Suspended "SUSPENDED" "the user is suspended";
@@ -117,6 +117,11 @@ impl Judge<'_> {
         !self.reader.request && own.preview.or(of_user.preview).unwrap_or(true)
     }
 
+    /// Whether the device gets no push of any conversation.
+    pub(super) fn is_off(&self, device: &PushRegistration) -> bool {
+        self.is_suspended || self.preferences(device).0.level() == PushLevel::None
+    }
+
     fn by_state(&self, message: &Message) -> Option<Verdict> {
         let (reader, user, seq) = (self.reader, self.user, message.seq);
         // An open tab reads a call's start at once, and the phone must still ring.
@@ -124,11 +129,12 @@ impl Judge<'_> {
         // A reminder has the seq of its calendar event, which its attendees have read or sent.
         let is_reminder = message.kind == Kind::Reminder;
         let joined_seq = if is_reminder { 0 } else { user.joined_seq };
+        let max_age_ms = if is_reminder { MAX_REMINDER_AGE_MS } else { MAX_AGE_MS };
         first([
             (!is_reminder && message.sender == user.user, Verdict::OwnMessage),
             // A late joiner who may read the whole history has a stay from its beginning.
             (seq < reader.since_seq.max(joined_seq), Verdict::JoinedLater),
-            (self.now_ms.saturating_sub(message.time_ms) > MAX_AGE_MS, Verdict::TooOld),
+            (self.now_ms.saturating_sub(message.time_ms) > max_age_ms, Verdict::TooOld),
             (self.is_suspended, Verdict::Suspended),
             (user.blocked.contains(&message.sender), Verdict::Blocked),
             (user.declined, Verdict::Declined),

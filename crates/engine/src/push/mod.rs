@@ -3,7 +3,10 @@
 
 pub mod attempts;
 pub mod decide;
+pub mod follow_up;
+pub mod job;
 pub mod message;
+pub mod pending;
 pub mod providers;
 pub mod queue;
 pub mod rings;
@@ -19,12 +22,14 @@ use stentor_proto::internal::Integrations;
 /// The name of the feed's consumer.
 pub const CONSUMER: &str = "push";
 /// An older message notifies nobody.
-pub const MAX_AGE_MS: u64 = 3_600_000;
+pub const MAX_AGE_MS: u64 = 86_400_000;
+/// The same for the reminder of a calendar event.
+const MAX_REMINDER_AGE_MS: u64 = 3_600_000;
 /// A conversation with more participants is notified in rounds.
 pub const SMALL_PARTICIPANTS: u32 = 100;
 
 const DEFAULT_DELAY_MS: u32 = 3_000;
-const DEFAULT_ROUND_MS: u32 = 30_000;
+const DEFAULT_ROUND_MS: u32 = 5_000;
 
 /// Whether a device of the app has ever registered a token.
 pub fn is_active(integrations: &Integrations) -> bool {

@@ -8,25 +8,30 @@ const LANE_ITEMS: usize = 30_000;
 const ITEMS: usize = 100_000;
 /// Users choose the origins of Web Push.
 const LANES: usize = 256;
-/// These lanes always have room, so that origins which users invent cannot displace them. The empty name is the push webhook.
-const RESERVED: [&str; 7] = [
-    "",
-    "apns",
-    "apns-sandbox",
-    "fcm",
-    "https://fcm.googleapis.com",
-    "https://updates.push.services.mozilla.com",
-    "https://web.push.apple.com",
-];
+/// The lane that recounts badges. It calls no push service.
+pub const RECOUNTS: &str = "recounts";
+const BROWSERS: [&str; 3] =
+    ["https://fcm.googleapis.com", "https://updates.push.services.mozilla.com", "https://web.push.apple.com"];
 /// A lane's requests in flight. The window grows with successes and halves with failures.
 const WINDOW: (usize, usize) = (4, 128);
-/// Attempts of one notification.
-const ATTEMPTS: u32 = 8;
 /// A lane pauses after failures for this many users in a row. One user's failures say nothing about the service.
 const FAILURES_TO_PAUSE: u32 = 3;
 const FIRST_BACKOFF_MS: u64 = 1_000;
+/// The longest wait during an outage, so that its end is noticed soon.
+const MAX_BACKOFF_MS: u64 = 8_000;
+/// The longest waits that `Retry-After` causes, for a lane and for a notification.
 const MAX_PAUSE_MS: u64 = 60_000;
 const MAX_RETRY_MS: u64 = 900_000;
+/// After this many failed retries in a row, a lane's retries only probe the service.
+const RETRIES_TO_PROBE: u32 = 8;
+const PROBE_MS: u64 = 5_000;
+/// A notification that has failed this often while others succeeded backs off further.
+const STRIKES: u32 = 5;
+
+/// Whether a lane always has room, so that origins which users invent cannot displace it. The empty name is the push webhook.
+pub fn is_reserved(lane: &str) -> bool {
+    ["", RECOUNTS].contains(&lane) || lane.starts_with("apns") || lane.starts_with("fcm") || BROWSERS.contains(&lane)
+}
 
 /// What notifications collapse by.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,6 +53,9 @@ pub struct Ticket {
     is_bulk: bool,
     /// The attempts before this one.
     pub attempts: u32,
+    strikes: u32,
+    /// The lane's `answers` at the last failure.
+    answers: u64,
 }
 
 #[derive(Debug)]
@@ -61,7 +69,7 @@ struct Entry<T> {
 #[derive(Debug)]
 struct Lane<T> {
     entries: BTreeMap<u64, Entry<T>>,
-    /// `is_bulk` and order: a round waits behind direct messages and mentions.
+    /// `is_bulk` and order: a round waits behind direct messages, mentions and due retries.
     ready: BTreeSet<(bool, u64)>,
     /// Due time and order.
     delayed: BTreeSet<(u64, u64)>,
@@ -72,6 +80,10 @@ struct Lane<T> {
     failures: u32,
     last_failed: Option<String>,
     paused_until_ms: u64,
+    answers: u64,
+    failed_retries: u32,
+    /// No retry starts before this time.
+    probe_ms: u64,
 }
 
 impl<T> Default for Lane<T> {
@@ -86,6 +98,9 @@ impl<T> Default for Lane<T> {
             failures: 0,
             last_failed: None,
             paused_until_ms: 0,
+            answers: 0,
+            failed_retries: 0,
+            probe_ms: 0,
         }
     }
 }
@@ -121,19 +136,22 @@ impl<T> Lane<T> {
         if self.due_ms()? > now_ms {
             return None;
         }
-        let order = self.ready.first().map(|it| it.1).or_else(|| self.delayed.first().map(|it| it.1))?;
+        let retry = self.delayed.first().filter(|it| it.0.max(self.probe_ms) <= now_ms).map(|it| it.1);
+        let order = match self.ready.first().copied() {
+            Some((false, order)) => order,
+            bulk => retry.or(bulk.map(|it| it.1))?,
+        };
         let Entry { ticket, item, .. } = self.take(order)?;
         self.in_flight += 1;
         Some((ticket, item))
     }
 
     fn due_ms(&self) -> Option<u64> {
-        let first_ms = if self.ready.is_empty() { self.delayed.first()?.0 } else { 0 };
+        let first_ms = if self.ready.is_empty() { self.delayed.first()?.0.max(self.probe_ms) } else { 0 };
         (self.in_flight < self.window).then_some(first_ms.max(self.paused_until_ms))
     }
 
     fn fail(&mut self, key: &Key, retry_after_ms: u64, now_ms: u64) {
-        self.window = (self.window / 2).max(WINDOW.0);
         let user = Some(key.user.clone());
         // Requests that were in flight together count once.
         if self.last_failed == user || self.paused_until_ms > now_ms {
@@ -147,7 +165,7 @@ impl<T> Lane<T> {
 }
 
 fn backoff_ms(earlier: u32) -> u64 {
-    FIRST_BACKOFF_MS << earlier.min(20)
+    (FIRST_BACKOFF_MS << earlier.min(20)).min(MAX_BACKOFF_MS)
 }
 
 /// How an attempt has ended.
@@ -159,17 +177,8 @@ pub enum Finish<T> {
     Skipped,
     /// The item may succeed later, but not within this many ms.
     Retry(T, u64),
-}
-
-/// What has become of an item that asked for a retry.
-#[derive(Debug, PartialEq, Eq)]
-pub enum Retried<T> {
-    /// It waits.
-    Waiting,
-    /// A newer one has taken its place.
-    Replaced,
-    /// It has used up its attempts.
-    Dropped(T),
+    /// The same for a cause that does not pause the lane: refused credentials, or an unavailable shard.
+    Later(T),
 }
 
 /// The lanes, by name.
@@ -191,11 +200,27 @@ impl<T> Queue<T> {
         self.lanes.values().map(|lane| lane.entries.len()).sum()
     }
 
+    /// Whether a lane has paused since its last answer.
+    pub fn is_failing(&self, name: &str) -> bool {
+        self.lanes.get(name).is_some_and(|lane| lane.failures >= FAILURES_TO_PAUSE)
+    }
+
+    /// The waiting notification that a new one with this key would replace.
+    pub fn waiting_mut(&mut self, name: &str, key: &Key) -> Option<&mut T> {
+        let lane = self.lanes.get_mut(name)?;
+        Some(&mut lane.entries.get_mut(lane.newest.get(key)?)?.item)
+    }
+
     /// Adds a notification. Returns those that are dropped for lack of room.
-    pub fn push(&mut self, name: &str, key: Key, mut is_bulk: bool, item: T) -> Vec<T> {
+    pub fn push(&mut self, name: &str, key: Key, is_bulk: bool, item: T) -> Vec<T> {
+        self.push_at(name, key, is_bulk, item, 0)
+    }
+
+    /// The same for one that is not due before this time.
+    pub fn push_at(&mut self, name: &str, key: Key, mut is_bulk: bool, item: T, due_ms: u64) -> Vec<T> {
         let mut dropped = Vec::new();
-        if self.lanes.len() >= LANES && !self.lanes.contains_key(name) && !RESERVED.contains(&name) {
-            let idle = self.lanes.iter().filter(|(id, lane)| lane.in_flight == 0 && !RESERVED.contains(&id.as_str()));
+        if self.lanes.len() >= LANES && !self.lanes.contains_key(name) && !is_reserved(name) {
+            let idle = self.lanes.iter().filter(|(id, lane)| lane.in_flight == 0 && !is_reserved(id));
             let worst = idle.max_by_key(|(_, lane)| (lane.entries.is_empty(), lane.failures)).map(|it| it.0.clone());
             let Some(worst) = worst.and_then(|name| self.lanes.remove(&name)) else { return vec![item] };
             dropped.extend(worst.entries.into_values().map(|entry| entry.item));
@@ -207,9 +232,17 @@ impl<T> Queue<T> {
             (order, is_bulk) = (older.ticket.order, is_bulk && older.ticket.is_bulk);
         }
         lane.insert(Entry {
-            ticket: Ticket { lane: name.to_owned(), key, order, is_bulk, attempts: 0 },
+            ticket: Ticket {
+                lane: name.to_owned(),
+                key,
+                order,
+                is_bulk,
+                attempts: 0,
+                strikes: 0,
+                answers: lane.answers,
+            },
             item,
-            due_ms: 0,
+            due_ms,
         });
         if lane.entries.len() > LANE_ITEMS {
             dropped.extend(lane.shed());
@@ -224,8 +257,8 @@ impl<T> Queue<T> {
         self.lanes.values_mut().find_map(|lane| lane.pop(now_ms))
     }
 
-    /// Ends an attempt. `jitter` is a random number.
-    pub fn finish(&mut self, mut ticket: Ticket, finish: Finish<T>, now_ms: u64, jitter: u64) -> Option<Retried<T>> {
+    /// Ends an attempt. `jitter` is a random number. Returns an item that needs no retry, since a newer one has its key.
+    pub fn finish(&mut self, mut ticket: Ticket, finish: Finish<T>, now_ms: u64, jitter: u64) -> Option<T> {
         let lane = self.lanes.get_mut(&ticket.lane)?;
         lane.in_flight = lane.in_flight.saturating_sub(1);
         let is_newest = lane.newest.get(&ticket.key) == Some(&ticket.order);
@@ -233,25 +266,34 @@ impl<T> Queue<T> {
             lane.newest.remove(&ticket.key);
         }
         let (item, retry_after_ms) = match finish {
-            Finish::Retry(item, retry_after_ms) => (item, retry_after_ms),
+            Finish::Retry(item, retry_after_ms) => {
+                lane.window = (lane.window / 2).max(WINDOW.0);
+                if ticket.attempts == 0 {
+                    lane.fail(&ticket.key, retry_after_ms, now_ms);
+                }
+                (item, retry_after_ms)
+            }
+            Finish::Later(item) => (item, 0),
             Finish::Skipped => return None,
             Finish::Answered => {
                 (lane.window, lane.failures, lane.last_failed) = ((lane.window + 1).min(WINDOW.1), 0, None);
+                (lane.answers, lane.failed_retries, lane.probe_ms) = (lane.answers + 1, 0, 0);
                 return None;
             }
         };
-        lane.fail(&ticket.key, retry_after_ms, now_ms);
+        lane.failed_retries = lane.failed_retries.saturating_add(u32::from(ticket.attempts > 0));
+        if ticket.attempts > 0 && lane.failed_retries >= RETRIES_TO_PROBE {
+            lane.probe_ms = now_ms + retry_after_ms.clamp(PROBE_MS, MAX_PAUSE_MS);
+        }
         if !is_newest {
-            return Some(Retried::Replaced);
+            return Some(item);
         }
-        // 1, 4, 16 s and so on.
-        let wait_ms = backoff_ms(2 * ticket.attempts).max(retry_after_ms).min(MAX_RETRY_MS);
+        ticket.strikes += u32::from(std::mem::replace(&mut ticket.answers, lane.answers) != lane.answers);
+        let wait_ms = backoff_ms(2 * ticket.attempts) << ticket.strikes.saturating_sub(STRIKES).min(20);
+        let wait_ms = wait_ms.max(retry_after_ms).min(MAX_RETRY_MS);
         ticket.attempts += 1;
-        if ticket.attempts >= ATTEMPTS {
-            return Some(Retried::Dropped(item));
-        }
         lane.insert(Entry { ticket, item, due_ms: now_ms + wait_ms + jitter % (wait_ms / 4) });
-        Some(Retried::Waiting)
+        None
     }
 
     /// When [`Self::pop`] has something without another change.

@@ -1,16 +1,14 @@
-//! Notifies large conversations in rounds. A round is for those who had read up to the previous round, and at most hourly for
-//! everybody. The state is one note per conversation, never one per participant.
+//! Notifies large conversations in rounds. A round covers the messages since the previous one, for all who have not
+//! read them. The state is one note per conversation, never one per participant.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use stentor_proto::internal::PushRound;
 
-/// The shortest time between two rounds for everybody.
-const EVERYBODY_MS: u64 = 3_600_000;
 /// Steps that are under way at once in one shard.
 const RUNNING: usize = 4;
 /// With more conversations, further changes are kept in memory only: a consumer's notes are bounded.
-const SAVED: usize = crate::feed::MAX_NOTES as usize / 2;
+const SAVED: usize = crate::feed::MAX_NOTES as usize / 5;
 
 /// The next part of a round's scan.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,8 +19,6 @@ pub struct Step {
     pub after_seq: u64,
     /// The last message.
     pub upto_seq: u64,
-    /// Participants who have read less are left out.
-    pub min_read: u64,
     /// The scan continues after this participant.
     pub after: String,
 }
@@ -52,7 +48,7 @@ impl Rounds {
         self.due_ms = Some(0);
     }
 
-    /// The next step to run. It also forgets conversations whose next round would be for everybody anyway.
+    /// The next step to run. It also forgets conversations whose next round could start at once.
     pub fn poll(&mut self, now_ms: u64, round_ms: u64) -> Option<Step> {
         if self.due_ms? > now_ms {
             return None;
@@ -106,22 +102,13 @@ impl Rounds {
 }
 
 fn due_ms(round: &PushRound, round_ms: u64) -> u64 {
-    let next_round_ms = round.started_ms.saturating_add(round_ms);
-    match (round.is_scanning, round.waiting_seq > round.upto_seq) {
-        (true, _) => round.started_ms,
-        (false, true) => next_round_ms,
-        (false, false) => next_round_ms.max(round.everybody_ms.saturating_add(EVERYBODY_MS)),
-    }
+    if round.is_scanning { round.started_ms } else { round.started_ms.saturating_add(round_ms) }
 }
 
 fn begin(conversation: String, round: &mut PushRound, now_ms: u64) -> Step {
     if !round.is_scanning {
         (round.after_seq, round.upto_seq) = (round.upto_seq, round.waiting_seq);
         (round.started_ms, round.is_scanning) = (now_ms, true);
-        if now_ms >= round.everybody_ms.saturating_add(EVERYBODY_MS) {
-            round.everybody_ms = now_ms;
-        }
     }
-    let min_read = if round.everybody_ms == round.started_ms { 0 } else { round.after_seq };
-    Step { conversation, after_seq: round.after_seq, upto_seq: round.upto_seq, min_read, after: round.next.clone() }
+    Step { conversation, after_seq: round.after_seq, upto_seq: round.upto_seq, after: round.next.clone() }
 }

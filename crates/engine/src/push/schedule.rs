@@ -1,49 +1,43 @@
-//! Holds one shard's new messages until their delay has passed, and merges them into batches by conversation. A conversation
-//! has one batch under way at a time.
+//! Holds one shard's new jobs until their delay has passed, and merges them into batches by topic. A topic has one batch
+//! under way at a time.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use stentor_proto::internal::PushJob;
+
+use super::job::{Topic, merge, topic};
+
 /// Due times are rounded up to this, so that a burst is one entry.
 const TICK_MS: u64 = 50;
-/// The pause after a conversation's batch, if the delay is not shorter.
+/// The pause after a topic's batch, if the delay is not shorter.
 const PAUSE_MS: u64 = 1_000;
 /// Batches that are being decided at once.
 const RUNNING: usize = 32;
 /// At this many waiting entries, the feed is not read further.
 const WAITING: usize = 20_000;
 
-/// Messages of one conversation that are due.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// Jobs of one topic that are due.
+#[derive(Debug, Clone, PartialEq)]
 pub struct Batch {
-    /// The conversation.
-    pub conversation: String,
-    /// The messages are those after this seq.
-    pub after_seq: u64,
-    /// The last message.
-    pub upto_seq: u64,
-    /// The feed's position before the first message, for [`Schedule::release`].
+    /// The merged jobs.
+    pub job: PushJob,
+    /// The feed's position before the first of them.
     pub hold: u64,
 }
 
-impl Batch {
-    fn extend(&mut self, later: &Self) {
-        (self.after_seq, self.upto_seq) = (self.after_seq.min(later.after_seq), self.upto_seq.max(later.upto_seq));
-    }
-}
-
 /// Call [`Self::add`] or [`Self::skip`] for each entry of the feed, and [`Self::poll`] after every change and at
-/// [`Self::due_ms`]. Each batch that `poll` returns needs one [`Self::decided`] and one [`Self::release`].
+/// [`Self::due_ms`]. Each batch that `poll` returns needs one [`Self::decided`].
 #[derive(Debug, Default)]
 pub struct Schedule {
     position: u64,
     /// With their due times, in the order of the feed.
     delayed: VecDeque<(u64, Batch)>,
-    due: BTreeMap<String, Batch>,
-    /// The conversations of `due` that are not busy.
-    ready: VecDeque<String>,
-    /// Conversations whose batch is under way, or that pause after it.
-    busy: BTreeSet<String>,
-    pauses: VecDeque<(u64, String)>,
+    due: BTreeMap<Topic, Batch>,
+    /// The topics of `due` that are not busy.
+    ready: VecDeque<Topic>,
+    /// Topics whose batch is under way, or that pause after it.
+    busy: BTreeSet<Topic>,
+    pauses: VecDeque<(u64, Topic)>,
     running: usize,
     holds: BTreeSet<u64>,
 }
@@ -54,12 +48,14 @@ impl Schedule {
         Self { position, ..Self::default() }
     }
 
-    /// The entry before `position` is a message that is due at this time.
-    pub fn add(&mut self, position: u64, conversation: String, seq: u64, due_ms: u64) {
-        let batch = Batch { conversation, after_seq: seq.saturating_sub(1), upto_seq: seq, hold: self.position };
+    /// The entry before `position` has a job that is due at this time.
+    pub fn add(&mut self, position: u64, job: PushJob, due_ms: u64) {
+        let batch = Batch { job, hold: self.position };
         let due_ms = due_ms.div_ceil(TICK_MS).saturating_mul(TICK_MS);
         match self.delayed.back_mut() {
-            Some((at_ms, last)) if *at_ms == due_ms && last.conversation == batch.conversation => last.extend(&batch),
+            Some((at_ms, last)) if *at_ms == due_ms && topic(&last.job) == topic(&batch.job) => {
+                merge(&mut last.job, &batch.job)
+            }
             _ => self.delayed.push_back((due_ms, batch)),
         }
         self.skip(position);
@@ -82,41 +78,38 @@ impl Schedule {
 
     /// The next batch to decide.
     pub fn poll(&mut self, now_ms: u64) -> Option<Batch> {
-        while let Some((_, conversation)) = pop_due(&mut self.pauses, now_ms) {
-            self.busy.remove(&conversation);
-            if self.due.contains_key(&conversation) {
-                self.ready.push_back(conversation);
+        while let Some((_, key)) = pop_due(&mut self.pauses, now_ms) {
+            self.busy.remove(&key);
+            if self.due.contains_key(&key) {
+                self.ready.push_back(key);
             }
         }
         while let Some((_, batch)) = pop_due(&mut self.delayed, now_ms) {
-            if let Some(earlier) = self.due.get_mut(&batch.conversation) {
-                earlier.extend(&batch);
+            let key = topic(&batch.job);
+            if let Some(earlier) = self.due.get_mut(&key) {
+                merge(&mut earlier.job, &batch.job);
                 continue;
             }
-            if !self.busy.contains(&batch.conversation) {
-                self.ready.push_back(batch.conversation.clone());
+            if !self.busy.contains(&key) {
+                self.ready.push_back(key.clone());
             }
             self.holds.insert(batch.hold);
-            self.due.insert(batch.conversation.clone(), batch);
+            self.due.insert(key, batch);
         }
         if self.running >= RUNNING {
             return None;
         }
         let batch = self.due.remove(&self.ready.pop_front()?)?;
         self.running += 1;
-        self.busy.insert(batch.conversation.clone());
+        self.busy.insert(topic(&batch.job));
         Some(batch)
     }
 
-    /// The batch's notifications are queued.
+    /// The batch's notifications are queued, and it no longer holds the position.
     pub fn decided(&mut self, batch: &Batch, now_ms: u64, delay_ms: u64) {
+        self.holds.remove(&batch.hold);
         self.running = self.running.saturating_sub(1);
-        self.pauses.push_back((now_ms + PAUSE_MS.min(delay_ms), batch.conversation.clone()));
-    }
-
-    /// The batch need not be repeated after a crash.
-    pub fn release(&mut self, hold: u64) {
-        self.holds.remove(&hold);
+        self.pauses.push_back((now_ms + PAUSE_MS.min(delay_ms), topic(&batch.job)));
     }
 
     /// The position up to which all entries are done.

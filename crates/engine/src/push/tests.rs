@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use stentor_proto::{
-    internal::{PushPreferencesRow, PushReader, PushRecord, PushRegistration, PushUser},
+    internal::{PushJob, PushPreferencesRow, PushReader, PushRecord, PushRegistration, PushUser},
     v1::{
         Attachment, ConversationKind, EntityKind, Event, EventKind, FileKind, PushAttempt, PushLevel, PushPreferences,
         QuietHours, TextEntity, event::Content,
@@ -12,10 +12,10 @@ use stentor_proto::{
 
 use super::{
     MAX_AGE_MS,
-    attempts::Attempts,
+    attempts::{Attempts, outcome},
     decide::{Judge, Pass, Verdict},
     message::{Kind, Message, Place, payload},
-    queue::{Finish, Key, Queue, Retried},
+    queue::{Finish, Key, Queue},
     rounds::Rounds,
     schedule::Schedule,
 };
@@ -216,23 +216,28 @@ fn a_payload_is_ready_to_show() {
 
 #[test]
 fn messages_wait_merge_and_hold_the_position() {
+    let job = |id: &str, seq: u64| PushJob {
+        conversation: id.into(),
+        after_seq: seq - 1,
+        upto_seq: seq,
+        ..PushJob::default()
+    };
     let mut schedule = Schedule::new(10);
-    schedule.add(11, "tea".into(), 5, 3_000);
-    schedule.add(12, "milk".into(), 9, 3_000);
-    schedule.add(13, "tea".into(), 6, 3_000);
-    schedule.add(14, "tea".into(), 8, 3_100);
+    schedule.add(11, job("tea", 5), 3_000);
+    schedule.add(12, job("milk", 9), 3_000);
+    schedule.add(13, job("tea", 6), 3_000);
+    schedule.add(14, job("tea", 8), 3_100);
     schedule.skip(15);
     assert_eq!((schedule.poll(2_999), schedule.due_ms(), schedule.done()), (None, Some(3_000), 10));
     let [tea, milk] = [(); 2].map(|()| schedule.poll(3_000).unwrap());
-    assert_eq!((tea.after_seq, tea.upto_seq, milk.upto_seq), (4, 6, 9));
+    assert_eq!((tea.job.after_seq, tea.job.upto_seq, milk.job.upto_seq), (4, 6, 9));
     assert_eq!(schedule.poll(3_200), None, "one batch of a conversation at a time");
     schedule.decided(&tea, 3_200, 3_000);
-    schedule.release(tea.hold);
     assert_eq!((schedule.done(), schedule.poll(4_199)), (11, None));
     let later = schedule.poll(4_200).unwrap();
-    schedule.release(milk.hold);
-    assert_eq!((later.after_seq, later.upto_seq, schedule.done()), (7, 8, 13));
-    schedule.release(later.hold);
+    schedule.decided(&milk, 4_200, 0);
+    assert_eq!((later.job.after_seq, later.job.upto_seq, schedule.done()), (7, 8, 13));
+    schedule.decided(&later, 4_200, 0);
     assert_eq!(schedule.done(), 15);
 }
 
@@ -240,23 +245,23 @@ fn messages_wait_merge_and_hold_the_position() {
 fn rounds_are_spaced_resume_their_scan_and_are_forgotten() {
     let mut rounds = Rounds::new(BTreeMap::new());
     let poll = |rounds: &mut Rounds, ms: u64| {
-        rounds.poll(NOW_MS + ms, 30_000).map(|step| (step.after_seq, step.upto_seq, step.min_read, step.after))
+        rounds.poll(NOW_MS + ms, 30_000).map(|step| (step.after_seq, step.upto_seq, step.after))
     };
     rounds.add("news", 4, 5);
-    assert_eq!(poll(&mut rounds, 0), Some((4, 5, 0, String::new())));
+    assert_eq!(poll(&mut rounds, 0), Some((4, 5, String::new())));
     rounds.add("news", 5, 9);
     rounds.stepped("news", "kim".into());
     let saved = rounds.take_changes().into_iter().map(|(id, round)| (id, round.unwrap()));
     let mut rounds = Rounds::new(saved.collect());
-    assert_eq!(poll(&mut rounds, 10), Some((4, 5, 0, "kim".into())), "another worker continues");
+    assert_eq!(poll(&mut rounds, 10), Some((4, 5, "kim".into())), "another worker continues");
     rounds.stepped("news", String::new());
     assert_eq!((poll(&mut rounds, 29_999), rounds.due_ms()), (None, Some(NOW_MS + 30_000)));
-    assert_eq!(poll(&mut rounds, 30_000), Some((5, 9, 5, String::new())));
+    assert_eq!(poll(&mut rounds, 30_000), Some((5, 9, String::new())));
     rounds.stepped("news", String::new());
     rounds.add("news", 5, 9);
     assert_eq!(poll(&mut rounds, 90_000), None, "a repeated entry");
     rounds.add("news", 9, 12);
-    assert_eq!(poll(&mut rounds, MAX_AGE_MS), Some((9, 12, 0, String::new())));
+    assert_eq!(poll(&mut rounds, MAX_AGE_MS), Some((9, 12, String::new())));
     rounds.stepped("news", String::new());
     assert_eq!((poll(&mut rounds, 2 * MAX_AGE_MS), rounds.due_ms()), (None, None));
     assert_eq!(rounds.take_changes(), [("news".to_owned(), None)]);
@@ -285,13 +290,13 @@ fn a_hanging_service_delays_no_other_and_its_backlog_is_bounded() {
 fn one_device_backs_off_alone_and_several_pause_their_lane() {
     let (mut queue, mut times) = (Queue::default(), Vec::new());
     queue.push("apns", key(0), false, 0);
-    while let Some(now_ms) = queue.due_ms() {
+    for _ in 0..5 {
+        let now_ms = queue.due_ms().unwrap();
         let (ticket, item) = queue.pop(now_ms).unwrap();
         times.push(now_ms / 1_000);
-        let retried = queue.finish(ticket, Finish::Retry(item, 2_000), now_ms, 0);
-        assert_eq!(retried, Some(if times.len() < 8 { Retried::Waiting } else { Retried::Dropped(0) }));
+        assert_eq!(queue.finish(ticket, Finish::Retry(item, 2_000), now_ms, 0), None);
     }
-    assert_eq!(times, [0, 2, 6, 22, 86, 342, 1_242, 2_142]);
+    assert_eq!(times, [0, 2, 6, 14, 22]);
     for user in 1..=2 {
         queue.push("apns", key(user), false, user);
         let (ticket, item) = queue.pop(0).unwrap();
@@ -301,7 +306,49 @@ fn one_device_backs_off_alone_and_several_pause_their_lane() {
     assert_eq!(queue.due_ms(), Some(20_000));
     let (ticket, item) = queue.pop(20_000).unwrap();
     queue.push("apns", key(3), false, 4);
-    assert_eq!(queue.finish(ticket, Finish::Retry(item, 0), 20_000, 0), Some(Retried::Replaced));
+    assert_eq!(queue.finish(ticket, Finish::Retry(item, 0), 20_000, 0), Some(3));
+}
+
+#[test]
+fn a_round_does_not_starve_a_retry() {
+    let mut queue = Queue::default();
+    (0..9).for_each(|n| drop(queue.push("apns", key(n), n > 0, n)));
+    let (ticket, item) = queue.pop(0).unwrap();
+    queue.finish(ticket, Finish::Retry(item, 0), 0, 0);
+    assert_eq!([999, 1_000, 1_000].map(|now_ms| queue.pop(now_ms).unwrap().1), [1, 0, 2]);
+}
+
+#[test]
+fn an_outage_of_hours_is_probed_slowly_loses_nothing_and_ends_promptly() {
+    const END_MS: u64 = 3 * 3_600_000;
+    let failures: [fn(u32) -> Finish<u32>; 2] = [|item| Finish::Retry(item, 0), Finish::Later];
+    for fail in failures {
+        let (mut queue, mut now_ms, mut failed, mut sent) = (Queue::default(), 0, 0, 0);
+        (0..500).for_each(|n| drop(queue.push("apns", key(n), false, n)));
+        while let Some(due_ms) = queue.due_ms() {
+            now_ms = due_ms.max(now_ms);
+            let (ticket, item) = queue.pop(now_ms).unwrap();
+            (failed, sent) = (failed + u32::from(now_ms < END_MS), sent + u32::from(now_ms >= END_MS));
+            queue.finish(ticket, if now_ms < END_MS { fail(item) } else { Finish::Answered }, now_ms, 0);
+        }
+        assert!(sent == 500 && failed < 3_000 && now_ms <= END_MS + 10_000, "{sent} {failed} {now_ms}");
+    }
+}
+
+#[test]
+fn an_explanation_prefers_the_record_to_the_present_state() {
+    let of = |present, results: &[(u64, &str)]| {
+        let attempt =
+            |&(seq, result): &(u64, &str)| PushAttempt { seq, result: result.into(), ..PushAttempt::default() };
+        outcome(present, 5, &results.iter().map(attempt).collect::<Vec<_>>())
+    };
+    assert_eq!(of(Verdict::Notify, &[(6, "SENT"), (5, "PAUSED")]).0, Verdict::Paused);
+    assert_eq!(of(Verdict::QuietHours, &[(5, "SENT")]), (Verdict::Notify, "the notification was sent"));
+    assert!(of(Verdict::Read, &[(7, "CLEARED"), (5, "SENT")]).1.contains("withdrawn"));
+    assert!(!of(Verdict::Notify, &[(5, "SENT"), (7, "CLEARED")]).1.contains("withdrawn"));
+    assert!(of(Verdict::Notify, &[(5, "BAD_CREDENTIALS")]).1.contains("not sent yet"));
+    assert!(of(Verdict::Notify, &[(6, "SENT"), (5, "RETRYING")]).1.contains("instead"));
+    assert!(of(Verdict::Notify, &[(4, "SENT")]).1.contains("no attempt"));
 }
 
 #[test]

@@ -25,6 +25,7 @@ const DEFAULT: &str = "default";
 /// The built-in texts. Most keys are a `PushPayload.kind`.
 const ENGLISH: &[(&str, &str)] = &[
     ("hidden", "New message"),
+    ("deleted", "Message deleted"),
     ("picture", "Photo"),
     ("video", "Video"),
     ("audio", "Audio"),
@@ -182,7 +183,7 @@ mod tests {
         for (entry, expected) in [
             (("de, en", "file", "Datei"), "a language tag"),
             (("", "file", "Datei"), "a language tag"),
-            (("de", "photo", "Foto"), "expected hidden, picture"),
+            (("de", "photo", "Foto"), "picture, video"),
             (("de", "file", ""), "`translations.de.file` is empty"),
             (("de", "file", long.as_str()), "the limit is 200"),
         ] {

@@ -2,10 +2,10 @@
 //! has applied it.
 
 use stentor_proto::{
-    ids::{AppId, ApplyLevel, DIRECT_PREFIX, UserId},
+    ids::{AppId, ApplyLevel, ConversationId, DIRECT_PREFIX, UserId},
     internal::{Block, BlockTold, BlockedRow, Command, UserRow, command::Op},
     reason::Reason,
-    v1::Refusal,
+    v1::{Refusal, Relation},
 };
 
 use super::{blocked_key, user_key};
@@ -64,6 +64,10 @@ impl Operation for Block {
             return Err(Reason::TooManyBlocks.into());
         }
         if !self.lift && txn.ctx.level >= LEVEL_5 {
+            txn.begin_user_feed(&entity)?;
+            if let (Ok(own), Ok(other)) = (UserId::new(txn.target()), UserId::new(command::text(&self.user))) {
+                txn.record_user(&bytes(ConversationId::direct(&own, &other).as_str()), Relation::Unspecified, (0, 0));
+            }
             super::social::sever(txn, &mut user, command::text(&self.user))?;
         }
         // From here on nothing is read.

@@ -1,16 +1,35 @@
-//! What all parts of one app's push consumer use: the cluster, the metrics, and retries of reads.
+//! What all parts of one app's push consumer use: the cluster, the metrics, badges, and retries of reads.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
+    time::Duration,
+};
 
 use prometheus_client::{
     metrics::{counter::Counter, family::Family, gauge::Gauge},
     registry::Registry,
 };
 use stentor_api::{Cluster, Handlers};
-use stentor_proto::{ids::AppId, internal::Integrations, reason::Reason, v1::Refusal};
-use tokio::time::timeout;
+use stentor_proto::{
+    ids::{AppId, UserId},
+    internal::Integrations,
+    reason::Reason,
+    v1::{CountUnreadRequest, Refusal},
+};
+use stentor_transport::token::Claims;
+use tokio::{sync::Semaphore, time::timeout};
 
 use stentor_worker::retried;
+
+/// How long a count may take: before a notification, which otherwise goes without a badge, and in a recount.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(2);
+const RECOUNT_TIMEOUT: Duration = Duration::from_secs(10);
+const COUNTS_AT_ONCE: usize = 32;
+/// After a count has timed out, notifications wait for none for this long.
+const COUNT_PAUSE_MS: u64 = 5_000;
 
 type Counters<const N: usize> = Family<[(&'static str, &'static str); N], Counter>;
 
@@ -32,9 +51,26 @@ impl Metrics {
         );
         registry.register("push_skipped", "Devices that were not notified, by reason", metrics.skipped.clone());
         registry.register("push_waiting", "Notifications that wait for a push service", metrics.waiting.clone());
-        let help = "Reads that were given up, each of which loses notifications";
+        let help = "Reads that have failed, each of which delays notifications";
         registry.register("push_read_failures", help, metrics.read_failures.clone());
         metrics
+    }
+}
+
+/// Bounds the counting of badges, each of which is a pass over a user's list.
+pub(super) struct Counts {
+    first: Semaphore,
+    again: Semaphore,
+    paused_until_ms: AtomicU64,
+}
+
+impl Default for Counts {
+    fn default() -> Self {
+        Self {
+            first: Semaphore::new(COUNTS_AT_ONCE),
+            again: Semaphore::new(COUNTS_AT_ONCE),
+            paused_until_ms: AtomicU64::new(0),
+        }
     }
 }
 
@@ -44,6 +80,7 @@ pub(super) struct App {
     pub(super) handlers: Handlers,
     pub(super) sender: Arc<crate::Sender>,
     pub(super) metrics: Metrics,
+    pub(super) counts: Counts,
 }
 
 impl App {
@@ -55,20 +92,43 @@ impl App {
         self.cluster.integrations(&self.id)
     }
 
-    /// Repeats a read while its shard is unavailable. `None`: it was given up, or the conversation is gone.
-    pub(super) async fn read<T, F>(&self, limit: Duration, read: impl Fn() -> F) -> Option<T>
+    pub(super) fn delay_ms(&self) -> u64 {
+        stentor_engine::push::delay_ms(&self.integrations()).into()
+    }
+
+    /// The badge for a notification that is about to be sent.
+    pub(super) async fn badge(&self, user: &str) -> Option<u32> {
+        if self.now_ms() < self.counts.paused_until_ms.load(Relaxed) {
+            return None;
+        }
+        let counted = timeout(COUNT_TIMEOUT, self.count(user, &self.counts.first)).await;
+        counted.inspect_err(|_| self.counts.paused_until_ms.store(self.now_ms() + COUNT_PAUSE_MS, Relaxed)).ok()?
+    }
+
+    pub(super) async fn recount(&self, user: &str) -> Option<u32> {
+        timeout(RECOUNT_TIMEOUT, self.count(user, &self.counts.again)).await.ok()?
+    }
+
+    async fn count(&self, user: &str, permits: &Semaphore) -> Option<u32> {
+        let _permit = permits.acquire().await.ok()?;
+        let claims =
+            Claims { app: self.id.clone(), user: UserId::new(user).ok()?, device: None, admin: false, expires_s: 0 };
+        Some(Box::pin(self.handlers.count_unread(&claims, CountUnreadRequest::default())).await.ok()?.conversations)
+    }
+
+    /// Repeats a read while its shard is unavailable; `None` if it has failed. A conversation that is gone reads as empty.
+    pub(super) async fn read<T: Default, F>(&self, limit: Duration, read: impl Fn() -> F) -> Option<T>
     where
         F: Future<Output = Result<T, Refusal>>,
     {
         let refusal = match timeout(limit, retried(read)).await {
             Ok(Ok(found)) => return Some(found),
+            Ok(Err(refusal)) if refusal.reason == Reason::UnknownConversation.code() => return Some(T::default()),
             Ok(Err(refusal)) => refusal,
             Err(_) => Reason::Unavailable.refusal(),
         };
-        if refusal.reason != Reason::UnknownConversation.code() {
-            self.metrics.read_failures.inc();
-            tracing::debug!(app = %self.id, reason = refusal.reason, "a read for push notifications was given up");
-        }
+        self.metrics.read_failures.inc();
+        tracing::debug!(app = %self.id, reason = refusal.reason, "a read for push notifications has failed");
         None
     }
 }

@@ -1,4 +1,7 @@
 //! Drives one app's queue of notifications: calls the push services, removes dead tokens, and reports the attempts.
+//!
+//! Several workers send to one device in no fixed order. So each badge that was sent is recounted after the app's delay, and
+//! corrected if it differs. That also covers a conversation that was counted, and then read before it notified.
 
 use std::{
     collections::BTreeMap,
@@ -11,12 +14,15 @@ use std::{
 
 use crate::{Outcome, target_of};
 use stentor_engine::push::{
+    MAX_AGE_MS,
     decide::Verdict,
-    queue::{Finish, Key, Queue, Retried, Ticket},
+    message::REMINDER,
+    providers::accepts_clear,
+    queue::{Finish, Key, Queue, RECOUNTS, Ticket, is_reserved},
 };
 use stentor_proto::{
     ids::{ShardId, UserId},
-    internal::PushRecord,
+    internal::{PushJobKind, PushRecord},
     v1::{PushAttempt, PushProvider},
 };
 use tokio::{
@@ -25,18 +31,21 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{app::App, decide::Notice};
+use super::{app::App, notice::Notice};
 
 /// A notice that has waited longer is decided again before it is sent.
-const FRESH_MS: u64 = 10_000;
-/// How often attempts are reported to a shard, and how many at once. Rounds take half of them at most.
+const FRESH_MS: u64 = 3_000;
+/// How often attempts are reported to a shard, and how many fit into a request.
 const REPORT_MS: u64 = 250;
 const REPORTED: usize = 64;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The shortest time between two warnings about an app's credentials.
 const WARNING_MS: u64 = 60_000;
 
-/// The handle of the task. Dropping it drops the notifications that still wait.
+const FOLLOW_UPS: [PushJobKind; 5] =
+    [PushJobKind::Edited, PushJobKind::Deleted, PushJobKind::Read, PushJobKind::Replied, PushJobKind::Listed];
+
+/// The handle of the task. The notifications that wait when it is dropped go to the next worker.
 pub(super) struct Dispatcher {
     pub(super) app: Arc<App>,
     pub(super) queue: mpsc::Sender<Notice>,
@@ -60,6 +69,20 @@ impl Dispatcher {
         task.spawn(state.run(notices, is_busy.clone()));
         Self { app, queue, is_busy, _task: task }
     }
+}
+
+/// How an attempt has ended.
+enum Ended {
+    /// With the time at which the request began.
+    Called(Outcome, u64),
+    /// Whether the device's badge is right.
+    Recounted(bool),
+    /// A read has failed.
+    Undecided,
+    /// It is no longer needed.
+    Obsolete,
+    /// The worker has given up its shard.
+    Orphaned,
 }
 
 struct State {
@@ -100,8 +123,8 @@ impl State {
                 biased;
                 Some(ended) = attempts.join_next() => {
                     // After a panic the lane's count would be wrong, so the shards start a new dispatcher.
-                    let Ok((ticket, notice, outcome)) = ended else { return };
-                    self.finish(ticket, notice, outcome);
+                    let Ok((ticket, notice, ended)) = ended else { return };
+                    self.finish(ticket, notice, ended);
                 }
                 Some(_) = reports.join_next() => {}
                 notice = notices.recv() => {
@@ -113,55 +136,116 @@ impl State {
         }
     }
 
-    fn accept(&mut self, notice: Notice) {
+    fn accept(&mut self, mut notice: Notice) {
         if notice.verdict != Verdict::Notify {
-            return self.skip(&notice);
+            return self.skip(&mut notice);
         }
-        let target = notice.to.token.as_ref().and_then(|token| target_of(token).ok().flatten());
-        let lane = target.map(|target| target.service()).unwrap_or_default();
-        let (user, mut conversation) = (notice.payload.user.clone(), notice.payload.conversation.clone());
-        // Calls and messages do not replace each other. No id has a line break.
-        conversation += if notice.payload.call == 0 { "" } else { "\ncall" };
-        let (key, is_bulk) = (Key { user, device: notice.to.device.clone(), conversation }, notice.is_bulk);
-        for dropped in self.queue.push(&lane, key, is_bulk, notice) {
-            self.count(&dropped, "DROPPED", "too many notifications wait for this push service");
+        if self.queue.is_failing(&lane(&notice)) {
+            notice.unsent = None;
+            self.record(&mut notice, "QUEUED", "the push service is failing");
+        }
+        self.enqueue(notice, 0);
+    }
+
+    fn enqueue(&mut self, mut notice: Notice, due_ms: u64) {
+        let (name, key) = (lane(&notice), key(&notice));
+        if let Some(older) = self.queue.waiting_mut(&name, &key) {
+            older.settle();
+            if let Some(run) = older.run().filter(|_| notice.payload.call == 0) {
+                notice.replaced_seq = older.replaced_seq.min(run.job.after_seq);
+            }
+        }
+        // A message overtakes the follow-ups that wait, which must then not replace it.
+        for kind in FOLLOW_UPS.into_iter().filter(|_| !notice.is_follow_up()) {
+            let conversation = format!("{}\n{}", key.conversation, kind as i32);
+            if let Some(follow_up) = self.queue.waiting_mut(&name, &Key { conversation, ..key.clone() }) {
+                follow_up.decided_ms = 0;
+            }
+        }
+        for mut shed in self.queue.push_at(&name, key, notice.is_bulk(), notice, due_ms) {
+            // Origins that users invent must not grow the backlog without a bound.
+            let is_final = shed.run().is_none() || !is_reserved(&lane(&shed));
+            if is_final {
+                shed.settle();
+            }
+            let result = if is_final { "DROPPED" } else { "QUEUED" };
+            self.count(&mut shed, result, "too many notifications wait for this push service");
         }
     }
 
-    fn finish(&mut self, ticket: Ticket, notice: Notice, outcome: Option<Outcome>) {
+    fn finish(&mut self, ticket: Ticket, mut notice: Notice, ended: Ended) {
         let now_ms = self.app.now_ms();
-        match &outcome {
-            Some(outcome) => self.count(&notice, outcome.result(), outcome.reason()),
-            None if notice.verdict == Verdict::Notify => {
-                self.count(&notice, "DROPPED", "the message or the token is gone, or the ring is over")
+        match &ended {
+            Ended::Called(outcome, began_ms) => self.called(&mut notice, outcome, *began_ms),
+            Ended::Recounted(false) => {
+                let mut correction = notice.badge_only(now_ms);
+                // The device may have signed out since.
+                correction.decided_ms = 0;
+                self.enqueue(correction, 0);
             }
-            None => self.skip(&notice),
+            Ended::Obsolete if notice.is_follow_up() => {}
+            Ended::Obsolete if notice.verdict == Verdict::Notify => {
+                self.count(&mut notice, "DROPPED", "the message or the token is gone, or its time is over");
+            }
+            Ended::Obsolete => self.skip(&mut notice),
+            Ended::Recounted(true) | Ended::Undecided | Ended::Orphaned => {}
         }
-        if let Some(Outcome::BadCredentials(cause)) = &outcome
+        let finish = match ended {
+            Ended::Called(Outcome::RetryAfter { wait, .. }, _) => {
+                Finish::Retry(notice, wait.map_or(0, |wait| wait.as_millis() as u64))
+            }
+            Ended::Called(Outcome::BadCredentials(_), _) | Ended::Undecided => Finish::Later(notice),
+            Ended::Called(..) | Ended::Recounted(_) => {
+                notice.settle();
+                Finish::Answered
+            }
+            Ended::Obsolete | Ended::Orphaned => {
+                notice.settle();
+                Finish::Skipped
+            }
+        };
+        let jitter = self.app.cluster.host().random::<u64>();
+        if let Some(mut replaced) = self.queue.finish(ticket, finish, now_ms, jitter) {
+            replaced.settle();
+        }
+    }
+
+    fn called(&mut self, notice: &mut Notice, outcome: &Outcome, began_ms: u64) {
+        let now_ms = self.app.now_ms();
+        let result = match outcome {
+            Outcome::Sent if notice.payload.update => "UPDATED",
+            Outcome::Sent if notice.is_follow_up() => "CLEARED",
+            _ => outcome.result(),
+        };
+        self.count(notice, result, outcome.reason());
+        if let Outcome::BadCredentials(cause) = outcome
             && now_ms >= self.warned_ms + WARNING_MS
         {
             self.warned_ms = now_ms;
             tracing::warn!(event = "push_credentials_refused", app = %self.app.id, %cause, "a push service refuses the app");
         }
-        let finish = match outcome {
-            Some(Outcome::RetryAfter { wait, .. }) => {
-                Finish::Retry(notice, wait.map_or(0, |wait| wait.as_millis() as u64))
+        if *outcome == Outcome::Sent
+            && notice.payload.call == 0
+            && accepts_clear(&self.app.integrations(), notice.to.token.as_ref())
+        {
+            let mut recount = notice.badge_only(now_ms);
+            recount.is_recount = true;
+            // Of two requests that were in flight together, either can have arrived last.
+            let older = self.queue.waiting_mut(RECOUNTS, &key(&recount));
+            if older.is_some_and(|it| it.decided_ms >= began_ms && it.payload.badge != recount.payload.badge) {
+                recount.payload.badge = None;
             }
-            Some(_) => Finish::Answered,
-            None => Finish::Skipped,
-        };
-        let jitter = self.app.cluster.host().random::<u64>();
-        if let Some(Retried::Dropped(notice)) = self.queue.finish(ticket, finish, now_ms, jitter) {
-            self.count(&notice, "DROPPED", "all attempts have failed");
+            self.enqueue(recount, now_ms + self.app.delay_ms());
         }
     }
 
-    fn skip(&mut self, notice: &Notice) {
-        self.app.metrics.skipped.get_or_create(&[("reason", notice.verdict.code())]).inc();
-        self.record(notice, notice.verdict.code(), notice.verdict.text());
+    fn skip(&mut self, notice: &mut Notice) {
+        let verdict = notice.verdict;
+        self.app.metrics.skipped.get_or_create(&[("reason", verdict.code())]).inc();
+        self.record(notice, verdict.code(), verdict.text());
     }
 
-    fn count(&mut self, notice: &Notice, result: &'static str, message: &str) {
+    fn count(&mut self, notice: &mut Notice, result: &'static str, message: &str) {
         let provider = match notice.provider() {
             PushProvider::Web => "web_push",
             PushProvider::Apns => "apns",
@@ -172,12 +256,15 @@ impl State {
         self.record(notice, result, message);
     }
 
-    fn record(&mut self, Notice { payload, to, is_bulk, .. }: &Notice, result: &str, message: &str) {
-        let Ok(shard) = self.app.cluster.shard_of(&self.app.id, &payload.conversation) else { return };
-        let (records, time_ms) = (self.records.entry(shard).or_default(), self.app.now_ms());
-        if records.len() >= if *is_bulk { REPORTED / 2 } else { REPORTED } {
+    /// Repeated results and failed follow-ups are left out, so that they displace no other records.
+    fn record(&mut self, notice: &mut Notice, result: &'static str, message: &str) {
+        let is_repeat = std::mem::replace(&mut notice.recorded, result) == result;
+        if is_repeat || notice.is_badge_only() || notice.is_follow_up() && !["UPDATED", "CLEARED"].contains(&result) {
             return;
         }
+        let (payload, to) = (&notice.payload, &notice.to);
+        let Ok(shard) = self.app.cluster.shard_of(&self.app.id, &payload.conversation) else { return };
+        let (records, time_ms) = (self.records.entry(shard).or_default(), self.app.now_ms());
         let message = stentor_engine::push::message::clip(message, 256);
         let attempt =
             Some(PushAttempt { device: to.device.clone(), seq: payload.seq, time_ms, result: result.into(), message });
@@ -186,28 +273,75 @@ impl State {
     }
 }
 
-/// Without an outcome, the push service was not called.
-async fn attempt(app: Arc<App>, ticket: Ticket, mut notice: Notice) -> (Ticket, Notice, Option<Outcome>) {
-    let _unsent = notice.unsent.take();
-    let is_over = (1..=app.now_ms()).contains(&notice.payload.ring_until_ms);
-    if ticket.attempts > 0 || is_over || app.now_ms().saturating_sub(notice.decided_ms) > FRESH_MS {
-        match Box::pin(app.decide_again(&notice)).await {
-            Some(fresh) if fresh.verdict == Verdict::Notify => notice = fresh,
-            other => return (ticket, other.unwrap_or(notice), None),
-        }
+fn lane(notice: &Notice) -> String {
+    if notice.is_recount {
+        return RECOUNTS.into();
     }
-    let integrations = app.integrations();
-    let outcome = app.sender.send(&integrations, &notice.to, &notice.payload, app.now_ms()).await;
+    let target = notice.to.token.as_ref().and_then(|token| target_of(token).ok().flatten());
+    target.map(|target| target.service()).unwrap_or_default()
+}
+
+/// Calls, reminders, messages and each kind of follow-up do not replace each other. No id has a line break.
+fn key(notice: &Notice) -> Key {
+    let (payload, id) = (&notice.payload, &notice.payload.conversation);
+    let conversation = match notice.run() {
+        _ if payload.call != 0 => format!("{id}\ncall"),
+        _ if payload.kind == REMINDER => format!("{id}\nreminder {}", payload.seq),
+        Some(run) if notice.is_follow_up() && !notice.is_badge_only() => format!("{id}\n{}", run.job.kind),
+        _ => id.clone(),
+    };
+    Key { user: payload.user.clone(), device: notice.to.device.clone(), conversation }
+}
+
+async fn attempt(app: Arc<App>, ticket: Ticket, mut notice: Notice) -> (Ticket, Notice, Ended) {
+    let _unsent = notice.unsent.take();
+    let ended = Box::pin(send(&app, &mut notice, ticket.attempts > 0)).await;
+    (ticket, notice, ended)
+}
+
+async fn send(app: &App, notice: &mut Notice, is_retry: bool) -> Ended {
+    let now_ms = app.now_ms();
+    match notice.run() {
+        Some(run) if run.pending.strong_count() == 0 => return Ended::Orphaned,
+        Some(run) if now_ms.saturating_sub(run.job.time_ms) > MAX_AGE_MS => return Ended::Obsolete,
+        _ => {}
+    }
+    if notice.is_recount {
+        let Some(badge) = app.recount(&notice.payload.user).await else { return Ended::Undecided };
+        return Ended::Recounted(notice.payload.badge.replace(badge) == Some(badge));
+    }
+    let is_over = (1..=now_ms).contains(&notice.payload.ring_until_ms);
+    if is_retry || is_over || now_ms.saturating_sub(notice.decided_ms) > FRESH_MS {
+        let Ok(Some(fresh)) = timeout(REQUEST_TIMEOUT, Box::pin(app.decide_again(notice))).await else {
+            return Ended::Undecided;
+        };
+        let Some(fresh) = fresh else { return Ended::Obsolete };
+        // Credentials that were removed may be about to be replaced.
+        if !matches!(fresh.verdict, Verdict::Notify | Verdict::NotConfigured) {
+            notice.verdict = fresh.verdict;
+            return Ended::Obsolete;
+        }
+        (notice.to, notice.payload) = (fresh.to, fresh.payload);
+    }
+    if notice.payload.call == 0 {
+        notice.payload.badge = app.badge(&notice.payload.user).await.or(notice.payload.badge);
+    }
+    let (integrations, began_ms) = (app.integrations(), app.now_ms());
+    let outcome = app.sender.send(&integrations, &notice.to, &notice.payload, began_ms).await;
     if matches!(outcome, Outcome::DeadToken(_))
         && let Ok(user) = UserId::new(&notice.payload.user)
     {
         // If this fails, the next notification finds the token dead again.
         let _ = timeout(REQUEST_TIMEOUT, app.handlers.remove_dead_push_token(&app.id, &user, notice.to.id)).await;
     }
-    (ticket, notice, Some(outcome))
+    Ended::Called(outcome, began_ms)
 }
 
 /// Attempts only explain, so a failed report is not repeated.
 async fn report(app: Arc<App>, records: Vec<PushRecord>) {
-    let _ = timeout(REQUEST_TIMEOUT, app.handlers.note_push_attempts(&app.id, records)).await;
+    for some in records.chunks(REPORTED) {
+        let Ok(Ok(())) = timeout(REQUEST_TIMEOUT, app.handlers.note_push_attempts(&app.id, some.to_vec())).await else {
+            return;
+        };
+    }
 }

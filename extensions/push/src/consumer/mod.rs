@@ -1,10 +1,11 @@
-//! The consumer `push` (docs/features/push.md). `shard` follows one feed, `decide` reads what the engine's decisions
-//! need, and `dispatch` calls the push services for all shards of an app. `rtc` rings devices for calls.
+//! The consumer `push` (docs/features/push.md). `shard` follows one feed, `jobs` finds whom a job concerns, `decide` reads what
+//! the engine's decisions need, and `dispatch` calls the push services for all shards of an app. `rtc` rings devices for calls.
 
 mod app;
 mod decide;
 mod dispatch;
-mod reminders;
+mod jobs;
+mod notice;
 mod rtc;
 mod shard;
 
@@ -25,7 +26,7 @@ use stentor_proto::{
 use stentor_worker::{Consumer, ShardFeed};
 
 use self::{
-    app::{App, Metrics},
+    app::{App, Counts, Metrics},
     dispatch::Dispatcher,
 };
 use crate::Sender;
@@ -57,6 +58,7 @@ impl Push {
             handlers,
             sender: self.sender.clone(),
             metrics: self.metrics.clone(),
+            counts: Counts::default(),
         };
         let dispatcher = Arc::new(Dispatcher::start(Arc::new(app)));
         all.insert(feed.app().clone(), Arc::downgrade(&dispatcher));

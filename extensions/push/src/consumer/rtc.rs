@@ -3,19 +3,29 @@
 use stentor_engine::{
     conversation::rtc::view,
     push::{
-        decide::{Pass, Verdict},
-        rtc::{MISSED, News, Rung, STOPPED, Task, Work},
+        decide::Pass,
+        rtc::{News, Rung, STOPPED, Task, Work},
     },
 };
-use stentor_proto::internal::{CallRowResponse, PushAudienceRequest};
+use stentor_proto::internal::{CallRowResponse, PushAudienceRequest, PushJob, PushJobKind};
 
 use super::{
     app::App,
-    decide::{CONVERSATION_TIMEOUT, Notice, Sink, Subject},
+    decide::{CONVERSATION_TIMEOUT, Subject},
+    notice::{Notice, Sink},
 };
 
+/// Each takes a minute while the shard is unavailable.
+const MISSED_READS: u32 = 60;
+
 fn stop(Rung { to, payload }: Rung, decided_ms: u64) -> Notice {
-    Notice { verdict: Verdict::Notify, to, payload, is_bulk: false, decided_ms, unsent: None }
+    Notice::new(to, payload, decided_ms)
+}
+
+/// What must survive a restart of a task: its missed calls. Rings and stops end with the ring.
+pub(super) fn job(task: &Task) -> PushJob {
+    let (kind, conversation) = (PushJobKind::MissedCall.into(), task.conversation.clone());
+    PushJob { kind, conversation, user: String::new(), after_seq: task.call, upto_seq: task.seq, time_ms: task.time_ms }
 }
 
 /// How much longer the call rings for a user.
@@ -30,7 +40,14 @@ impl App {
             task.rung = self.ring(task, sink).await.unwrap_or_default();
             return;
         }
-        let notified = if task.has_missed() { self.missed(task, sink).await.unwrap_or_default() } else { Vec::new() };
+        let mut notified = Vec::new();
+        // Only the task knows who has missed the call, so it waits here for its shard.
+        for _ in 0..if task.has_missed() { MISSED_READS } else { 0 } {
+            if let Some(told) = Box::pin(self.missed(task, sink)).await {
+                notified = told;
+                break;
+            }
+        }
         let now_ms = self.now_ms();
         for rung in task.stops(&notified, now_ms) {
             sink.send(stop(rung, now_ms)).await;
@@ -41,7 +58,7 @@ impl App {
         let state = self.call_state(&task.conversation, task.call).await?;
         let news = self.ring_news(&state)?;
         let mut subject = self.call_subject(&task.conversation, task.call, news, Vec::new()).await?;
-        let mut readers = self.all_readers(&mut subject).await;
+        let mut readers = self.all_readers(&mut subject).await?;
         readers.retain(|reader| rings_for_ms(&state, &reader.user) > 0);
         Some(self.fan_out(&subject, readers, Pass::All, sink).await)
     }
@@ -49,7 +66,7 @@ impl App {
     async fn missed(&self, task: &Task, sink: &Sink) -> Option<Vec<Rung>> {
         let news = News::Missed { seq: task.seq, time_ms: task.time_ms };
         let mut subject = self.call_subject(&task.conversation, task.call, news, Vec::new()).await?;
-        let mut readers = self.all_readers(&mut subject).await;
+        let mut readers = self.all_readers(&mut subject).await?;
         // The row knows of answers that the feed has not delivered yet.
         let row = self.call_state(&task.conversation, task.call).await?.row.unwrap_or_default();
         let is_over = matches!(task.work, Work::Over { .. });
@@ -59,11 +76,10 @@ impl App {
         Some(self.fan_out(&subject, readers, Pass::All, sink).await)
     }
 
-    /// Decides a call's notice again. A ring and its stop end with the ring's time.
-    pub(super) async fn decide_call_again(&self, old: &Notice) -> Option<Notice> {
+    /// Decides a ring or its stop again. Both end with the ring's time.
+    pub(super) async fn decide_ring_again(&self, old: &Notice) -> Option<Notice> {
         let (payload, now_ms) = (&old.payload, self.now_ms());
         let news = match payload.kind.as_str() {
-            MISSED => News::Missed { seq: payload.seq, time_ms: payload.time_ms },
             _ if payload.ring_until_ms <= now_ms => return None,
             STOPPED => return Some(stop(Rung { to: old.to.clone(), payload: payload.clone() }, now_ms)),
             _ => {
@@ -73,8 +89,8 @@ impl App {
         };
         let mut subject =
             self.call_subject(&payload.conversation, payload.call, news, vec![payload.user.clone()]).await?;
-        let readers = self.all_readers(&mut subject).await;
-        self.notices(&subject, readers, Pass::All).await.into_iter().find(|new| new.to.device == old.to.device)
+        let readers = self.all_readers(&mut subject).await?;
+        self.notices(&subject, readers, Pass::All).await?.into_iter().find(|new| new.to.device == old.to.device)
     }
 
     /// The row counts in cluster time, and devices by the wall clock.
@@ -88,12 +104,19 @@ impl App {
         self.read(CONVERSATION_TIMEOUT, || self.handlers.push_call_state(&self.id, conversation, call)).await
     }
 
-    /// `None` if the call did not ring, or if its start was erased.
-    async fn call_subject(&self, conversation: &str, call: u64, news: News, only: Vec<String>) -> Option<Subject> {
-        let start = self.read(CONVERSATION_TIMEOUT, || self.handlers.push_call(&self.id, conversation, call)).await??;
+    /// It has no message if the call did not ring, or if its start was erased.
+    pub(super) async fn call_subject(
+        &self,
+        conversation: &str,
+        call: u64,
+        news: News,
+        only: Vec<String>,
+    ) -> Option<Subject> {
+        let start = self.read(CONVERSATION_TIMEOUT, || self.handlers.push_call(&self.id, conversation, call)).await?;
         // What a user has read plays no part.
         let (conversation, after_seq) = (conversation.to_owned(), call.saturating_sub(1));
         let query = PushAudienceRequest { conversation, after_seq, upto_seq: u64::MAX, only, ..Default::default() };
-        self.subject_of(query, vec![start], Some(news)).await
+        let audience = self.audience(&query).await?;
+        Some(Subject { news: Some(news), ..Subject::new(query, audience, Vec::from_iter(start), self.now_ms()) })
     }
 }

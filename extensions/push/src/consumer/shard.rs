@@ -1,4 +1,4 @@
-//! Follows one shard's feed, and runs its batches, rounds and rings when the engine says that they are due.
+//! Follows one shard's feed, and runs its jobs, rounds and rings when the engine says that they are due.
 
 use std::{
     sync::{
@@ -13,108 +13,208 @@ use futures_util::{
     future::BoxFuture,
     stream::{self, FuturesUnordered},
 };
-use stentor_engine::push::{
-    MAX_AGE_MS, delay_ms,
-    message::may_notify,
-    rings::Rings,
-    round_ms,
-    rounds::{Rounds, Step},
-    rtc::Task,
-    schedule::{Batch, Schedule},
+use parking_lot::Mutex;
+use stentor_engine::{
+    feed::split::is_own,
+    push::{
+        MAX_AGE_MS, job,
+        pending::{Pending, Recipient, Recipients},
+        rings::Rings,
+        round_ms,
+        rounds::{Rounds, Step},
+        rtc::Task,
+        schedule::{Batch, Schedule},
+    },
 };
 use stentor_proto::{
     Message,
-    internal::{FeedItem, FeedNote, PushRound},
+    internal::{FeedItem, FeedNote, PushJob, PushJobKind, PushRound},
     reason::Reason,
     v1::{FeedEntry, FeedEntryKind, Refusal},
 };
-use tokio::{
-    sync::mpsc,
-    time::{sleep, timeout},
+use stentor_worker::{Progress, ShardFeed};
+use tokio::time::{sleep, timeout};
+
+use super::{
+    app::App,
+    dispatch::Dispatcher,
+    notice::{Run, Sink},
+    rtc,
 };
 
-use super::{decide::Sink, dispatch::Dispatcher, reminders};
-use stentor_worker::ShardFeed;
-
 const READ_ENTRIES: u32 = 1_024;
-/// The longest wait for first attempts, before the feed's position moves on or a round takes its next step.
-const SEND_TIMEOUT: Duration = Duration::from_secs(10);
-/// The same before a call's next task. A slow service for one device delays the stops of the others by this much.
+/// The longest wait for first attempts before a call's next task. A slow service delays the stops of other devices by this much.
 const RING_TIMEOUT: Duration = Duration::from_secs(1);
+const USER_JOB_TIMEOUT: Duration = Duration::from_secs(3);
+/// How often pending notifications are checked for notes and reruns.
+const CHECKPOINT_MS: u64 = 500;
+
+type JobOf = fn(&FeedEntry) -> Option<PushJob>;
+/// The jobs of each schedule, and whether they wait for the app's delay.
+const SCHEDULES: [(JobOf, bool); 3] = [(job::of_message, true), (job::of_reminder, false), (job::follow_up, true)];
 
 /// The end of a job.
 enum Done {
-    /// A batch is queued. The receiver closes when all its notifications have had an attempt.
-    Decided(Batch, bool, mpsc::Receiver<()>),
-    Sent(Batch),
-    Stepped(Step, String),
+    /// With the schedule's index, and whether the batch needs a round.
+    Decided(usize, Batch, bool),
+    Reran(PushJob),
+    /// With the conversation, and where its scan continues.
+    Stepped(String, String),
     Rang(Box<Task>),
-    Reminded(Batch),
+}
+
+struct Shard {
+    dispatcher: Arc<Dispatcher>,
+    progress: Progress,
+    schedules: [Schedule; 3],
+    rounds: Rounds,
+    rings: Rings,
+    pending: Arc<Mutex<Pending>>,
+    checkpoint_ms: u64,
+    jobs: FuturesUnordered<BoxFuture<'static, Done>>,
+}
+
+/// The runtime saves the progress after a run, so an orderly stop repeats only what is in flight.
+impl Drop for Shard {
+    fn drop(&mut self) {
+        self.checkpoint(u64::MAX);
+    }
 }
 
 pub(super) async fn run(dispatcher: Arc<Dispatcher>, feed: ShardFeed) -> Result<(), Refusal> {
-    let (app, progress) = (dispatcher.app.clone(), feed.progress());
+    let (app, slots) = (dispatcher.app.clone(), feed.slots());
     let notes = feed.own_notes(b"", |key| std::str::from_utf8(key).ok()).await?;
-    let mut rounds = Rounds::new(notes.into_iter().filter_map(saved_round).collect());
-    let (mut schedule, mut rings) = (Schedule::new(feed.position()), Rings::default());
-    let mut reminders = Schedule::new(feed.position());
+    let mut shard = Shard {
+        dispatcher: dispatcher.clone(),
+        progress: feed.progress(),
+        schedules: SCHEDULES.map(|_| Schedule::new(feed.position())),
+        pending: Arc::new(Mutex::new(Pending::new(&notes, |id| is_own(&slots, app.id.as_str(), id.as_bytes())))),
+        rounds: Rounds::new(notes.into_iter().filter_map(saved_round).collect()),
+        rings: Rings::default(),
+        checkpoint_ms: 0,
+        jobs: FuturesUnordered::new(),
+    };
     let is_busy = Arc::new(AtomicBool::new(true));
     let flags = [is_busy.clone(), dispatcher.is_busy.clone()];
     feed.stop_when_idle(move |_| !flags.iter().any(|is_busy| is_busy.load(Relaxed)));
     // As a stream, a read goes on while other branches complete.
     let mut reads = stream::unfold(feed, read).boxed();
-    let mut jobs: FuturesUnordered<BoxFuture<'static, Done>> = FuturesUnordered::new();
     loop {
-        let (now_ms, integrations) = (app.now_ms(), app.integrations());
-        while let Some(task) = rings.poll(now_ms) {
-            jobs.push(Box::pin(ring(dispatcher.clone(), task)));
-        }
-        while let Some(batch) = schedule.poll(now_ms) {
-            jobs.push(Box::pin(notify(dispatcher.clone(), batch)));
-        }
-        while let Some(batch) = reminders.poll(now_ms) {
-            jobs.push(Box::pin(remind(dispatcher.clone(), batch)));
-        }
-        while let Some(due) = rounds.poll(now_ms, round_ms(&integrations).into()) {
-            jobs.push(Box::pin(step(dispatcher.clone(), due)));
-        }
-        for (conversation, round) in rounds.take_changes() {
-            match round {
-                Some(round) => progress.put_note(conversation, round.encode_to_vec()),
-                None => progress.remove_note(conversation),
-            }
-        }
-        progress.done(schedule.done().min(reminders.done()).min(rings.hold().unwrap_or(u64::MAX)));
-        let due_ms =
-            [schedule.due_ms(), reminders.due_ms(), rounds.due_ms(), rings.due_ms()].into_iter().flatten().min();
-        is_busy.store(due_ms.is_some() || !jobs.is_empty(), Relaxed);
+        let now_ms = app.now_ms();
+        shard.start_due(&app, now_ms);
+        let (due_ms, has_room) = (shard.due_ms(), shard.has_room());
+        is_busy.store(due_ms.is_some() || !shard.jobs.is_empty(), Relaxed);
         let wait = Duration::from_millis(due_ms.unwrap_or_default().saturating_sub(now_ms));
         tokio::select! {
             biased;
             () = dispatcher.queue.closed() => return Err(Reason::Internal.with("the push dispatcher has stopped")),
-            Some(done) = jobs.next() => match done {
-                Done::Decided(batch, needs_round, unsent) => {
-                    if needs_round {
-                        rounds.add(&batch.conversation, batch.after_seq, batch.upto_seq);
-                    }
-                    schedule.decided(&batch, app.now_ms(), delay_ms(&integrations).into());
-                    jobs.push(Box::pin(sent(unsent, Done::Sent(batch))));
-                }
-                Done::Sent(batch) => schedule.release(batch.hold),
-                Done::Stepped(step, next) => rounds.stepped(&step.conversation, next),
-                Done::Rang(task) => rings.finish(*task),
-                Done::Reminded(batch) => {
-                    reminders.decided(&batch, app.now_ms(), 0);
-                    reminders.release(batch.hold);
-                }
-            },
-            Some(items) = reads.next(), if schedule.has_room() && rings.has_room() && reminders.has_room() => {
-                let items = items?;
-                add_reminders(&mut reminders, &items, app.now_ms());
-                add(&mut schedule, &mut rings, items, app.now_ms(), delay_ms(&app.integrations()).into());
-            }
+            Some(done) = shard.jobs.next() => shard.finish(&app, done),
+            Some(items) = reads.next(), if has_room => shard.add(items?, app.now_ms(), app.delay_ms()),
             () = sleep(wait), if due_ms.is_some() => {}
         }
+    }
+}
+
+impl Shard {
+    fn add(&mut self, items: Vec<FeedItem>, now_ms: u64, delay_ms: u64) {
+        for FeedItem { position, entry } in items {
+            let entry = entry.filter(|it| now_ms.saturating_sub(it.time_ms) <= MAX_AGE_MS).unwrap_or_default();
+            if let (FeedEntryKind::Event, Some(event)) = (entry.kind(), &entry.event) {
+                self.rings.add(self.schedules[0].position(), &entry.conversation, event, now_ms);
+            }
+            for (schedule, (job_of, is_delayed)) in self.schedules.iter_mut().zip(SCHEDULES) {
+                let due_ms = entry.time_ms.min(now_ms) + if is_delayed { delay_ms } else { 0 };
+                match job_of(&entry) {
+                    // Follow-ups that wait for an unavailable shard must not stop new messages.
+                    Some(job) if !schedule.has_room() && job::is_follow_up(&job) => {
+                        let mut pending = self.pending.lock();
+                        pending.add(&job, Some(schedule.position()), Recipient::ALL);
+                        pending.remove(&job, Recipient::ALL, false);
+                        schedule.skip(position);
+                    }
+                    Some(job) => schedule.add(position, job, due_ms),
+                    None => schedule.skip(position),
+                }
+            }
+        }
+    }
+
+    fn start_due(&mut self, app: &Arc<App>, now_ms: u64) {
+        while let Some(task) = self.rings.poll(now_ms) {
+            let sink = self.sink(rtc::job(&task), None, None);
+            self.jobs.push(Box::pin(ring(app.clone(), task, sink)));
+        }
+        for at in 0..SCHEDULES.len() {
+            while let Some(batch) = self.schedules[at].poll(now_ms) {
+                let running = run_job(app.clone(), self.sink(batch.job.clone(), Some(batch.hold), None));
+                self.jobs.push(Box::pin(async move { Done::Decided(at, batch, running.await) }));
+            }
+        }
+        while let Some(Step { conversation, after_seq, upto_seq, after }) =
+            self.rounds.poll(now_ms, round_ms(&app.integrations()).into())
+        {
+            let (kind, user) = (PushJobKind::Round.into(), String::new());
+            let job = PushJob { kind, conversation, user, after_seq, upto_seq, time_ms: now_ms };
+            self.jobs.push(Box::pin(step(app.clone(), after, self.sink(job, None, None))));
+        }
+        if now_ms.abs_diff(self.checkpoint_ms) >= CHECKPOINT_MS || self.pending.lock().is_empty() {
+            let reruns = self.pending.lock().reruns(now_ms);
+            for (job, hold, recipients) in reruns {
+                let running = run_job(app.clone(), self.sink(job.clone(), hold, Some(recipients)));
+                self.jobs.push(Box::pin(async move {
+                    running.await;
+                    Done::Reran(job)
+                }));
+            }
+            self.checkpoint(now_ms);
+        }
+    }
+
+    fn finish(&mut self, app: &App, done: Done) {
+        match done {
+            Done::Decided(at, batch, needs_round) => {
+                if needs_round {
+                    self.rounds.add(&batch.job.conversation, batch.job.after_seq, batch.job.upto_seq);
+                }
+                self.schedules[at].decided(&batch, app.now_ms(), app.delay_ms());
+            }
+            Done::Reran(job) => self.pending.lock().finish_rerun(&job),
+            Done::Stepped(conversation, next) => self.rounds.stepped(&conversation, next),
+            Done::Rang(task) => self.rings.finish(*task),
+        }
+    }
+
+    /// Hands notes and position to the runtime. It saves the highest keys first, so the note of a round's unsent
+    /// notifications precedes the round's own.
+    fn checkpoint(&mut self, now_ms: u64) {
+        let (notes, hold) = self.pending.lock().checkpoint(now_ms);
+        notes.into_iter().for_each(|note| self.progress.put_note(note.key, note.value));
+        for (conversation, round) in self.rounds.take_changes() {
+            match round {
+                Some(round) => self.progress.put_note(conversation, round.encode_to_vec()),
+                None => self.progress.remove_note(conversation),
+            }
+        }
+        self.progress.done(self.schedules.iter().map(Schedule::done).chain(self.rings.hold()).fold(hold, u64::min));
+        self.checkpoint_ms = now_ms;
+    }
+
+    fn due_ms(&self) -> Option<u64> {
+        let checkpoint_ms = (!self.pending.lock().is_empty()).then_some(self.checkpoint_ms + CHECKPOINT_MS);
+        let others = [self.rounds.due_ms(), self.rings.due_ms(), checkpoint_ms];
+        self.schedules.iter().map(Schedule::due_ms).chain(others).flatten().min()
+    }
+
+    fn has_room(&self) -> bool {
+        let [messages, reminders, _] = &self.schedules;
+        messages.has_room() && reminders.has_room() && self.rings.has_room() && self.pending.lock().has_room()
+    }
+
+    /// Only a rerun has `recipients`.
+    fn sink(&self, job: PushJob, hold: Option<u64>, recipients: Option<Recipients>) -> Sink {
+        let (is_rerun, pending) = (recipients.is_some(), Arc::downgrade(&self.pending));
+        let run = Run { job, hold, recipients: recipients.unwrap_or_else(Recipients::all), is_rerun, pending };
+        Sink::new(Arc::new(run), self.dispatcher.queue.clone())
     }
 }
 
@@ -134,70 +234,28 @@ async fn read(mut feed: ShardFeed) -> Option<(Result<Vec<FeedItem>, Refusal>, Sh
     Some((items, feed))
 }
 
-fn add(schedule: &mut Schedule, rings: &mut Rings, items: Vec<FeedItem>, now_ms: u64, delay_ms: u64) {
-    for FeedItem { position, entry } in items {
-        // Restored and imported history has another kind.
-        let entry =
-            entry.filter(|it| it.kind() == FeedEntryKind::Event && now_ms.saturating_sub(it.time_ms) <= MAX_AGE_MS);
-        if let Some(FeedEntry { conversation, event: Some(event), .. }) = &entry {
-            rings.add(schedule.position(), conversation, event, now_ms);
-        }
-        match entry.filter(|it| it.event.as_ref().is_some_and(may_notify)) {
-            Some(entry) => {
-                schedule.add(position, entry.conversation, entry.to_seq, entry.time_ms.min(now_ms) + delay_ms)
-            }
-            None => schedule.skip(position),
-        }
+/// After a failed read, the whole job runs again.
+fn or_postponed<T: Default>(result: Option<T>, sink: &Sink) -> T {
+    if result.is_none() {
+        sink.run.postpone(sink.run.recipients.0.iter().copied());
     }
+    result.unwrap_or_default()
 }
 
-/// Reminders do not wait for the delay.
-fn add_reminders(schedule: &mut Schedule, items: &[FeedItem], now_ms: u64) {
-    for FeedItem { position, entry } in items {
-        let is_new =
-            |it: &&FeedEntry| it.kind() == FeedEntryKind::Event && now_ms.saturating_sub(it.time_ms) <= MAX_AGE_MS;
-        match entry.as_ref().filter(is_new).and_then(|it| reminders::name(&it.conversation, it.event.as_ref()?)) {
-            Some(name) => schedule.add(*position, name, 0, now_ms),
-            None => schedule.skip(*position),
-        }
-    }
+async fn run_job(app: Arc<App>, sink: Sink) -> bool {
+    // A user's job reads other shards. If one is down, such jobs must not fill the schedule.
+    let limit = if sink.run.job.user.is_empty() { Duration::MAX } else { USER_JOB_TIMEOUT };
+    let result = timeout(limit, Box::pin(app.run_job(&sink))).await;
+    or_postponed(result.ok().flatten(), &sink)
 }
 
-fn sink(dispatcher: &Dispatcher) -> (Sink, mpsc::Receiver<()>) {
-    let (unsent, all_sent) = mpsc::channel(1);
-    (Sink { queue: dispatcher.queue.clone(), unsent }, all_sent)
+async fn step(app: Arc<App>, after: String, sink: Sink) -> Done {
+    let next = or_postponed(app.step(after, &sink).await, &sink);
+    Done::Stepped(sink.run.job.conversation.clone(), next)
 }
 
-async fn notify(dispatcher: Arc<Dispatcher>, batch: Batch) -> Done {
-    let (sink, unsent) = sink(&dispatcher);
-    let needs_round = dispatcher.app.notify(&batch, &sink).await;
-    Done::Decided(batch, needs_round, unsent)
-}
-
-async fn ring(dispatcher: Arc<Dispatcher>, mut task: Task) -> Done {
-    let (sink, mut unsent) = sink(&dispatcher);
-    dispatcher.app.run_call_task(&mut task, &sink).await;
-    drop(sink);
-    let _ = timeout(RING_TIMEOUT, unsent.recv()).await;
+async fn ring(app: Arc<App>, mut task: Task, sink: Sink) -> Done {
+    Box::pin(app.run_call_task(&mut task, &sink)).await;
+    sink.attempted(RING_TIMEOUT).await;
     Done::Rang(Box::new(task))
-}
-
-async fn remind(dispatcher: Arc<Dispatcher>, batch: Batch) -> Done {
-    let (sink, unsent) = sink(&dispatcher);
-    dispatcher.app.remind(&batch, &sink).await;
-    drop(sink);
-    sent(unsent, Done::Reminded(batch)).await
-}
-
-/// The wait for the attempts paces a channel.
-async fn step(dispatcher: Arc<Dispatcher>, step: Step) -> Done {
-    let (sink, unsent) = sink(&dispatcher);
-    let next = dispatcher.app.step(&step, &sink).await;
-    drop(sink);
-    sent(unsent, Done::Stepped(step, next)).await
-}
-
-async fn sent(mut unsent: mpsc::Receiver<()>, done: Done) -> Done {
-    let _ = timeout(SEND_TIMEOUT, unsent.recv()).await;
-    done
 }

@@ -193,7 +193,9 @@ function Check(): VNode {
 }
 
 function Result({ of: { result } }: { of: PushAttempt }): VNode {
-  return <Badge tone={result === "SENT" ? "good" : result === "RETRYING" ? "warn" : "bad"} text={words(result)} />;
+  const isSent = ["SENT", "UPDATED", "CLEARED"].includes(result);
+  const isWaiting = ["RETRYING", "QUEUED"].includes(result);
+  return <Badge tone={isSent ? "good" : isWaiting ? "warn" : "bad"} text={words(result)} />;
 }
 
 function Decisions({ of }: { of: PushDecision[] }): VNode {

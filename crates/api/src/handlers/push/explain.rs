@@ -4,7 +4,7 @@ use futures_util::future::join_all;
 use stentor_engine::{
     limits,
     push::{
-        SMALL_PARTICIPANTS,
+        attempts::outcome,
         decide::{Judge, Verdict},
         message::Message,
         providers::is_configured,
@@ -16,7 +16,7 @@ use stentor_proto::{
     reason::Reason,
     text::quoted,
     v1::{
-        ConversationKind, ExplainPushRequest, ExplainPushResponse, HistoryRequest, PushDecision, Refusal,
+        ConversationKind, ExplainPushRequest, ExplainPushResponse, HistoryRequest, PushAttempt, PushDecision, Refusal,
         TestPushRequest, TestPushResponse,
     },
 };
@@ -25,12 +25,26 @@ use stentor_transport::token::Claims;
 use super::provider_of;
 use crate::{Handlers, handlers::conversation_id, is_quiet};
 
-const IN_ROUNDS: &str = "; in this large conversation it waits for a round, and a user with older unread messages is \
-                         notified at most hourly";
+/// The attempts of one device in a response, besides those of the message.
+const ATTEMPTS: usize = 20;
 
-fn decision(verdict: Verdict) -> PushDecision {
-    let (reason, message) = (verdict.code().into(), verdict.text().into());
-    PushDecision { notifies: verdict == Verdict::Notify, reason, message, ..PushDecision::default() }
+/// `verdict` is by the present state. For a past message, the device's attempts correct it.
+fn decision(device: &str, verdict: Verdict, seq: u64, attempts: &[PushAttempt]) -> PushDecision {
+    let own: Vec<_> = attempts.iter().filter(|it| it.device == device).cloned().collect();
+    let (verdict, fate) = if seq == 0 { (verdict, "") } else { outcome(verdict, seq, &own) };
+    PushDecision {
+        device: device.into(),
+        notifies: verdict == Verdict::Notify,
+        reason: verdict.code().into(),
+        message: if fate.is_empty() { verdict.text().into() } else { format!("{}; {fate}", verdict.text()) },
+        attempts: own
+            .into_iter()
+            .enumerate()
+            .filter(|(at, it)| *at < ATTEMPTS || it.seq == seq)
+            .map(|it| it.1)
+            .collect(),
+        ..PushDecision::default()
+    }
 }
 
 impl Handlers {
@@ -63,7 +77,6 @@ impl Handlers {
             now_ms,
             is_quiet,
         });
-        let waits = audience.participants > SMALL_PARTICIPANTS && !message.mentioned.contains(subject.user.as_str());
         let mut devices = Vec::new();
         for device in &user.registrations {
             let verdict = match judge.as_ref().map_or(Verdict::NotAParticipant, |judge| judge.verdict(&message, device))
@@ -71,25 +84,17 @@ impl Handlers {
                 Verdict::Notify if !is_configured(&integrations, device.token.as_ref()) => Verdict::NotConfigured,
                 verdict => verdict,
             };
-            let mut found = PushDecision {
-                device: device.device.clone(),
-                provider: provider_of(device).into(),
-                ..decision(verdict)
-            };
-            found.message += if found.notifies && waits { IN_ROUNDS } else { "" };
-            devices.push(found);
+            let found = decision(&device.device, verdict, request.seq, &attempts);
+            devices.push(PushDecision { provider: provider_of(device).into(), ..found });
         }
         // A device whose token was dead is known only by its attempts.
-        for attempt in attempts {
+        for attempt in &attempts {
             if devices.iter().all(|it| it.device != attempt.device) {
-                devices.push(PushDecision { device: attempt.device.clone(), ..decision(Verdict::NoToken) });
-            }
-            if let Some(found) = devices.iter_mut().find(|it| it.device == attempt.device) {
-                found.attempts.push(attempt);
+                devices.push(decision(&attempt.device, Verdict::NoToken, request.seq, &attempts));
             }
         }
         if devices.is_empty() {
-            devices.push(decision(Verdict::NoToken));
+            devices.push(decision("", Verdict::NoToken, 0, &[]));
         }
         Ok(ExplainPushResponse { devices })
     }

@@ -66,7 +66,18 @@ impl Handlers {
         &self,
         app: &AppId,
         conversation: &str,
+        seqs: (u64, u64),
+    ) -> Result<Vec<Message>, Refusal> {
+        self.push_events(app, conversation, seqs, true).await
+    }
+
+    /// The same; without `messages_only`, also deleted messages and all other events.
+    pub async fn push_events(
+        &self,
+        app: &AppId,
+        conversation: &str,
         (after_seq, upto_seq): (u64, u64),
+        messages_only: bool,
     ) -> Result<Vec<Message>, Refusal> {
         let (claims, count) = (reader(app)?, upto_seq.saturating_sub(after_seq).clamp(1, SENDERS as u64));
         let request = HistoryRequest {
@@ -74,7 +85,7 @@ impl Handlers {
             before_seq: Some(upto_seq.saturating_add(1)),
             limit: count as u32,
             with_deleted: true,
-            messages_only: count > 1,
+            messages_only: messages_only && count > 1,
             ..HistoryRequest::default()
         };
         let page = self.history(&claims, request, limits::PAGE_BYTES).await?;

@@ -14,6 +14,7 @@ export const pushed = {
   },
   /** By the `kind` of a payload. */
   kinds: {
+    deleted: "Message deleted",
     picture: "Photo",
     video: "Video",
     audio: "Audio",

@@ -15,6 +15,7 @@ export const pushed: typeof en = {
     buttons: { answer: "接听", decline: "拒绝" },
   },
   kinds: {
+    deleted: "消息已删除",
     picture: "图片",
     video: "视频",
     audio: "音频",
