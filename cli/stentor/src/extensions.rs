@@ -17,7 +17,7 @@ pub(crate) const EXTENSIONS: &[Extension] = &[
     Extension {
         name: "media",
         start: |setup| {
-            setup.set_picture_decoder(stentor_media::preview);
+            setup.set_picture_decoder(stentor_media::decode);
             Ok(())
         },
     },

@@ -2,17 +2,20 @@
 
 #![forbid(unsafe_code)]
 
+mod cost;
 #[cfg(test)]
 mod tests;
 
 use std::io::Cursor;
 
 use image::{
-    DynamicImage, ImageDecoder, ImageEncoder, ImageFormat, ImageReader, Limits,
+    DynamicImage, ImageDecoder, ImageEncoder, ImageReader, Limits,
     codecs::{jpeg::JpegEncoder, png::PngEncoder},
     metadata::Orientation,
 };
-use stentor_files::inspect::Preview;
+use stentor_files::inspect::{MAX_BYTES_PER_PIXEL, Preview};
+
+use self::cost::Cost;
 
 /// The longer side of a thumbnail. It fills a message on a screen with twice the usual pixel density.
 const THUMBNAIL_SIDE: u32 = 800;
@@ -20,17 +23,22 @@ const THUMBNAIL_SIDE: u32 = 800;
 const TRANSPARENT_SIDE: u32 = 512;
 /// The longest side that the ThumbHash format takes.
 const HASH_SIDE: u32 = 100;
+/// Of a JPEG at the pixel limit. Each scan is a pass over all pixels, however few bytes it has. Encoders write about 10.
+const MAX_SCANS: u64 = 16;
 const JPEG_QUALITY: u8 = 80;
 const MAX_PROFILE_BYTES: usize = 16 * 1024;
 /// For a decoder's own buffers, beside the pixels.
 const DECODER_BYTES: u64 = 16 * 1024 * 1024;
 
-/// `None` for a picture that is damaged or too large. This takes CPU time: call it on a blocking thread.
+/// `None` for a picture that is damaged, too large, or has too many scans. This takes CPU time: call it on a blocking thread.
 pub fn preview(bytes: &[u8], max_pixels: u64) -> Option<Preview> {
+    decode(bytes, max_pixels, &mut |_| ())
+}
+
+/// As [`preview`]. It calls `reserve` with the bytes of memory that it is about to allocate.
+pub fn decode(bytes: &[u8], max_pixels: u64, reserve: &mut dyn FnMut(u64)) -> Option<Preview> {
     let mut reader = ImageReader::new(Cursor::new(bytes)).with_guessed_format().ok()?;
-    if reader.format()? == ImageFormat::Jpeg && !is_whole_jpeg(bytes) {
-        return None;
-    }
+    let cost = Cost::of(reader.format()?, bytes)?;
     let max_bytes = max_pixels.saturating_mul(4);
     let mut limits = Limits::default();
     limits.max_alloc = Some(max_bytes.saturating_add(DECODER_BYTES));
@@ -41,6 +49,13 @@ pub fn preview(bytes: &[u8], max_pixels: u64) -> Option<Preview> {
     if pixels == 0 || pixels > max_pixels || decoder.total_bytes() > max_bytes {
         return None;
     }
+    let memory = pixels.saturating_mul(cost.buffer_bytes).saturating_add(decoder.total_bytes());
+    if memory > max_pixels.saturating_mul(MAX_BYTES_PER_PIXEL)
+        || pixels.saturating_mul(cost.scans) > max_pixels.saturating_mul(MAX_SCANS)
+    {
+        return None;
+    }
+    reserve(memory);
     // Browsers show a picture with damaged metadata too.
     let orientation = decoder.orientation().unwrap_or(Orientation::NoTransforms);
     let profile = decoder.icc_profile().ok().flatten().filter(|profile| is_rgb_profile(profile));
@@ -89,20 +104,4 @@ fn encode(picture: DynamicImage, profile: Option<Vec<u8>>) -> Option<Vec<u8>> {
 /// Phones save photos in Display P3, whose colours look dull without the profile. Thumbnails are RGB, so others do not fit.
 fn is_rgb_profile(profile: &[u8]) -> bool {
     profile.len() <= MAX_PROFILE_BYTES && profile.get(16..20) == Some(b"RGB ".as_slice())
-}
-
-/// Whether the end marker follows the first scan. The decoder would fill the rest of a truncated picture with grey.
-fn is_whole_jpeg(bytes: &[u8]) -> bool {
-    let mut rest = bytes.get(2..).unwrap_or_default();
-    loop {
-        rest = match rest {
-            [0xff, 0xda, scan @ ..] => return scan.windows(2).any(|marker| marker == [0xff, 0xd9]),
-            // A segment with its length. It can hold a small JPEG of its own.
-            [0xff, 0xc0..=0xfe, high, low, ..] => {
-                rest.get(2 + usize::from(u16::from_be_bytes([*high, *low]))..).unwrap_or_default()
-            }
-            [_, after @ ..] => after,
-            [] => return false,
-        };
-    }
 }

@@ -1,6 +1,6 @@
 //! Tests of the inspection, with real pictures and a scanner on loopback.
 
-use std::{io::Cursor, ops::Range};
+use std::{io::Cursor, ops::Range, time::Duration};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream, stream::BoxStream};
@@ -10,17 +10,19 @@ use stentor_proto::v1::{File, FileKind, Refusal};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpListener,
+    time::timeout,
 };
 
 use stentor_files::inspect::{
-    BY_CONTENT, Content, Inspected, Inspector, InspectorConfig, Owner, ScannerConfig, thumbnail_type,
+    BY_CONTENT, Content, Inspected, Inspector, InspectorConfig, MAX_BYTES_PER_PIXEL, Owner, ScannerConfig,
+    thumbnail_type,
 };
 
 const FORMATS: [ImageFormat; 4] = [ImageFormat::Jpeg, ImageFormat::Png, ImageFormat::Gif, ImageFormat::WebP];
 
 fn inspector(config: &InspectorConfig) -> Inspector {
     let inspector = Inspector::new(config).unwrap();
-    inspector.set_decoder(crate::preview);
+    inspector.set_decoder(crate::decode);
     inspector
 }
 
@@ -188,7 +190,7 @@ proptest! {
 async fn a_small_picture_does_not_wait_for_large_ones() {
     static GATE: tokio::sync::RwLock<()> = tokio::sync::RwLock::const_new(());
     let (inspector, closed) = (Inspector::new(&InspectorConfig::default()).unwrap(), GATE.write().await);
-    inspector.set_decoder(|bytes, max_pixels| {
+    inspector.set_decoder(|bytes, max_pixels, _| {
         if bytes == b"large" && max_pixels > 50_000_000 {
             drop(GATE.blocking_read());
         }
@@ -197,11 +199,79 @@ async fn a_small_picture_does_not_wait_for_large_ones() {
     let [ann, bob, cat] = ["ann", "bob", "cat"].map(|user| Owner::new("app", user));
     let small = async {
         let preview = inspector.preview(&cat, encoded(&marked(8, 8), ImageFormat::Png).into());
-        let preview = tokio::time::timeout(std::time::Duration::from_secs(30), preview).await;
+        let preview = timeout(Duration::from_secs(30), preview).await;
         drop(closed);
         preview
     };
     let (.., small) =
         tokio::join!(inspector.preview(&ann, "large".into()), inspector.preview(&bob, "large".into()), small);
     assert_eq!(small.unwrap().unwrap().width, 8);
+}
+
+#[tokio::test]
+async fn slow_large_pictures_leave_room_for_another_within_the_memory_limit() {
+    static GATE: tokio::sync::RwLock<()> = tokio::sync::RwLock::const_new(());
+    static STARTED: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(0);
+    let (inspector, closed) = (Inspector::new(&InspectorConfig::default()).unwrap(), GATE.write().await);
+    // Every picture has the most pixels. A GIF takes the most memory too, and hangs.
+    inspector.set_decoder(|bytes, max_pixels, reserve| {
+        if max_pixels < 50_000_000 {
+            return None;
+        }
+        if bytes.starts_with(b"GIF") {
+            reserve(max_pixels * MAX_BYTES_PER_PIXEL);
+            STARTED.add_permits(1);
+            drop(GATE.blocking_read());
+        } else {
+            reserve(max_pixels * 4);
+        }
+        crate::preview(bytes, max_pixels)
+    });
+    let [ann, bob] = ["ann", "bob"].map(|user| Owner::new("app", user));
+    let [slow, fast] = [ImageFormat::Gif, ImageFormat::Png].map(|format| Bytes::from(encoded(&marked(8, 8), format)));
+    let others = async {
+        STARTED.acquire().await.unwrap().forget();
+        let preview = timeout(Duration::from_secs(30), inspector.preview(&bob, fast)).await;
+        let mut costly = std::pin::pin!(inspector.preview(&bob, slow.clone()));
+        assert!(timeout(Duration::from_millis(200), &mut costly).await.is_err());
+        assert_eq!(STARTED.available_permits(), 0, "two costly pictures exceed the memory limit");
+        drop(closed);
+        costly.await.unwrap();
+        preview.expect("a large picture has waited for a slow one")
+    };
+    let (first, second, other) =
+        tokio::join!(inspector.preview(&ann, slow.clone()), inspector.preview(&ann, slow.clone()), others);
+    assert_eq!([first, second, other].map(|preview| preview.unwrap().width), [8; 3]);
+}
+
+#[test]
+fn a_decoder_reserves_its_output_and_its_buffers() {
+    let reserved = |picture: &[u8]| {
+        let mut reserved = 0;
+        crate::decode(picture, 256, &mut |bytes| reserved = bytes);
+        reserved / 256
+    };
+    assert_eq!(FORMATS.map(|format| reserved(&encoded(&marked(16, 16), format))), [3, 3, 9, 8]);
+    let mut jpeg = encoded(&marked(16, 16), ImageFormat::Jpeg);
+    let frame = jpeg.windows(2).position(|marker| marker == [0xff, 0xc0]).unwrap();
+    // Progressive, without and with chroma subsampling.
+    for (sampling, expected) in [(0x11, 6), (0x22, 3)] {
+        (jpeg[frame + 1], jpeg[frame + 11]) = (0xc2, sampling);
+        assert_eq!(crate::Cost::of(ImageFormat::Jpeg, &jpeg).unwrap().buffer_bytes, expected);
+    }
+}
+
+#[test]
+fn a_jpeg_with_many_scans_counts_as_a_larger_one() {
+    // Progressive, grey, 8 by 8 pixels. Each Huffman table has one code, for "no difference" and "end of block".
+    let table = |class: u8| [[0xff, 0xc4, 0, 20, class, 1].as_slice(), &[0; 16]].concat();
+    let scan = |index: u8| [0xff, 0xda, 0, 8, 1, 1, 0, index, index, 0, 0x7f];
+    let jpeg = |scans: u8| {
+        let scans: Vec<u8> = (0..scans).flat_map(scan).collect();
+        let (start, frame) = ([0xff, 0xd8, 0xff, 0xdb, 0, 67, 0], [0xff, 0xc2, 0, 11, 8, 0, 8, 0, 8, 1, 1, 0x11, 0]);
+        [start.as_slice(), &[1; 64], &frame, &table(0), &table(0x10), &scans, &[0xff, 0xd9]].concat()
+    };
+    for (scans, max_pixels, is_decoded) in [(16, 64, true), (17, 64, false), (64, 255, false), (64, 256, true)] {
+        assert_eq!(crate::preview(&jpeg(scans), max_pixels).is_some(), is_decoded, "{scans} {max_pixels}");
+    }
 }

@@ -442,6 +442,6 @@ pub(super) fn changed(why: impl std::fmt::Display) -> Failure {
 fn inspector() -> Result<Inspector, Failure> {
     let inspector = Inspector::new(&InspectorConfig::default()).map_err(Failure::failed)?;
     #[cfg(feature = "extensions")]
-    inspector.set_decoder(stentor_media::preview);
+    inspector.set_decoder(stentor_media::decode);
     Ok(inspector)
 }

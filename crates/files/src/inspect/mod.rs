@@ -14,6 +14,7 @@ use stentor_proto::{
 };
 pub use stentor_queue::Owner;
 use stentor_queue::{QueueLimits, WorkQueue};
+use tokio::runtime::Handle;
 
 pub use self::config::{BadInspectorConfig, InspectorConfig, ScannerConfig};
 use self::{
@@ -29,9 +30,14 @@ const MAX_PICTURE_BYTES: u64 = 32 * 1024 * 1024;
 /// A decoder cannot be interrupted, so pictures up to a phone's usual photo do not queue behind larger ones.
 const SMALL_PICTURE_PIXELS: u64 = 13_000_000;
 const SMALL_PICTURE_BYTES: u64 = 8 * 1024 * 1024;
+/// A user has one place in each queue, so slow pictures leave the other places free.
 const SMALL_PICTURES: QueueLimits =
-    QueueLimits { capacity: 2, per_app: 2, per_user: 1, waiting: 1_024, waiting_per_user: 128 };
-const LARGE_PICTURES: QueueLimits = QueueLimits { capacity: 1, per_app: 1, ..SMALL_PICTURES };
+    QueueLimits { capacity: 3, per_app: 3, per_user: 1, waiting: 1_024, waiting_per_user: 128 };
+const LARGE_PICTURES: QueueLimits = QueueLimits { capacity: 2, per_app: 2, ..SMALL_PICTURES };
+/// The most memory of one [`Decoder`], per pixel of its limit. A progressive JPEG without chroma subsampling needs this much.
+pub const MAX_BYTES_PER_PIXEL: u64 = 9;
+/// The same for all large pictures together: any baseline JPEG or PNG fits beside any other picture.
+const SHARED_BYTES_PER_PIXEL: u64 = MAX_BYTES_PER_PIXEL + 4;
 
 /// The bytes of a file.
 pub trait Content: Send + Sync {
@@ -57,8 +63,14 @@ pub fn thumbnail_type(thumbnail: &[u8]) -> &'static str {
     if thumbnail.starts_with(b"\x89PNG") { "image/png" } else { "image/jpeg" }
 }
 
-/// Makes the preview of a picture with at most so many pixels; `None` if it is damaged or too large.
-pub type Decoder = fn(&[u8], u64) -> Option<Preview>;
+/// Whether the sender supplies the thumbnail and the dimensions of an inspected file, since no decoder reads it.
+pub fn takes_thumbnail(kind: FileKind, media_type: &str) -> bool {
+    kind == FileKind::Video || matches!(media_type, "image/heif" | "image/avif")
+}
+
+/// Makes the preview of a picture with at most so many pixels; `None` if it is damaged, too large or too costly.
+/// It first passes the bytes of memory that it needs to the callback, which blocks until they are free.
+pub type Decoder = fn(&[u8], u64, &mut dyn FnMut(u64)) -> Option<Preview>;
 
 /// A file that may be completed.
 #[derive(Debug, Clone, PartialEq)]
@@ -75,6 +87,8 @@ pub struct Inspector {
     scanner: Option<Scanner>,
     small_pictures: WorkQueue,
     large_pictures: WorkQueue,
+    /// The bytes that the decoders of large pictures hold.
+    memory: WorkQueue,
     decoder: OnceLock<Decoder>,
 }
 
@@ -82,11 +96,14 @@ impl Inspector {
     /// An inspector with these settings.
     pub fn new(config: &InspectorConfig) -> Result<Self, BadInspectorConfig> {
         let scanner = config.scanner.as_ref().map(Scanner::new).transpose()?;
+        let bytes = config.max_pixels.saturating_mul(SHARED_BYTES_PER_PIXEL) as usize;
+        let memory = QueueLimits { capacity: bytes, per_app: bytes, per_user: bytes, ..LARGE_PICTURES };
         Ok(Self {
             max_pixels: config.max_pixels,
             scanner,
             small_pictures: WorkQueue::new("pictures", SMALL_PICTURES),
             large_pictures: WorkQueue::new("large pictures", LARGE_PICTURES),
+            memory: WorkQueue::new("large pictures", memory),
             decoder: OnceLock::new(),
         })
     }
@@ -117,7 +134,7 @@ impl Inspector {
         }
         let (width, height) = match &preview {
             Some(preview) => (preview.width, preview.height),
-            None if kind == FileKind::Video => (claimed.width, claimed.height),
+            None if takes_thumbnail(kind, &content_type) => (claimed.width, claimed.height),
             None => (0, 0),
         };
         let has_duration = matches!(kind, FileKind::Video | FileKind::Audio | FileKind::Voice);
@@ -135,7 +152,7 @@ impl Inspector {
         Ok(Inspected { file, thumbnail: preview.map(|preview| preview.thumbnail) })
     }
 
-    /// The preview of a video's poster. The picture is encoded again, so the sender's bytes are never served.
+    /// The preview of a sender's thumbnail. The picture is encoded again, so the sender's bytes are never served.
     ///
     /// # Errors
     /// `MALFORMED` for anything but a whole JPEG, PNG, WebP or GIF within the pixel limit.
@@ -157,16 +174,21 @@ impl Inspector {
     ) -> Result<Option<Preview>, Refusal> {
         let Some(&decoder) = self.decoder.get() else { return Ok(None) };
         let queues = [
-            (&self.small_pictures, self.max_pixels.min(SMALL_PICTURE_PIXELS)),
-            (&self.large_pictures, self.max_pixels),
+            (&self.small_pictures, self.max_pixels.min(SMALL_PICTURE_PIXELS), None),
+            (&self.large_pictures, self.max_pixels, Some(self.memory.clone())),
         ];
-        for (queue, max_pixels) in queues.into_iter().skip(usize::from(size > SMALL_PICTURE_BYTES)) {
+        for (queue, max_pixels, memory) in queues.into_iter().skip(usize::from(size > SMALL_PICTURE_BYTES)) {
             let permit = queue.acquire(owner, 1).await?;
-            let bytes = read().await?;
+            let (bytes, owner) = (read().await?, owner.clone());
             let decoding = tokio::task::spawn_blocking(move || {
-                // The thread keeps the permit, also if the caller is cancelled.
-                let _permit = permit;
-                decoder(&bytes, max_pixels)
+                // The thread keeps the permits, also if the caller is cancelled.
+                let mut permits = vec![permit];
+                decoder(&bytes, max_pixels, &mut |needed| {
+                    if let Some(memory) = &memory {
+                        // At most one decoder waits here, so none is shed.
+                        permits.extend(Handle::current().block_on(memory.acquire(&owner, needed as usize)));
+                    }
+                })
             });
             if let Ok(Some(preview)) = decoding.await {
                 return Ok(Some(preview));
