@@ -14,6 +14,7 @@
 //! # Ok(()) }
 //! ```
 
+mod content;
 mod download;
 #[cfg(feature = "encryption")]
 mod forward;

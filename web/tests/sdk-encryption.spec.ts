@@ -73,6 +73,31 @@ async function exchange(cluster: Cluster, tap: Tap, page: Page, conversation: st
   await expect.poll(() => textsIn(page, conversation)).toEqual([ours[1], theirs[1]]);
 }
 
+test("a picture loses its location and a plain file does not, with and without encryption", async ({
+  cluster,
+  device,
+}) => {
+  type Case = Record<"name" | "file" | "sent", string>;
+  const cases: Case[] = JSON.parse(readFileSync(join(ROOT, "clients/location-cases.json"), "utf8"));
+  const [heic, png] = ["HEIC", "PNG"].map((it) => cases.find(({ name }) => name.startsWith(it))) as [Case, Case];
+  const photo = new File([Buffer.from(heic.file, "hex")], "cat.heic", { type: "image/heic" });
+  const thumbnail = new Blob([Buffer.from(png.file, "hex")]);
+  await setPolicy(cluster, "allow");
+  const sender = await device("photographer");
+  for (const album of ["plain-album", "encrypted-album"]) {
+    await create(sender, album, [], album === "encrypted-album");
+    const sent = async (options: sdk.UploadOptions): Promise<unknown> => {
+      const { id, name, kind } = await sdk.uploadFile(sender, album, photo, options);
+      await sender.send(album, { files: [id] });
+      return [name, kind, Buffer.from(await (await sdk.downloadFile(sender, album, id)).arrayBuffer()).toString("hex")];
+    };
+    const { PICTURE, UNSPECIFIED } = sdk.FileKind;
+    expect(await sent({ thumbnail })).toEqual(["cat.heic", PICTURE, heic.sent]);
+    expect(await sent({})).toEqual(["cat.heic", UNSPECIFIED, heic.sent]);
+    expect(await sent({ thumbnail, kind: UNSPECIFIED })).toEqual(["cat.heic", UNSPECIFIED, heic.file]);
+  }
+});
+
 function bytesBelow(folder: string): Buffer {
   const paths = readdirSync(folder, { recursive: true, encoding: "utf8" }).map((name) => join(folder, name));
   return Buffer.concat(paths.flatMap((path) => (statSync(path).isFile() ? readFileSync(path) : [])));

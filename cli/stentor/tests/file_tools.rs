@@ -1,6 +1,7 @@
 //! Tests files through the command line and the Rust SDK, in exports and backups, and their removal from the store.
 
 mod backup;
+pub(crate) mod pictures;
 mod store;
 mod transfer;
 
@@ -139,6 +140,7 @@ fn files_are_sent_shown_and_fetched_on_the_command_line() {
     damage_leaves_no_partial_file(&cluster, &desk, &report);
     a_name_chooses_no_path(&cluster, &desk, &tea);
     bad_input_is_refused(&cluster, &desk, &tea);
+    pictures::on_the_command_line(&cluster, &desk);
     terminals_show_files(&cluster, &report);
 }
 
@@ -161,6 +163,7 @@ fn a_name_chooses_no_path(cluster: &Cluster, desk: &Desk, tea: &str) {
     let builder = builder.token(file["users"][0]["token"].as_str().unwrap());
     let seq = tokio::runtime::Runtime::new().unwrap().block_on(Box::pin(async {
         let (client, tea) = (builder.connect().await.unwrap(), ConversationId::new(tea).unwrap());
+        Box::pin(pictures::in_the_sdk(&client, &tea)).await;
         let (upload, source) = (Upload::new("../../.pro\u{202e}file"), std::io::Cursor::new(b"x"));
         let id = client.transfers().upload(&tea, &upload, source, |_| ()).await.unwrap();
         client.send_files(&tea, Message::text(""), vec![id]).await.unwrap().seq.to_string()

@@ -75,9 +75,13 @@ pub struct SendArgs {
     /// Attach this file; up to 10 times
     #[arg(long = "file", value_name = "PATH", conflicts_with = "stdin")]
     pub(crate) files: Vec<PathBuf>,
-    /// How clients show the files: file, picture, video, audio, voice or sticker; default: by their content
+    /// How clients show the files: file, picture, video, audio, voice or sticker; default: by their content. A picture loses its
+    /// location unless this is `file`
     #[arg(long, value_name = "KIND", requires = "files", value_parser = stentor_cli_core::files::kind_from_name)]
     pub(crate) file_kind: Option<FileKind>,
+    /// The thumbnail of a HEIC or AVIF picture, or of a video: a JPEG, PNG, WebP or GIF of at most 1 MiB; once for each --file
+    #[arg(long = "thumbnail", value_name = "PATH", requires = "files")]
+    pub(crate) thumbnails: Vec<PathBuf>,
     /// An idempotency key: a repeat gets the first result (with --stdin: ID-<line>)
     #[arg(long, value_name = "ID")]
     pub(crate) client_id: Option<String>,
@@ -116,7 +120,7 @@ pub(crate) async fn run(args: SendArgs, output: Output) -> Result<(), Failure> {
     let session = Box::pin(session::connect_to(&args.context, window, &conversation)).await?;
     #[cfg(feature = "encryption")]
     if session.is_encrypted {
-        locals.iter_mut().for_each(files::Local::add_preview);
+        locals.iter_mut().try_for_each(files::Local::add_preview)?;
     }
     let (lines_in, lines) = mpsc::channel(window);
     read_lines(&args, lines_in);

@@ -4,12 +4,12 @@
 //! ciphertext and stores its digest, and the second one sends only segments that equal those of the first.
 
 use std::{
-    io::SeekFrom,
     ops::Range,
     sync::{Arc, Weak},
 };
 
 use bytes::{Bytes, BytesMut};
+use stentor_engine::picture;
 use stentor_mls::{
     ENCRYPTED_TYPE,
     files::{self as cipher, Decryptor, Encryptor, Part, SEGMENT_BYTES, TAG_BYTES},
@@ -21,13 +21,14 @@ use stentor_proto::{
     reason::Reason,
     v1,
 };
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncSeek, AsyncSeekExt, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncSeek, AsyncWrite};
 
 use super::{
     FileKind, Upload,
+    content::Content,
     download::Filter,
     transfers::{Progress, STALL_TIMEOUT, Setback, TransferError, Transfers, path},
-    upload::{Source, unreadable},
+    upload::Source,
 };
 use crate::{
     ConversationId, StoreError,
@@ -41,6 +42,8 @@ type Result<T> = std::result::Result<T, TransferError>;
 
 /// The rows of unfinished uploads: `U/ID` has the description and the key, and `V/ID` the encrypted thumbnail.
 const ROWS: [&str; 2] = ["U/", "V/"];
+/// The `url` in the row of an upload that is no plain file. Rows of 0.3.0 lack it, and resume with the bytes they began with.
+const WITHOUT_LOCATION: &str = "without-location";
 /// The server drops an unsent upload after a day.
 const ROW_LIFETIME_MS: u64 = 2 * 24 * 3_600_000;
 const MAX_THUMBNAIL_BYTES: usize = 1024 * 1024;
@@ -135,9 +138,14 @@ impl Sealed<'_> {
         let mut file = description(upload, size)?;
         let mut key = v1::FileKey { secret: cipher::new_secret().map_err(failure)?, ..default() };
         let mut thumbnail = Vec::new();
+        if !upload.is_plain_file() {
+            file.url = WITHOUT_LOCATION.into();
+        }
         if file.has_thumbnail {
+            let mut plain = upload.thumbnail.to_vec();
+            picture::remove_location(&mut plain);
             (thumbnail, key.thumbnail_digest) =
-                cipher::encrypt(&key.secret, Part::Thumbnail, &upload.thumbnail).map_err(failure)?;
+                cipher::encrypt(&key.secret, Part::Thumbnail, &plain).map_err(failure)?;
             key.thumbnail_bytes = thumbnail.len() as u64;
         }
         let length = cipher::encrypted_len(size).saturating_add(key.thumbnail_bytes);
@@ -161,7 +169,7 @@ impl Sealed<'_> {
     pub(super) async fn resume(
         &self,
         id: &str,
-        mut source: impl AsyncRead + AsyncSeek + Unpin,
+        source: impl AsyncRead + AsyncSeek + Unpin,
         mut progress: impl FnMut(Progress),
     ) -> Result<()> {
         let foreign = || TransferError::Config("this device has no key for the upload: begin a new one".into());
@@ -169,7 +177,8 @@ impl Sealed<'_> {
             return if self.is_finished(id).await? { Ok(()) } else { Err(foreign()) };
         };
         let mut file = v1::File::decode(row).map_err(|error| TransferError::Io(std::io::Error::other(error)))?;
-        let (mut key, size) = (file.key.take().ok_or_else(foreign)?, source.seek(SeekFrom::End(0)).await?);
+        let content = Content::open(source, file.url != WITHOUT_LOCATION).await?;
+        let (mut key, size) = (file.key.take().ok_or_else(foreign)?, content.size);
         if size != file.size {
             return Err(TransferError::Config(format!(
                 "the upload has {} bytes, and its source has {size}",
@@ -177,7 +186,7 @@ impl Sealed<'_> {
             )));
         }
         let thumbnail = self.row(1, id).await?.unwrap_or_default();
-        let mut ciphertext = Ciphertext::new(source, size, key.secret.clone(), thumbnail);
+        let mut ciphertext = Ciphertext::new(content, key.secret.clone(), thumbnail);
         let digest = ciphertext.fix().await?;
         let is_new = key.digest.is_empty();
         if !is_new && key.digest != digest {
@@ -194,7 +203,7 @@ impl Sealed<'_> {
         self.transfers.send(path(self.conversation, id)?, ciphertext, length, scaled).await?;
         let mut request = pb::AddFileRequest::default();
         (request.conversation, request.file) =
-            (self.conversation.to_string(), Some(v1::File { url_expires_ms: 0, ..file }));
+            (self.conversation.to_string(), Some(v1::File { url: String::new(), url_expires_ms: 0, ..file }));
         self.call::<methods::AddFile>(request).await?;
         self.forget(id).await
     }
@@ -242,6 +251,7 @@ fn description(upload: &Upload, size: u64) -> Result<v1::File> {
     Reason::Malformed.at_most("thumbhash", upload.thumbhash.len(), MAX_THUMBHASH_BYTES, "bytes").map_err(refused)?;
     let kind = upload.kind.unwrap_or(match upload.content_type.split_once('/') {
         Some(("image", "jpeg" | "png" | "webp" | "gif")) => FileKind::Picture,
+        _ if picture::needs_thumbnail(&upload.content_type) && !upload.thumbnail.is_empty() => FileKind::Picture,
         Some(("video", _)) => FileKind::Video,
         Some(("audio", _)) => FileKind::Audio,
         _ => FileKind::Unspecified,
@@ -286,8 +296,7 @@ fn changed() -> TransferError {
 
 /// The bytes of an upload: the encrypted thumbnail, and then the encrypted content.
 struct Ciphertext<S> {
-    source: S,
-    size: u64,
+    content: Content<S>,
     secret: Bytes,
     thumbnail: Bytes,
     /// The authentication tag of each segment, as of the first pass.
@@ -303,13 +312,12 @@ struct Ciphertext<S> {
 }
 
 impl<S: AsyncRead + AsyncSeek + Unpin> Ciphertext<S> {
-    fn new(source: S, size: u64, secret: Bytes, thumbnail: Bytes) -> Self {
+    fn new(content: Content<S>, secret: Bytes, thumbnail: Bytes) -> Self {
         let (tags, digest, ready) = default();
-        Self { source, size, secret, thumbnail, tags, encryptor: None, read: 0, segments: 0, digest, ready, offset: 0 }
+        Self { content, secret, thumbnail, tags, encryptor: None, read: 0, segments: 0, digest, ready, offset: 0 }
     }
 
-    async fn rewind(&mut self) -> Result<()> {
-        self.source.seek(SeekFrom::Start(0)).await?;
+    fn rewind(&mut self) -> Result<()> {
         self.encryptor = Some(Encryptor::new(&self.secret, Part::Content).map_err(failure)?);
         (self.read, self.segments, self.offset, self.ready) = (0, 0, 0, BytesMut::from(&self.thumbnail[..]));
         Ok(())
@@ -320,12 +328,12 @@ impl<S: AsyncRead + AsyncSeek + Unpin> Ciphertext<S> {
         let mut segment = Vec::new();
         while segment.is_empty() {
             let Some(mut encryptor) = self.encryptor.take() else { return Ok(None) };
-            if self.read == self.size {
+            if self.read == self.content.size {
                 (segment, self.digest) = encryptor.finish().map_err(failure)?;
                 continue;
             }
-            let mut plain = vec![0; (self.size - self.read).min(SEGMENT_BYTES as u64) as usize];
-            self.source.read_exact(&mut plain).await.map_err(unreadable)?;
+            let length = (self.content.size - self.read).min(SEGMENT_BYTES as u64) as usize;
+            let plain = self.content.read_at(self.read, length).await?;
             self.read += plain.len() as u64;
             segment = encryptor.update(&plain).map_err(failure)?;
             self.encryptor = Some(encryptor);
@@ -342,9 +350,9 @@ impl<S: AsyncRead + AsyncSeek + Unpin> Ciphertext<S> {
 
     /// The first pass. Returns the digest.
     async fn fix(&mut self) -> Result<Bytes> {
-        self.rewind().await?;
+        self.rewind()?;
         while self.segment().await?.is_some() {}
-        self.rewind().await?;
+        self.rewind()?;
         Ok(self.digest.clone())
     }
 }
@@ -352,7 +360,7 @@ impl<S: AsyncRead + AsyncSeek + Unpin> Ciphertext<S> {
 impl<S: AsyncRead + AsyncSeek + Unpin> Source for Ciphertext<S> {
     async fn read_at(&mut self, offset: u64, length: usize) -> Result<Bytes> {
         if offset < self.offset {
-            self.rewind().await?;
+            self.rewind()?;
         }
         loop {
             let skipped = (offset - self.offset).min(self.ready.len() as u64);
@@ -409,7 +417,8 @@ mod tests {
     }
 
     fn fixed(size: usize) -> (Ciphertext<Cursor<Vec<u8>>>, Bytes) {
-        let mut ciphertext = Ciphertext::new(Cursor::new(content(size)), size as u64, SECRET, "small".into());
+        let content = Content::open(Cursor::new(content(size)), true).now_or_never().unwrap().unwrap();
+        let mut ciphertext = Ciphertext::new(content, SECRET, "small".into());
         let digest = ciphertext.fix().now_or_never().unwrap().unwrap();
         (ciphertext, digest)
     }
@@ -430,7 +439,7 @@ mod tests {
     #[test]
     fn no_byte_of_a_changed_segment_leaves() {
         let (mut ciphertext, _) = fixed(3 * SEGMENT_BYTES);
-        ciphertext.source.get_mut()[SEGMENT_BYTES + 9] ^= 1;
+        ciphertext.content.source.get_mut()[SEGMENT_BYTES + 9] ^= 1;
         assert!(ciphertext.read_at(0, SEGMENT_BYTES).now_or_never().unwrap().is_ok());
         let second = ciphertext.read_at(SEGMENT_BYTES as u64, 100).now_or_never().unwrap();
         assert!(matches!(second, Err(TransferError::Config(why)) if why.contains("has changed")));

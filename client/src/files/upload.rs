@@ -1,18 +1,17 @@
 //! Uploads by tus 1.0. After a failure the server is asked how much it has, and the upload continues from there.
 
-use std::{
-    io::{self, SeekFrom},
-    time::Duration,
-};
+use std::{io::SeekFrom, time::Duration};
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use bytes::Bytes;
+use stentor_engine::picture::remove_location;
 use stentor_proto::reason::Reason;
 use stentor_transport::exchange::{Request, Response};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncSeek, AsyncSeekExt};
+use tokio::io::{AsyncRead, AsyncSeek, AsyncSeekExt};
 
 use super::{
     FileKind,
+    content::Content,
     transfers::{Attempts, Progress, STALL_TIMEOUT, Setback, TransferError, Transfers, path, within},
 };
 use crate::{ClientId, ConversationId};
@@ -32,9 +31,10 @@ pub struct Upload {
     pub name: String,
     /// The media type. The server finds that of pictures, audio and video from the content.
     pub content_type: String,
-    /// How to show it; `None`: by its content.
+    /// How to show it; `None`: by its content. A picture is sent without its location, except as the plain file
+    /// [`FileKind::Unspecified`], which stays byte for byte.
     pub kind: Option<FileKind>,
-    /// Of a video, and in an encrypted conversation also of a picture, in pixels.
+    /// Of a video, HEIC or AVIF, and in an encrypted conversation of any picture, in pixels.
     pub width: u32,
     /// As `width`.
     pub height: u32,
@@ -44,9 +44,10 @@ pub struct Upload {
     pub waveform: Vec<u8>,
     /// An idempotency key: a later upload with the same key continues this one and has its id.
     pub client_id: Option<ClientId>,
-    /// For an encrypted conversation, where the server cannot make one: a picture of at most 1 MiB. Elsewhere it is ignored.
+    /// A picture of at most 1 MiB, for HEIC and AVIF, and for any file of an encrypted conversation. Otherwise it is ignored.
+    /// HEIC and AVIF are plain files without a valid one.
     pub thumbnail: Bytes,
-    /// As `thumbnail`: a blurred preview in the ThumbHash format.
+    /// For an encrypted conversation: a blurred preview in the ThumbHash format.
     pub thumbhash: Vec<u8>,
 }
 
@@ -54,6 +55,10 @@ impl Upload {
     /// A file with this name.
     pub fn new(name: impl Into<String>) -> Self {
         Self { name: name.into(), ..Self::default() }
+    }
+
+    pub(super) fn is_plain_file(&self) -> bool {
+        self.kind == Some(FileKind::Unspecified)
     }
 
     /// The value of `Upload-Metadata`.
@@ -88,6 +93,12 @@ fn number(response: &Response, header: &str) -> Result<u64, TransferError> {
     value.ok_or_else(|| TransferError::Damaged(format!("it has no valid `{header}`")))
 }
 
+/// Whether the response to `HEAD` names another kind than a plain file.
+fn is_media(head: &Response) -> bool {
+    let mut pairs = head.header("upload-metadata").unwrap_or_default().split(',');
+    pairs.find_map(|pair| pair.strip_prefix("kind ")).is_some_and(|kind| kind != BASE64_STANDARD.encode("file"))
+}
+
 impl Transfers {
     /// Uploads the whole of `source` and returns the file's id, which [`Client::send_files`](crate::Client::send_files)
     /// takes. An upload that is not sent expires after a day.
@@ -104,12 +115,32 @@ impl Transfers {
             let id = Box::pin(sealed.create(upload, size)).await?;
             return Box::pin(sealed.resume(&id, source, progress)).await.map(|()| id);
         }
-        let mut attempts = self.attempts();
+        let source = Content::open(source, upload.is_plain_file()).await?;
+        let (mut attempts, needs_thumbnail) = (self.attempts(), source.needs_thumbnail);
         let id = self.create_with(&mut attempts, conversation, upload, size).await?;
         attempts.progressed();
         let (path, is_new) = (path(conversation, &id)?, upload.client_id.is_none() && size > 0);
-        Sending { attempts, path, source: Plain(source), size, stored: 0, is_new, progress }.run().await?;
+        Sending { attempts, path, source, size, stored: 0, is_new, progress }.run().await?;
+        if needs_thumbnail {
+            Box::pin(self.offer_thumbnail(conversation, &id, upload)).await?;
+        }
         Ok(id)
+    }
+
+    /// If the gateway refuses the thumbnail, as 0.3.0 does, the picture is a plain file.
+    async fn offer_thumbnail(
+        &self,
+        conversation: &ConversationId,
+        id: &str,
+        upload: &Upload,
+    ) -> Result<(), TransferError> {
+        if upload.thumbnail.is_empty() {
+            return Ok(());
+        }
+        match self.set_thumbnail(conversation, id, upload.thumbnail.clone()).await {
+            Err(TransferError::Refused(_)) => Ok(()),
+            outcome => outcome,
+        }
     }
 
     /// Creates an upload of `size` bytes and returns its id. Store the id to resume the upload after a restart.
@@ -157,28 +188,65 @@ impl Transfers {
     }
 
     /// Sends what the server lacks of an upload. `source` has the whole file, unchanged since the upload began.
+    /// Prefer [`Self::resume_upload_with`] for pictures: this sends no thumbnail of a HEIC picture, and keeps the location
+    /// if the gateway is 0.3.0, which does not report the upload's kind.
     pub async fn resume_upload(
         &self,
         conversation: &ConversationId,
         id: &str,
-        mut source: impl AsyncRead + AsyncSeek + Unpin,
+        source: impl AsyncRead + AsyncSeek + Unpin,
+        progress: impl FnMut(Progress),
+    ) -> Result<(), TransferError> {
+        self.resume(conversation, id, None, source, progress).await
+    }
+
+    /// As [`Self::resume_upload`], with the description that the upload was created with.
+    pub async fn resume_upload_with(
+        &self,
+        conversation: &ConversationId,
+        id: &str,
+        upload: &Upload,
+        source: impl AsyncRead + AsyncSeek + Unpin,
+        progress: impl FnMut(Progress),
+    ) -> Result<(), TransferError> {
+        self.resume(conversation, id, Some(upload), source, progress).await
+    }
+
+    async fn resume(
+        &self,
+        conversation: &ConversationId,
+        id: &str,
+        upload: Option<&Upload>,
+        source: impl AsyncRead + AsyncSeek + Unpin,
         progress: impl FnMut(Progress),
     ) -> Result<(), TransferError> {
         #[cfg(feature = "encryption")]
         if let Some(sealed) = self.sealed(conversation).await? {
             return Box::pin(sealed.resume(id, source, progress)).await;
         }
-        let (path, size) = (path(conversation, id)?, source.seek(SeekFrom::End(0)).await?);
-        self.send(path, Plain(source), size, progress).await
+        let mut content = Content::open(source, upload.is_some_and(Upload::is_plain_file)).await?;
+        if upload.is_none() && !content.edited.is_empty() && !is_media(&Box::pin(self.head(conversation, id)).await?) {
+            content.edited = Bytes::new();
+        }
+        let (size, needs_thumbnail) = (content.size, content.needs_thumbnail);
+        self.send(path(conversation, id)?, content, size, progress).await?;
+        match upload {
+            Some(upload) if needs_thumbnail => Box::pin(self.offer_thumbnail(conversation, id, upload)).await,
+            _ => Ok(()),
+        }
     }
 
     /// How many bytes of an upload the server has.
     #[cfg(feature = "encryption")]
     pub(super) async fn uploaded(&self, conversation: &ConversationId, id: &str) -> Result<u64, TransferError> {
+        number(&self.head(conversation, id).await?, "upload-offset")
+    }
+
+    async fn head(&self, conversation: &ConversationId, id: &str) -> Result<Response, TransferError> {
         let (path, mut attempts) = (path(conversation, id)?, self.attempts());
         loop {
             match exchange(&mut attempts, ("HEAD", &path), tus(&[]), COMPLETION_TIMEOUT).await {
-                Ok(head) => return number(&head, "upload-offset"),
+                Ok(head) => return Ok(head),
                 Err(setback) => attempts.recover(setback).await?,
             }
         }
@@ -209,8 +277,8 @@ impl Transfers {
         }
     }
 
-    /// Sets the poster of an uploaded video before it is sent: a picture of at most 1 MiB. In an encrypted conversation, use
-    /// [`Upload::thumbnail`] instead.
+    /// Sets the thumbnail of an uploaded video, HEIC or AVIF before it is sent: a picture of at most 1 MiB. In an encrypted
+    /// conversation, use [`Upload::thumbnail`] instead.
     pub async fn set_thumbnail(
         &self,
         conversation: &ConversationId,
@@ -223,7 +291,10 @@ impl Transfers {
                 Reason::EncryptionRequired.with("an encrypted file gets its thumbnail from `Upload::thumbnail`");
             return Err(TransferError::Refused(refusal.into()));
         }
-        let (path, picture): (_, Bytes) = (format!("{}/thumbnail", path(conversation, id)?), picture.into());
+        let picture: Bytes = picture.into();
+        let mut picture = Vec::from(picture);
+        remove_location(&mut picture);
+        let (path, picture) = (format!("{}/thumbnail", path(conversation, id)?), Bytes::from(picture));
         let mut attempts = self.attempts();
         loop {
             let attempt = async {
@@ -278,17 +349,6 @@ async fn write(request: &mut Request, mut data: Bytes) -> Result<bool, Setback> 
 /// The bytes of an upload, as the server stores them.
 pub(super) trait Source {
     async fn read_at(&mut self, offset: u64, length: usize) -> Result<Bytes, TransferError>;
-}
-
-struct Plain<S>(S);
-
-impl<S: AsyncRead + AsyncSeek + Unpin> Source for Plain<S> {
-    async fn read_at(&mut self, offset: u64, length: usize) -> Result<Bytes, TransferError> {
-        let mut buffer = vec![0; length];
-        self.0.seek(SeekFrom::Start(offset)).await?;
-        self.0.read_exact(&mut buffer).await.map_err(unreadable)?;
-        Ok(buffer.into())
-    }
 }
 
 struct Sending<S, P> {
@@ -375,15 +435,6 @@ impl<S: Source, P: FnMut(Progress)> Sending<S, P> {
         // If this fails, so does the response, or it has the cause.
         let _ = request.end();
         within(if end == self.size { COMPLETION_TIMEOUT } else { 2 * STALL_TIMEOUT }, request.response()).await
-    }
-}
-
-pub(super) fn unreadable(error: io::Error) -> TransferError {
-    match error.kind() {
-        io::ErrorKind::UnexpectedEof => {
-            io::Error::new(error.kind(), "the file became shorter during its upload").into()
-        }
-        _ => error.into(),
     }
 }
 

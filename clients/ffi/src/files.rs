@@ -52,7 +52,7 @@ pub struct Upload {
     pub name: String,
     #[uniffi(default = "")]
     pub content_type: String,
-    /// By default, the content decides.
+    /// By default, the content decides. A picture is sent without its location, except as a plain file.
     #[uniffi(default = None)]
     pub kind: Option<FileKind>,
     #[uniffi(default = 0)]
@@ -64,7 +64,7 @@ pub struct Upload {
     /// Of a voice message: up to 128 amplitudes.
     #[uniffi(default = None)]
     pub waveform: Option<Vec<u8>>,
-    /// For an encrypted conversation: a picture of at most 1 MiB.
+    /// For HEIC and AVIF, and for an encrypted conversation: a picture of at most 1 MiB.
     #[uniffi(default = None)]
     pub thumbnail: Option<Vec<u8>>,
     /// A later upload with the same key continues this one, also after a restart.

@@ -1,11 +1,20 @@
 //! Reads the type and dimensions of an avatar from its header. Nodes never decode it, but every viewer does, and 32 KiB
 //! can hold a picture of 250 million pixels.
 
-use stentor_engine::avatar::MAX_BYTES;
+use bytes::Bytes;
+use stentor_engine::{avatar::MAX_BYTES, picture};
 use stentor_proto::{reason::Reason, v1::Refusal};
 
 /// Pixels per side.
 const MAX_SIDE: u32 = 1_024;
+
+/// Checks an avatar, and returns it without its location.
+pub(crate) fn prepare(image: &[u8]) -> Result<Bytes, Refusal> {
+    check(image)?;
+    let mut image = image.to_vec();
+    picture::remove_location(&mut image);
+    Ok(image.into())
+}
 
 /// Refuses what is no small JPEG, PNG or WebP. An empty image removes an avatar.
 pub(crate) fn check(image: &[u8]) -> Result<(), Refusal> {
@@ -71,6 +80,14 @@ mod tests {
 
     fn png(width: u32, height: u32) -> Vec<u8> {
         [&b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR"[..], &width.to_be_bytes()[..], &height.to_be_bytes()[..]].concat()
+    }
+
+    #[test]
+    fn an_avatar_loses_its_location() {
+        let png = |city: &[u8]| {
+            [b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR\0\0\0\x01\0\0\0\x01\x08\0\0\0\0\0\0\0\0".as_slice(), city].concat()
+        };
+        assert_eq!(prepare(&png(b" ps:City='Rome'")).unwrap(), png(&[b' '; 15]));
     }
 
     #[test]

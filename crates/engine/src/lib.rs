@@ -10,6 +10,7 @@ pub mod fields;
 #[cfg(feature = "server")]
 pub mod kinds;
 pub mod limits;
+pub mod picture;
 pub mod rate;
 pub mod session;
 

@@ -90,9 +90,11 @@ pub(super) fn parse(header: &str, size: u64) -> Result<Metadata, Refusal> {
     Ok(Metadata { conversation, client_id: pairs.text("client_id")?, file })
 }
 
-/// The header for an existing upload.
+/// The header for an existing upload. Its kind tells an SDK that resumes it whether to remove a picture's location.
 pub(super) fn print(conversation: &str, file: &File) -> String {
-    let pairs = [("conversation", conversation), ("filename", &file.name), ("filetype", &file.content_type)];
+    let kind = KINDS.iter().rfind(|(_, kind)| *kind == file.kind()).map_or("", |(name, _)| *name);
+    let pairs =
+        [("conversation", conversation), ("filename", &file.name), ("filetype", &file.content_type), ("kind", kind)];
     let given = pairs.iter().filter(|(_, value)| !value.is_empty());
     given.map(|(key, value)| format!("{key} {}", BASE64.encode(value))).collect::<Vec<_>>().join(",")
 }
@@ -107,7 +109,7 @@ mod tests {
             "conversation dGVh, filename w6QudHh0,kind dm9pY2U,duration_ms MTI=,waveform L3c9PQ==,x !,filetype";
         let Metadata { conversation, file, .. } = parse(header, 7).unwrap();
         assert_eq!((file.kind(), file.duration_ms, &file.waveform[..]), (FileKind::Voice, 12, &[255][..]));
-        assert_eq!(print(&conversation, &file), "conversation dGVh,filename w6QudHh0");
+        assert_eq!(print(&conversation, &file), "conversation dGVh,filename w6QudHh0,kind dm9pY2U=");
         assert_eq!(parse("conversation dGVh", 0).unwrap().file.kind(), BY_CONTENT);
     }
 

@@ -9,7 +9,7 @@ use stentor_files::{Chain, FRAME_BYTES, inspect::takes_thumbnail};
 use stentor_proto::{
     reason::Reason,
     text::quoted,
-    v1::{File, FileKind, Refusal},
+    v1::{File, Refusal},
 };
 use stentor_transport::{
     file_route::RequestBody,
@@ -190,8 +190,8 @@ pub(super) async fn set_poster(context: &Context, target: &Target, mut body: Req
     if !record.is_complete {
         return Err(Reason::FileIncomplete.refusal());
     }
-    if record.file.kind() != FileKind::Video {
-        return Err(Reason::BadKind.with("only a video's thumbnail can be set"));
+    if !takes_thumbnail(record.file.kind(), &record.file.content_type) {
+        return Err(Reason::BadKind.with("only the thumbnail of a video, or of a HEIC or AVIF picture, can be set"));
     }
     let length = content_length(context).map_or(MAX_POSTER_BYTES, |it| usize::try_from(it).unwrap_or(usize::MAX));
     let check = |bytes| Reason::FileTooLarge.at_most("thumbnail", bytes, MAX_POSTER_BYTES, "bytes");

@@ -8,7 +8,7 @@ use std::{
 
 use stentor_cli_core::{api::Api, failure::Failure, output::Output};
 use stentor_client::files::{File, FileKind};
-use stentor_engine::conversation::files::is_id;
+use stentor_engine::{conversation::files::is_id, picture::needs_thumbnail};
 use tempfile::TempDir;
 
 use super::{
@@ -107,8 +107,8 @@ impl ExportedFiles {
             return Ok(Err(why));
         }
         entry.path = format!("{name}/{path}");
-        // The thumbnail of a picture is made again by an import.
-        if file.kind() == FileKind::Video && file.has_thumbnail {
+        // An import makes other thumbnails again.
+        if file.has_thumbnail && (file.kind() == FileKind::Video || needs_thumbnail(&file.content_type)) {
             let path = Path::new(&path).with_file_name(POSTER);
             match self.downloads.save((&file.thumbnail_url, None), partial.join(&path)).await? {
                 Ok(()) => entry.poster_path = format!("{name}/{}", path.display()),

@@ -34,7 +34,7 @@ pub(super) struct FileEntry {
     /// Its bytes, relative to the export's folder. Empty: the export does not have them.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) path: String,
-    /// The poster of a video.
+    /// The thumbnail of a video, HEIC or AVIF.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) poster_path: String,
 }

@@ -244,11 +244,17 @@ impl Media {
         let owner = stentor_files::inspect::Owner::new(name.app().as_str(), name.id());
         let inspected = inspector.inspect(&owner, file.clone(), &content).await.map_err(|refusal| refusal.message)?;
         let (mut file, mut thumbnail) = (inspected.file, inspected.thumbnail);
-        if file.kind() == FileKind::Video
+        if stentor_files::inspect::takes_thumbnail(file.kind(), &file.content_type)
             && let Some(poster) = self.poster(entry)
             && let Ok(preview) = inspector.preview(&owner, poster).await
         {
             (file.has_thumbnail, file.thumbhash, thumbnail) = (true, preview.thumbhash, Some(preview.thumbnail));
+            if file.kind() == FileKind::Unspecified {
+                file.set_kind(FileKind::Picture);
+                if file.width == 0 || file.height == 0 {
+                    (file.width, file.height) = (preview.width, preview.height);
+                }
+            }
         }
         if let Some(thumbnail) = thumbnail {
             store.put_thumbnail(name, &key, &thumbnail).await?;

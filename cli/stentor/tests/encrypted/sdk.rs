@@ -121,6 +121,7 @@ async fn files(ann: &Client, bob: &Client, id: &ConversationId) {
     assert!(part == content[65_000..140_000]);
     bob.transfers().download_thumbnail(id, &file, &mut thumbnail).await.unwrap();
     assert_eq!(thumbnail, upload.thumbnail);
+    Box::pin(crate::file_tools::pictures::in_the_sdk(ann, id)).await;
 }
 
 /// Two contents must never leave under one key.

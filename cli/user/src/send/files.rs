@@ -10,7 +10,7 @@ use ring::digest;
 use stentor_cli_core::{failure::Failure, files, output::Output};
 use stentor_client::{
     ClientId, ConversationId,
-    files::{Progress, TransferError, Transfers, Upload},
+    files::{FileKind, Progress, TransferError, Transfers, Upload},
 };
 use stentor_proto::reason::Reason;
 
@@ -18,6 +18,7 @@ use super::SendArgs;
 
 /// The most files of one message.
 const MAX_FILES: usize = 10;
+const MAX_THUMBNAIL_BYTES: u64 = 1024 * 1024;
 
 /// An open file and its description.
 pub(super) struct Local {
@@ -25,30 +26,40 @@ pub(super) struct Local {
     file: std::fs::File,
     size: u64,
     upload: Upload,
+    /// Of `--thumbnail`, for the gateway.
+    thumbnail: Option<Vec<u8>>,
 }
 
 #[cfg(feature = "encryption")]
 impl Local {
     /// Gives a picture the size and the thumbnail that the server would find, if it could read the file.
-    pub(super) fn add_preview(&mut self) {
-        use stentor_client::files::FileKind;
+    pub(super) fn add_preview(&mut self) -> Result<(), Failure> {
         /// A larger picture is sent as a plain file in an encrypted conversation.
         const MAX_PICTURE_BYTES: u64 = 64 * 1024 * 1024;
         const MAX_PIXELS: u64 = 50_000_000;
-        let may_be_picture = matches!(self.upload.kind, None | Some(FileKind::Picture | FileKind::Sticker));
-        if !may_be_picture || !self.upload.content_type.starts_with("image/") {
-            return;
-        }
-        let mut bytes = vec![0; self.size.min(MAX_PICTURE_BYTES) as usize];
-        let read = self.file.read_exact_at(&mut bytes, 0).ok().filter(|()| self.size <= MAX_PICTURE_BYTES);
         let upload = &mut self.upload;
-        match read.and_then(|()| stentor_media::preview(&bytes, MAX_PIXELS)) {
-            Some(preview) => {
-                (upload.width, upload.height) = (preview.width, preview.height);
-                (upload.thumbnail, upload.thumbhash) = (preview.thumbnail, preview.thumbhash.into());
+        let may_be_picture = matches!(upload.kind, None | Some(FileKind::Picture | FileKind::Sticker));
+        let preview = if let Some(thumbnail) = self.thumbnail.take() {
+            let invalid = || Failure::misuse("--thumbnail must be a JPEG, PNG, WebP or GIF");
+            Some(stentor_media::preview(&thumbnail, MAX_PIXELS).ok_or_else(invalid)?)
+        } else if may_be_picture && upload.content_type.starts_with("image/") {
+            let mut bytes = vec![0; self.size.min(MAX_PICTURE_BYTES) as usize];
+            let read = self.file.read_exact_at(&mut bytes, 0).ok().filter(|()| self.size <= MAX_PICTURE_BYTES);
+            read.and_then(|()| stentor_media::preview(&bytes, MAX_PIXELS))
+        } else {
+            return Ok(());
+        };
+        if let Some(preview) = preview {
+            (upload.width, upload.height) = (preview.width, preview.height);
+            (upload.thumbnail, upload.thumbhash) = (preview.thumbnail, preview.thumbhash.into());
+        } else {
+            // Its type makes it a plain file. With the kind of one, it would keep its location.
+            upload.kind = None;
+            if matches!(upload.content_type.as_str(), "image/jpeg" | "image/png" | "image/webp" | "image/gif") {
+                upload.content_type.clear();
             }
-            None => upload.kind = Some(FileKind::Unspecified),
         }
+        Ok(())
     }
 }
 
@@ -57,11 +68,30 @@ pub(super) fn open(args: &SendArgs) -> Result<Vec<Local>, Failure> {
     if args.files.len() > MAX_FILES {
         return Err(Failure::misuse(format_args!("a message has at most {MAX_FILES} files")));
     }
-    let open = |(index, path): (usize, &PathBuf)| {
-        open_one(args, index, path)
-            .map_err(|error| Failure::misuse(format_args!("cannot read {}: {error}", path.display())))
+    if !args.thumbnails.is_empty() && args.thumbnails.len() != args.files.len() {
+        return Err(Failure::misuse("give one --thumbnail for each --file"));
+    }
+    if !args.thumbnails.is_empty() && args.file_kind == Some(FileKind::Unspecified) {
+        return Err(Failure::misuse("--thumbnail and --file-kind file cannot be combined"));
+    }
+    let unreadable =
+        |path: &Path, error: io::Error| Failure::misuse(format_args!("cannot read {}: {error}", path.display()));
+    let open = |(index, path): (usize, &PathBuf)| -> Result<Local, Failure> {
+        let mut local = open_one(args, index, path).map_err(|error| unreadable(path, error))?;
+        if let Some(path) = args.thumbnails.get(index) {
+            local.thumbnail = Some(read_thumbnail(path).map_err(|error| unreadable(path, error))?);
+        }
+        Ok(local)
     };
     args.files.iter().enumerate().map(open).collect()
+}
+
+fn read_thumbnail(path: &Path) -> io::Result<Vec<u8>> {
+    let metadata = std::fs::metadata(path)?;
+    if !metadata.is_file() || !(1..=MAX_THUMBNAIL_BYTES).contains(&metadata.len()) {
+        return Err(io::Error::other("a thumbnail is a regular file of 1 byte to 1 MiB"));
+    }
+    std::fs::read(path)
 }
 
 fn open_one(args: &SendArgs, index: usize, path: &Path) -> io::Result<Local> {
@@ -80,7 +110,7 @@ fn open_one(args: &SendArgs, index: usize, path: &Path) -> io::Result<Local> {
     if let Some(id) = &args.client_id {
         upload.client_id = ClientId::new(key(&format!("{id}\0{index}\0{}\0", upload.name), &file)?).ok();
     }
-    Ok(Local { path: path.to_owned(), file, size, upload })
+    Ok(Local { path: path.to_owned(), file, size, upload, thumbnail: None })
 }
 
 /// An upload's idempotency key. It covers the content, so a repeat never continues the upload of a file that has changed.
@@ -103,20 +133,24 @@ pub(super) async fn upload(
     output: Output,
 ) -> Result<Vec<String>, Failure> {
     let mut ids = Vec::new();
-    for Local { path, file, size, upload } in locals {
+    for Local { path, file, size, upload, thumbnail } in locals {
         let bar = output.transfer(size, &upload.name);
         let uploading = async {
             let (source, progress) = (tokio::fs::File::from_std(file), |at: Progress| bar.set_position(at.done));
-            if upload.client_id.is_none() {
-                return transfers.upload(conversation, &upload, source, progress).await;
+            if upload.client_id.is_none() && thumbnail.is_none() {
+                return transfers.upload(conversation, &upload, source, progress).await.map(|id| ids.push(id));
             }
             let id = transfers.create_upload(conversation, &upload, size).await?;
-            match transfers.resume_upload(conversation, &id, source, progress).await {
-                // An earlier run has sent it, so it is no upload any more. The send gets that run's result.
-                Err(TransferError::Refused(refusal)) if refusal.reason == Reason::UnknownFile.code() => {}
-                outcome => outcome?,
+            let mut outcome = transfers.resume_upload_with(conversation, &id, &upload, source, progress).await;
+            if let Some(thumbnail) = thumbnail.filter(|_| outcome.is_ok()) {
+                outcome = transfers.set_thumbnail(conversation, &id, thumbnail).await;
             }
-            Ok::<_, TransferError>(id)
+            ids.push(id);
+            match outcome {
+                // An earlier run has sent it, so it is no upload any more. The send gets that run's result.
+                Err(TransferError::Refused(refusal)) if refusal.reason == Reason::UnknownFile.code() => Ok(()),
+                outcome => outcome,
+            }
         };
         let outcome = Box::pin(uploading).await;
         bar.finish_and_clear();
@@ -126,7 +160,7 @@ pub(super) async fn upload(
                 let _ = Box::pin(transfers.remove_upload(conversation, id)).await;
             }
         }
-        ids.push(outcome.map_err(|error| files::failure(&path, error))?);
+        outcome.map_err(|error| files::failure(&path, error))?;
     }
     Ok(ids)
 }

@@ -25,6 +25,8 @@ const REACTION_BYTES: usize = 64;
 const FILE_NAME_BYTES: usize = 255;
 const PREVIEW_BYTES: usize = 128;
 const PICTURE_TYPES: [&str; 4] = ["image/jpeg", "image/png", "image/webp", "image/gif"];
+/// Not every reader can decode these, so they are pictures only with a thumbnail.
+const HEIF_TYPES: [&str; 3] = ["image/heic", "image/heif", "image/avif"];
 
 /// Applies one event. `opened` is the result of decrypting it, if the device was in its group.
 pub(crate) async fn record(
@@ -226,8 +228,10 @@ fn is_media_type(text: &str) -> bool {
 /// What a sender may say about a file. No gateway has inspected it, and an address could make a reader contact any host.
 pub(super) fn described(file: v1::File) -> v1::File {
     let content_type = Some(file.content_type.clone()).filter(|it| is_media_type(it)).unwrap_or_default();
+    let has_thumbnail = file.key.as_ref().is_some_and(|key| key.thumbnail_bytes > 0);
     let fits = match file.kind() {
         FileKind::Unspecified => false,
+        FileKind::Picture if HEIF_TYPES.contains(&content_type.as_str()) => has_thumbnail,
         FileKind::Picture | FileKind::Sticker => PICTURE_TYPES.contains(&content_type.as_str()),
         FileKind::Video => content_type.starts_with("video/"),
         FileKind::Audio | FileKind::Voice => content_type.starts_with("audio/") || content_type.starts_with("video/"),
@@ -251,7 +255,7 @@ pub(super) fn described(file: v1::File) -> v1::File {
         duration_ms: file.duration_ms,
         waveform: small(file.waveform),
         thumbhash: small(file.thumbhash),
-        has_thumbnail: file.key.as_ref().is_some_and(|key| key.thumbnail_bytes > 0),
+        has_thumbnail,
         key: file.key,
         ..v1::File::default()
     }

@@ -3,6 +3,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { failure, type StentorError } from "../error.js";
+import { withoutLocation } from "../files/location.js";
 import { type FileClient, pathOf, Transfer, type TransferOptions } from "../files/transfer.js";
 import { downloadFile, nameOf, removeUpload, type UploadOptions, uploadBytes, uploadFile } from "../files/upload.js";
 import { Driver } from "../gen/stentor/device/v1/device_pb.js";
@@ -16,6 +17,8 @@ import { pictureOf } from "./picture.js";
 
 const MAX_THUMBNAIL_BYTES = 1 << 20;
 const PICTURE = /^image\/(jpeg|png|webp|gif)$/;
+/** Not every reader can decode these, so they are pictures only with a thumbnail. */
+const HEIF = /^image\/(hei[cf]|avif)$/;
 /** A `blob:` address has the page's origin, so a sender's type such as HTML or SVG could run scripts there. */
 const HARMLESS = /^(image\/(jpeg|png|webp|gif)|(audio|video)\/[a-z0-9.-]+)$/;
 
@@ -58,12 +61,14 @@ export async function uploadEncrypted(
 
 async function prepare(content: Blob, options: UploadOptions): Promise<Prepared> {
   const contentType = content.type.split(";")[0] || "application/octet-stream";
-  const kind = options.kind ?? kindOf(contentType);
+  let kind = options.kind ?? kindOf(contentType);
   const picture = kind === FileKind.PICTURE || kind === FileKind.STICKER ? await pictureOf(content) : undefined;
   const small = [picture?.thumbnail, options.thumbnail].find((it) => it?.size && it.size <= MAX_THUMBNAIL_BYTES);
+  if (HEIF.test(contentType) && !small) kind = FileKind.UNSPECIFIED;
+  const sent = options.kind === FileKind.UNSPECIFIED ? content : await withoutLocation(content);
   const secret = randomBytes(32);
-  const thumbnail = small && (await seal(secret, THUMBNAIL, small));
-  const { bytes, digest } = await seal(secret, CONTENT, content, options.signal);
+  const thumbnail = small && (await seal(secret, THUMBNAIL, await withoutLocation(small)));
+  const { bytes, digest } = await seal(secret, CONTENT, sent, options.signal);
   const file = create(FileSchema, {
     ...{ name: nameOf(content, options), contentType, size: BigInt(content.size), kind, waveform: options.waveform },
     width: picture?.width ?? options.width,
@@ -76,7 +81,7 @@ async function prepare(content: Blob, options: UploadOptions): Promise<Prepared>
 }
 
 function kindOf(contentType: string): FileKind {
-  if (PICTURE.test(contentType)) return FileKind.PICTURE;
+  if (PICTURE.test(contentType) || HEIF.test(contentType)) return FileKind.PICTURE;
   if (contentType.startsWith("video/")) return FileKind.VIDEO;
   return contentType.startsWith("audio/") ? FileKind.AUDIO : FileKind.UNSPECIFIED;
 }
@@ -117,7 +122,8 @@ export async function copyFile(client: FileClient, from: string, id: string, to:
   }
   const content = new Blob([await downloadFile(client, from, id)], { type: file.contentType });
   const { name, kind, width, height, waveform } = file;
-  const thumbnail = kind === FileKind.VIDEO && file.hasThumbnail ? await posterOf(client, from, file) : undefined;
+  const hasPoster = file.hasThumbnail && (kind === FileKind.VIDEO || HEIF.test(file.contentType));
+  const thumbnail = hasPoster ? await posterOf(client, from, file) : undefined;
   const described = { name, kind, width, height, thumbnail, durationMs: Number(file.durationMs) };
   return uploadFile(client, to, content, { ...described, waveform: waveform.length ? waveform : undefined });
 }

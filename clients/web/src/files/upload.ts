@@ -7,20 +7,21 @@ import { type File as FileInfo, Files } from "../gen/stentor/v1/api_pb.js";
 import { FileKind } from "../gen/stentor/v1/event_pb.js";
 import { randomId } from "../numbers.js";
 import type { HttpResponse } from "./http.js";
+import { withoutLocation } from "./location.js";
 import { type FileClient, pathOf, Transfer, type TransferOptions } from "./transfer.js";
 
 export interface UploadOptions extends TransferOptions {
   /** The default is the name of a `File`. */
   name?: string;
-  /** Without it, the gateway decides by the content. `FileKind.UNSPECIFIED` is a plain file. */
+  /** Without it, the gateway decides by the content. `FileKind.UNSPECIFIED` is a plain file: only that keeps a picture's location. */
   kind?: FileKind;
-  /** Of a video, in pixels. */
+  /** Of a video, HEIC or AVIF, in pixels. */
   width?: number;
   height?: number;
   durationMs?: number;
   /** Of a voice message: up to 128 amplitudes from 0 to 255. */
   waveform?: Uint8Array;
-  /** The poster of a video: a picture of at most 1 MiB. If the gateway refuses it, the video has none. */
+  /** Of a video, HEIC or AVIF: a picture of at most 1 MiB. If the gateway refuses it, the file has none. */
   thumbnail?: Blob;
   /** The id that `onCreated` has reported for the same bytes: that upload continues. */
   resume?: string;
@@ -42,10 +43,16 @@ export async function uploadFile(
   options: UploadOptions = {},
 ): Promise<FileInfo> {
   const encryption = await client.endpoint.encryption?.();
-  if (!encryption) return uploadBytes(client, conversation, content, options);
+  const uploadPlain = async (): Promise<FileInfo> => {
+    const isFile = options.kind === FileKind.UNSPECIFIED;
+    const thumbnail = options.thumbnail && !isFile ? await withoutLocation(options.thumbnail) : undefined;
+    const described = { ...options, name: nameOf(content, options), thumbnail };
+    return uploadBytes(client, conversation, isFile ? content : await withoutLocation(content), described);
+  };
+  if (!encryption) return uploadPlain();
   try {
     const isEncrypted = await new Transfer(client, options).retry(() => encryption.isEncrypted(client, conversation));
-    if (!isEncrypted) return await uploadBytes(client, conversation, content, options);
+    if (!isEncrypted) return await uploadPlain();
   } catch (error) {
     if ((error as StentorError).reason !== "ENCRYPTION_REQUIRED") throw error;
   }

@@ -23,10 +23,10 @@ impl Handlers {
         request: SetUserAvatarRequest,
     ) -> Result<SetAvatarResponse, Refusal> {
         self.check_level(LEVEL_5)?;
-        image::check(&request.image)?;
-        let picture = avatar::picture(&request.image);
+        let image = image::prepare(&request.image)?;
+        let picture = avatar::picture(&image);
         let profile = Profile { picture: Some(picture.clone()), ..Profile::default() };
-        self.change_profile(claims, &request.user, profile, request.image).await?;
+        self.change_profile(claims, &request.user, profile, image).await?;
         Ok(SetAvatarResponse { picture })
     }
 
@@ -50,13 +50,13 @@ impl Handlers {
         if conversation.direct_users().is_some() {
             return Err(Reason::DirectIsFixed.with("a direct conversation shows the avatars of its users"));
         }
-        image::check(&request.image)?;
-        let picture = avatar::picture(&request.image);
+        let image = image::prepare(&request.image)?;
+        let picture = avatar::picture(&image);
         let change = ChangeDetails {
             actor: Some(actor(claims)),
             details: Some(Details { picture: Some(picture.clone()), ..Details::default() }),
             client_key: Some(client_key(self.cluster.host(), &request.client_id, 0)),
-            avatar: request.image,
+            avatar: image,
             ..ChangeDetails::default()
         };
         self.change_settings(claims, &conversation, command::change_details(&claims.app, &conversation, change))

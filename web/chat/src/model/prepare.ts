@@ -1,6 +1,6 @@
 // What happens to a file before its upload: photos lose their metadata, and videos get a poster.
 
-import { FileKind, type UploadOptions } from "@stentor/client";
+import { FileKind, type UploadOptions, withoutLocation } from "@stentor/client";
 
 export interface Prepared extends Pick<UploadOptions, "width" | "height" | "durationMs" | "waveform" | "thumbnail"> {
   content: Blob;
@@ -28,7 +28,7 @@ export function asPlainFile(file: File): Prepared {
   return { content: file, name: file.name, kind: FileKind.UNSPECIFIED };
 }
 
-/** What the browser cannot decode becomes a plain file. */
+/** What the browser cannot decode becomes a plain file. The user has not asked for that, so a photo still loses its location. */
 export async function prepare(file: File): Promise<Prepared> {
   try {
     if (file.type.startsWith("audio/") || file.type.startsWith("video/")) return await probe(file);
@@ -36,7 +36,7 @@ export async function prepare(file: File): Promise<Prepared> {
   } catch {
     // The tray shows it as a plain file.
   }
-  return asPlainFile(file);
+  return { ...asPlainFile(file), content: await withoutLocation(file) };
 }
 
 /** Rejects if it is no picture. A GIF stays as it is. */

@@ -222,6 +222,18 @@ fn a_second_completion_sets_only_the_thumbnail() {
 }
 
 #[test]
+fn a_thumbnail_makes_a_heic_file_a_picture_from_level_6() {
+    for (level, media_type, kind) in [(LEVEL, "image/heif", 1), (LEVEL_5, "image/heif", 0), (LEVEL, "text/html", 0)] {
+        let mut group = Group { level, ..Group::new() };
+        let file = File { kind: 0, content_type: media_type.into(), ..photo(1) };
+        group.create("ann", 1).unwrap();
+        group.complete("ann", file.clone()).unwrap();
+        group.complete("ann", File { has_thumbnail: true, ..file }).unwrap();
+        assert_eq!(group.file(1).unwrap().kind, kind, "{media_type}");
+    }
+}
+
+#[test]
 fn descriptions_are_bounded_and_names_are_any_text() {
     let named = |name: &str| File { name: name.into(), ..photo(1) };
     for name in ["", "no extension", "../../etc/passwd", "<img src=x>", "שלום.pdf", &"é".repeat(127)] {

@@ -9,7 +9,7 @@ use stentor_proto::{
         ScheduledRow, UploadsRow, command::Op,
     },
     reason::Reason,
-    v1::{File, Permission, Refusal},
+    v1::{File, FileKind, Permission, Refusal},
 };
 
 use super::{KEY_BYTES, UNSENT_MS, UPLOADS, bits_of, check_id, described, is_upload_of, staging, timer_of};
@@ -21,8 +21,9 @@ use crate::{
     effect::Outcome,
     key::{Entity, RowKey},
     operation::{Operation, Scope, Stop, check_actor, check_client_key},
+    picture,
     rows::Rows,
-    rules::{LEVEL_5, Rules},
+    rules::{LEVEL_5, LEVEL_6, Rules},
     state,
 };
 
@@ -126,6 +127,9 @@ impl Operation for CompleteFile {
             file = File { id: file.id, name: file.name, size: file.size, sender: file.sender, ..found };
         } else if found.has_thumbnail {
             (file.has_thumbnail, file.thumbhash) = (true, found.thumbhash);
+            if txn.ctx.level >= LEVEL_6 && picture::needs_thumbnail(&file.content_type) {
+                file.set_kind(FileKind::Picture);
+            }
             if file.width == 0 || file.height == 0 {
                 (file.width, file.height) = (found.width, found.height);
             }

@@ -101,7 +101,9 @@ export function Viewer({ place, ids, current }: { place: Place; ids: string[]; c
 }
 
 function Zoomed({ place, file, view }: { place: Place; file: FileInfo; view: View }): VNode {
-  const [source, isLoaded, { zoom, x, y }] = [useSource(place, file), useSignal(false), view.value];
+  // Most browsers cannot decode HEIC.
+  const part = /^image\/hei[cf]$/.test(file.contentType) ? "thumbnailUrl" : "url";
+  const [source, isLoaded, { zoom, x, y }] = [useSource(place, file, part), useSignal(false), view.value];
   if (source.hasFailed) {
     return (
       <p role="alert">
