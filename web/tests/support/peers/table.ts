@@ -8,6 +8,7 @@ import type { Mode, Relay } from "./relay.js";
 const RECOVERY_MS = 30_000;
 /** Longer than the timeouts, so that retries back off. */
 const FAULT_MS = Number(process.env.STENTOR_FAULT_SECONDS ?? 40) * 1_000;
+const START_INTERVAL_MS = 3_000;
 const SUBMIT_INTERVAL_MS = 2_000;
 
 /** The other side of an integration. */
@@ -63,6 +64,7 @@ class Traffic {
   /** Submitted, and not yet seen to arrive. */
   readonly #pending = new Set<number>();
   #newestArrived = 0;
+  #lastError = "none";
 
   constructor(readonly integration: Integration) {}
 
@@ -75,7 +77,9 @@ class Traffic {
         const number = ++this.#count;
         this.integration.submit(`item${number}x`).then(
           () => this.#pending.add(number),
-          () => {},
+          (error) => {
+            this.#lastError = String(error);
+          },
         );
       }
       await this.#collect();
@@ -87,6 +91,10 @@ class Traffic {
   recover(limitMs: number): Promise<number> {
     const last = this.#count;
     return this.run(limitMs, () => this.#newestArrived > last && Math.min(...this.#pending) > this.#newestArrived);
+  }
+
+  toString(): string {
+    return `${this.#count} submitted, newest arrived: ${this.#newestArrived}, pending: ${[...this.#pending]}, last error: ${this.#lastError}`;
   }
 
   async #collect(): Promise<void> {
@@ -102,18 +110,26 @@ class Traffic {
 export function survivesItsPeer(name: string, start: (cluster: Cluster) => Promise<Integration>): void {
   test(`${name} survives a misbehaving peer`, { tag: "@soak" }, async () => {
     test.setTimeout(4 * FAULT_MS + 900_000);
+    // All rows run at once. They mostly wait, but the start of a cluster takes CPU.
+    await sleep(test.info().parallelIndex * START_INTERVAL_MS);
     const cluster = new Cluster();
     try {
       const integration = await start(cluster);
       cluster.cleanups.push(() => integration.peer.relay.stop());
       const traffic = new Traffic(integration);
-      expect(await traffic.recover(90_000), "it works without a fault").toBeLessThan(90_000);
+      expect(await traffic.recover(90_000), `without a fault: ${traffic}`).toBeLessThan(90_000);
+      // A full pool has many connections that can die.
+      await Promise.allSettled(Array.from({ length: 16 }, (_, n) => integration.submit(`burst${n}x`)));
+      await traffic.recover(90_000);
       for (const [fault, inject] of Object.entries(FAULTS)) {
         await inject(integration, async () => void (await traffic.run(FAULT_MS)));
         const tookMs = await traffic.recover(3 * RECOVERY_MS);
         console.log(`${name}, ${fault}: back after ${(tookMs / 1_000).toFixed(1)} s`);
-        expect.soft(tookMs, fault).toBeLessThan(RECOVERY_MS);
+        expect.soft(tookMs, `${fault}: ${traffic}`).toBeLessThan(RECOVERY_MS);
       }
+      // An item can arrive in one batch with the refused one, which then blocks all later batches.
+      await traffic.run(3 * SUBMIT_INTERVAL_MS);
+      expect(await traffic.recover(RECOVERY_MS), `after the refused item: ${traffic}`).toBeLessThan(RECOVERY_MS);
     } finally {
       await cluster.down();
     }
