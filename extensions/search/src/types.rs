@@ -240,7 +240,7 @@ pub struct OpenSearchConfig {
     pub outbound: OutboundConfig,
     /// The primary shards of a new index.
     pub shards: u32,
-    /// The time limit of a search. Writes get six times as long.
+    /// The time limit of a search. Writes get four times as long.
     pub timeout: Duration,
 }
 

@@ -24,7 +24,8 @@ const MAX_RESPONSE_BYTES: usize = 16 * 1024 * 1024;
 /// Ranges in one delete by query, of the 1,024 clauses that OpenSearch allows.
 const MAX_REMOVALS: usize = 100;
 const MAX_APPS: usize = 65_000;
-const WRITE_TIMEOUT_FACTOR: u32 = 6;
+/// On a dead HTTP/1 connection, indexing pauses for the whole timeout of a write.
+const WRITE_TIMEOUT_FACTOR: u32 = 4;
 
 pub(crate) struct OpenSearch {
     config: OpenSearchConfig,
@@ -235,24 +236,40 @@ impl OpenSearch {
         let steps = tokio::task::spawn_blocking(move || plan(&app, &changes)).await;
         for step in steps.map_err(|error| IndexError::Unavailable(error.to_string()))? {
             match step {
-                Step::Documents(lines) | Step::States(lines) => self.bulk(&alias, lines).await?,
+                Step::Documents(lines) => self.put_documents(&alias, lines).await?,
+                Step::States(lines) => succeeded(&self.bulk(&alias, lines).await?)?,
                 Step::Removals(queries) => self.delete(&alias, queries).await?,
             }
         }
         Ok(())
     }
 
-    async fn bulk(&self, alias: &str, lines: String) -> Result<(), IndexError> {
+    /// A refused document is stored without its text. It then blocks no others, and still replaces its earlier version.
+    async fn put_documents(&self, alias: &str, lines: String) -> Result<(), IndexError> {
+        let (refused, others): (Vec<_>, Vec<_>) =
+            self.bulk(alias, lines.clone()).await?.into_iter().partition(|item| item.status == 400);
+        succeeded(&others)?;
+        let Some(first) = refused.first() else { return Ok(()) };
+        let lines: Vec<&str> = lines.lines().collect();
+        let retry = refused.iter().map(|item| without_text(&lines, item.position)).collect::<Option<String>>();
+        succeeded(&self.bulk(alias, retry.ok_or_else(unexpected)?).await?)?;
+        tracing::warn!(event = "search_text_refused", messages = refused.len(), error = %first.error, "indexed without text");
+        Ok(())
+    }
+
+    async fn bulk(&self, alias: &str, lines: String) -> Result<Vec<FailedItem>, IndexError> {
         let path = format!("{alias}/_bulk?require_alias=true&filter_path=error,items.*.status,items.*.error.type");
         let body = self.change(Method::POST, &path, lines).await?.into_success()?;
-        for item in body["items"].as_array().ok_or_else(unexpected)? {
+        let mut failed = Vec::new();
+        for (position, item) in body["items"].as_array().ok_or_else(unexpected)?.iter().enumerate() {
             let result = item.get("index").or_else(|| item.get("delete")).ok_or_else(unexpected)?;
             // A conflict means that a higher version is there.
             if result.get("error").is_some_and(|error| error["type"] != "version_conflict_engine_exception") {
-                return Err(failure(result["status"].as_u64().unwrap_or(0), &result["error"]));
+                let status = result["status"].as_u64().unwrap_or(0);
+                failed.push(FailedItem { position, status, error: failure(status, &result["error"]) });
             }
         }
-        Ok(())
+        Ok(failed)
     }
 
     async fn refresh(&self, target: &str) -> Result<(), IndexError> {
@@ -287,6 +304,24 @@ impl OpenSearch {
             bytes: number("store", "size_in_bytes"),
         })
     }
+}
+
+/// An item of a bulk request that was not stored.
+struct FailedItem {
+    position: usize,
+    status: u64,
+    error: IndexError,
+}
+
+fn succeeded(failed: &[FailedItem]) -> Result<(), IndexError> {
+    failed.first().map_or(Ok(()), |item| Err(item.error.clone()))
+}
+
+/// Each document has two lines: its action and its source.
+fn without_text(lines: &[&str], position: usize) -> Option<String> {
+    let mut source: Value = serde_json::from_str(lines.get(2 * position + 1)?).ok()?;
+    source.as_object_mut()?.remove("text");
+    Some(format!("{}\n{source}\n", lines[2 * position]))
 }
 
 fn hit(hit: &Value) -> Option<Hit> {

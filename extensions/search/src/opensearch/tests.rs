@@ -14,7 +14,7 @@ use crate::{
     tests::{app, apply, opensearch, put, search, seqs, state},
 };
 
-/// Answers requests in turn, and no further ones. Returns its URL and the requests' heads.
+/// Answers requests in turn, and no further ones. Returns its URL and the requests.
 async fn scripted(replies: Vec<(u16, String)>) -> (String, Arc<Mutex<Vec<String>>>) {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
     let (url, heads) = (format!("http://{}/", listener.local_addr().unwrap()), Arc::new(Mutex::new(Vec::new())));
@@ -24,8 +24,9 @@ async fn scripted(replies: Vec<(u16, String)>) -> (String, Arc<Mutex<Vec<String>
             let (mut stream, mut head) = (BufReader::new(listener.accept().await.unwrap().0), String::new());
             while stream.read_line(&mut head).await.unwrap() > 2 {}
             let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse::<usize>().ok());
-            stream.read_exact(&mut vec![0; length.unwrap_or(0)]).await.unwrap();
-            seen.lock().push(head);
+            let mut content = vec![0; length.unwrap_or(0)];
+            stream.read_exact(&mut content).await.unwrap();
+            seen.lock().push(format!("{head}{}", String::from_utf8_lossy(&content)));
             let reply =
                 format!("HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}", body.len());
             stream.write_all(reply.as_bytes()).await.unwrap();
@@ -60,6 +61,20 @@ async fn a_failed_item_keeps_the_state_from_being_written() {
         assert!(head.starts_with("POST /stentor-0000000000000001/_bulk?require_alias=true"), "{head}");
         assert!(head.contains(&format!("authorization: Basic {}\r\n", BASE64_STANDARD.encode(credentials))), "{head}");
     }
+}
+
+#[tokio::test]
+async fn a_refused_document_is_stored_without_its_text() {
+    let stored = json!({ "index": { "status": 201 } });
+    let refused = json!({ "index": { "status": 400, "error": { "type": "mapper_parsing_exception" } } });
+    let bulks = [json!([stored, refused]), json!([stored]), json!([stored, refused]), json!([refused])];
+    let (url, requests) = scripted(bulks.map(|items| (200, json!({ "items": items }).to_string())).to_vec()).await;
+    let index = Index::opensearch(OpenSearchConfig::new(url)).unwrap();
+    let write = async || index.write(Epoch(1), &app("app"), vec![put("good", 1, "tea"), put("odd", 2, "secret")]).await;
+    write().await.unwrap();
+    let retry = requests.lock()[1].clone();
+    assert!(retry.contains("odd") && !retry.contains("good") && !retry.contains("secret"), "{retry}");
+    assert!(is_unavailable(write().await, "400"), "the text is not the cause");
 }
 
 #[tokio::test]
