@@ -20,11 +20,12 @@ let world: World;
 let browser: PushBrowser;
 let team: Team;
 
+const admin = (...words: string[]): Promise<string> => world.cluster.run("admin", "push", ...words);
+
 test.beforeAll(async () => {
   world = new World();
   await world.up();
   team = world.apns.addTeam("TEAM123456", "KEY1234567", "com.example.chat");
-  const admin = (...words: string[]): Promise<string> => world.cluster.run("admin", "push", ...words);
   // The files as Windows saves them.
   const p8 = world.file("AuthKey_KEY1234567 (1).p8", `\ufeff${team.p8.replaceAll("\n", "\r\n")}`);
   const account = world.file("account.json", Buffer.from(`\ufeff${world.fcm.serviceAccount}`, "utf16le"));
@@ -126,7 +127,9 @@ test("only a dead token is removed; expired provider tokens are renewed", async 
   const { apns, fcm } = world;
   const cases: [Provider, Answer, string, boolean][] = [
     ["web", { status: 404 }, "DEAD_TOKEN", false],
-    ["web", { status: 403, body: { reason: "VapidPkHashMismatch" } }, "another VAPID key", true],
+    ["web", { status: 403, body: { reason: "BadJwtToken" } }, "BAD_CREDENTIALS", true],
+    ["web", { status: 400, body: { reason: "VapidPkHashMismatch" } }, "another VAPID key", true],
+    ["web", { status: 400, body: { reason: "BadTtl" } }, "REJECTED", true],
     ["web", { status: 307, headers: { location: `${world.web.url}/elsewhere` } }, "REJECTED", true],
     ["apns", apnsError(400, "BadDeviceToken"), "DEAD_TOKEN", false],
     ["apns", apnsError(400, "DeviceTokenNotForTopic"), "another bundle id", true],
@@ -156,9 +159,30 @@ test("only a dead token is removed; expired provider tokens are renewed", async 
   for (const device of ["apns", "fcm"]) expect(await tested("eve", device)).toMatch(/^SENT/);
 });
 
+test("a Web Push that is refused for its VAPID key arrives after a new subscription, or the key's repair", async () => {
+  const { cluster, web } = world;
+  const [right, wrong] = [randomBytes(32), randomBytes(32)];
+  const setKey = async (key: Buffer): Promise<void> => {
+    const file = world.file("vapid.key", key.toString("base64url"));
+    const { web_push } = JSON.parse(await admin("set-vapid", `--key=${file}`, "--replace-key", "--json"));
+    await expect.poll(() => cluster.call("Push/GetKey", {}), SOON).toMatchObject({ vapidKey: web_push.public_key });
+  };
+  await setKey(right);
+  const [unchanged] = await Promise.all([register("web", "vic"), register("web", "wes")]);
+  await setKey(wrong);
+  await group(cluster, "vapid", "sam", "vic", "wes");
+  await cluster.send("sam", "vapid", ["held back"]);
+  await expect.poll(() => new Set(web.faults).size, SOON).toBe(2);
+
+  const renewed = await register("web", "wes");
+  await expect.poll(() => web.delivered(renewed)[0]?.payload ?? "", SOON).toContain("held back");
+  await setKey(right);
+  await expect.poll(() => web.delivered(unchanged)[0]?.payload ?? "", SOON).toContain("held back");
+  for (const fault of web.faults.splice(0)) expect(fault).toContain("VapidPkHashMismatch");
+});
+
 test("tokens select their bundle id, project, language and form; an offline phone misses no conversation", async () => {
   const { cluster, apns, fcm } = world;
-  const admin = (...words: string[]): Promise<string> => cluster.run("admin", "push", ...words);
   const beta = apns.addTeam("BETA123456", "BETAKEY123", "com.example.beta");
   const p8 = world.file("AuthKey_BETAKEY123.p8", beta.p8);
   const setFcm = ["set-fcm", world.file("beta.json", fcm.serviceAccount), "--project-id=beta", `--url=${fcm.url}`];
@@ -261,6 +285,16 @@ async function openChat(user: string): Promise<Tab> {
 const bodies = async (): Promise<string[]> => (await browser.shown()).map(({ title, body }) => `${title}, ${body}`);
 const tones = (page: Page): Promise<number> => page.evaluate("tones");
 
+/** An older push that arrives late replaces no newer text, unless it is an update. */
+async function expectOrdering(older: string, pushed: object): Promise<void> {
+  await browser.deliver(older);
+  expect(await browser.shown()).toEqual([{ ...pushed, silent: true }]);
+  await browser.deliver(JSON.stringify({ ...JSON.parse(older), text: "rice?", update: true }));
+  expect(await browser.shown()).toEqual([{ title: "lunch", body: "sam：rice?", silent: true }]);
+  await browser.deliver(older);
+  expect(await browser.shown()).toMatchObject([{ silent: false }]);
+}
+
 test("Chromium's service worker shows what the push service has decrypted, and the chat can be installed", async () => {
   const { cluster } = world;
   await Promise.all(["lunch", "here"].map((id) => group(cluster, id, "sam", "nia")));
@@ -317,13 +351,7 @@ test("Chromium's service worker shows what the push service has decrypted, and t
   const pushed = { title: "lunch", body: "sam：微信支付 works" };
   expect(await browser.shown()).toEqual([{ ...pushed, silent: false }]);
   expect(await browser.worker.evaluate("self.badge")).toBe(1);
-  // An older push that arrives late replaces no newer text.
-  await browser.deliver(first);
-  expect(await browser.shown()).toEqual([{ ...pushed, silent: true }]);
-  await browser.deliver(JSON.stringify({ ...JSON.parse(first), text: "rice?", update: true }));
-  expect(await browser.shown()).toEqual([{ title: "lunch", body: "sam：rice?", silent: true }]);
-  await browser.deliver(first);
-  expect(await browser.shown()).toMatchObject([{ silent: false }]);
+  await expectOrdering(first, pushed);
   await browser.deliver(JSON.stringify({ user: "nia", conversation: "here", seq: 1 }));
   expect(await browser.click("here")).toBe(`${world.base}/chat/#open=here`);
 

@@ -93,17 +93,19 @@ impl WebPush {
     }
 }
 
-/// A user chooses the endpoint, so no response counts against the app's credentials.
 fn classify(response: &Response, now_ms: u64) -> Outcome {
-    let reason = describe(SERVICE, response.status, json_of(response)["reason"].as_str().unwrap_or_default());
-    match response.status {
-        200..=299 => Outcome::Sent,
-        404 | 410 => Outcome::DeadToken(reason),
-        401 | 403 => Outcome::Rejected(format!(
+    let body = json_of(response);
+    let code = body["reason"].as_str().unwrap_or_default();
+    let reason = describe(SERVICE, response.status, code);
+    match (response.status, code) {
+        (200..=299, _) => Outcome::Sent,
+        (404 | 410, _) => Outcome::DeadToken(reason),
+        // Apple's service answers a wrong key with 400.
+        (401 | 403, _) | (400, "VapidPkHashMismatch") => Outcome::BadCredentials(format!(
             "{reason}: the subscription is for another VAPID key, or the VAPID subject or this server's clock is wrong"
         )),
         // Microsoft's service throttles with 406.
-        406 | 408 | 429 | 500..=599 => Outcome::retry(response, now_ms, reason),
+        (406 | 408 | 429 | 500..=599, _) => Outcome::retry(response, now_ms, reason),
         _ => Outcome::Rejected(reason),
     }
 }

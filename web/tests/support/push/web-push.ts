@@ -67,7 +67,7 @@ export class WebPushService extends Service {
   #checkVapid(authorization: string, serverKey: string): void {
     const [, token = "", key] = /^vapid t=([^,]+), ?k=(.+)$/.exec(authorization) ?? [];
     check(key, 401, "BadAuthorizationHeader");
-    check(key === serverKey, 403, "VapidPkHashMismatch");
+    check(key === serverKey, 400, "VapidPkHashMismatch");
     const point = Buffer.from(key, "base64url");
     const [x, y] = [point.toString("base64url", 1, 33), point.toString("base64url", 33)];
     const claims = verified(token, "ES256", createPublicKey({ format: "jwk", key: { kty: "EC", crv: "P-256", x, y } }));
