@@ -51,10 +51,11 @@ impl Query for BotInboxRead {
         let (reader, floor) = (&cx.hosted.reader, cx.hosted.reader.seq_floor(bot.app()));
         let head = head(cx.hosted, &bot).await?;
         let after = inbox::confirmed_by(&head, floor, self.after);
-        let upto = head.last.min(after + BATCH.min(self.limit as usize) as u64);
-        let rows = reader.rows((after + 1..=upto).map(|index| inbox::update_key(&bot, index)).collect()).await?;
-        let updates = (floor + after + 1..).zip(rows).filter_map(|(number, row)| match row {
-            Some(Row::BotUpdate(update)) => Some((number, *update)),
+        let indexes: Vec<u64> = inbox::pending_after(&head, after).take(BATCH.min(self.limit as usize)).collect();
+        let upto = indexes.last().copied().unwrap_or(after);
+        let rows = reader.rows(indexes.iter().map(|&index| inbox::update_key(&bot, index)).collect()).await?;
+        let updates = indexes.into_iter().zip(rows).filter_map(|(index, row)| match row {
+            Some(Row::BotUpdate(update)) => Some((floor + index, *update)),
             _ => None,
         });
         let updates = updates.collect();

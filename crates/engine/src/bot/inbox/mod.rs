@@ -10,7 +10,8 @@ mod tests;
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ClientId, ConversationId, Seq, UserId},
     internal::{
-        BotCommandsRow, BotInboxRow, BotUpdateRow, ChangeBotInbox, Command, change_bot_inbox::Step, command::Op,
+        BotCommandsRow, BotInboxRow, BotStay, BotUpdateRow, ChangeBotInbox, Command, change_bot_inbox::Step,
+        command::Op,
     },
     reason::Reason,
     text::quoted,
@@ -44,6 +45,8 @@ pub const DATA_BYTES: usize = 4 * 1024;
 pub const LABEL_BYTES: usize = 256;
 /// Updates that one command removes.
 const REMOVED_AT_ONCE: u64 = 1_024;
+/// Confirmed ranges in the head. Beyond them the shortest is forgotten, and counts as pending although its rows are gone.
+const MAX_RANGES: usize = 256;
 const MAX_COMMANDS: usize = 100;
 const NAME_BYTES: usize = 32;
 
@@ -83,11 +86,23 @@ pub fn key_hash(conversation: &str, client_id: &str) -> u64 {
 /// The counters as the API shows them.
 pub fn state_of(head: &BotInboxRow) -> BotInbox {
     BotInbox {
-        pending: head.last.saturating_sub(head.confirmed),
+        pending: pending_count(head),
         dropped: head.dropped,
         last_error: head.last_error.clone(),
         last_error_ms: head.last_error_ms,
     }
+}
+
+fn pending_count(head: &BotInboxRow) -> u64 {
+    let in_ranges: u64 = head.confirmed_ranges.iter().map(|range| range.to - range.from + 1).sum();
+    head.last.saturating_sub(head.confirmed + in_ranges)
+}
+
+/// The indexes of the unconfirmed updates above `after`, ascending.
+pub fn pending_after(head: &BotInboxRow, after: u64) -> impl Iterator<Item = u64> {
+    let starts = std::iter::once(head.confirmed).chain(head.confirmed_ranges.iter().map(|range| range.to));
+    let ends = head.confirmed_ranges.iter().map(|range| range.from).chain([head.last + 1]);
+    starts.zip(ends).flat_map(move |(start, end)| start.max(after) + 1..end)
 }
 
 /// The index up to which a bot's `after` confirms updates. A number that was never given out confirms nothing: the bot has
@@ -114,7 +129,7 @@ impl Operation for ChangeBotInbox {
     const SINCE: ApplyLevel = LEVEL_5;
 
     fn since(&self) -> ApplyLevel {
-        if matches!(self.step, Some(Step::Rebase(_))) { LEVEL_6 } else { Self::SINCE }
+        if matches!(self.step, Some(Step::Rebase(_) | Step::ConfirmRange(_))) { LEVEL_6 } else { Self::SINCE }
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
@@ -135,7 +150,8 @@ impl Operation for ChangeBotInbox {
             }
             Step::Commands(row) => check_commands(&row.commands),
             Step::Error(error) => Reason::Malformed.at_most("error", error.len(), LABEL_BYTES, "bytes"),
-            Step::Confirm(_) | Step::Expire(_) | Step::Rebase(_) => Ok(()),
+            Step::ConfirmRange(range) if !(1..=range.to).contains(&range.from) => Err(Reason::Malformed.into()),
+            Step::Confirm(_) | Step::ConfirmRange(_) | Step::Expire(_) | Step::Rebase(_) => Ok(()),
         }
     }
 
@@ -150,8 +166,11 @@ impl Operation for ChangeBotInbox {
             Step::Events(events) => queue::events(txn, (self.bot, head), &events.updates),
             Step::Request(request) => queue::request(txn, (self.bot, head), request),
             Step::Remember(names) => queue::remember(txn, self.bot, names),
-            Step::Confirm(number) => Ok(confirm(txn, (&entity, head), *number, false)),
-            Step::Expire(number) => Ok(confirm(txn, (&entity, head), *number, true)),
+            Step::Confirm(number) => Ok(confirm(txn, (&entity, head), (0, *number), false)),
+            Step::ConfirmRange(range) => {
+                Ok(confirm(txn, (&entity, head), (range.from.saturating_sub(1), range.to), false))
+            }
+            Step::Expire(number) => Ok(confirm(txn, (&entity, head), (0, *number), true)),
             Step::Rebase(seen) => {
                 short_ids::rebase(&mut head, txn.seq_floor(), *seen);
                 txn.rows.put(head_key(&entity), head.into());
@@ -171,25 +190,48 @@ impl Operation for ChangeBotInbox {
     }
 }
 
-/// The outcome's seq is the number up to which the inbox is empty now.
+/// Removes the updates above `after`. The outcome's seq is the number that it has reached.
 fn confirm<R: Rows>(
     txn: &mut Txn<'_, R>,
     (entity, mut head): (&Entity, BotInboxRow),
-    number: u64,
+    (after, upto): (u64, u64),
     is_expiry: bool,
 ) -> Outcome {
-    let upto = confirmed_by(&head, txn.seq_floor(), number).min(head.confirmed + REMOVED_AT_ONCE);
-    if upto > head.confirmed {
-        head.dropped += if is_expiry { upto - head.confirmed } else { 0 };
-        remove_upto(txn.rows, entity, &mut head, upto);
+    let (after, upto) = (confirmed_by(&head, txn.seq_floor(), after), confirmed_by(&head, txn.seq_floor(), upto));
+    let upto = pending_after(&head, after).nth(REMOVED_AT_ONCE as usize - 1).map_or(upto, |last| last.min(upto));
+    if upto > after {
+        let removed = remove_range(txn.rows, entity, &mut head, BotStay { from: after + 1, to: upto });
+        head.dropped += if is_expiry { removed } else { 0 };
         txn.rows.put(head_key(entity), head.into());
     }
     numbered(txn, upto, false)
 }
 
-fn remove_upto(rows: &mut impl Rows, entity: &Entity, head: &mut BotInboxRow, upto: u64) {
-    (head.confirmed + 1..=upto).for_each(|index| rows.remove(&update_key(entity, index)));
-    head.confirmed = upto;
+/// Returns how many of these indexes were pending.
+fn remove_range(rows: &mut impl Rows, entity: &Entity, head: &mut BotInboxRow, mut new: BotStay) -> u64 {
+    let mut removed = 0;
+    for index in pending_after(head, new.from - 1).take_while(|&index| index <= new.to) {
+        rows.remove(&update_key(entity, index));
+        removed += 1;
+    }
+    let ranges = &mut head.confirmed_ranges;
+    let start = ranges.partition_point(|range| range.to + 1 < new.from);
+    let end = ranges.partition_point(|range| range.from <= new.to + 1);
+    for merged in ranges.drain(start..end) {
+        new = BotStay { from: new.from.min(merged.from), to: new.to.max(merged.to) };
+    }
+    if new.from == head.confirmed + 1 {
+        head.confirmed = new.to;
+        return removed;
+    }
+    ranges.insert(start, new);
+    // The newest range stays, since it is the one that grows.
+    if ranges.len() > MAX_RANGES
+        && let Some(shortest) = (0..MAX_RANGES).min_by_key(|&at| ranges[at].to - ranges[at].from)
+    {
+        ranges.remove(shortest);
+    }
+    removed
 }
 
 /// An outcome whose seq is the number of this index.

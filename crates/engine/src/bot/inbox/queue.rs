@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use stentor_proto::{
-    internal::{BotInboxRow, BotKey, BotNames, BotNumberRow, BotRequest, BotUpdateRow},
+    internal::{BotInboxRow, BotKey, BotNames, BotNumberRow, BotRequest, BotStay, BotUpdateRow},
     reason::Reason,
 };
 
-use super::{CAPACITY, head_key, key_hash, number_key, numbered, remove_upto, update_key};
+use super::{CAPACITY, head_key, key_hash, number_key, numbered, pending_count, remove_range, update_key};
 use crate::{
     apply::{ApplyError, Txn},
     bot::numbers,
@@ -125,7 +125,7 @@ pub(super) fn request<R: Rows>(
     if let Some(key) = keys.iter().find(|key| key.hash == hash) {
         return Ok(numbered(txn, key.index, true));
     }
-    if head.last - head.confirmed >= CAPACITY {
+    if pending_count(&head) >= CAPACITY {
         return Err(Reason::InboxFull.into());
     }
     let index = head.last + 1;
@@ -144,9 +144,9 @@ pub(super) fn remember<R: Rows>(txn: &mut Txn<'_, R>, bot: u64, names: &BotNames
 
 /// Adds an update. In a full inbox it displaces the oldest.
 fn push<R: Rows>(txn: &mut Txn<'_, R>, (entity, bot): (&Entity, u64), head: &mut BotInboxRow, update: &BotUpdateRow) {
-    if head.last - head.confirmed >= CAPACITY {
+    if pending_count(head) >= CAPACITY {
         let oldest = head.confirmed + 1;
-        remove_upto(txn.rows, entity, head, oldest);
+        remove_range(txn.rows, entity, head, BotStay { from: oldest, to: oldest });
         head.dropped += 1;
     }
     head.last += 1;

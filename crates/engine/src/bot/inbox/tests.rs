@@ -99,6 +99,50 @@ fn a_full_inbox_refuses_requests_and_drops_its_oldest_events() {
     assert_eq!(inbox.head().dropped, 1 + REMOVED_AT_ONCE);
 }
 
+fn range(from: u64, to: u64) -> Step {
+    Step::ConfirmRange(BotStay { from, to })
+}
+
+#[test]
+fn updates_that_are_confirmed_behind_a_waiting_one_take_no_room() {
+    let mut inbox = Inbox::default();
+    inbox.step(events("tea", [1, 2])).unwrap();
+    inbox.applied(LEVEL_5, range(2, 2));
+    assert_eq!([range(0, 2), range(2, 1)].map(|it| inbox.step(it)), [Err(Reason::Malformed); 2]);
+    assert_eq!(inbox.updates().len(), 2);
+    inbox.0.rows.insert(head_key(&entity()), BotInboxRow { last: CAPACITY, ..BotInboxRow::default() }.into());
+    assert_eq!(inbox.step(range(2, CAPACITY)), Ok(1 + REMOVED_AT_ONCE));
+    assert_eq!(inbox.step(request("ann", "a")), Ok(CAPACITY + 1));
+    inbox.step(events("tea", [3])).unwrap();
+    assert_eq!((inbox.updates()[0].1, inbox.head().dropped), (1, 0));
+    for number in (2_000..3_000).step_by(2) {
+        inbox.step(range(number, number)).unwrap();
+    }
+    assert_eq!(inbox.head().confirmed_ranges.len(), MAX_RANGES);
+    inbox.step(Step::Expire(1)).unwrap();
+    assert_eq!((inbox.head().confirmed, inbox.head().dropped), (1 + REMOVED_AT_ONCE, 1));
+}
+
+#[test]
+fn random_ranges_remove_exactly_their_updates() {
+    for seed in 0..100 {
+        let (mut inbox, mut left) = (Inbox::default(), (1..=40).collect::<Vec<u64>>());
+        inbox.step(events("tea", 1..=40)).unwrap();
+        for step in 0..30 {
+            let random = XxHash3_64::oneshot_with_seed(seed, &[step]);
+            let from = 1 + random % 37;
+            let to = from + random / 37 % 4;
+            inbox.step(range(from, to)).unwrap();
+            left.retain(|number| !(from..=to).contains(number));
+            let head = inbox.head();
+            assert_eq!(inbox.updates().iter().map(|it| it.1).collect::<Vec<_>>(), left, "seed {seed}");
+            assert_eq!(pending_after(&head, 0).collect::<Vec<_>>(), left, "seed {seed}");
+            let expected = (left.len() as u64, left.first().map_or(40, |first| first - 1));
+            assert_eq!((pending_count(&head), head.confirmed), expected, "seed {seed}");
+        }
+    }
+}
+
 #[test]
 fn a_number_from_before_a_restore_confirms_nothing() {
     let mut inbox = Inbox::default();
