@@ -15,11 +15,13 @@ use super::words::{WordFilters, blocked};
 
 /// The start of Stentor's own content types.
 const OWN_TYPES: &[u8] = b"application/vnd.stentor.";
-/// The keys in those types and in buttons whose values are for programs.
-const MACHINE_KEYS: &[&str] = &["button", "currency", "data", "id", "payload", "picture", "token", "user", "zone"];
+/// The keys in those types and in buttons whose values are for programs. A contact's `user` and a pressed `button` are shown.
+const MACHINE_KEYS: &[&str] = &["currency", "data", "id", "payload", "picture", "token", "zone"];
 /// The fields whose values are for programs.
-const MACHINE_FIELDS: &[&str] =
-    &[fields::PUSH_SILENT, fields::SOURCE_ID, STREAM, "stentor.forwarded_from", "stentor.post", "stentor.thread"];
+const MACHINE_FIELDS: &[&str] = &[fields::PUSH_SILENT, fields::SOURCE_ID, STREAM, "stentor.post", "stentor.thread"];
+/// The field with the author of a forwarded message, and its value for no author.
+const FORWARDED_FROM: &str = "stentor.forwarded_from";
+const NO_AUTHOR: &str = "/";
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Content {
@@ -86,6 +88,11 @@ impl Content {
         for (name, value) in &mut new.fields {
             if [fields::BUTTONS, fields::KEYBOARD].contains(&name.as_str()) && is_json(value) {
                 *value = mask_json(filters, "fields", value, MACHINE_KEYS)?;
+            } else if name == FORWARDED_FROM {
+                // Clients show it, but it can be a real id: a mask would name another user, and a refusal would hit the wrong one.
+                if !filters.find(value).is_empty() {
+                    *value = NO_AUTHOR.to_owned();
+                }
             } else if !MACHINE_FIELDS.contains(&name.as_str()) {
                 mask(filters, "fields", value)?;
             }

@@ -100,10 +100,26 @@ fn masking_changes_no_other_byte_of_json_and_no_value_for_programs() {
     let content = |body: &str, buttons: &str| Content {
         content_type: "application/json".into(),
         fields: [("stentor.buttons".into(), buttons.into()), ("stentor.thread".into(), "darn".into())].into(),
+        entities: vec![entity(EntityKind::Mention, 0, 0, "ann")],
         ..text(body)
     };
     let expected = content(&body.replace("darn", "****"), &buttons.replace("Darn", "****"));
     assert_eq!(content(body, buttons).filtered(&filters, 1_000), Ok(Some(expected)));
+}
+
+#[test]
+fn ids_that_clients_show_are_filtered() {
+    let forwarded =
+        |author: &str| Content { fields: [("stentor.forwarded_from".into(), author.into())].into(), ..text("hi") };
+    for action in [FilterAction::Block, FilterAction::Mask] {
+        let filters = WordFilters::new(&[filter(action, &["darn"])]);
+        assert_eq!(forwarded("darn-you").filtered(&filters, 1_000), Ok(Some(forwarded("/"))));
+        assert_eq!(forwarded("darnell").filtered(&filters, 1_000), Ok(None));
+        for (name, body) in [("contact", r#"{"name":"Al","user":"darn"}"#), ("press", r#"{"button":"darn"}"#)] {
+            let content = Content { content_type: format!("application/vnd.stentor.{name}+json").into(), ..text(body) };
+            assert_ne!(content.filtered(&filters, 1_000), Ok(None), "{name}");
+        }
+    }
 }
 
 #[test]
