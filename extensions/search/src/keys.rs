@@ -6,8 +6,8 @@ use stentor_proto::ids::{AppId, ConversationId, UserId};
 
 use crate::Visible;
 
-/// The version of the analyzer, the schemas and these keys. An index with another one is rebuilt.
-pub(crate) const FORMAT: u64 = 2;
+/// The version of the schemas and these keys. An index with another one is emptied and rebuilt.
+pub(crate) const FORMAT: u64 = 1;
 
 /// OpenSearch's numbers are signed.
 pub(crate) const MAX_NUMBER: u64 = i64::MAX as u64;

@@ -80,6 +80,10 @@ async fn search(api: &Api) -> Option<Finding> {
             "Each of these nodes indexes all messages, and the feed's lag shows only the fastest.",
             "keep `search.folder` on one node, and remove the others' folders",
         ),
+        false if status.state == "ready" && !status.problem.is_empty() => {
+            Finding::new("search", State::of(false, true), figure)
+                .explained("Searches in these conversations are partial.", "compare the replicas: stentor admin verify")
+        }
         false => Finding::new("search", State::of(false, status.state == "unavailable"), figure).explained(
             "Messages cannot be searched, and deleted words stay in the index; all else works.",
             "start the node that has [search] and read its log; to do without search: stentor admin search off",

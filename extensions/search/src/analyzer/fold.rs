@@ -1,4 +1,4 @@
-//! Folds case, accents and width, and classifies characters. A change here needs a new `FORMAT`.
+//! Folds case, accents and width, and classifies characters. A change here needs a new `VERSION`.
 
 use unicode_normalization::UnicodeNormalization;
 use unicode_properties::{GeneralCategory, GeneralCategoryGroup, UnicodeGeneralCategory};

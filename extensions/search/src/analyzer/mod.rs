@@ -1,4 +1,4 @@
-//! Splits text into tokens, for documents, queries and highlights alike. A change here needs a new `FORMAT`.
+//! Splits text into tokens, for documents, queries and highlights alike. A change here needs a new `VERSION`.
 //!
 //! A token is a word followed by [`END`], or a character of an unspaced script followed by the next one. Every prefix of
 //! a token is a term of the index. A prefix search is therefore the lookup of one term, and needs no expansion.
@@ -16,6 +16,9 @@ use self::fold::{Class, class, fold};
 pub use self::stem::Languages;
 pub(crate) use self::variants::{alternatives, analyze};
 
+/// A shard that another version has indexed is scanned again, in place. It serves searches meanwhile, also those of older nodes,
+/// so a version may only add terms. Any other change needs a new [`FORMAT`](crate::keys::FORMAT).
+pub(crate) const VERSION: u32 = 2;
 /// Ends a whole word. It is a separator in texts, so no word contains it.
 pub(crate) const END: char = '_';
 /// Begins the variant of a token that is written as an option, such as `-n`.

@@ -1,5 +1,5 @@
 //! Light stemming of folded Arabic and Hebrew. Without a dictionary an affix cannot be told from the word's own letters, so a
-//! message is indexed under each reading, and a query uses only the likely ones. A change here needs a new `FORMAT`.
+//! message is indexed under each reading, and a query uses only the likely ones. A change here needs a new `VERSION`.
 
 /// The fewest letters that remain of a word. After an article, one less is enough.
 const MIN_LETTERS: usize = 3;

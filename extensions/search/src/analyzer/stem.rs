@@ -1,5 +1,5 @@
 //! Stems words in an app's languages. A word gets a stem for each language of its script, since messages are too short to
-//! detect their language. A change here needs a new `FORMAT`.
+//! detect their language. A change here needs a new `VERSION`.
 
 use std::sync::LazyLock;
 

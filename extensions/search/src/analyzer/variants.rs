@@ -1,5 +1,5 @@
 //! The further forms under which a message's word is indexed, and those that a query's word looks for. A change here needs
-//! a new `FORMAT`.
+//! a new `VERSION`.
 
 use super::{DASH, END, Languages, Token, semitic::Affixes, term, tokenize};
 

@@ -49,10 +49,10 @@ impl AppState {
         self.0.is_empty()
     }
 
-    /// True during a scan. A conversation's id can name users, so it must not stay in a checkpoint after their erasure.
+    /// True during a scan or with damage. A conversation's id can name users, so no checkpoint may keep it after their erasure.
     fn names_conversation(&self) -> bool {
         let mut shards = self.0.iter().filter_map(|(_, value)| SearchShard::decode(&value[..]).ok());
-        shards.any(|shard| !shard.conversation.is_empty() || !shard.ranges.is_empty())
+        shards.any(|shard| !shard.conversation.is_empty() || !shard.ranges.is_empty() || !shard.unreadable.is_empty())
     }
 }
 

@@ -137,7 +137,7 @@ fn replace(file: &Path, old: &str, new: &str) {
 #[tokio::test]
 async fn damage_is_reported_and_repaired() {
     type Harm = fn(&Path);
-    let harms: [(&str, Harm); 11] = [
+    let harms: [(&str, Harm); 10] = [
         (".idx", |file| rewrite(file, |bytes| bytes[9] ^= 1)),
         (".term", |file| rewrite(file, |bytes| bytes.truncate(bytes.len() / 2))),
         (".fast", |file| rewrite(file, |bytes| bytes.truncate(5))),
@@ -146,8 +146,6 @@ async fn damage_is_reported_and_repaired() {
         (".json", |file| fs::remove_file(file).unwrap()),
         (".json", |file| rewrite(file, |bytes| bytes.truncate(100))),
         (".json", |file| replace(file, "\"payload\": \"", "\"payload\": \"9")),
-        // The format of 0.3.0.
-        (".json", |file| replace(file, "\"payload\": \"2 ", "\"payload\": \"1 ")),
         (".json", |file| replace(file, "shard/1", "shard/2")),
         (".json", |file| replace(file, "\"max_doc\": 1", "\"max_doc\": 2")),
     ];

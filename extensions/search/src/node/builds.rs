@@ -28,9 +28,11 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use super::SearchNode;
+use super::{SearchNode, unreadable::Damage};
 
 const BUILD_KEY: &str = "build";
+/// Gets a random value after each change of the skipped ranges in any shard, so that searches need not read all states.
+pub(super) const DAMAGE_KEY: &str = "damage";
 /// How long a node waits for the build that follows another node's removal. That node may have crashed.
 const BUILD_TIMEOUT: Duration = Duration::from_secs(10);
 /// Shards that are asked at the same time whether they are empty, and the timeout of each.
@@ -55,6 +57,8 @@ pub(super) struct AppIndex {
     is_built: AtomicBool,
     /// A scan may be running, so the next check reads the shards' states.
     is_scanning: AtomicBool,
+    /// A cache, with the value of [`DAMAGE_KEY`] for which it holds.
+    damage: parking_lot::Mutex<Option<(Vec<u8>, Arc<Damage>)>>,
 }
 
 pub(super) fn shard_key(shard: ShardId) -> String {
@@ -81,6 +85,7 @@ pub(super) struct BuildProgress {
     pub(super) shards: usize,
     pub(super) built: usize,
     scanning: usize,
+    pub(super) damage: Damage,
     /// They are empty, or their indexer has not started.
     without_state: Vec<ShardId>,
 }
@@ -104,6 +109,9 @@ impl BuildProgress {
                 progress.without_state.push(shard);
                 continue;
             };
+            if state.build == build.id {
+                progress.damage.add(&state);
+            }
             // The placement may not list the child of a split yet.
             let covers_shard = state.end_slot >= u32::from(slots.end);
             if covers_shard && state.built && state.ranges.is_empty() && state.build == build.id {
@@ -180,6 +188,9 @@ impl SearchNode {
             None => Err("the index does not have the app"),
             Some(build) if build.instance != instance => Err("the index is that of another cluster"),
             Some(build) if build.generation < generation => Err("an admin has asked for it"),
+            Some(build) if build.generation == generation && build.languages != languages => {
+                Err("a node without stemming has begun the build")
+            }
             Some(build) if Some(build.id) == broken => Err("the index cannot continue from its position in the feed"),
             Some(build) => Ok(build),
         };
@@ -235,6 +246,24 @@ impl SearchNode {
             self.watch_scans(app);
         }
         Ok(scanning)
+    }
+
+    /// What the indexers of all nodes have skipped; `None` if they have never skipped anything.
+    pub(super) async fn damage(
+        &self,
+        index: &Index,
+        cluster: &dyn Cluster,
+        app: &AppId,
+    ) -> Result<Option<Arc<Damage>>, IndexError> {
+        let Some(version) = index.state(app, DAMAGE_KEY).await? else { return Ok(None) };
+        let known = self.app(app);
+        let cached = known.damage.lock().clone();
+        if let Some((_, damage)) = cached.filter(|cached| cached.0 == version) {
+            return Ok(Some(damage));
+        }
+        let damage = Arc::new(BuildProgress::read(index, cluster, app, 0).await?.damage);
+        *known.damage.lock() = Some((version, damage.clone()));
+        Ok(Some(damage))
     }
 
     /// Whether the index has the app's history. A positive result is cached until the next build.

@@ -5,11 +5,11 @@
 
 use std::{collections::VecDeque, pin::pin, sync::Arc, time::Duration};
 
-use crate::{Change, Index};
+use crate::{Change, Index, analyzer};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
-use stentor_api::Handlers;
-use stentor_engine::feed::wakeups;
+use stentor_api::{Handlers, SearchablePage};
+use stentor_engine::{feed::wakeups, health::NEWS};
 use stentor_proto::{
     Bytes, Message,
     ids::{ConversationId, ShardId},
@@ -25,10 +25,10 @@ use tokio::{
 
 use super::{
     SearchNode,
-    builds::{Mark, shard_key},
+    builds::{DAMAGE_KEY, Mark, shard_key},
     changes::{Plan, put, refresh},
     splits, unavailable,
-    unreadable::{is_unreadable, remember},
+    unreadable::{Damage, MAX_CONVERSATIONS, Next, read_next, read_seqs, readable, remember},
 };
 use stentor_worker::{Progress, ShardFeed, retried};
 
@@ -141,6 +141,16 @@ fn token(feed: &ShardFeed, notes: &[FeedNote]) -> Bytes {
     token
 }
 
+/// Scans the shard's history again. Its documents stay until they are replaced.
+fn rescan(state: &mut SearchShard) {
+    (state.built, state.conversation, state.seq) = (false, String::new(), None);
+    (state.analyzer, state.more_unreadable) = (analyzer::VERSION, false);
+}
+
+fn refreshed(conversation: &ConversationId, page: &SearchablePage) -> Vec<Change> {
+    page.events.iter().filter_map(|message| refresh(conversation, message, page.head)).collect()
+}
+
 struct Indexer<'a> {
     node: &'a SearchNode,
     index: &'a Index,
@@ -150,6 +160,8 @@ struct Indexer<'a> {
     progress: Progress,
     mark: Mark,
     state: SearchShard,
+    /// The damage in `state` that searches know of.
+    published: Damage,
     /// The conversations that the scan reads next.
     listed: VecDeque<String>,
     /// The head of the scanned conversation at its first read. Later events come by the feed.
@@ -179,17 +191,23 @@ impl<'a> Indexer<'a> {
             splits::narrow(state, app.as_str(), &feed.slots());
         }
         let state = match before {
-            Some(state) if state.build == mark.build => state,
+            Some(mut state) if state.build == mark.build => {
+                if state.analyzer != analyzer::VERSION {
+                    tracing::info!(target: NEWS, event = "search_upgrading", app = app.as_str(), shard = shard.0, "upgrading the search index");
+                    rescan(&mut state);
+                }
+                state
+            }
             before => {
                 // Documents of an earlier build may have been written late, so no entry after them may be skipped.
                 let position = before.map_or(positions.saved.max(first), |state| state.position);
-                let end_slot = feed.slots().end.into();
-                SearchShard { build: mark.build, token, position, end_slot, ..SearchShard::default() }
+                let (end_slot, analyzer) = (feed.slots().end.into(), analyzer::VERSION);
+                SearchShard { build: mark.build, token, position, end_slot, analyzer, ..SearchShard::default() }
             }
         };
         feed.seek(state.position);
         let (handlers, claims, progress) = (feed.handlers().clone(), Handlers::indexer_claims(&app)?, feed.progress());
-        let indexer = Self {
+        let mut indexer = Self {
             node,
             index,
             handlers,
@@ -198,11 +216,12 @@ impl<'a> Indexer<'a> {
             progress,
             mark,
             state,
+            published: Damage::default(),
             listed: VecDeque::new(),
             scan_upto: None,
             complete_at: Arc::default(),
         };
-        if stored.as_ref() != Some(&indexer.state) || lineage.len() > 1 {
+        if stored.as_ref() != Some(&indexer.state) || lineage.len() > 1 || !indexer.damage().is_empty() {
             indexer.store(Vec::new()).await?;
         }
         if !indexer.state.built {
@@ -221,7 +240,9 @@ impl<'a> Indexer<'a> {
         let mut retry_at = Instant::now();
         loop {
             let is_built = self.state.built && self.state.ranges.is_empty();
-            *self.complete_at.lock() = is_built.then_some(self.state.position);
+            let is_damaged = !self.published.is_empty();
+            let is_retry_due = is_damaged && retry_at <= Instant::now();
+            *self.complete_at.lock() = (is_built && !is_retry_due).then_some(self.state.position);
             let written = tokio::select! {
                 Some(batch) = batches.recv() => self.follow(batch).await,
                 granted = &mut turn, if !is_built => {
@@ -230,7 +251,7 @@ impl<'a> Indexer<'a> {
                     turn.set(node.pace.turn());
                     scanned.map(drop)
                 }
-                () = sleep_until(retry_at), if is_built && !self.state.unreadable.is_empty() => {
+                () = sleep_until(retry_at), if is_built && is_damaged => {
                     retry_at = Instant::now() + RETRY_INTERVAL;
                     self.retry_skipped().await
                 }
@@ -242,10 +263,24 @@ impl<'a> Indexer<'a> {
         }
     }
 
+    fn damage(&self) -> Damage {
+        let mut damage = Damage::default();
+        damage.add(&self.state);
+        damage
+    }
+
     /// Writes changes together with the state.
-    async fn store(&self, mut changes: Vec<Change>) -> Result<(), Refusal> {
+    async fn store(&mut self, mut changes: Vec<Change>) -> Result<(), Refusal> {
         changes.push(Change::State { key: shard_key(self.shard), value: Some(self.state.encode_to_vec()) });
-        self.write_changes(changes).await
+        self.write_changes(changes).await?;
+        let damage = self.damage();
+        if damage != self.published {
+            // A write of its own, since OpenSearch keeps no order within one.
+            let value = Some(self.handlers.cluster().host().random::<u64>().to_be_bytes().to_vec());
+            self.write_changes(vec![Change::State { key: DAMAGE_KEY.to_owned(), value }]).await?;
+            self.published = damage;
+        }
+        Ok(())
     }
 
     async fn write_changes(&self, mut changes: Vec<Change>) -> Result<(), Refusal> {
@@ -270,21 +305,12 @@ impl<'a> Indexer<'a> {
         let Plan { mut changes, seqs, ranges, removed_ms } = plan;
         let mut reads = Vec::new();
         for (conversation, seqs) in seqs {
-            let (after_seq, last_seq) =
-                (seqs.first().map_or(0, |seq| seq.saturating_sub(1)), seqs.last().copied().unwrap_or(0));
-            let range = SearchRange { conversation: conversation.to_string(), after_seq, last_seq };
-            let read = self.reread(conversation, seqs.into_iter().collect());
-            reads.push(async move {
-                match read.await {
-                    Err(refusal) if is_unreadable(&refusal) => Ok(Err(range)),
-                    changes => changes.map(Ok),
-                }
-            });
+            reads.push(self.reread(conversation, seqs.into_iter().collect()));
         }
-        let reread: Vec<Result<Vec<Change>, SearchRange>> =
-            stream::iter(reads).buffer_unordered(READS_AT_ONCE).try_collect().await?;
-        for result in reread {
-            changes.extend(result.unwrap_or_else(|range| self.skip(range)));
+        let reread: Vec<_> = stream::iter(reads).buffer_unordered(READS_AT_ONCE).try_collect().await?;
+        for (refreshed, damaged) in reread {
+            changes.extend(refreshed);
+            changes.extend(damaged.into_iter().filter_map(|range| self.skip(range)));
         }
         for (kind, mut range) in ranges {
             let is_long = range.last_seq.saturating_sub(range.after_seq) > u64::from(BATCH);
@@ -293,7 +319,7 @@ impl<'a> Indexer<'a> {
                 continue;
             }
             while range.after_seq < range.last_seq {
-                changes.extend(self.reread_or_skip(&mut range, BATCH).await?);
+                changes.extend(self.reread_page(&mut range, BATCH).await?);
                 if changes.len() >= BATCH as usize {
                     self.store(std::mem::take(&mut changes)).await?;
                 }
@@ -306,65 +332,76 @@ impl<'a> Indexer<'a> {
         Ok(())
     }
 
-    async fn reread(&self, conversation: ConversationId, seqs: Vec<u64>) -> Result<Vec<Change>, Refusal> {
-        let page = self.handlers.searchable_seqs(&self.claims, conversation.as_str(), seqs).await?;
-        Ok(page.events.iter().filter_map(|message| refresh(&conversation, message, page.head)).collect())
+    /// Returns the changes, and the events that are damaged.
+    async fn reread(
+        &self,
+        conversation: ConversationId,
+        seqs: Vec<u64>,
+    ) -> Result<(Vec<Change>, Vec<SearchRange>), Refusal> {
+        let id = conversation.as_str();
+        let (pages, damaged) = read_seqs(seqs, |seqs| self.handlers.searchable_seqs(&self.claims, id, seqs)).await?;
+        let range = |seq: u64| SearchRange { conversation: id.into(), after_seq: seq.saturating_sub(1), last_seq: seq };
+        let changes = pages.iter().flat_map(|page| refreshed(&conversation, page)).collect();
+        Ok((changes, damaged.into_iter().map(range).collect()))
     }
 
-    /// Reads up to `limit` events of a range, and moves its start past them.
-    async fn reread_page(&self, range: &mut SearchRange, limit: u32) -> Result<Vec<Change>, Refusal> {
-        let (conversation, after) = (ConversationId::from_field("conversation", &range.conversation)?, range.after_seq);
-        let limit = range.last_seq.saturating_sub(after).clamp(1, limit.into()) as u32;
-        let page = self.handlers.searchable_after(&self.claims, conversation.as_str(), after, limit).await?;
-        range.after_seq = page.events.last().map(|it| it.event.seq).filter(|&seq| seq > after).unwrap_or(u64::MAX);
-        Ok(page.events.iter().filter_map(|message| refresh(&conversation, message, page.head)).collect())
+    async fn read_next(&self, range: &SearchRange, limit: u32) -> Result<Next<SearchablePage>, Refusal> {
+        let read =
+            |after: u64, limit: u32| self.handlers.searchable_after(&self.claims, &range.conversation, after, limit);
+        Box::pin(read_next((range.after_seq, range.last_seq), limit, read)).await
     }
 
-    /// As [`Self::reread_page`], but the rest of an unreadable range is skipped.
-    async fn reread_or_skip(&mut self, range: &mut SearchRange, limit: u32) -> Result<Vec<Change>, Refusal> {
-        match self.reread_page(range, limit).await {
-            Err(refusal) if is_unreadable(&refusal) => Ok(self.skip(std::mem::take(range))),
-            changes => changes,
+    /// Reads up to `limit` events of a range or skips damaged ones, and moves its start past them.
+    async fn reread_page(&mut self, range: &mut SearchRange, limit: u32) -> Result<Vec<Change>, Refusal> {
+        let (next, after_seq) = (self.read_next(range, limit).await?, range.after_seq);
+        match next {
+            Next::Page(page) => {
+                let last = page.events.last().map(|it| it.event.seq);
+                range.after_seq = last.filter(|&seq| seq > after_seq).unwrap_or(u64::MAX);
+                Ok(refreshed(&ConversationId::from_field("conversation", &range.conversation)?, &page))
+            }
+            Next::Gap(last_seq) => {
+                let removal = self.skip(SearchRange { last_seq, ..range.clone() });
+                range.after_seq = last_seq;
+                Ok(removal.into_iter().collect())
+            }
         }
     }
 
-    /// Notes an unreadable range for a retry. Returns its removal, since it may have words that were erased.
-    fn skip(&mut self, range: SearchRange) -> Vec<Change> {
-        let is_retried = remember(&mut self.state.unreadable, range.clone());
+    /// Lists a damaged range for a retry. Returns its removal, since it may have words that were erased.
+    fn skip(&mut self, range: SearchRange) -> Option<Change> {
         let (app, conversation) = (self.claims.app.as_str(), range.conversation.as_str());
-        tracing::warn!(
-            event = "search_skipped",
-            app,
-            conversation,
-            is_retried,
-            "a damaged conversation is not indexed"
-        );
+        let (from, to) = (range.after_seq.saturating_add(1), range.last_seq);
+        tracing::warn!(event = "search_skipped", app, conversation, from, to, "damaged events are not indexed");
         self.node.metrics.skipped_ranges.inc();
-        let seqs = range.after_seq.saturating_add(1)..=range.last_seq;
-        // An open range is that of a scan, and has only what the feed has added since.
-        let conversation = ConversationId::new(conversation).ok().filter(|_| range.last_seq < u64::MAX);
-        conversation.map(|conversation| Change::RemoveRange { conversation, seqs, sender: None }).into_iter().collect()
+        remember(&mut self.state, range.clone());
+        Some(Change::RemoveRange {
+            conversation: ConversationId::new(conversation).ok()?,
+            seqs: from..=to,
+            sender: None,
+        })
     }
 
-    /// Hands the skipped ranges whose first page can be read now to the scan.
+    /// Hands the skipped ranges whose first event can be read now to the scan.
     async fn retry_skipped(&mut self) -> Result<(), Refusal> {
-        for mut range in self.state.unreadable.clone() {
-            let changes = match self.reread_page(&mut range, self.node.pace.step_events()).await {
-                Err(refusal) if is_unreadable(&refusal) => continue,
-                changes => changes?,
-            };
-            self.state.unreadable.retain(|known| known.conversation != range.conversation);
-            self.state.ranges.extend(Some(range).filter(|range| range.after_seq < range.last_seq));
-            self.store(changes).await?;
+        for range in self.state.unreadable.clone() {
+            let read = self.handlers.searchable_after(&self.claims, &range.conversation, range.after_seq, 1).await;
+            if readable(read)?.is_some() {
+                self.state.unreadable.retain(|known| *known != range);
+                self.state.ranges.push(range);
+            }
         }
-        Ok(())
+        if self.state.more_unreadable && self.state.unreadable.len() < MAX_CONVERSATIONS {
+            rescan(&mut self.state);
+        }
+        self.store(Vec::new()).await
     }
 
     /// One step through history. Returns its cost in events.
     async fn scan(&mut self) -> Result<u32, Refusal> {
         let (began, budget) = (Instant::now(), self.node.pace.step_events());
         if let Some(mut range) = self.state.ranges.pop() {
-            let changes = self.reread_or_skip(&mut range, budget).await?;
+            let changes = self.reread_page(&mut range, budget).await?;
             self.state.ranges.extend(Some(range).filter(|range| range.after_seq < range.last_seq));
             return self.store(changes).await.map(|()| budget);
         }
@@ -376,15 +413,16 @@ impl<'a> Indexer<'a> {
                 }
                 break;
             };
-            let page = match self.handlers.searchable_after(&self.claims, &self.state.conversation, after, budget).await
-            {
-                Err(refusal) if is_unreadable(&refusal) => {
-                    let conversation = self.state.conversation.clone();
-                    changes.extend(self.skip(SearchRange { conversation, after_seq: after, last_seq: u64::MAX }));
-                    (self.state.seq, cost) = (None, cost + READ_COST);
-                    continue;
+            let rest =
+                SearchRange { conversation: self.state.conversation.clone(), after_seq: after, last_seq: u64::MAX };
+            let next = self.read_next(&rest, budget).await?;
+            let page = match next {
+                Next::Page(page) => page,
+                Next::Gap(last_seq) => {
+                    changes.extend(self.skip(SearchRange { last_seq, ..rest }));
+                    (self.state.seq, cost) = (Some(last_seq).filter(|&seq| seq < u64::MAX), budget);
+                    break;
                 }
-                page => page?,
             };
             let conversation = ConversationId::from_field("conversation", &self.state.conversation)?;
             changes.extend(page.events.iter().filter_map(|message| put(&conversation, message)));

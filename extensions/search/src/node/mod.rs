@@ -230,6 +230,7 @@ impl SearchNode {
             documents: stats.documents,
             bytes: stats.bytes,
             unpurged_documents: stats.unpurged,
+            problem: progress.damage.problem(),
             ..SearchStatus::default()
         })
     }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use crate::{Cursor, Hit, Index, MAX_HITS, Order, Query, Scope, Search, Visible, queues::THREADS};
-use futures_util::{StreamExt, stream};
+use futures_util::{StreamExt, future::join, stream};
 use stentor_api::{Handlers, Searchable, queue_owner};
 use stentor_engine::limits;
 use stentor_proto::{
@@ -16,7 +16,7 @@ use stentor_proto::{
 };
 use stentor_transport::token::Claims;
 
-use super::{SearchNode, cursor::Sealer, unreadable::is_unreadable};
+use super::{SearchNode, cursor::Sealer, unreadable::read_seqs};
 
 const DEFAULT_LIMIT: usize = 20;
 /// Pages of the index that one search reads at most. Each has four times the hits of the one before, up to 1,000.
@@ -66,7 +66,7 @@ pub(super) async fn run(
         node,
         handlers,
         claims,
-        index,
+        index: index.clone(),
         search,
         hidden,
         queue: VecDeque::new(),
@@ -74,12 +74,18 @@ pub(super) async fn run(
         more: true,
         has_skipped: false,
     };
-    let (hits, next) = finder.page(limit, max_bytes.saturating_sub(TRAILER_BYTES)).await?;
+    let page = Box::pin(finder.page(limit, max_bytes.saturating_sub(TRAILER_BYTES)));
+    let (page, damage) = join(page, Box::pin(node.damage(&index, &**cluster, &claims.app))).await;
+    let (hits, next) = page?;
+    let is_damaged = match damage {
+        Ok(damage) => finder.has_skipped || damage.is_some_and(|damage| damage.affects(&finder.search.scope)),
+        Err(_) => !is_nowhere,
+    };
     let next = match next {
         Some(cursor) => sealer.seal(cursor, cluster.host().random()).ok_or(Reason::SearchUnavailable)?,
         None => String::new(),
     };
-    Ok(SearchResponse { hits, next, building: !is_built, partial: handlers.is_partial() || finder.has_skipped })
+    Ok(SearchResponse { hits, next, building: !is_built, partial: handlers.is_partial() || is_damaged })
 }
 
 type HiddenRanges = BTreeMap<ConversationId, Vec<HiddenSeqs>>;
@@ -113,7 +119,7 @@ struct Finder<'a> {
     pages: usize,
     /// The index has hits after the queue.
     more: bool,
-    /// Hits of an unreadable conversation are left out.
+    /// Damaged hits are left out.
     has_skipped: bool,
 }
 
@@ -177,17 +183,15 @@ impl Finder<'_> {
         let (handlers, claims, mut reads) = (self.handlers, self.claims, Vec::new());
         for (conversation, seqs) in seqs {
             reads.push(async move {
-                let page = handlers.searchable_seqs(claims, conversation.as_str(), seqs).await;
-                (conversation, page)
+                let read = read_seqs(seqs, |seqs| handlers.searchable_seqs(claims, conversation.as_str(), seqs)).await;
+                (conversation, read)
             });
         }
-        let (mut pages, mut messages) = (stream::iter(reads).buffer_unordered(READS_AT_ONCE), BTreeMap::new());
-        while let Some((conversation, page)) = pages.next().await {
-            if page.as_ref().is_err_and(is_unreadable) {
-                self.has_skipped = true;
-                continue;
-            }
-            for message in page?.events {
+        let (mut results, mut messages) = (stream::iter(reads).buffer_unordered(READS_AT_ONCE), BTreeMap::new());
+        while let Some((conversation, read)) = results.next().await {
+            let (pages, damaged) = read?;
+            self.has_skipped |= !damaged.is_empty();
+            for message in pages.into_iter().flat_map(|page| page.events) {
                 messages.insert((conversation.clone(), message.event.seq), message);
             }
         }

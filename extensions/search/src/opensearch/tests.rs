@@ -152,7 +152,7 @@ async fn loss_formats_and_credentials_on_real_opensearch() {
     assert!(is_unavailable(index.repair().await, "newer format"));
     ask(Method::PUT, "faults/_mapping", r#"{"_meta": {}}"#).await.into_success().unwrap();
     assert!(matches!(index.reset().await, Err(IndexError::Invalid(_))));
-    ask(Method::PUT, "faults/_mapping", r#"{"_meta": {"stentor": 1}}"#).await.into_success().unwrap();
+    ask(Method::PUT, "faults/_mapping", r#"{"_meta": {"stentor": 0}}"#).await.into_success().unwrap();
     assert!(matches!(index.epoch().await, Err(IndexError::Damaged(_))));
     assert_eq!(index.repair().await, Ok(true));
     apply(&index, "app", vec![put("room", 3, "word")]).await;

@@ -11,7 +11,8 @@ import { Action, Confirm } from "./confirm.js";
 function inWords({ state, engine, nodes, documents, shards, builtShards, problem }: SearchStatus): string {
   if (state === "none") return "no node has an index";
   if (state === "off") return "off for this app";
-  if (state === "unavailable") return problem ? `unavailable: ${problem}` : state;
+  if (problem) return `${state}: ${problem}`;
+  if (state === "unavailable") return state;
   const progress =
     state === "building" && shards ? `building, ${number(builtShards)} of ${number(shards)} shards` : state;
   return engine ? `${progress}; ${count(Number(documents), "document")}, ${engine} at ${nodes.join(", ")}` : progress;
