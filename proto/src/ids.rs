@@ -261,15 +261,25 @@ const ERA: u64 = 1 << 32;
 impl Slot {
     /// `xxh3_64(app ‖ 0 ‖ id) mod 16,384`, seed 0: conversations and users alike, fixed for ever.
     pub fn of(app: &str, id: &str) -> Self {
-        // One buffer on the stack: both ids are bounded, and a longer (never valid) id only loses its tail.
-        let mut key = [0u8; MAX_APP_BYTES + 1 + MAX_CONVERSATION_BYTES];
-        let app = &app.as_bytes()[..app.len().min(MAX_APP_BYTES)];
-        let id = &id.as_bytes()[..id.len().min(MAX_CONVERSATION_BYTES)];
-        let len = app.len() + 1 + id.len();
-        key[..app.len()].copy_from_slice(app);
-        key[app.len() + 1..len].copy_from_slice(id);
-        Self((twox_hash::XxHash3_64::oneshot(&key[..len]) % u64::from(SLOTS)) as u16)
+        Self::of_hash(id_hash(app, id))
     }
+
+    /// The slot of the id with this [`id_hash`].
+    pub fn of_hash(hash: u64) -> Self {
+        Self((hash % u64::from(SLOTS)) as u16)
+    }
+}
+
+/// The hash that determines the slot of a conversation or user.
+pub fn id_hash(app: &str, id: &str) -> u64 {
+    // One buffer on the stack: both ids are bounded, and a longer (never valid) id only loses its tail.
+    let mut key = [0u8; MAX_APP_BYTES + 1 + MAX_CONVERSATION_BYTES];
+    let app = &app.as_bytes()[..app.len().min(MAX_APP_BYTES)];
+    let id = &id.as_bytes()[..id.len().min(MAX_CONVERSATION_BYTES)];
+    let len = app.len() + 1 + id.len();
+    key[..app.len()].copy_from_slice(app);
+    key[app.len() + 1..len].copy_from_slice(id);
+    twox_hash::XxHash3_64::oneshot(&key[..len])
 }
 
 /// A Raft node id: a broker's data directory, never just the broker, so that a wiped disk is a new voter.

@@ -37,6 +37,17 @@ impl Method for Users {
     const RETRY: Retry = Retry::Read;
 }
 
+/// Finds a user by [`crate::ids::id_hash`], on the shard of that hash.
+#[derive(Debug, Clone, Copy)]
+pub struct FindUser;
+
+impl Method for FindUser {
+    type Request = internal::PushFindUserRequest;
+    type Response = internal::PushFoundUser;
+    const PATH: &'static str = "/stentor.internal.v1.Push/FindUser";
+    const RETRY: Retry = Retry::Read;
+}
+
 /// Reads one bucket of the tokens' owners. The lookup's user is the bucket.
 #[derive(Debug, Clone, Copy)]
 pub struct Owners;

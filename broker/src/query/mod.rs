@@ -126,6 +126,7 @@ public_queries! {
     stentor_proto::password_queries::Row,
     stentor_proto::push_queries::Attempts,
     stentor_proto::push_queries::Audience,
+    stentor_proto::push_queries::FindUser,
     stentor_proto::push_queries::Owners,
     stentor_proto::push_queries::Users,
     stentor_proto::method::calls::Get,

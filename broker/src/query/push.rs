@@ -14,8 +14,9 @@ use stentor_proto::{
     Message,
     ids::{ConversationId, UserId},
     internal::{
-        ParticipantRow, PushAttempts, PushAttemptsRequest, PushAudience, PushAudienceRequest, PushOwnersRequest,
-        PushOwnersRow, PushReader, PushRegistration, PushUser, PushUsers, PushUsersRequest, RequestSide,
+        ParticipantRow, PushAttempts, PushAttemptsRequest, PushAudience, PushAudienceRequest, PushFindUserRequest,
+        PushFoundUser, PushOwnersRequest, PushOwnersRow, PushReader, PushRegistration, PushUser, PushUsers,
+        PushUsersRequest, RequestSide,
     },
     push_queries::{SENDERS, USERS},
     reason::Reason,
@@ -184,6 +185,17 @@ async fn describe(
     Ok(found)
 }
 
+impl Query for PushFindUserRequest {
+    type Response = PushFoundUser;
+    type Access = Admin;
+
+    async fn run(&self, cx: Context<'_>, _: Admin) -> Result<PushFoundUser, NotRead> {
+        Ok(PushFoundUser {
+            user: cx.hosted.reader.user_by_hash(&cx.lookup.app, self.id_hash).await?.unwrap_or_default(),
+        })
+    }
+}
+
 impl Query for PushOwnersRequest {
     type Response = PushOwnersRow;
     type Access = Caller;
@@ -201,7 +213,9 @@ impl Query for PushAttemptsRequest {
     type Access = Admin;
 
     async fn run(&self, cx: Context<'_>, _: Admin) -> Result<PushAttempts, NotRead> {
+        let term = cx.hosted.leadership().term;
         let mut kept = cx.hosted.push_attempts.lock();
+        kept.set_term(term);
         if !self.add.is_empty() {
             kept.add(&cx.lookup.app, &self.add);
             return Ok(PushAttempts::default());

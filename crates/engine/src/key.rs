@@ -71,6 +71,13 @@ impl Entity {
         Self::new(Slot::of(app, user).0, app, Class::User, user)
     }
 
+    /// The prefix of the rows of an app's users in one slot.
+    pub fn users_in(slot: Slot, app: &str) -> Vec<u8> {
+        let mut key = Self::encode(slot.0, app, Class::User, "", 0);
+        key.truncate(key.len() - size_of::<u16>());
+        key
+    }
+
     /// The rows of the meta shard.
     pub fn meta() -> Self {
         Self::new(META_AREA, "", Class::Meta, "")

@@ -9,6 +9,7 @@ mod events;
 mod feeds;
 mod names;
 mod tasks;
+mod user_hash;
 mod users;
 
 use std::{

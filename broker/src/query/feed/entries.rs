@@ -75,8 +75,7 @@ impl Source {
 /// Reads the heads of all conversations together.
 async fn sources(cx: Context<'_>, spans: &[Span]) -> Result<BTreeMap<Bytes, Source>, NotRead> {
     let mut all = Vec::new();
-    for name in spans.iter().filter(|span| span.user.is_empty()).map(|span| &span.conversation).collect::<BTreeSet<_>>()
-    {
+    for name in spans.iter().filter(|span| span.user == 0).map(|span| &span.conversation).collect::<BTreeSet<_>>() {
         let id = ConversationId::check(name).map_err(|_| Reason::Damaged)?;
         let entity = Entity::conversation(&cx.lookup.app, id);
         all.push((name.clone(), Source { id: id.into(), entity, head: None, records: VecDeque::new(), next_seq: 0 }));
@@ -105,7 +104,7 @@ pub(super) async fn items(cx: Context<'_>, spans: &[Span], read: &FeedRead) -> R
     let max_bytes = if read.max_bytes == 0 { limits::PAGE_BYTES } else { MAX_BYTES.min(read.max_bytes as usize) };
     let (mut sources, mut items, mut bytes) = (sources(cx, spans).await?, Vec::new(), 0);
     for (span, run_end) in spans.iter().zip(run_ends(spans)) {
-        if !span.user.is_empty() {
+        if span.user != 0 {
             items.push(FeedItem { position: span.start + 1, entry: Some(user_entry(span)) });
             continue;
         }
@@ -147,13 +146,13 @@ pub(super) async fn items(cx: Context<'_>, spans: &[Span], read: &FeedRead) -> R
 
 /// Its conversation can be in another shard.
 fn user_entry(span: &Span) -> FeedEntry {
-    let text = |id: &Bytes| String::from_utf8_lossy(id).into_owned();
     FeedEntry {
-        conversation: text(&span.conversation),
+        id: span.user.to_string(),
+        conversation: String::from_utf8_lossy(&span.conversation).into_owned(),
         from_seq: span.from_seq,
         to_seq: span.to_seq,
         time_ms: span.time_ms,
-        event: Some(Event { sender: text(&span.user), relation: span.relation.into(), ..Event::default() }),
+        event: Some(Event { relation: span.relation.into(), ..Event::default() }),
         ..FeedEntry::default()
     }
 }

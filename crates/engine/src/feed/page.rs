@@ -21,8 +21,8 @@ pub struct Span {
     pub to_seq: u64,
     /// The display time of the command.
     pub time_ms: u64,
-    /// Empty, except in a user entry; see [`FeedRef::user`].
-    pub user: Bytes,
+    /// 0, except in a user entry; see [`FeedRef::user`].
+    pub user: u64,
     /// What that user has done.
     pub relation: Relation,
 }

@@ -81,8 +81,11 @@ pub fn select(
     let (mut selection, mut left) = (Selection { next: after, ..Selection::default() }, max);
     for span in pages.iter().flat_map(|page| super::spans(page, after)) {
         let mut span = span.ok()?;
-        let owner = if span.user.is_empty() { Some(&span.conversation) } else { with_users.then_some(&span.user) };
-        if !owner.is_some_and(|owner| is_own(slots, app, owner)) {
+        let is_selected = match span.user {
+            0 => is_own(slots, app, &span.conversation),
+            user => with_users && slots.contains(&Slot::of_hash(user).0),
+        };
+        if !is_selected {
             selection.foreign += span.entries();
             selection.next = span.start + span.entries();
             continue;

@@ -4,16 +4,19 @@
 use bytes::{Bytes, BytesMut};
 use stentor_proto::{
     Message,
-    internal::{FeedPageRow, FeedRef, FeedRow, PushTokensRow},
+    ids::id_hash,
+    internal::{FeedConsumersRow, FeedPageRow, FeedRef, FeedRow, PushTokensRow},
     v1::{FeedEntryKind, Relation},
 };
 
-use super::{Changed, Keys, SINCE, end, page, turn_page};
+use super::{Changed, Keys, SINCE, consumer, end, page, turn_page};
 use crate::{
     apply::{ApplyError, Txn},
+    command::text,
     effect::Effect,
     key::{Entity, RowKey},
     operation::Scope,
+    push::CONSUMER,
     rows::Rows,
     rules::LEVEL_6,
     state,
@@ -45,16 +48,17 @@ impl<R: Rows> Txn<'_, R> {
         Ok(())
     }
 
-    /// The same for a user's operation. Only users with a push token get entries.
+    /// The same for a user's operation. Only users with a push token get entries. An app without push reads no row of the user.
     pub(crate) fn begin_user_feed(&mut self, user: &Entity) -> Result<(), ApplyError> {
         if self.ctx.level >= LEVEL_6 {
             self.begin_feed(Scope::Conversation)?;
         }
-        if self.feed.is_some()
-            && state::read::<PushTokensRow>(self.rows, &tokens_key(user))?
-                .is_none_or(|row| row.registrations.is_empty())
+        let Some(pending) = self.feed.take() else { return Ok(()) };
+        let consumers = Keys::new(self.rows.first_slot(), self.app()).consumers();
+        if state::read::<FeedConsumersRow>(self.rows, &consumers)?.is_some_and(|row| consumer(row, CONSUMER).is_some())
+            && state::read::<PushTokensRow>(self.rows, &tokens_key(user))?.is_some()
         {
-            self.feed = None;
+            self.feed = Some(pending);
         }
         Ok(())
     }
@@ -64,7 +68,7 @@ impl<R: Rows> Txn<'_, R> {
         let Some(pending) = &mut self.feed else { return };
         pending.user_entries.push(FeedRef {
             conversation: conversation.clone(),
-            user: self.command.target.clone(),
+            user: id_hash(text(&self.command.app), text(&self.command.target)),
             relation: relation.into(),
             seq: from,
             more: to.saturating_sub(from),

@@ -28,32 +28,42 @@ struct Attempt {
 
 /// The attempts of one shard's conversations.
 #[derive(Debug, Default)]
-pub struct Attempts(VecDeque<Attempt>);
+pub struct Attempts {
+    kept: VecDeque<Attempt>,
+    term: u64,
+}
 
 fn key(app: &str, user: &str, conversation: &str) -> u64 {
     XxHash3_64::oneshot(format!("{app}/{user}/{conversation}").as_bytes())
 }
 
 impl Attempts {
+    /// Forgets the attempts of earlier Raft terms, since another leader may have recorded how they ended.
+    pub fn set_term(&mut self, term: u64) {
+        if self.term < term {
+            *self = Self { kept: VecDeque::new(), term };
+        }
+    }
+
     /// Adds attempts, and drops the oldest.
     pub fn add(&mut self, app: &str, records: &[PushRecord]) {
         for record in records {
             let Some(PushAttempt { device, seq, time_ms, result, message }) = record.attempt.clone() else { continue };
             let texts = (result, message);
-            let equal = self.0.iter().rev().take(SHARED).find(|it| *it.texts == texts);
+            let equal = self.kept.iter().rev().take(SHARED).find(|it| *it.texts == texts);
             let texts = equal.map_or_else(|| Arc::new(texts), |it| it.texts.clone());
-            if self.0.len() == KEPT {
-                self.0.pop_front();
+            if self.kept.len() == KEPT {
+                self.kept.pop_front();
             }
             let key = key(app, &record.user, &record.conversation);
-            self.0.push_back(Attempt { key, seq, time_ms, device: device.into(), texts });
+            self.kept.push_back(Attempt { key, seq, time_ms, device: device.into(), texts });
         }
     }
 
     /// The attempts of the last day for one user and conversation, the newest first.
     pub fn of(&self, app: &str, user: &str, conversation: &str, now_ms: u64) -> Vec<PushAttempt> {
         let key = key(app, user, conversation);
-        let own = self.0.iter().rev().filter(|it| it.key == key && now_ms.saturating_sub(it.time_ms) < MAX_AGE_MS);
+        let own = self.kept.iter().rev().filter(|it| it.key == key && now_ms.saturating_sub(it.time_ms) < MAX_AGE_MS);
         let shown = |it: &Attempt| {
             let (result, message) = (*it.texts).clone();
             PushAttempt { device: it.device.to_string(), seq: it.seq, time_ms: it.time_ms, result, message }
@@ -63,8 +73,9 @@ impl Attempts {
 }
 
 /// The verdict on a past message, and in words what became of its notification. `present` is the verdict by the present
-/// state, and `attempts` are one device's, the newest first.
-pub fn outcome(present: Verdict, seq: u64, attempts: &[PushAttempt]) -> (Verdict, &'static str) {
+/// state, and `attempts` are one device's, the newest first. Records get lost, so it infers nothing from a missing one.
+pub fn outcome(present: Verdict, seq: u64, attempts: &[PushAttempt]) -> (Verdict, String) {
+    let told = |past: &str| format!("{past}; by the present state, {}", present.text());
     if let Some(at) = attempts.iter().position(|it| it.result == "SENT" && it.seq == seq) {
         // A preference that was set later has not stopped it.
         let is_preference = matches!(
@@ -76,22 +87,25 @@ pub fn outcome(present: Verdict, seq: u64, attempts: &[PushAttempt]) -> (Verdict
         } else {
             "the notification was sent"
         };
-        return (if is_preference { Verdict::Notify } else { present }, text);
+        return (if is_preference { Verdict::Notify } else { present }, told(text));
     }
     let latest = attempts.iter().find(|it| it.seq == seq && it.result != "CLEARED").map(|it| it.result.as_str());
     if let Some(verdict) = Verdict::ALL.iter().find(|verdict| Some(verdict.code()) == latest) {
-        return (*verdict, "this held when the message was due, so nothing was sent");
+        return (*verdict, format!("the last recorded decision was not to send: {}", verdict.text()));
     }
     let text = match latest {
         Some("UPDATED") => "it was sent as a silent update",
         Some("REJECTED" | "DEAD_TOKEN") => "the push service has refused the notification",
         Some("DROPPED") => "the notification was given up",
-        _ if present != Verdict::Notify => "",
-        _ if attempts.iter().any(|it| it.result == "SENT" && it.seq > seq) => {
-            "a later message's notification was sent instead"
+        // These never notify, whatever the state was.
+        _ if matches!(present, Verdict::NotAMessage | Verdict::Silent | Verdict::Suppressed | Verdict::OwnMessage) => {
+            return (present, present.text().into());
         }
-        Some(_) => "the notification is not sent yet, and will be retried",
-        None => "no attempt is recorded: it still waits, was merged with another message's, or the record is gone",
+        _ if attempts.iter().any(|it| it.result == "SENT" && it.seq > seq) => {
+            "whether it was sent is unknown, but a later message's notification was"
+        }
+        Some(_) => "by the last record, the notification waits for a retry",
+        None => "no attempt is recorded, so whether it was sent is unknown",
     };
-    (present, text)
+    (present, told(text))
 }

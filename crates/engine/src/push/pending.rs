@@ -5,13 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use stentor_proto::{
     Message,
-    internal::{FeedNote, PushJob, PushJobKind, PushPending, PushRegistration},
+    internal::{FeedNote, Integrations, PushJob, PushJobKind, PushPending, PushRegistration},
+    v1::PushToken,
 };
 use twox_hash::XxHash3_64;
 
 use super::{
     MAX_AGE_MS,
     job::{self, Topic},
+    providers::{is_configured, selector},
 };
 
 /// The first byte of the notes' keys. It is not UTF-8, so workers of 0.3.0 leave these notes alone.
@@ -27,6 +29,8 @@ const RERUN_MS: u64 = 10_000;
 const RERUNS: usize = 128;
 /// At this many topics, the feed is not read further.
 const TOPICS: usize = 200_000;
+/// Topics that only wait for credentials. Further ones are dropped, since the credentials may never return.
+const PARKED: usize = 20_000;
 
 /// Devices that are owed a push, by hashes. 0 stands for any, and a collision only repeats a notification.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -102,6 +106,8 @@ struct Entry {
     queued: BTreeMap<Recipient, u32>,
     lost: BTreeSet<Recipient>,
     rerunning: BTreeSet<Recipient>,
+    /// Those whose credentials are removed, by [`selector`]. They cost no read until these are back.
+    parked: Vec<(PushToken, BTreeSet<Recipient>)>,
     rerun_ms: Option<u64>,
     hold: Option<u64>,
     /// When it gets a note; 0 if the position does not cover it.
@@ -113,13 +119,14 @@ struct Entry {
 }
 
 impl Entry {
-    fn is_done(&self) -> bool {
+    fn is_idle(&self) -> bool {
         self.queued.is_empty() && self.lost.is_empty() && self.rerunning.is_empty()
     }
 
     fn encode(&self) -> Vec<u8> {
         let mut all: BTreeSet<Recipient> =
             self.queued.keys().chain(&self.lost).chain(&self.rerunning).copied().collect();
+        all.extend(self.parked.iter().flat_map(|it| it.1.iter().copied()));
         // Nothing but this list tells who has missed a call.
         if all.len() > NOTE_RECIPIENTS && self.job.kind() != PushJobKind::MissedCall {
             all = all.into_iter().map(|it| if it.is_badge_only { by_provider(it) } else { it }).collect();
@@ -149,14 +156,14 @@ pub struct Pending {
 }
 
 impl Pending {
-    /// Continues with the saved notes. `is_own` tells the shard's users and conversations from those that a split has moved.
-    pub fn new(notes: &[FeedNote], is_own: impl Fn(&str) -> bool) -> Self {
+    /// Continues with the saved notes. `is_own` tells the shard's jobs from those that a split has moved.
+    pub fn new(notes: &[FeedNote], is_own: impl Fn(&PushJob) -> bool) -> Self {
         let mut entries = BTreeMap::new();
         for note in notes.iter().filter(|note| note.key.first() == Some(&PREFIX)) {
             let Ok(PushPending { job: Some(job), recipients }) = PushPending::decode(note.value.clone()) else {
                 continue;
             };
-            let lost = recipients.into_iter().filter(|_| is_own(job::owner(&job))).map(Recipient::decode).collect();
+            let lost = recipients.into_iter().filter(|_| is_own(&job)).map(Recipient::decode).collect();
             entries
                 .insert(job::topic(&job), Entry { job, lost, rerun_ms: Some(0), has_note: true, ..Entry::default() });
         }
@@ -184,6 +191,31 @@ impl Pending {
         }
         entry.lost.extend((!is_settled).then_some(recipient));
         entry.is_changed = true;
+    }
+
+    /// The job runs again for a recipient when the app has credentials for this token.
+    pub fn park(&mut self, job: &PushJob, hold: Option<u64>, recipient: Recipient, token: &PushToken) {
+        self.add(job, hold, recipient);
+        self.remove(job, recipient, true);
+        let Some(entry) = self.entries.get_mut(&job::topic(job)) else { return };
+        let needed = selector(token);
+        match entry.parked.iter_mut().find(|it| it.0 == needed) {
+            Some((_, recipients)) => _ = recipients.insert(recipient),
+            None => entry.parked.push((needed, [recipient].into())),
+        }
+    }
+
+    /// Passes parked recipients to [`Self::reruns`] if their credentials are back, or their job has expired.
+    pub fn unpark(&mut self, integrations: &Integrations, now_ms: u64) {
+        for entry in self.entries.values_mut() {
+            let is_expired = now_ms.saturating_sub(entry.job.time_ms) > MAX_AGE_MS;
+            for (_, recipients) in
+                entry.parked.extract_if(.., |it| is_expired || is_configured(integrations, Some(&it.0)))
+            {
+                entry.lost.extend(recipients);
+                entry.rerun_ms = Some(now_ms);
+            }
+        }
     }
 
     /// The jobs to run again now, the longest overdue first, each with its hold. It visits all topics.
@@ -217,15 +249,25 @@ impl Pending {
     /// The changed notes, and the position that must not be passed once they are saved. It visits all topics. With the time
     /// `u64::MAX`, all topics get their notes at once.
     pub fn checkpoint(&mut self, now_ms: u64) -> (Vec<FeedNote>, u64) {
-        let (mut notes, mut hold) = (Vec::new(), u64::MAX);
+        let (mut notes, mut hold, mut parked) = (Vec::new(), u64::MAX, 0);
         let mut count = self.entries.values().filter(|entry| entry.has_note).count();
         self.entries.retain(|topic, entry| {
-            if entry.is_done() {
+            let is_idle = entry.is_idle();
+            parked += usize::from(is_idle && !entry.parked.is_empty());
+            if is_idle && (entry.parked.is_empty() || parked > PARKED) {
                 notes.extend(entry.has_note.then(|| note(topic, Vec::new())));
                 return false;
             }
             let note_ms = *entry.note_ms.get_or_insert(now_ms.saturating_add(HOLD_MS));
-            let room = if note_ms == 0 { NOTES } else { NOTES * 3 / 4 };
+            let room = match note_ms {
+                _ if is_idle => NOTES / 2,
+                0 => NOTES,
+                _ => NOTES * 3 / 4,
+            };
+            // Otherwise a restart would repeat up to a day for the other providers.
+            if is_idle && count >= room {
+                entry.hold = None;
+            }
             if !entry.has_note && note_ms <= now_ms && count < room {
                 (entry.has_note, count) = (true, count + 1);
             }
@@ -256,10 +298,7 @@ impl Pending {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use stentor_proto::{
-        ids::{MAX_CONVERSATION_BYTES, MAX_USER_BYTES},
-        v1::PushToken,
-    };
+    use stentor_proto::{ids::MAX_CONVERSATION_BYTES, internal::FcmCredentials, v1::PushProvider};
 
     use super::*;
     use crate::feed::MAX_NOTE_VALUE_BYTES;
@@ -282,7 +321,7 @@ mod tests {
 
     #[test]
     fn a_note_fits_and_spares_other_users_or_else_other_providers() {
-        let (conversation, user) = ("c".repeat(MAX_CONVERSATION_BYTES), "u".repeat(MAX_USER_BYTES));
+        let (conversation, user) = ("c".repeat(MAX_CONVERSATION_BYTES), u64::MAX);
         let job = PushJob { kind: 1, conversation, user, after_seq: u64::MAX, upto_seq: u64::MAX, time_ms: u64::MAX };
         for (users, other) in [(NOTE_RECIPIENTS, None), (10_000, Some(false))] {
             let mut pending = Pending::default();
@@ -309,6 +348,30 @@ mod tests {
         assert_eq!((notes.len(), hold), (NOTES * 3 / 4, 9));
         assert!(pending.reruns(MAX_AGE_MS + 1).is_empty());
         assert_eq!((pending.checkpoint(0).0.len(), pending.is_empty()), (notes.len(), true));
+    }
+
+    #[test]
+    fn parked_recipients_wait_for_their_own_credentials_and_are_bounded() {
+        let token = PushToken { provider: PushProvider::Fcm.into(), project_id: "own".into(), ..Default::default() };
+        let with = |project: &str| Integrations {
+            fcm: Some(FcmCredentials { project_id: project.into(), ..Default::default() }),
+            ..Default::default()
+        };
+        let mut pending = Pending::default();
+        (0..=PARKED).for_each(|n| pending.park(&job_in(n), Some(9), recipient(1), &token));
+        assert_eq!(pending.checkpoint(0), (Vec::new(), 9));
+        let (notes, hold) = pending.checkpoint(HOLD_MS);
+        assert_eq!((notes.len(), hold, pending.entries.len()), (NOTES / 2, u64::MAX, PARKED));
+        assert_eq!(Pending::new(&notes, |_| true).reruns(0)[0].2, Recipients([recipient(1)].into()));
+        for (project, reruns) in [("other", 0), ("own", RERUNS)] {
+            pending.unpark(&with(project), MAX_AGE_MS);
+            assert_eq!(pending.reruns(MAX_AGE_MS).len(), reruns);
+        }
+
+        let mut expired = Pending::default();
+        expired.park(&job_in(0), None, recipient(1), &token);
+        expired.unpark(&with("other"), MAX_AGE_MS + 1);
+        assert!(expired.reruns(MAX_AGE_MS + 1).is_empty() && expired.checkpoint(0).0.is_empty() && expired.is_empty());
     }
 
     proptest! {

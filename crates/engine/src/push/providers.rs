@@ -78,6 +78,12 @@ pub fn is_configured(all: &Integrations, token: Option<&PushToken>) -> bool {
     })
 }
 
+/// The part of a token that selects its credentials.
+pub(super) fn selector(token: &PushToken) -> PushToken {
+    let (bundle_id, project_id) = (token.bundle_id.clone(), token.project_id.clone());
+    PushToken { provider: token.provider, bundle_id, project_id, ..PushToken::default() }
+}
+
 /// Whether the app behind an FCM token shows notifications itself.
 pub fn is_data_only(all: &Integrations, token: &PushToken) -> bool {
     token.data_only || fcm(all, &token.project_id).is_some_and(|it| it.data_only)

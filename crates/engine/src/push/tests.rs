@@ -343,12 +343,27 @@ fn an_explanation_prefers_the_record_to_the_present_state() {
         outcome(present, 5, &results.iter().map(attempt).collect::<Vec<_>>())
     };
     assert_eq!(of(Verdict::Notify, &[(6, "SENT"), (5, "PAUSED")]).0, Verdict::Paused);
-    assert_eq!(of(Verdict::QuietHours, &[(5, "SENT")]), (Verdict::Notify, "the notification was sent"));
+    assert_eq!(of(Verdict::QuietHours, &[(5, "SENT")]).0, Verdict::Notify);
     assert!(of(Verdict::Read, &[(7, "CLEARED"), (5, "SENT")]).1.contains("withdrawn"));
     assert!(!of(Verdict::Notify, &[(5, "SENT"), (7, "CLEARED")]).1.contains("withdrawn"));
-    assert!(of(Verdict::Notify, &[(5, "BAD_CREDENTIALS")]).1.contains("not sent yet"));
-    assert!(of(Verdict::Notify, &[(6, "SENT"), (5, "RETRYING")]).1.contains("instead"));
-    assert!(of(Verdict::Notify, &[(4, "SENT")]).1.contains("no attempt"));
+    assert!(of(Verdict::Notify, &[(5, "BAD_CREDENTIALS")]).1.contains("waits for a retry"));
+    assert!(of(Verdict::Notify, &[(6, "SENT"), (5, "RETRYING")]).1.contains("a later message"));
+    for present in [Verdict::Notify, Verdict::Muted, Verdict::Read, Verdict::NoToken] {
+        for records in [&[][..], &[(4, "SENT")], &[(6, "SENT")]] {
+            assert!(of(present, records).1.contains("unknown"), "{present:?} {records:?}");
+        }
+    }
+}
+
+#[test]
+fn a_leader_that_returns_has_no_stale_attempts() {
+    let mut attempts = Attempts::default();
+    attempts.set_term(1);
+    attempts.add("app", &[PushRecord { attempt: Some(PushAttempt::default()), ..PushRecord::default() }]);
+    for (term, kept) in [(1, 1), (3, 0)] {
+        attempts.set_term(term);
+        assert_eq!(attempts.of("app", "", "", 0).len(), kept);
+    }
 }
 
 #[test]

@@ -8,7 +8,7 @@ use stentor_proto::{
     v1::{Refusal, Relation},
 };
 
-use super::{blocked_key, user_key};
+use super::{blocked_key, conversation_key, user_key};
 use crate::{
     apply::{ApplyError, Txn},
     command::{self, bytes},
@@ -31,6 +31,20 @@ pub fn block(app: &AppId, user: &UserId, other: &UserId, lift: bool) -> Command 
 /// The direct conversation with this user has heard of the change that has this seq.
 pub fn block_told(app: &AppId, user: &UserId, other: &UserId, seq: u64) -> Command {
     command::of(app, user.as_str(), Op::BlockTold(BlockTold { user: bytes(other.as_str()), seq }))
+}
+
+/// Tells the push consumer, but only of a direct conversation that exists: its id has both names.
+fn record_block<R: Rows>(txn: &mut Txn<'_, R>, user: &Entity, other: &str) -> Result<(), Stop> {
+    txn.begin_user_feed(user)?;
+    if txn.feed.is_some()
+        && let (Ok(own), Ok(other)) = (UserId::new(txn.target()), UserId::new(other))
+    {
+        let id = ConversationId::direct(&own, &other);
+        if txn.rows.get(&conversation_key(user, id.as_str()))?.is_some() {
+            txn.record_user(&bytes(id.as_str()), Relation::Unspecified, (0, 0));
+        }
+    }
+    Ok(())
 }
 
 impl Operation for Block {
@@ -64,10 +78,7 @@ impl Operation for Block {
             return Err(Reason::TooManyBlocks.into());
         }
         if !self.lift && txn.ctx.level >= LEVEL_5 {
-            txn.begin_user_feed(&entity)?;
-            if let (Ok(own), Ok(other)) = (UserId::new(txn.target()), UserId::new(command::text(&self.user))) {
-                txn.record_user(&bytes(ConversationId::direct(&own, &other).as_str()), Relation::Unspecified, (0, 0));
-            }
+            record_block(txn, &entity, command::text(&self.user))?;
             super::social::sever(txn, &mut user, command::text(&self.user))?;
         }
         // From here on nothing is read.

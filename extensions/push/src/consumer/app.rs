@@ -1,6 +1,7 @@
 //! What all parts of one app's push consumer use: the cluster, the metrics, badges, and retries of reads.
 
 use std::{
+    collections::BTreeMap,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
@@ -8,13 +9,14 @@ use std::{
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use prometheus_client::{
     metrics::{counter::Counter, family::Family, gauge::Gauge},
     registry::Registry,
 };
 use stentor_api::{Cluster, Handlers};
 use stentor_proto::{
-    ids::{AppId, UserId},
+    ids::{AppId, UserId, id_hash},
     internal::Integrations,
     reason::Reason,
     v1::{CountUnreadRequest, Refusal},
@@ -30,6 +32,7 @@ const RECOUNT_TIMEOUT: Duration = Duration::from_secs(10);
 const COUNTS_AT_ONCE: usize = 32;
 /// After a count has timed out, notifications wait for none for this long.
 const COUNT_PAUSE_MS: u64 = 5_000;
+const CACHED_USER_IDS: usize = 65_536;
 
 type Counters<const N: usize> = Family<[(&'static str, &'static str); N], Counter>;
 
@@ -81,6 +84,8 @@ pub(super) struct App {
     pub(super) sender: Arc<crate::Sender>,
     pub(super) metrics: Metrics,
     pub(super) counts: Counts,
+    /// A cache by [`id_hash`], which is all that jobs have.
+    pub(super) user_ids: Mutex<BTreeMap<u64, String>>,
 }
 
 impl App {
@@ -94,6 +99,25 @@ impl App {
 
     pub(super) fn delay_ms(&self) -> u64 {
         stentor_engine::push::delay_ms(&self.integrations()).into()
+    }
+
+    pub(super) fn remember_user(&self, user: &str) {
+        let mut cached = self.user_ids.lock();
+        if cached.len() >= CACHED_USER_IDS {
+            cached.clear();
+        }
+        cached.entry(id_hash(self.id.as_str(), user)).or_insert_with(|| user.to_owned());
+    }
+
+    /// The user of a job; empty after an erasure.
+    pub(super) async fn find_user(&self, hash: u64) -> Option<String> {
+        let cached = self.user_ids.lock().get(&hash).cloned();
+        if cached.is_some() {
+            return cached;
+        }
+        let user = self.read(RECOUNT_TIMEOUT, || self.handlers.push_find_user(&self.id, hash)).await?;
+        self.remember_user(&user);
+        Some(user)
     }
 
     /// The badge for a notification that is about to be sent.

@@ -316,8 +316,10 @@ async fn send(app: &App, notice: &mut Notice, is_retry: bool) -> Ended {
             return Ended::Undecided;
         };
         let Some(fresh) = fresh else { return Ended::Obsolete };
-        // Credentials that were removed may be about to be replaced.
-        if !matches!(fresh.verdict, Verdict::Notify | Verdict::NotConfigured) {
+        if fresh.verdict != Verdict::Notify {
+            if let Some(run) = notice.run().filter(|_| fresh.verdict == Verdict::NotConfigured) {
+                run.park(&fresh);
+            }
             notice.verdict = fresh.verdict;
             return Ended::Obsolete;
         }

@@ -41,7 +41,7 @@ impl App {
         match job.kind() {
             PushJobKind::Messages if !sink.run.is_rerun => return self.notify_new(sink).await,
             PushJobKind::Reminder => self.notify_users(self.accepted(job).await?, Pass::All, sink).await,
-            _ if !job.user.is_empty() => self.notify_users(vec![job.user.clone()], Pass::All, sink).await,
+            _ if job.user != 0 => self.notify_users(vec![self.find_user(job.user).await?], Pass::All, sink).await,
             _ => {
                 let mut next = self.step(String::new(), sink).await?;
                 while !next.is_empty() {
@@ -165,7 +165,9 @@ impl App {
             events = self.events(job, (after_seq, audience.head), messages_only).await?;
         } else if job.kind() == PushJobKind::Listed {
             // The user has left, or the conversation is gone.
-            audience.readers.push(PushReader { user: job.user.clone(), ..PushReader::default() });
+            audience
+                .readers
+                .extend(query.only.iter().map(|user| PushReader { user: user.clone(), ..PushReader::default() }));
         }
         Some(Subject { follow_up: Some(job.clone()), ..Subject::new(query, audience, events, now_ms) })
     }

@@ -59,6 +59,7 @@ impl Push {
             sender: self.sender.clone(),
             metrics: self.metrics.clone(),
             counts: Counts::default(),
+            user_ids: Mutex::default(),
         };
         let dispatcher = Arc::new(Dispatcher::start(Arc::new(app)));
         all.insert(feed.app().clone(), Arc::downgrade(&dispatcher));

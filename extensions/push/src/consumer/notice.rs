@@ -34,6 +34,14 @@ impl Run {
         recipients.into_iter().for_each(|recipient| drop(self.receipt(recipient)));
     }
 
+    /// Makes the job run again for a notice's device when its credentials are back.
+    pub(super) fn park(&self, notice: &Notice) {
+        if let (Some(pending), Some(token)) = (self.pending.upgrade(), &notice.to.token) {
+            let recipient = Recipient::new(&notice.payload.user, &notice.to, notice.is_badge_only());
+            pending.lock().park(&self.job, self.hold, recipient, token);
+        }
+    }
+
     fn receipt(self: &Arc<Self>, recipient: Recipient) -> Receipt {
         if let Some(pending) = self.pending.upgrade() {
             pending.lock().add(&self.job, self.hold, recipient);
@@ -165,8 +173,8 @@ impl Sink {
             Some(true) => notice = Notice { decided_ms: 0, ..notice.badge_only(notice.decided_ms) },
             None => return,
         }
-        if self.run.is_rerun && notice.verdict == Verdict::NotConfigured {
-            return self.run.postpone([Recipient::new(&notice.payload.user, &notice.to, false)]);
+        if notice.verdict == Verdict::NotConfigured && notice.payload.ring_until_ms == 0 {
+            self.run.park(&notice);
         }
         if notice.verdict == Verdict::Notify && notice.payload.ring_until_ms == 0 {
             notice.receipt =

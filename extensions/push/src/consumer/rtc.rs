@@ -25,7 +25,7 @@ fn stop(Rung { to, payload }: Rung, decided_ms: u64) -> Notice {
 /// What must survive a restart of a task: its missed calls. Rings and stops end with the ring.
 pub(super) fn job(task: &Task) -> PushJob {
     let (kind, conversation) = (PushJobKind::MissedCall.into(), task.conversation.clone());
-    PushJob { kind, conversation, user: String::new(), after_seq: task.call, upto_seq: task.seq, time_ms: task.time_ms }
+    PushJob { kind, conversation, user: 0, after_seq: task.call, upto_seq: task.seq, time_ms: task.time_ms }
 }
 
 /// How much longer the call rings for a user.

@@ -14,17 +14,14 @@ use futures_util::{
     stream::{self, FuturesUnordered},
 };
 use parking_lot::Mutex;
-use stentor_engine::{
-    feed::split::is_own,
-    push::{
-        MAX_AGE_MS, job,
-        pending::{Pending, Recipient, Recipients},
-        rings::Rings,
-        round_ms,
-        rounds::{Rounds, Step},
-        rtc::Task,
-        schedule::{Batch, Schedule},
-    },
+use stentor_engine::push::{
+    MAX_AGE_MS, job,
+    pending::{Pending, Recipient, Recipients},
+    rings::Rings,
+    round_ms,
+    rounds::{Rounds, Step},
+    rtc::Task,
+    schedule::{Batch, Schedule},
 };
 use stentor_proto::{
     Message,
@@ -88,7 +85,7 @@ pub(super) async fn run(dispatcher: Arc<Dispatcher>, feed: ShardFeed) -> Result<
         dispatcher: dispatcher.clone(),
         progress: feed.progress(),
         schedules: SCHEDULES.map(|_| Schedule::new(feed.position())),
-        pending: Arc::new(Mutex::new(Pending::new(&notes, |id| is_own(&slots, app.id.as_str(), id.as_bytes())))),
+        pending: Arc::new(Mutex::new(Pending::new(&notes, |it| slots.contains(&job::slot(app.id.as_str(), it).0)))),
         rounds: Rounds::new(notes.into_iter().filter_map(saved_round).collect()),
         rings: Rings::default(),
         checkpoint_ms: 0,
@@ -120,6 +117,7 @@ impl Shard {
         for FeedItem { position, entry } in items {
             let entry = entry.filter(|it| now_ms.saturating_sub(it.time_ms) <= MAX_AGE_MS).unwrap_or_default();
             if let (FeedEntryKind::Event, Some(event)) = (entry.kind(), &entry.event) {
+                self.dispatcher.app.remember_user(&event.sender);
                 self.rings.add(self.schedules[0].position(), &entry.conversation, event, now_ms);
             }
             for (schedule, (job_of, is_delayed)) in self.schedules.iter_mut().zip(SCHEDULES) {
@@ -153,11 +151,12 @@ impl Shard {
         while let Some(Step { conversation, after_seq, upto_seq, after }) =
             self.rounds.poll(now_ms, round_ms(&app.integrations()).into())
         {
-            let (kind, user) = (PushJobKind::Round.into(), String::new());
+            let (kind, user) = (PushJobKind::Round.into(), 0);
             let job = PushJob { kind, conversation, user, after_seq, upto_seq, time_ms: now_ms };
             self.jobs.push(Box::pin(step(app.clone(), after, self.sink(job, None, None))));
         }
         if now_ms.abs_diff(self.checkpoint_ms) >= CHECKPOINT_MS || self.pending.lock().is_empty() {
+            self.pending.lock().unpark(&app.integrations(), now_ms);
             let reruns = self.pending.lock().reruns(now_ms);
             for (job, hold, recipients) in reruns {
                 let running = run_job(app.clone(), self.sink(job.clone(), hold, Some(recipients)));
@@ -244,7 +243,7 @@ fn or_postponed<T: Default>(result: Option<T>, sink: &Sink) -> T {
 
 async fn run_job(app: Arc<App>, sink: Sink) -> bool {
     // A user's job reads other shards. If one is down, such jobs must not fill the schedule.
-    let limit = if sink.run.job.user.is_empty() { Duration::MAX } else { USER_JOB_TIMEOUT };
+    let limit = if sink.run.job.user == 0 { Duration::MAX } else { USER_JOB_TIMEOUT };
     let result = timeout(limit, Box::pin(app.run_job(&sink))).await;
     or_postponed(result.ok().flatten(), &sink)
 }

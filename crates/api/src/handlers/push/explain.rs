@@ -31,12 +31,12 @@ const ATTEMPTS: usize = 20;
 /// `verdict` is by the present state. For a past message, the device's attempts correct it.
 fn decision(device: &str, verdict: Verdict, seq: u64, attempts: &[PushAttempt]) -> PushDecision {
     let own: Vec<_> = attempts.iter().filter(|it| it.device == device).cloned().collect();
-    let (verdict, fate) = if seq == 0 { (verdict, "") } else { outcome(verdict, seq, &own) };
+    let (verdict, message) = if seq == 0 { (verdict, verdict.text().to_owned()) } else { outcome(verdict, seq, &own) };
     PushDecision {
         device: device.into(),
         notifies: verdict == Verdict::Notify,
         reason: verdict.code().into(),
-        message: if fate.is_empty() { verdict.text().into() } else { format!("{}; {fate}", verdict.text()) },
+        message,
         attempts: own
             .into_iter()
             .enumerate()

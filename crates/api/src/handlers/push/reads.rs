@@ -16,10 +16,10 @@ use stentor_engine::{
 use stentor_proto::{
     ids::{AppId, Slot, UserId},
     internal::{
-        CallRowRequest, CallRowResponse, PushAttemptsRequest, PushAudience, PushAudienceRequest, PushRecord, PushUser,
-        PushUsers, PushUsersRequest, SendersQuery, social_query::Query,
+        CallRowRequest, CallRowResponse, PushAttemptsRequest, PushAudience, PushAudienceRequest, PushFindUserRequest,
+        PushRecord, PushUser, PushUsers, PushUsersRequest, SendersQuery, social_query::Query,
     },
-    push_queries::{Attempts, Audience, SENDERS, Users},
+    push_queries::{Attempts, Audience, FindUser, SENDERS, Users},
     reason::Reason,
     rtc_queries,
     v1::{
@@ -192,6 +192,12 @@ impl Handlers {
         let (users, conversation_id) = (vec![user.to_string()], conversation.into());
         let request = PushUsersRequest { users, conversation_id, senders, without_tokens: true };
         self.push_users(app, request).await?.pop().ok_or_else(|| Reason::Internal.refusal())
+    }
+
+    /// The user whose id has this hash; empty if there is none.
+    pub async fn push_find_user(&self, app: &AppId, id_hash: u64) -> Result<String, Refusal> {
+        let (claims, slot, request) = (reader(app)?, Slot::of_hash(id_hash).0, PushFindUserRequest { id_hash });
+        Ok(regrouped(|| self.query_slots::<FindUser>(&claims, Some(slot..slot + 1), &request)).await?.user)
     }
 
     /// The display names of up to 100 users, as other users see them.

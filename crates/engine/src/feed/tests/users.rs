@@ -19,8 +19,9 @@ use crate::{
     },
 };
 
-fn after_changes(level: ApplyLevel, has_token: bool) -> Shard {
+fn after_changes(level: ApplyLevel, consumer: &str, has_token: bool) -> Shard {
     let (mut shard, ann, phone) = (Shard::new(), user("ann"), DeviceId::new("phone").unwrap());
+    shard.change(consumer, "").into_result().unwrap();
     if has_token {
         let row = PushTokensRow { registrations: vec![PushRegistration::default()] };
         shard.rows.rows.insert(tokens_key(&Entity::user("app", "ann")), row.into());
@@ -45,8 +46,13 @@ fn after_changes(level: ApplyLevel, has_token: bool) -> Shard {
 
 #[test]
 fn user_entries_need_level_6_and_a_token_and_reach_only_push_in_the_users_shard() {
-    assert!(after_changes(LEVEL_5, true).read(0).is_empty() && after_changes(LEVEL, false).read(0).is_empty());
-    let (pages, slot) = (Vec::from_iter(after_changes(LEVEL, true).feed().open), Slot::of("app", "ann").0);
+    assert!(
+        after_changes(LEVEL_5, "push", true).read(0).is_empty()
+            && after_changes(LEVEL, "push", false).read(0).is_empty()
+    );
+    assert!(after_changes(LEVEL, "search", true).read(0).is_empty());
+    let (pages, slot) = (Vec::from_iter(after_changes(LEVEL, "push", true).feed().open), Slot::of("app", "ann").0);
+    assert!(!String::from_utf8_lossy(&pages[0].refs).contains("ann"), "an erasure would leave the name here");
     let selected = |slots: std::ops::Range<u16>, with_users| {
         let selection = select(&pages, ("app", &slots), 0, 100, with_users).unwrap();
         assert_eq!(selection.next, 5);
