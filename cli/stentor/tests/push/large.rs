@@ -6,7 +6,7 @@ use serde_json::json;
 use super::{World, mention, registration, until_some};
 
 /// The send, and the saves of the consumers' progress, which grow with the time and not with the participants.
-const MAX_COMMANDS: u64 = 30;
+const MAX_COMMANDS: u64 = 20;
 
 /// The broker's log entries, and the commands in them.
 fn written(world: &World) -> (u64, u64) {

@@ -1,11 +1,13 @@
 //! Push notifications on real processes, with a local server as the app's push webhook.
 
 mod cards;
+mod cost;
 mod decisions;
 mod delivery;
 mod follow_ups;
 mod kills;
 mod large;
+mod restarts;
 mod rtc;
 
 use std::{

@@ -219,6 +219,7 @@ impl State {
         };
         self.count(notice, result, outcome.reason());
         if let Outcome::BadCredentials(cause) = outcome
+            && is_reserved(&lane(notice))
             && now_ms >= self.warned_ms + WARNING_MS
         {
             self.warned_ms = now_ms;
