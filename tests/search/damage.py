@@ -1,4 +1,4 @@
-"""Removes a block of one conversation's events from a broker's disk, and checks that search serves all else.
+"""Removes blocks of events from a broker's disk, and checks that search serves all else.
 
 It needs the shared RocksDB library in ROCKSDB_LIB_DIR.
 """
@@ -14,7 +14,7 @@ from support.cluster import ApiError, Cluster, Failure, until
 
 ROCKSDB = ctypes.CDLL(f"{os.environ['ROCKSDB_LIB_DIR']}/librocksdb.so")
 EVENT_BLOCK = b"\x07"
-MESSAGES = 60
+MESSAGES = 80
 
 
 def rocksdb(name: str, *args: object, result: Any = c_void_p) -> Any:
@@ -35,6 +35,9 @@ def checked(name: str, *args: object) -> Any:
 @contextmanager
 def stopped_store(cluster: Cluster) -> Iterator[int]:
     """The gateway must be stopped. Both nodes run afterwards."""
+    # The last line is that of the only data shard.
+    applied = cluster.json("admin", "shards")["applied_index"]
+    until(lambda: cluster.json("admin", "shards")["durable_checkpoint"] >= applied, 60, "a checkpoint", 0.5)
     cluster.run("cluster", "stop", "broker-1")
     [current] = cluster.folder.glob("**/state/CURRENT")
     db = checked("open", rocksdb("options_create"), bytes(current.parent))
@@ -45,7 +48,7 @@ def stopped_store(cluster: Cluster) -> Iterator[int]:
         cluster.run("cluster", "start", node)
 
 
-def remove_second_block(db: int, conversation: bytes) -> tuple[bytes, bytes]:
+def remove_block(db: int, conversation: bytes, number: int) -> tuple[bytes, bytes]:
     cursor, size, blocks = rocksdb("create_iterator", db, rocksdb("readoptions_create")), c_size_t(), []
     getters = ("iter_key", "iter_value")
     rocksdb("iter_seek_to_first", cursor)
@@ -55,13 +58,30 @@ def remove_second_block(db: int, conversation: bytes) -> tuple[bytes, bytes]:
             blocks.append((key, value))
         rocksdb("iter_next", cursor)
     rocksdb("iter_destroy", cursor)
-    key, value = blocks[1]
+    key, value = blocks[number]
     checked("delete", db, rocksdb("writeoptions_create"), key, len(key))
     return key, value
 
 
+def readable_messages(cluster: Cluster, token: str, conversation: str) -> int:
+    """Asks history for each event by itself."""
+    count = 0
+    for seq in range(MESSAGES + 10):
+        try:
+            page = cluster.post(token, "Messages/History", {"conversation": conversation, "afterSeq": seq, "limit": 1})
+            count += sum(event.get("kind") == "EVENT_KIND_MESSAGE" for event in page.get("events", []))
+        except ApiError as error:
+            if error.reason != "DAMAGED":
+                raise
+    if not MESSAGES // 2 < count < MESSAGES:
+        raise Failure(f"{count} of {MESSAGES} messages in {conversation} are readable")
+    return count
+
+
 def check(cluster: Cluster) -> None:
     cluster.up("--brokers", 1, "--gateways", 1, "--shards", 1)
+    cluster.configure("broker-1", "store", checkpoint_interval_ms=1000)
+    cluster.restart("broker-1")
     token = cluster.run("token", "--admin").strip()
 
     def send(conversation: str, text: str, count: int = 1) -> None:
@@ -69,40 +89,48 @@ def check(cluster: Cluster) -> None:
         sends = [{"sender": "ann", "message": message}] * count
         cluster.post(token, "Messages/SendBatch", {"sends": sends}, "broker-1")
 
-    def wait_for(what: str, query: str, count: int, is_partial: bool = False) -> None:
+    def wait_for(what: str, query: str, count: int, is_partial: bool, conversation: str = "") -> None:
+        states = []
+
         def is_found() -> bool:
             with suppress(ApiError):
-                page = cluster.post(token, "Search/Messages", {"query": query, "limit": 100})
-                state = (len(page.get("hits", [])), "partial" in page, "building" in page)
-                return state == (count, is_partial, False)
-            return False
+                request = {"query": query, "conversation": conversation, "limit": 100}
+                page = cluster.post(token, "Search/Messages", request)
+                states.append((len(page.get("hits", [])), "partial" in page, "building" in page))
+            return (count, is_partial, False) in states
 
-        until(is_found, 30, what, 0.2)
-        print(f"ok: {what}")
+        try:
+            until(is_found, 30, what, 0.2)
+        finally:
+            print(f"{what}: (hits, partial, building) = {states[-1:]}")
 
     for conversation in ("indexed", "pending", "sound"):
         cluster.run("conversation", "create", "--kind", "group", "--id", conversation)
     send("indexed", "early", MESSAGES)
     send("sound", "early")
-    wait_for("all is indexed", "early", MESSAGES + 1)
+    wait_for("all is indexed", "early", MESSAGES + 1, False)
     cluster.run("cluster", "stop", "gateway-1")
     send("pending", "unread", MESSAGES)
     send("sound", "late")
     with stopped_store(cluster) as db:
-        blocks = [remove_second_block(db, conversation) for conversation in (b"indexed", b"pending")]
-    wait_for("the feed passes damaged events", "late", 1)
-    wait_for("a search leaves out damaged hits", "early", 1, is_partial=True)
-    cluster.run("admin", "search", "rebuild")
-    wait_for("a rebuild passes damaged conversations", "early", 1)
+        blocks = [remove_block(db, *block) for block in ((b"indexed", 2), (b"pending", 0), (b"pending", -1))]
+    indexed, pending = (readable_messages(cluster, token, conversation) for conversation in ("indexed", "pending"))
+    wait_for("the feed passes damaged events", "late", 1, False, "sound")
+    wait_for("their neighbours are indexed", "unread", pending, True, "pending")
+    wait_for("a search leaves out only damaged hits", "early", indexed, True, "indexed")
+    status = cluster.json("admin", "search", "rebuild", "--wait")
+    if "`indexed`, `pending`" not in status["problem"]:
+        raise Failure(f"the status does not name the damage: {status}")
+    wait_for("a rebuild skips only damaged events", "early", indexed + 1, True)
+    wait_for("a search without hits is partial", "nothing", 0, True)
     send("indexed", "fresh")
-    wait_for("a damaged conversation's new message is found", "fresh", 1)
+    wait_for("a damaged conversation's new message is found", "fresh", 1, True)
     cluster.run("cluster", "stop", "gateway-1")
     with stopped_store(cluster) as db:
         for key, value in blocks:
             checked("put", db, rocksdb("writeoptions_create"), key, len(key), value, len(value))
-    send("sound", "wake")
-    wait_for("repaired history is indexed", "early", MESSAGES + 1)
-    wait_for("repaired events of the feed are indexed", "unread", MESSAGES)
+    wait_for("repaired history is indexed", "early", MESSAGES + 1, False)
+    wait_for("repaired events of the feed are indexed", "unread", MESSAGES, False)
 
 
 if __name__ == "__main__":

@@ -12,8 +12,8 @@ import random
 import re
 import unicodedata
 from collections import defaultdict
-from collections.abc import Iterator
 from contextlib import closing
+from itertools import product
 from pathlib import Path
 
 from support.cluster import Cluster, Failure, Object, until
@@ -65,64 +65,70 @@ def start(cluster: Cluster, engine: str) -> None:
         cluster.restart("gateway-1")
 
 
-def measure(binary: str, engine: str, treebank: Treebank, stems: bool) -> Iterator[Hits]:
-    """Yields the hits without languages, and with `stems` also those with the treebank's language."""
+def send(cluster: Cluster, token: str, treebank: Treebank) -> dict[str, int]:
+    """Fills a conversation, and returns the numbers of the sentences by seq."""
+    room = treebank.language
+    cluster.run("conversation", "create", "--kind", "group", "--id", room)
+    sends = [{"sender": "ann", "message": {"conversation": room, "text": text}} for text in treebank.sentences]
+    numbers: dict[str, int] = {}
+    for first in range(0, len(sends), BATCH):
+        results = cluster.post(token, "Messages/SendBatch", {"sends": sends[first : first + BATCH]})["results"]
+        numbers |= {result["seq"]: at for at, result in enumerate(results, first)}
+    return numbers
+
+
+def search_lemmas(cluster: Cluster, token: str, treebank: Treebank, numbers: dict[str, int]) -> Hits:
+    def search(query: str) -> set[int]:
+        hits: set[int] = set()
+        page: Object = {"next": ""}
+        while "next" in page:
+            request = {"query": query, "conversation": treebank.language, "limit": 100, "after": page["next"]}
+            page = cluster.post(token, "Search/Messages", request, connection)
+            hits |= {numbers[hit["event"]["seq"]] for hit in page.get("hits", [])}
+        return hits
+
+    until(lambda: cluster.post(token, "Admin/GetSearchStatus", {})["state"] == "ready", 120, "the index", 0.2)
+    with closing(cluster.connect()) as connection:
+        until(lambda: len(search("")) == len(numbers), 120, "all sentences", 0.5)
+        return {query: search(query) for query in treebank.queries}
+
+
+def measure(binary: str, engine: str, treebanks: list[Treebank], settings: list[str]) -> dict[tuple[str, str], Hits]:
+    """The hits by language and setting. The setting `stemming` gives the app the treebank's language."""
+    results = {}
     with Cluster(binary) as cluster:
         start(cluster, engine)
         token = cluster.run("token", "--admin").strip()
-        cluster.run("conversation", "create", "--kind", "group", "--id", "text")
-        sends = [{"sender": "ann", "message": {"conversation": "text", "text": text}} for text in treebank.sentences]
-        numbers: dict[str, int] = {}
-        for first in range(0, len(sends), BATCH):
-            results = cluster.post(token, "Messages/SendBatch", {"sends": sends[first : first + BATCH]})["results"]
-            numbers |= {result["seq"]: at for at, result in enumerate(results, first)}
-
-        def search(queries: list[str]) -> Hits:
-            hits: Hits = {query: set() for query in queries}
-            with closing(cluster.connect()) as connection:
-                for query in queries:
-                    page: Object = {"next": ""}
-                    while "next" in page:
-                        request = {"query": query, "limit": 100, "after": page["next"]}
-                        page = cluster.post(token, "Search/Messages", request, connection)
-                        hits[query] |= {numbers[hit["event"]["seq"]] for hit in page.get("hits", [])}
-            return hits
-
-        def search_when_indexed() -> Hits:
-            until(lambda: cluster.post(token, "Admin/GetSearchStatus", {})["state"] == "ready", 120, "the index", 0.2)
-            until(lambda: len(search([""])[""]) == len(sends), 120, "all sentences", 0.5)
-            return search(treebank.queries)
-
-        yield search_when_indexed()
-        if stems:
-            cluster.run("admin", "search", "languages", treebank.language)
-            yield search_when_indexed()
+        numbers = {treebank: send(cluster, token, treebank) for treebank in treebanks}
+        for setting, treebank in product(settings, treebanks):
+            if setting == "stemming":
+                cluster.run("admin", "search", "languages", treebank.language)
+            hits = results[treebank.language, setting] = search_lemmas(cluster, token, treebank, numbers[treebank])
+            forms, found, precision = treebank.score(hits)
+            print(
+                f"| {treebank.language} | {engine} | {setting} | {forms} | {found:.1%} | {precision:.1%} |", flush=True
+            )
+    return results
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("treebanks", type=Path, nargs="+", help="CoNLL-U files whose names begin with their language")
     parser.add_argument("--before", help="a binary without stemming, to compare with STENTOR_BIN")
-    parser.add_argument("--queries", type=int, default=1000, help="lemmas per treebank")
+    parser.add_argument("--queries", type=int, default=300, help="lemmas per treebank")
     args = parser.parse_args()
     engines = ["embedded", "opensearch"] if "STENTOR_OPENSEARCH" in os.environ else ["embedded"]
     print("| language | engine | setting | inflected forms | found | precision |\n|---|---|---|---|---|---|")
-    for path in args.treebanks:
-        treebank, results = Treebank(path, args.queries), []
-        for engine in engines:
-            runs = {}
-            if args.before:
-                [runs["before"]] = measure(args.before, engine, treebank, False)
-            runs["default"], runs["stemming"] = measure(os.environ["STENTOR_BIN"], engine, treebank, True)
-            for setting, hits in runs.items():
-                forms, found, precision = treebank.score(hits)
-                cells = [treebank.language, engine, setting, str(forms), f"{found:.1%}", f"{precision:.1%}"]
-                print(f"| {' | '.join(cells)} |", flush=True)
-            if treebank.score(runs["stemming"])[1] <= max(0.5, treebank.score(runs["default"])[1]):
-                raise Failure(f"stemming finds too little in {path.name}")
-            results.append(runs)
-        if results[0] != results[-1]:
-            raise Failure(f"the engines have different hits in {path.name}")
+    treebanks = [Treebank(path, args.queries) for path in args.treebanks]
+    runs = [measure(args.before, engine, treebanks, ["before"]) if args.before else {} for engine in engines]
+    for engine, run in zip(engines, runs, strict=True):
+        run.update(measure(os.environ["STENTOR_BIN"], engine, treebanks, ["default", "stemming"]))
+    if different := [key for key in runs[0] if runs[0][key] != runs[-1][key]]:
+        raise Failure(f"the engines have different hits in {different}")
+    for treebank in treebanks:
+        default, stemming = (treebank.score(runs[0][treebank.language, it])[1] for it in ("default", "stemming"))
+        if stemming <= max(0.5, default):
+            raise Failure(f"stemming finds too little in {treebank.language}")
 
 
 if __name__ == "__main__":

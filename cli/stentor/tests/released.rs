@@ -117,6 +117,16 @@ fn assert_commands(cluster: &Processes, version: &str, is_wanted: impl Fn(&[&str
     }
 }
 
+/// History is indexed again, and the index is emptied only if the feed has expired.
+fn assert_search_is_upgraded(cluster: &Processes) {
+    eventually("history is indexed again", || {
+        cluster.metrics("gateway-1").get("stentor_worker_search_indexed_total").copied().filter(|&count| count >= 100.0)
+    });
+    let log = cluster.log("gateway-1");
+    assert!(!log.contains("search_index_damaged"), "{log}");
+    assert!(log.contains("search_upgrading") || log.contains("cannot continue from its position"), "{log}");
+}
+
 /// The two frozen device stores exchange new messages in their encrypted conversation.
 fn assert_encryption_continues(cluster: &Processes) {
     for (sender, reader) in [("ann", "bob"), ("bob", "ann")] {
@@ -164,6 +174,7 @@ async fn the_data_of_0_3_0_opens_whole() {
     assert_histories(&cluster, "465fcf0");
     assert_responses(&cluster, "465fcf0").await;
     assert_commands(&cluster, "465fcf0", |args| !(args == ["admin", "audit"] && a_year_has_passed()));
+    assert_search_is_upgraded(&cluster);
     assert_encryption_continues(&cluster);
     assert_writable(&cluster, "465fcf0");
 }
