@@ -204,7 +204,11 @@ impl<'a> Reader<'a> {
             }
             let records = self.events(from, to, left).await?;
             if records.is_empty() {
-                return Err(Reason::Internal.into());
+                // Unless they have just expired or been deleted, the first or last block is missing, and no retry helps.
+                let now = conversation_of(Box::pin(self.hosted.reader.row(&self.entity.head())).await?)?;
+                let is_missing = now.is_some_and(|now| (now.first_seq..now.next_seq).contains(&from.0));
+                let reason = if is_missing { Reason::Damaged } else { Reason::Internal };
+                return Err(reason.into());
             }
             // One always comes, however long it is: only the page's first may be longer than the page.
             let more_bytes = records.iter().map(|r| r.len()).sum::<usize>();

@@ -122,7 +122,11 @@ pub(super) async fn items(cx: Context<'_>, spans: &[Span], read: &FeedRead) -> R
                     record_bytes = record.as_ref().map_or(0, Bytes::len);
                     record.map(|record| event(cx, &source.id, record, read.with_content)).transpose()
                 });
-                let is_damaged = matches!(&event, Err(NotRead::Refused(it)) if it.reason == Reason::Damaged.code());
+                let is_damaged = match &event {
+                    Ok(None) => source.head.is_some_and(|head| (head.first_seq..head.next_seq).contains(&seq)),
+                    Err(NotRead::Refused(refusal)) => refusal.reason == Reason::Damaged.code(),
+                    _ => false,
+                };
                 if is_damaged && read.consumer == SEARCH_CONSUMER {
                     // The event may have changed any earlier one. The indexer reads them all once it can.
                     (entry.kind, entry.from_seq, entry.to_seq) = (FeedEntryKind::Restored as i32, 1, seq);
