@@ -113,11 +113,25 @@ async function retries(): Promise<void> {
   await hook.call("Bots/SetWebhook", { url: `${hook.url}/new`, secret: SECRET });
   await hook.send("third");
   await until(() => hook.attempts.at(-1)).toMatchObject({ path: "/secret-path/new", text: "third" });
+}
 
-  hook.respond = async (text) => [text === "too long" ? 413 : 204];
-  for (const text of ["too long", "fourth", "fifth"]) await hook.send(text);
-  await until(hook.texts).toEqual(["second", "third", "fourth", "fifth"]);
+async function refusedUpdates(): Promise<void> {
+  const hook = await hooked("picky");
+  hook.respond = async (text) => [{ "too long": 413, crash: 500 }[text] ?? 204];
+  await world.group(ann, "picky-other", "picky");
+  for (const text of ["too long", "passes", "crash", "waits"]) await hook.send(text);
+  await until(hook.texts).toEqual(["passes"]);
+  await ann("Messages/Send", { conversation: "picky-other", text: "elsewhere" });
+  await until(hook.texts).toEqual(["passes", "elsewhere"]);
+  await until(hook.inbox).toMatchObject({ pending: "3", lastError: expect.stringContaining("HTTP status") });
+
+  await hook.call("Bots/SetWebhook", {});
+  const kept = ["too long", "crash", "waits"];
+  await until(() => hook.call("Bots/GetUpdates")).toMatchObject({ updates: kept.map((text) => ({ event: { text } })) });
+  hook.respond = async () => [204];
+  await hook.call("Bots/SetWebhook", { url: `${hook.url}/repaired`, secret: SECRET });
   await until(hook.inbox).toEqual({});
+  expect(hook.texts().slice(2).sort()).toEqual(kept.sort());
 }
 
 async function suspension(): Promise<void> {
@@ -162,7 +176,7 @@ async function grammyAnswersInItsResponse(): Promise<void> {
 }
 
 test("updates arrive signed and in order, wait for a failing receiver or a suspension, and reach grammY", async () => {
-  await Promise.all([orderAndPolling(), retries(), suspension(), grammyAnswersInItsResponse()]);
+  await Promise.all([orderAndPolling(), retries(), refusedUpdates(), suspension(), grammyAnswersInItsResponse()]);
 });
 
 /** How many updates a gateway has delivered since its start. */

@@ -42,8 +42,10 @@ test("a receiver of 200 ms keeps up with 200 events per second", { tag: "@soak" 
     const url = `http://127.0.0.1:${await listen(server.unref())}/`;
     const added = await cluster.run("admin", "webhook", "add", url, "--type=message.*", "--max-batch=200", "--json");
     await cluster.run("conversation", "create", "--id=busy", "--user=ann");
-    await cluster.send("ann", "busy", ["poison"]);
-    await expect.poll(() => requests).toBeGreaterThan(0);
+    await cluster.send("ann", "busy", ["poison", "passes"]);
+    await expect.poll(() => lagsBySeq.size).toBe(1);
+    lagsBySeq.clear();
+    requests = 0;
     await load(cluster);
     await expect.poll(() => lagsBySeq.size).toBe(RATE * SECONDS);
     const [seqs, lags] = [[...lagsBySeq.keys()], [...lagsBySeq.values()]];

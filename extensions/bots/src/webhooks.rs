@@ -15,10 +15,10 @@ use prometheus_client::registry::Registry;
 use stentor_engine::{
     bot::{
         audience::CONSUMER,
-        delivery::{AfterFailure, Delivery, ROUND_MS, webhook_of},
+        delivery::{Delivery, ROUND_MS, Read, webhook_of},
         scope::user_of,
     },
-    webhook::Failure,
+    rules::LEVEL_6,
 };
 use stentor_proto::{
     ids::AppId,
@@ -85,6 +85,7 @@ impl BotWebhooks {
                             metrics: self.metrics.clone(),
                             suspended: self.suspended.clone(),
                             delivery: Delivery::default(),
+                            started_at: Instant::now(),
                             confirmed_at: None,
                             busy: Some(busy.clone()),
                         };
@@ -138,6 +139,7 @@ struct Courier {
     metrics: Metrics,
     suspended: SuspendedBots,
     delivery: Delivery,
+    started_at: Instant,
     /// When the lease was last confirmed.
     confirmed_at: Option<Instant>,
     /// Keeps the consumer running until a read has confirmed all updates and found no more, or the bot is suspended.
@@ -152,9 +154,7 @@ impl Courier {
             let bot = stored.bot.clone().unwrap_or_default();
             let is_active = webhook_of(&stored).is_some();
             let wait = if is_active && let Some(refusal) = self.refusal(&bot).await {
-                self.confirm(&bot).await;
-                // Otherwise each tick would confirm again, and wake the shard.
-                self.delivery.begin_round();
+                let _ = self.confirm(&bot).await;
                 if is_suspension(&refusal) {
                     self.suspended.insert(&self.lease.handlers, &self.lease.app, &bot.user);
                     self.busy = None;
@@ -163,10 +163,14 @@ impl Courier {
             } else if is_active {
                 let read = tokio::select! {
                     biased;
-                    _ = settings.changed() => continue,
-                    read = self.read(&bot, if self.busy.is_some() { LINGER } else { IDLE }) => read,
+                    _ = settings.changed() => {
+                        self.delivery.wake();
+                        continue;
+                    }
+                    read = self.read(&bot) => read,
                 };
-                self.busy = busy.upgrade().filter(|_| !read.as_ref().is_ok_and(Vec::is_empty));
+                let has_work = self.delivery.has_waiting() || !read.as_ref().is_ok_and(Vec::is_empty);
+                self.busy = busy.upgrade().filter(|_| has_work);
                 match read {
                     Ok(_) if self.refusal(&bot).await.is_some() => Duration::ZERO,
                     Ok(updates) => self.deliver(&stored, &bot, &updates).await?,
@@ -177,7 +181,7 @@ impl Courier {
                     }
                 }
             } else {
-                self.confirm(&bot).await;
+                let _ = self.confirm(&bot).await;
                 if stored.webhook.as_ref().is_none_or(|webhook| webhook.url.is_empty()) {
                     self.report(&bot, "").await;
                 }
@@ -185,7 +189,7 @@ impl Courier {
                 IDLE
             };
             if !wait.is_zero() && tokio::time::timeout(wait, settings.changed()).await.is_ok() {
-                self.delivery.reset_backoff();
+                self.delivery.wake();
             }
         }
         Ok(())
@@ -197,24 +201,34 @@ impl Courier {
     }
 
     /// Confirms what was delivered, and returns the next updates with their present content.
-    async fn read(&self, bot: &Bot, wait: Duration) -> Result<Vec<BotUpdate>, Refusal> {
-        let (Lease { handlers, app, .. }, delivery) = (&*self.lease, &self.delivery);
-        Box::pin(handlers.read_inbox(app, bot, delivery.after(), delivery.limit(), wait)).await
+    async fn read(&mut self, bot: &Bot) -> Result<Vec<BotUpdate>, Refusal> {
+        let now_ms = self.now_ms();
+        let Read { after, limit, retry_in_ms } = self.delivery.next_read(now_ms);
+        if retry_in_ms.is_some() {
+            self.confirm(bot).await?;
+        }
+        let wait = retry_in_ms.map_or(if self.busy.is_some() { LINGER } else { IDLE }, Duration::from_millis);
+        let Lease { handlers, app, .. } = &*self.lease;
+        Box::pin(handlers.read_updates(app, bot, (after, retry_in_ms.is_some()), limit, wait)).await
     }
 
-    /// Confirms before a pause, so that no other holder and no poll repeats what was delivered.
-    async fn confirm(&self, bot: &Bot) {
-        if self.delivery.has_progressed() {
-            // After a failure, the next read confirms it.
-            let _ = self.read(bot, Duration::ZERO).await;
+    /// Also runs before a pause, so that no other holder and no poll repeats what was delivered. The next read makes up for a failure.
+    async fn confirm(&mut self, bot: &Bot) -> Result<(), Refusal> {
+        for (after, upto) in self.delivery.unconfirmed() {
+            Box::pin(self.lease.handlers.confirm_updates(&self.lease.app, bot, after, upto)).await?;
         }
+        self.delivery.confirmed();
+        Ok(())
+    }
+
+    fn now_ms(&self) -> u64 {
+        self.started_at.elapsed().as_millis() as u64
     }
 
     /// Delivers the first of these updates, and the next ones while they are fresh. Returns the wait before the next round.
     async fn deliver(&mut self, stored: &StoredBot, bot: &Bot, updates: &[BotUpdate]) -> Result<Duration, Refusal> {
-        self.delivery.begin_round();
+        self.delivery.begin_round(updates);
         if updates.is_empty() {
-            self.delivery.end_probing();
             return Ok(Duration::ZERO);
         }
         if self.confirmed_at.is_none_or(|at| at.elapsed() >= LEASE) {
@@ -227,34 +241,26 @@ impl Courier {
         }
         let began = Instant::now();
         for update in updates {
-            if self.delivery.skips(update.number) {
+            let began_ms = self.now_ms();
+            if !self.delivery.admit(began_ms, update) {
                 continue;
             }
             if let Err(failure) = Box::pin(request::send(&self.lease, &self.metrics, stored, update)).await {
-                return Ok(self.after_failure(bot, update.number, &failure).await);
+                let (times, may_hold) = ((began_ms, self.now_ms()), self.lease.cluster.level() >= LEVEL_6);
+                let all_wait = self.delivery.failed(times, update, &failure, may_hold);
+                let _ = self.confirm(bot).await;
+                self.report(bot, &failure.error).await;
+                return Ok(if all_wait { self.backoff(failure.retry_after_ms) } else { Duration::ZERO });
             }
-            if !self.delivery.accepted(update.number) || began.elapsed() >= Duration::from_millis(ROUND_MS) {
+            self.delivery.delivered(update);
+            if began.elapsed() >= Duration::from_millis(ROUND_MS) {
                 break;
             }
         }
-        if self.delivery.end_probing() {
-            return Ok(self.backoff(0));
+        if !self.delivery.has_waiting() {
+            self.report(bot, "").await;
         }
-        self.report(bot, "").await;
         Ok(Duration::ZERO)
-    }
-
-    /// Returns the wait before the next round.
-    async fn after_failure(&mut self, bot: &Bot, update: u64, failure: &Failure) -> Duration {
-        let next = self.delivery.failed(update, failure);
-        if next == AfterFailure::Dropped {
-            self.metrics.dropped.inc();
-            let (app, bot) = (self.lease.app.as_str(), bot.user.as_str());
-            tracing::warn!(event = "bot_update_dropped", app, bot, update, "{}", failure.error);
-        }
-        self.confirm(bot).await;
-        self.report(bot, &failure.error).await;
-        if next == AfterFailure::Wait { self.backoff(failure.retry_after_ms) } else { Duration::ZERO }
     }
 
     fn backoff(&mut self, retry_after_ms: u64) -> Duration {

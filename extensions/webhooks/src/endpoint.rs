@@ -12,7 +12,7 @@ use std::{
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
 use stentor_api::Cluster;
-use stentor_engine::webhook::{Cause, Failure, MAX_FAILING, MAX_RETRY_AFTER_MS, settings::signing_secrets};
+use stentor_engine::webhook::{Cause, Failure, Health, MAX_FAILING, MAX_RETRY_AFTER_MS, settings::signing_secrets};
 use stentor_proto::{
     ids::AppId,
     internal::WebhookEndpoint,
@@ -74,8 +74,7 @@ struct Shared {
     gone_at_resume: Mutex<Option<u64>>,
     /// A 429 has asked for no requests before this time.
     hold_until_ms: AtomicU64,
-    /// When the receiver last accepted a request.
-    accepted_ms: AtomicU64,
+    health: Health,
 }
 
 /// The result of a request.
@@ -112,7 +111,7 @@ impl Endpoint {
             blocked: Gauge::default(),
             gone_at_resume: Mutex::default(),
             hold_until_ms: AtomicU64::new(0),
-            accepted_ms: AtomicU64::new(0),
+            health: Health::default(),
         };
         let shared = {
             let mut all = webhooks.endpoints.all.lock();
@@ -161,8 +160,8 @@ impl Endpoint {
         self.shared.hold_until_ms.load(Relaxed)
     }
 
-    pub(super) fn accepted_ms(&self) -> u64 {
-        self.shared.accepted_ms.load(Relaxed)
+    pub(super) fn health(&self) -> Health {
+        self.shared.health.clone()
     }
 
     pub(super) fn end_hold(&self) {
@@ -196,10 +195,7 @@ impl Endpoint {
         let request = Request { timeout, ..Request::post(config.settings.url(), headers, body) };
         let failed = |error: String, retry_after_ms, cause| Sent::Failed(Failure { error, retry_after_ms, cause });
         let (result, sent) = match Box::pin(self.cluster.services().outbound.send(request)).await {
-            Ok(response) if response.is_success() => {
-                self.shared.accepted_ms.store(self.now_ms(), Relaxed);
-                ("delivered", Sent::Delivered)
-            }
+            Ok(response) if response.is_success() => ("delivered", Sent::Delivered),
             Ok(response) if response.status == 410 => {
                 if self.mark_gone(Some(config.stored.resumed_ms)) {
                     let (app, webhook) = (self.app.as_str(), self.id.as_str());
@@ -219,9 +215,9 @@ impl Endpoint {
                     failed(format!("HTTP status {}", response.status), wait_ms, Cause::of_status(response.status)),
                 )
             }
-            Err(error @ OutboundError::Timeout) => ("timeout", failed(error.to_string(), 0, Cause::NoResponse)),
+            Err(error @ OutboundError::Timeout) => ("timeout", failed(error.to_string(), 0, Cause::Unclear)),
             Err(error @ OutboundError::Denied) => ("denied", failed(error.to_string(), 0, Cause::Receiver)),
-            Err(error) => ("unreachable", failed(error.to_string(), 0, Cause::NoResponse)),
+            Err(error) => ("unreachable", failed(error.to_string(), 0, Cause::Unclear)),
         };
         self.shared.is_slow.store(self.now_ms() >= now_ms + SLOW_MS, Relaxed);
         self.webhooks.metrics.count_request(result);

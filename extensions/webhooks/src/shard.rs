@@ -101,6 +101,7 @@ impl Delivery {
         let endpoint = Endpoint::new(webhooks, feed.cluster().clone(), feed.app().clone(), id);
         endpoint.mark_gone(report.current.gone_at_resume);
         let mut lanes = Lanes::new(feed.app().as_str(), feed.cluster().host().random::<u64>());
+        lanes.set_health(endpoint.health());
         lanes.set_max_batch(config.settings.max_batch());
         backlogs.into_iter().for_each(|note| lanes.restore(endpoint.now_ms(), config.stored.woken_ms, note));
         lanes.recount_dead_letters(0, &feed.own_notes(notes::DEAD, notes::conversation).await?);
@@ -335,7 +336,6 @@ impl Delivery {
             }
             Sent::Failed(failure) => {
                 state.report.note_error(now_ms, &failure.error);
-                state.lanes.accepted_at(self.endpoint.accepted_ms());
                 if state.lanes.failed(now_ms, id, entries, &failure, rules) {
                     self.endpoint.webhooks.metrics.given_up.inc();
                 }

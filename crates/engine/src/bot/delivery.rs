@@ -1,14 +1,21 @@
 //! The decisions of a delivery to a bot's webhook: whether it runs, how much it reads, how long it waits, and what it reports.
 //! It goes in rounds: a read confirms the last round and returns the updates of the next one.
 //!
-//! Behind an update that the receiver refuses, later ones are sent as probes. Only if one is accepted, and the update is then
-//! refused again, is it dropped. So a receiver that refuses everything loses nothing.
+//! An update that keeps failing stays in the inbox and holds up its own conversation, while the others go on. The updates that
+//! wait are known in memory only: a new holder meets them again.
+
+mod retries;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
 
 use stentor_proto::{
     internal::StoredBot,
-    v1::{BotScope, BotUpdateKind, SetBotWebhookRequest},
+    v1::{BotScope, BotUpdate, BotUpdateKind, SetBotWebhookRequest},
 };
 
+use self::retries::Retries;
 use crate::{
     webhook::{Cause, Failure, MAX_RETRY_AFTER_MS},
     workers::Backoff,
@@ -22,8 +29,8 @@ const MAX_ROUND: u32 = 100;
 const REPORT_AGAIN_MS: u64 = 60_000;
 /// The longest wait before a retry without `Retry-After`, in ms.
 const MAX_WAIT_MS: u64 = 10_000;
-/// An update counts as refused after this many failures in a row whose cause is unclear, which take about 5 minutes.
-const REFUSALS: u32 = 36;
+/// Other conversations wait this long for an update that fails, in ms.
+const GRACE_MS: u64 = 1_000;
 
 /// The webhook to which a bot's inbox is delivered now.
 pub fn webhook_of(stored: &StoredBot) -> Option<&SetBotWebhookRequest> {
@@ -52,116 +59,145 @@ pub fn type_name(kind: BotUpdateKind) -> &'static str {
     }
 }
 
-/// What follows a failed attempt.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum AfterFailure {
-    /// The oldest update is retried after a wait.
-    Wait,
-    /// A later update is tried at once.
-    Probe,
-    /// The update is dropped, and the next one is tried at once.
-    Dropped,
+/// The read that begins a round.
+#[derive(Debug, Clone, Copy)]
+pub struct Read {
+    /// It returns the updates above this number.
+    pub after: u64,
+    /// A slow receiver gets few, since those that miss their round are read again.
+    pub limit: u32,
+    /// `None`: no update waits, and the read confirms all up to `after`. Otherwise it must keep them and end within this time,
+    /// and [`Delivery::unconfirmed`] must be confirmed before it.
+    pub retry_in_ms: Option<u64>,
 }
 
 /// One worker's state of one bot's delivery.
 #[derive(Debug, Default)]
 pub struct Delivery {
+    /// Each update up to this one is delivered, gone, or in `retries`.
     after: u64,
-    /// Delivered in the present round.
-    in_round: u32,
+    retries: Retries,
+    /// The waiting update with which this round begins. Such rounds take turns with those for new updates.
+    retrying: Option<u64>,
+    /// How many updates the last round of each kind has handled.
+    handled: [u32; 2],
+    unconfirmed: BTreeMap<u64, u64>,
+    failing_since_ms: Option<u64>,
     backoff: Backoff,
-    /// The oldest update, and its consecutive failures that it may have caused.
-    refusals: (u64, u32),
-    /// The updates up to this one have been refused.
-    refused_upto: u64,
-    is_probing: bool,
-    /// The last probe that was accepted.
-    accepted_probe: u64,
     /// The stored error and its time; `None` while an earlier holder may have stored any.
     reported: Option<(String, u64)>,
 }
 
 impl Delivery {
-    /// The last delivered update.
-    pub fn after(&self) -> u64 {
-        self.after
-    }
-
-    /// How many updates to read. A slow receiver gets few, since those that miss their round are read again.
-    pub fn limit(&self) -> u32 {
-        if self.is_probing { MAX_ROUND } else { self.in_round.saturating_mul(2).clamp(1, MAX_ROUND) }
-    }
-
-    /// A read has confirmed all delivered updates.
-    pub fn begin_round(&mut self) {
-        self.in_round = 0;
-    }
-
-    /// Whether this round has delivered anything.
-    pub fn has_progressed(&self) -> bool {
-        self.in_round > 0
-    }
-
-    /// Whether the round passes this update without a request.
-    pub fn skips(&mut self, number: u64) -> bool {
-        if self.is_probing {
-            return number <= self.refused_upto;
+    /// Chooses the next round.
+    pub fn next_read(&mut self, now_ms: u64) -> Read {
+        let next = self.retries.earliest();
+        self.retrying =
+            next.filter(|&(due_ms, _)| due_ms <= now_ms && self.retrying.is_none()).map(|(_, number)| number);
+        Read {
+            after: self.retrying.map_or(self.after, |number| number - 1),
+            limit: self.handled().saturating_mul(2).clamp(1, MAX_ROUND),
+            retry_in_ms: next.map(|(due_ms, _)| due_ms.saturating_sub(now_ms)),
         }
-        let is_delivered = number == self.accepted_probe;
-        if is_delivered {
-            self.accepted_probe = 0;
-            self.delivered(number);
-        }
-        is_delivered
     }
 
-    /// The receiver has accepted an update. Returns false for a probe, which ends the round.
-    pub fn accepted(&mut self, number: u64) -> bool {
-        self.refused_upto = 0;
-        if self.end_probing() {
-            self.accepted_probe = number;
-            return false;
+    /// Takes the result of the read. Waiting updates that it has passed are gone.
+    pub fn begin_round(&mut self, updates: &[BotUpdate]) {
+        self.confirmed();
+        *self.handled() = 0;
+        let Some(from) = self.retrying else { return };
+        let first = updates.first().map_or(u64::MAX, |first| first.number);
+        // The inbox was replaced, and its numbers have begun again.
+        if first < from {
+            *self = Self::default();
+            return;
         }
-        self.delivered(number);
-        true
+        for number in self.retries.forget(from..first) {
+            self.finish(number);
+        }
     }
 
-    /// Returns whether the round was looking for a probe.
-    pub fn end_probing(&mut self) -> bool {
-        std::mem::take(&mut self.is_probing)
+    /// Whether the round sends this update. Call it for each, in order.
+    pub fn admit(&mut self, now_ms: u64, update: &BotUpdate) -> bool {
+        if self.retries.contains(update.number) {
+            return self.retrying == Some(update.number) || self.retries.is_due(now_ms, update);
+        }
+        let is_held = self.retries.holds(&update.conversation);
+        if is_held {
+            self.hold(update);
+        }
+        !is_held
     }
 
-    /// An attempt has failed, which ends the round.
-    pub fn failed(&mut self, number: u64, failure: &Failure) -> AfterFailure {
-        let was_probe = self.end_probing();
-        if failure.retry_after_ms > 0 || matches!(failure.cause, Cause::Receiver | Cause::NoResponse) {
-            self.refusals = (0, 0);
-            return AfterFailure::Wait;
+    /// The receiver has accepted an update.
+    pub fn delivered(&mut self, update: &BotUpdate) {
+        if !self.retries.contains(update.number) {
+            self.after = update.number;
+            self.retries.health.record(Ok(()));
         }
-        if !was_probe {
-            let earlier = if self.refusals.0 == number { self.refusals.1 } else { 0 };
-            self.refusals = (number, earlier.saturating_add(1));
-            if failure.cause == Cause::Unclear && self.refusals.1 < REFUSALS {
-                return AfterFailure::Wait;
+        self.retries.delivered(update);
+        self.finish(update.number);
+        *self.handled() += 1;
+        self.failing_since_ms = None;
+        self.backoff = Backoff::default();
+    }
+
+    /// An attempt has failed, which ends the round. Returns whether all conversations must wait, as they do without `may_hold`.
+    pub fn failed(
+        &mut self,
+        (began_ms, now_ms): (u64, u64),
+        update: &BotUpdate,
+        failure: &Failure,
+        may_hold: bool,
+    ) -> bool {
+        let is_down = failure.cause == Cause::Receiver;
+        if !self.retries.contains(update.number) {
+            self.retries.health.record(Err(failure.cause));
+            if is_down || !may_hold {
+                return true;
             }
-            if number < self.accepted_probe {
-                self.delivered(number);
-                return AfterFailure::Dropped;
+            if !self.has_waiting() && now_ms < *self.failing_since_ms.get_or_insert(began_ms) + GRACE_MS {
+                return true;
             }
-            // The last probe may have met a transient error, so it is repeated.
-            self.refused_upto = self.refused_upto.saturating_sub(1);
+            self.hold(update);
         }
-        (self.is_probing, self.refused_upto) = (true, self.refused_upto.max(number));
-        AfterFailure::Probe
+        self.retries.failed((began_ms, now_ms), update, failure.cause);
+        is_down || failure.retry_after_ms > 0
     }
 
-    fn delivered(&mut self, number: u64) {
-        (self.after, self.in_round) = (number, self.in_round + 1);
-        self.reset_backoff();
+    /// Whether any update waits for a retry of its own.
+    pub fn has_waiting(&self) -> bool {
+        self.retries.last_below(u64::MAX) > 0
     }
 
-    /// Makes the next wait the shortest.
-    pub fn reset_backoff(&mut self) {
+    /// The ranges to remove from the inbox: the numbers above the first, up to the second.
+    pub fn unconfirmed(&self) -> Vec<(u64, u64)> {
+        self.unconfirmed.iter().map(|(&after, &upto)| (after, upto)).collect()
+    }
+
+    /// These ranges are removed.
+    pub fn confirmed(&mut self) {
+        self.unconfirmed.clear();
+    }
+
+    fn handled(&mut self) -> &mut u32 {
+        &mut self.handled[usize::from(self.retrying.is_some())]
+    }
+
+    fn hold(&mut self, update: &BotUpdate) {
+        self.retries.push(update);
+        self.after = update.number;
+        *self.handled() += 1;
+    }
+
+    fn finish(&mut self, number: u64) {
+        let upto = self.unconfirmed.entry(self.retries.last_below(number)).or_default();
+        *upto = number.max(*upto);
+    }
+
+    /// Makes all retries due, and the next wait the shortest.
+    pub fn wake(&mut self) {
+        self.retries.wake();
         self.backoff = Backoff::default();
     }
 
@@ -179,97 +215,5 @@ impl Delivery {
     /// The error is stored.
     pub fn reported(&mut self, error: &str, now_ms: u64) {
         self.reported = Some((error.to_owned(), now_ms));
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use stentor_proto::v1::Bot;
-
-    use super::*;
-
-    #[test]
-    fn only_an_enabled_bot_that_may_receive_is_served() {
-        let is_served = |scope: BotScope, disabled, url: &str| {
-            let bot = Some(Bot { scopes: vec![scope.into()], disabled, ..Bot::default() });
-            let webhook = Some(SetBotWebhookRequest { url: url.into(), ..Default::default() });
-            webhook_of(&StoredBot { bot, webhook, ..StoredBot::default() }).is_some()
-        };
-        assert!(is_served(BotScope::Receive, false, "https://bot.example"));
-        assert!(!is_served(BotScope::Receive, true, "https://bot.example"));
-        assert!(!is_served(BotScope::Send, false, "https://bot.example"));
-        assert!(!is_served(BotScope::Receive, false, ""));
-    }
-
-    #[test]
-    fn rounds_grow_with_the_receiver_and_shrink_to_one_after_a_failure() {
-        let (mut delivery, mut limits) = (Delivery::default(), Vec::new());
-        for _ in 0..9 {
-            let limit = delivery.limit();
-            limits.push(limit);
-            delivery.begin_round();
-            (0..limit).for_each(|_| delivery.delivered(delivery.after() + 1));
-        }
-        assert_eq!((limits, delivery.after()), (vec![1, 2, 4, 8, 16, 32, 64, 100, 100], 327));
-        delivery.begin_round();
-        assert_eq!((delivery.limit(), delivery.has_progressed()), (1, false));
-    }
-
-    #[test]
-    fn waits_double_until_a_success_and_follow_retry_after_within_a_bound() {
-        let mut delivery = Delivery::default();
-        assert_eq!([0, 0, 5_000, u64::MAX].map(|asked| delivery.wait_ms(asked, 0)), [250, 500, 5_000, 3_600_000]);
-        delivery.delivered(1);
-        assert_eq!(delivery.wait_ms(0, 0), 250);
-    }
-
-    /// Runs rounds over the updates 1 to 5, and returns those that the receiver has accepted.
-    fn run(delivery: &mut Delivery, rounds: u32, cause: Cause, refused: &[u64]) -> Vec<u64> {
-        let mut accepted = Vec::new();
-        'rounds: for _ in 0..rounds {
-            for number in (delivery.after() + 1..=5).take(delivery.limit() as usize) {
-                if delivery.skips(number) {
-                    continue;
-                }
-                if refused.contains(&number) {
-                    delivery.failed(number, &Failure { cause, ..Failure::default() });
-                    continue 'rounds;
-                }
-                accepted.push(number);
-                if !delivery.accepted(number) {
-                    break;
-                }
-            }
-            delivery.end_probing();
-        }
-        accepted
-    }
-
-    #[test]
-    fn an_update_is_dropped_only_if_a_later_one_is_accepted() {
-        let accepted = |rounds, cause| run(&mut Delivery::default(), rounds, cause, &[2, 3]);
-        assert_eq!([accepted(10, Cause::Body), accepted(100, Cause::Unclear)], [[1, 4, 5]; 2]);
-        assert_eq!([accepted(30, Cause::Unclear), accepted(100, Cause::Receiver)], [[1]; 2]);
-        let mut repaired = Delivery::default();
-        run(&mut repaired, 6, Cause::Body, &[1, 2, 3, 4, 5]);
-        assert_eq!(run(&mut repaired, 10, Cause::Body, &[1]), [5, 2, 3, 4]);
-        for rounds in 1..20 {
-            let mut delivery = Delivery::default();
-            run(&mut delivery, rounds, Cause::Body, &[1, 2, 3, 4, 5]);
-            let mut accepted = run(&mut delivery, 10, Cause::Body, &[]);
-            accepted.sort_unstable();
-            assert_eq!((accepted, delivery.after()), (vec![1, 2, 3, 4, 5], 5), "repaired after {rounds} rounds");
-        }
-    }
-
-    #[test]
-    fn an_error_is_stored_when_it_changes_and_once_a_minute() {
-        let mut delivery = Delivery::default();
-        assert!(delivery.is_news("", 0), "an earlier holder may have left an error");
-        delivery.reported("HTTP status 500", 1_000);
-        assert!(!delivery.is_news("HTTP status 500", 60_999) && delivery.is_news("HTTP status 500", 61_000));
-        assert!(delivery.is_news("HTTP status 502", 1_001) && delivery.is_news("", 1_001));
-        delivery.reported("", 2_000);
-        assert!(!delivery.is_news("", u64::MAX));
     }
 }

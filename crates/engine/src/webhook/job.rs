@@ -42,6 +42,8 @@ pub(super) struct Job {
     pub(super) probes: u32,
     /// A later event of a deferred job that is tried next, as a probe. The cache then has no other.
     pub(super) probe_seq: Option<u64>,
+    /// The receiver's health at the last failure.
+    pub(super) seen_health: Option<i64>,
 }
 
 fn weight(entry: &FeedEntry) -> usize {
@@ -176,7 +178,10 @@ impl Job {
             self.clear_cache();
         }
         let Some((_, first)) = self.cache.front() else {
-            return Next::Load(self.probe_seq.unwrap_or(self.note.from_seq), self.probe_seq.unwrap_or(self.note.to_seq));
+            return Next::Load(
+                self.probe_seq.unwrap_or(self.note.from_seq),
+                self.probe_seq.unwrap_or(self.note.to_seq),
+            );
         };
         let last_seq = self.note.markers.first().map_or(u64::MAX, |marker| marker.after_seq);
         let (mut entries, mut bytes) = (vec![first.clone()], first.encoded_len());
@@ -207,6 +212,7 @@ impl Job {
         let note = &mut self.note;
         (note.attempts, note.refusals, note.failing_since_ms, note.due_ms, note.not_before_ms) = (0, 0, 0, 0, 0);
         note.error.clear();
+        self.seen_health = None;
     }
 
     /// Takes the events that were given up, as a dead letter.

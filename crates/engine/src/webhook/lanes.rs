@@ -15,6 +15,7 @@ use stentor_proto::{
 };
 
 use super::{
+    Health,
     job::{Job, Next},
     notes,
 };
@@ -109,8 +110,7 @@ pub struct Lanes {
     cached_bytes: usize,
     last_serial: u64,
     max_batch: usize,
-    /// When the receiver last accepted a request.
-    accepted_ms: u64,
+    health: Health,
     /// When a retry was last brought forward.
     rechecked_ms: u64,
     /// A job that was failing has reached the receiver since.
@@ -121,6 +121,11 @@ impl Lanes {
     /// No work yet. The seed is for jitter.
     pub fn new(app: &str, seed: u64) -> Self {
         Self { app: app.into(), seed, ..Self::default() }
+    }
+
+    /// Shares the receiver's health with the webhook's other shards.
+    pub fn set_health(&mut self, health: Health) {
+        self.health = health;
     }
 
     /// Sets the most entries of an [`Action::Send`]. Up to 1, there are no batches.
@@ -207,14 +212,9 @@ impl Lanes {
         None
     }
 
-    /// The receiver has accepted a request at this time, possibly of another shard.
-    pub fn accepted_at(&mut self, time_ms: u64) {
-        self.accepted_ms = self.accepted_ms.max(time_ms);
-    }
-
     /// The receiver has accepted the entries.
     pub fn delivered(&mut self, now_ms: u64, id: &JobId, sent: &[FeedEntry]) {
-        self.accepted_at(now_ms);
+        self.record_health(id, Ok(()));
         if self.edit(id, |job| job.end_probe(true)) {
             self.overtake(&id.conversation);
             return self.release(now_ms, id);

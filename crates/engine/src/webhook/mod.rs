@@ -13,8 +13,9 @@ mod tests;
 
 use stentor_proto::text::utc_exact;
 
+pub(crate) use self::failure::REFUSED;
 pub use self::{
-    failure::{Cause, Failure},
+    failure::{Cause, Failure, Health},
     filter::{OFFLINE, ONLINE, TYPES, passes, strip_content, type_of, wants_type},
     lanes::{Action, Counts, JobId, Lanes, RetryRules},
 };

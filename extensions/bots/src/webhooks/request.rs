@@ -31,7 +31,6 @@ static UPDATE: LazyLock<Option<MessageDescriptor>> =
 pub(super) struct Metrics {
     requests: Family<[(&'static str, &'static str); 1], Counter>,
     failed_methods: Counter,
-    pub(super) dropped: Counter,
 }
 
 impl Metrics {
@@ -40,8 +39,6 @@ impl Metrics {
         registry.register("bot_webhook_requests", "Requests to bots' webhooks, by result", metrics.requests.clone());
         let help = "Methods in the responses of bots' webhooks that have failed";
         registry.register("bot_webhook_failed_methods", help, metrics.failed_methods.clone());
-        let help = "Updates that were dropped because a bot's webhook refused them and accepted a later one";
-        registry.register("bot_webhook_dropped", help, metrics.dropped.clone());
         metrics
     }
 }
@@ -57,13 +54,13 @@ pub(super) async fn send(
     if !target.telegram {
         let key = target.secret.strip_prefix("whsec_").and_then(|key| STANDARD.decode(key).ok());
         let key = key.ok_or_else(|| failure("the secret is not a `whsec_` key", 0))?;
-        let body = native_body(update).ok_or_else(|| failure("the update has no JSON form", 0))?;
+        let body = native_body(update).ok_or_else(|| unclear("the update has no JSON form"))?;
         let id = request_id(lease.cluster.instance(), bot.number, update.number);
         let headers = webhook::headers(&id, lease.cluster.host().wall_ms(), body.as_bytes(), &[key.as_slice()]);
         return post(lease, metrics, Request::post(&target.url, headers, body)).await.map(drop);
     }
     let parts = Box::pin(stentor_telegram::webhook_updates(&lease.handlers, &lease.app, stored, update)).await;
-    for part in parts.map_err(|refusal| failure(&refusal.reason, 0))? {
+    for part in parts.map_err(|refusal| unclear(&refusal.reason))? {
         let mut headers = vec![("content-type", "application/json".to_owned())];
         if !target.secret.is_empty() {
             headers.push(("x-telegram-bot-api-secret-token", target.secret.clone()));
@@ -103,9 +100,9 @@ async fn post(lease: &Lease, metrics: &Metrics, request: Request) -> Result<Resp
                 let failure = failure(&format!("HTTP status {}", response.status), wait_ms);
                 ("refused", Err(Failure { cause: Cause::of_status(response.status), ..failure }))
             }
-            Err(error @ OutboundError::Timeout) => ("timeout", Err(failure(&error.to_string(), 0))),
+            Err(error @ OutboundError::Timeout) => ("timeout", Err(unclear(&error.to_string()))),
             Err(error @ OutboundError::Denied) => ("denied", Err(failure(&error.to_string(), 0))),
-            Err(error) => ("unreachable", Err(failure(&error.to_string(), 0))),
+            Err(error) => ("unreachable", Err(unclear(&error.to_string()))),
         };
     metrics.requests.get_or_create(&[("result", result)]).inc();
     sent
@@ -113,6 +110,11 @@ async fn post(lease: &Lease, metrics: &Metrics, request: Request) -> Result<Resp
 
 fn failure(error: &str, retry_after_ms: u64) -> Failure {
     Failure { error: short_error(error), retry_after_ms, cause: Cause::Receiver }
+}
+
+/// A failure that the update may have caused.
+fn unclear(error: &str) -> Failure {
+    Failure { cause: Cause::Unclear, ..failure(error, 0) }
 }
 
 /// Its `data` is the update in the JSON of the API.

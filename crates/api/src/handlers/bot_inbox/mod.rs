@@ -22,7 +22,7 @@ use stentor_proto::{
     ids::{AppId, ConversationId, ShardId, UserId},
     internal::{
         BotCommandsRow, BotEvents, BotInboxPage, BotInboxRead, BotNames, BotNumberRead, BotNumberRow, BotRequest,
-        BotRowsRead, BotUpdateRow, change_bot_inbox::Step,
+        BotRowsRead, BotStay, BotUpdateRow, change_bot_inbox::Step,
     },
     reason::Reason,
     v1::{
@@ -84,7 +84,37 @@ impl Handlers {
         &self,
         app: &AppId,
         bot: &Bot,
-        mut after: u64,
+        after: u64,
+        limit: u32,
+        wait: Duration,
+    ) -> Result<Vec<BotUpdate>, Refusal> {
+        self.read_updates(app, bot, (after, false), limit, wait).await
+    }
+
+    /// Confirms the updates above `after`, up to `upto`. Unless `after` is 0, it needs apply level 6.
+    pub async fn confirm_updates(&self, app: &AppId, bot: &Bot, mut after: u64, upto: u64) -> Result<(), Refusal> {
+        let claims = claims_of(app, &bot.user)?;
+        if after == 0 {
+            return self.confirm(&claims, 0, upto).await;
+        }
+        while after < upto {
+            let reached =
+                self.change_inbox(&claims, 0, Step::ConfirmRange(BotStay { from: after + 1, to: upto })).await?;
+            if reached <= after {
+                break;
+            }
+            after = reached;
+        }
+        Ok(())
+    }
+
+    /// As [`Self::read_inbox`]. With `keeps_earlier`, the updates up to `after` stay, and an empty result means that no later
+    /// one is left.
+    pub async fn read_updates(
+        &self,
+        app: &AppId,
+        bot: &Bot,
+        (mut after, keeps_earlier): (u64, bool),
         limit: u32,
         wait: Duration,
     ) -> Result<Vec<BotUpdate>, Refusal> {
@@ -105,13 +135,17 @@ impl Handlers {
             let current = current.ok_or_else(|| scope::unknown(&bot.user))?;
             let done = if after <= last { after.max(confirmed) } else { confirmed };
             let filled = Box::pin(self.fill(&claims, (current, &*settings), rows));
-            let (mut updates, ()) = try_join(filled, Box::pin(self.confirm(&claims, confirmed, done))).await?;
+            let confirming = Box::pin(self.confirm(&claims, confirmed, if keeps_earlier { confirmed } else { done }));
+            let (mut updates, ()) = try_join(filled, confirming).await?;
             updates.truncate(limit as usize);
-            if !updates.is_empty() || skipped_pages >= SKIPPED_PAGES && Instant::now() >= deadline {
+            if !updates.is_empty() || !keeps_earlier && skipped_pages >= SKIPPED_PAGES && Instant::now() >= deadline {
                 return Ok(updates);
             }
             after = upto;
             if upto > done {
+                if keeps_earlier {
+                    Box::pin(self.confirm_updates(app, bot, done, upto)).await?;
+                }
                 skipped_pages += 1;
                 continue;
             }

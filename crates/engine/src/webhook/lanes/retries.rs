@@ -1,6 +1,6 @@
 //! What follows a failed request: a smaller batch, a retry, a deferral or a dead letter.
 //!
-//! A status alone does not tell a poison entry from a broken receiver. So a refused entry is *deferred* to a job of its own,
+//! Only an entry whose own failures have reached the score [`REFUSED`] can be overtaken. It is *deferred* to a job of its own,
 //! which keeps its place in the order. Right after each refusal of that job, the backlog's next entries are sent as *probes*.
 //! A refused probe joins the job. An accepted one *overtakes* it, and it is then retried beside the backlog. Without a
 //! backlog, one of the job's own later events is the probe.
@@ -9,7 +9,7 @@ use stentor_proto::{internal::WebhookBacklog, v1::FeedEntry};
 use twox_hash::XxHash3_64;
 
 use super::{DEFERRED_RANK, JobId, Lanes, RetryRules};
-use crate::webhook::{Cause, Failure, MAX_RETRY_AFTER_MS, job::Job, notes, short_error};
+use crate::webhook::{Cause, Failure, MAX_RETRY_AFTER_MS, REFUSED, job::Job, notes, short_error};
 
 /// At this many dead letters and replays, entries are retried instead of given up. A shard takes 10,000 notes.
 const MAX_DEAD_LETTERS: usize = 5_000;
@@ -21,15 +21,13 @@ const MAX_DEFERRED: usize = 32;
 const DEAD_LETTER_SEQS: u64 = 1_000;
 /// The first and the longest wait before a retry, in ms.
 const BACKOFF_MS: (u64, u64) = (1_000, 900_000);
-/// An entry counts as refused after this many failures in a row whose cause is unclear.
-const REFUSALS: u32 = 5;
 /// Probes after one refusal of the deferred job.
 const PROBES: u32 = 64;
 /// How often a failing receiver is tried in spite of the backoff, in ms. With the default timeout, a recovery shows within 30 s.
 const RECHECK_MS: u64 = 8_000;
 
 fn is_refused(job: &Job) -> bool {
-    job.note.refusals >= REFUSALS
+    job.note.refusals >= REFUSED
 }
 
 /// The earliest time to which a retry is brought forward.
@@ -47,10 +45,14 @@ impl Lanes {
         failure: &Failure,
         rules: RetryRules,
     ) -> bool {
+        self.record_health(id, Err(failure.cause));
         let (mut is_given_up, was_probe) = (false, self.edit(id, |job| job.end_probe(false)));
         match (sent, failure.cause) {
             ([], _) => {}
-            _ if was_probe => {}
+            _ if was_probe => self.change(id, |job| {
+                job.note.not_before_ms = now_ms + failure.retry_after_ms.min(MAX_RETRY_AFTER_MS);
+                job.note.due_ms = job.note.due_ms.max(job.note.not_before_ms);
+            }),
             ([first], _) | ([first, ..], Cause::Receiver) => {
                 let probes = self.back_off(now_ms, id, first, failure, rules);
                 is_given_up = self.settle(now_ms, id, first, probes, rules);
@@ -68,6 +70,12 @@ impl Lanes {
         }
         self.release(now_ms, id);
         is_given_up
+    }
+
+    pub(super) fn record_health(&self, id: &JobId, result: Result<(), Cause>) {
+        if id.is_backlog() && self.jobs.get(id).is_some_and(|job| job.note.attempts == 0) {
+            self.health.record(result);
+        }
     }
 
     /// Call it about once a second. While the receiver fails, it brings one retry forward every 8 s, as a health check. After a
@@ -127,28 +135,33 @@ impl Lanes {
         self.jobs_of(conversation, DEFERRED_RANK).find(|(id, job)| id.is_deferred() && !job.note.overtaken)
     }
 
-    /// Records the failure and the time of the retry. It ends the job's probes, and returns how many were left.
+    /// Records the failure and the time of the retry. Returns how many probes were left; a wait ends them.
     fn back_off(&mut self, now_ms: u64, id: &JobId, sent: &FeedEntry, failure: &Failure, rules: RetryRules) -> u32 {
         self.seed = XxHash3_64::oneshot(&self.seed.to_le_bytes());
-        let (jitter, accepted_ms) = (self.seed, self.accepted_ms);
+        let (jitter, health, blames_body) = (self.seed, self.health.clone(), failure.cause == Cause::Body);
+        let has_deferred = self.jobs_of(&id.conversation, DEFERRED_RANK).any(|(id, _)| id.is_deferred());
         let (probes, has_recovered) = self.change(id, |job| {
             let (note, probes) = (&mut job.note, std::mem::take(&mut job.probes));
-            let was_down = note.attempts > 0 && note.refusals < REFUSALS;
-            note.refusals = match failure.cause {
-                Cause::Receiver => 0,
-                // Without a success elsewhere, it is an outage.
-                Cause::NoResponse if accepted_ms <= note.failed_ms => note.refusals.min(REFUSALS - 1),
-                Cause::NoResponse | Cause::Unclear if probes == 0 => (note.refusals + 1).min(REFUSALS),
-                _ => REFUSALS,
-            };
+            let (was_down, before) = (note.attempts > 0 && note.refusals == 0, note.refusals);
+            let score = failure.cause.score(before, health.trend(&mut job.seen_health));
+            let stays_refused = blames_body || (before >= REFUSED && failure.cause == Cause::Unclear);
+            note.refusals = if stays_refused && id.is_deferred() { REFUSED } else { score };
             if note.attempts == 0 {
                 note.failing_since_ms = now_ms;
             }
             (note.attempts, note.failed_ms) = (note.attempts.saturating_add(1), now_ms);
             (note.error, note.oldest_ms) = (short_error(&failure.error), sent.time_ms);
             note.not_before_ms = now_ms + failure.retry_after_ms.min(MAX_RETRY_AFTER_MS);
-            note.due_ms = note.not_before_ms.max(now_ms + backoff_ms(note.attempts, rules.retry_for_ms, jitter));
-            (probes, was_down && failure.cause == Cause::Body)
+            let mut wait_ms = backoff_ms(note.attempts, rules.retry_for_ms, jitter);
+            if rules.may_defer && !note.overtaken && (before + 1..REFUSED).contains(&note.refusals) {
+                wait_ms = wait_ms.min(RECHECK_MS);
+                // Otherwise each entry of a flood would delay its conversation by seconds.
+                if blames_body && has_deferred {
+                    (wait_ms, job.probes) = (0, probes);
+                }
+            }
+            note.due_ms = note.not_before_ms.max(now_ms + wait_ms);
+            (probes, was_down && blames_body)
         });
         self.has_recovered |= has_recovered;
         probes

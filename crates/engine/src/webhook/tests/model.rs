@@ -123,8 +123,11 @@ impl World {
                 self.start(next);
             }
             Action::Send(id, entries) if dice < failures_of_ten => {
-                let causes = [Cause::Receiver, Cause::Body, Cause::Unclear, Cause::NoResponse];
-                let cause = causes[self.below(1 + self.seed as usize / 10 % 4)];
+                let causes = [Cause::Body, Cause::Unclear, Cause::Receiver];
+                let cause = match self.seed as usize / 10 % 4 {
+                    0 => Cause::Receiver,
+                    count => causes[self.below(count)],
+                };
                 let failure = Failure { cause, ..Failure::default() };
                 let is_given_up = self.lanes.failed(self.now_ms, &id, &entries, &failure, RULES);
                 let is_old = entries[0].time_ms + RULES.retry_for_ms <= self.now_ms;

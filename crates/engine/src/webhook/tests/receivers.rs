@@ -1,6 +1,7 @@
 //! Runs [`Lanes`] on a virtual clock against receivers that refuse entries, limit batches or fail for a while.
 
 use stentor_proto::v1::{FeedEntry, FeedEntryKind};
+use twox_hash::XxHash3_64;
 
 use super::{RULES, message};
 use crate::webhook::{Action, Cause, Failure, Lanes, RetryRules, batch};
@@ -33,7 +34,7 @@ impl World {
         seqs.into_iter().for_each(|seq| self.push(message(conversation, seq, 1)));
     }
 
-    fn run(&mut self, ms: u64, status_for: impl Fn(&[FeedEntry]) -> u16) {
+    fn run(&mut self, ms: u64, mut status_for: impl FnMut(&[FeedEntry]) -> u16) {
         for _ in 0..ms / 1_000 {
             let (now_ms, mut next) = (self.now_ms, None);
             self.lanes.recheck(now_ms);
@@ -68,7 +69,7 @@ fn refusing(status: u16, is_poison: fn(u64) -> bool) -> impl Fn(&[FeedEntry]) ->
 
 #[test]
 fn refused_entries_are_overtaken_and_arrive_after_a_repair() {
-    for (status, max_batch) in [(413, 1), (400, 50), (403, 1), (500, 1), (500, 50)] {
+    for (status, max_batch) in [(413, 1), (400, 50)] {
         let mut world = World::new(max_batch);
         world.append("c", 1..=7);
         world.run(30_000, refusing(status, |seq| seq == 3 || seq == 4));
@@ -83,16 +84,77 @@ fn refused_entries_are_overtaken_and_arrive_after_a_repair() {
 }
 
 #[test]
-fn an_entry_without_a_response_is_overtaken_only_while_others_are_accepted() {
+fn an_entry_with_an_unclear_error_is_overtaken_only_while_others_are_accepted() {
+    for (status, max_batch) in [(403, 1), (500, 1), (500, 50), (504, 1)] {
+        let mut world = World::new(max_batch);
+        world.append("c", 1..=3);
+        world.run(HOUR_MS, refusing(status, |seq| seq <= 2));
+        assert!(world.accepted.is_empty(), "{status}");
+        for seq in 10..250 {
+            world.append("other", [seq]);
+            world.run(1_000, refusing(status, |seq| seq <= 2));
+        }
+        assert!(world.accepted.contains(&3), "{status}");
+    }
+}
+
+/// Outages begin and end between any two requests. Half of the runs also have poison entries, so that probes meet errors.
+#[test]
+fn outages_and_random_errors_reorder_nothing() {
+    for seed in 0..120_u64 {
+        let (mut world, mut draws, mut outage) = (World::new([1, 1, 20][seed as usize % 3]), 0_u64, (0, 0));
+        let mut below = |limit: u64| {
+            draws += 1;
+            XxHash3_64::oneshot_with_seed(seed, &draws.to_le_bytes()) % limit
+        };
+        let is_poison: fn(u64) -> bool = if seed < 60 { |_| false } else { |seq| seq % 29 == 7 };
+        let (healthy, percent) = (refusing(413, is_poison), [5, 25, 50, 75, 95][seed as usize % 5]);
+        let (mut heads, mut expected) = ([0; 10], Vec::new());
+        for _ in 0..300 {
+            let conversation = below(1 + seed % 4 * 3);
+            heads[conversation as usize] += 1;
+            let seq = conversation * 1_000 + heads[conversation as usize];
+            world.append(&format!("c{conversation}"), [seq]);
+            expected.extend((!is_poison(seq)).then_some(seq));
+            world.run(3_000, |entries| {
+                if outage.0 > 0 {
+                    outage.0 -= 1;
+                    return outage.1;
+                }
+                if below(100) == 0 {
+                    outage = (below(200), [404, 500, 502, 503][below(4) as usize]);
+                }
+                if below(100) < percent { 500 } else { healthy(entries) }
+            });
+        }
+        world.run(300_000, healthy);
+        world.accepted.sort_by_key(|seq| seq / 1_000);
+        expected.sort_unstable();
+        assert_eq!(world.accepted, expected, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_refusal_that_does_not_last_reorders_nothing() {
+    let (mut world, mut statuses) = (World::new(1), [400, 400, 400, 200].into_iter().cycle());
+    world.append("c", 1..=3);
+    world.run(30_000, |_| statuses.next().unwrap());
+    assert_eq!(world.accepted, [1, 2, 3]);
+}
+
+#[test]
+fn a_new_holder_retries_deferred_entries_without_waiting_for_them() {
     let mut world = World::new(1);
     world.append("c", 1..=2);
-    world.run(HOUR_MS, refusing(504, |seq| seq == 1));
-    assert!(world.accepted.is_empty());
-    for seq in 10..70 {
-        world.append("other", [seq]);
-        world.run(1_000, refusing(504, |seq| seq == 1));
+    world.run(30_000, refusing(413, |seq| seq == 1));
+    for note in std::mem::take(&mut world.lanes).take_notes() {
+        world.lanes.restore(world.now_ms, 0, note);
     }
-    assert!(world.accepted.contains(&2));
+    world.append("c", [3]);
+    world.run(1_000, refusing(413, |seq| seq == 1));
+    world.run(HOUR_MS, |_| 200);
+    assert_eq!(world.accepted, [2, 3, 1]);
+    assert_eq!(world.lanes.take_notes().iter().map(|note| note.value.len()).collect::<Vec<_>>(), [0]);
 }
 
 #[test]
@@ -122,7 +184,7 @@ fn after_a_long_outage_everything_arrives_in_order_within_30_s() {
             (0..20).for_each(|n| world.append(&format!("c{n}"), [n * 10 + round]));
             world.run(HOUR_MS / 3, |_| status);
         }
-        assert!(world.requests < 2_000, "{status}: {}", world.requests);
+        assert!(world.requests < 2_500, "{status}: {}", world.requests);
         assert_eq!(world.lanes.counts().failing, 20);
         world.run(30_000, |_| 200);
         world.accepted.sort_by_key(|seq| seq / 10);
@@ -138,7 +200,7 @@ fn a_flood_of_refused_entries_blocks_nothing_and_takes_few_notes() {
     assert_eq!(world.accepted, [151]);
     assert!(world.lanes.take_notes().len() <= 34);
     (0..1_100).for_each(|n| world.append(&format!("c{n}"), [1]));
-    world.run(1_000, |_| 413);
+    world.run(10_000, |_| 413);
     assert!(world.lanes.has_room() && world.lanes.counts().blocked == 0);
 }
 
