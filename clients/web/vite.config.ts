@@ -127,7 +127,7 @@ const importBase: Plugin = {
   name: "import-base",
   transform(code, id) {
     if (id.endsWith("/src/encryption/runtime.ts")) return `export * from "../files/index.js";${code}`;
-    return /\/src\/(stores|files|rtc|bots)\/index\.ts$/.test(id) ? `export * from "../base.js";${code}` : undefined;
+    return /\/src\/(stores|files|rtc|bots)\/index\.ts$/.test(id) ? `import "../base.js";${code}` : undefined;
   },
 };
 
@@ -181,6 +181,8 @@ export default defineConfig({
         comments: false,
         chunkFileNames: "stentor-[name].js",
         postBanner: ({ name }) => (name === "livekit" ? CREDIT.livekit : CREDIT.sdk),
+        // In a source file, the bundler would expand this to a list of all names.
+        postFooter: ({ name, isEntry }) => (isEntry && name !== "stentor" ? 'export*from"./stentor.js";' : ""),
       },
     },
   },
