@@ -176,6 +176,19 @@ test("a bot that sends too fast is told when to retry", async () => {
   expect(Math.abs(parameters.retry_after - 3_600)).toBeLessThan(600);
 });
 
+test("a photo loses its location, and a document does not", async ({ cluster }) => {
+  const { bot, token, chat_id } = await pair("geo");
+  const file = new File([PIXEL, ' exif:GPSLatitude="12,34N"'], "pixel.gif");
+  const { photo } = await bot("sendPhoto", form({ chat_id, photo: file }));
+  const { document } = await bot("sendDocument", form({ chat_id, document: file }));
+  const download = async (file_id: string): Promise<string> => {
+    const { file_path } = await bot("getFile", { file_id });
+    return (await fetch(`${cluster.url()}/file/bot${encodeURIComponent(token)}/${file_path}`)).text();
+  };
+  expect((await download(photo.at(-1).file_id)).trimEnd()).toBe(PIXEL.toString());
+  expect(await download(document.file_id)).toBe(await file.text());
+});
+
 test("files come from a request, an address or an id, and an album is an update for each", async ({ cluster }) => {
   const { bot, token, chat_id, user, conversation, say } = await pair("dan");
   const content = Buffer.from(Array.from({ length: 700_000 }, (_, at) => at % 251));

@@ -101,6 +101,15 @@ fn attachments(setup: &Setup) {
         assert!(fs::read(to.join("chat-phone.png")).unwrap() == fs::read(&picture).unwrap());
     }
     assert_eq!(setup.says("file list tea --kind picture --user bob")[0]["name"], "chat-phone.png");
+    let ([original, sent], heic) = (crate::file_tools::pictures::located("HEIC"), desk.path().join("cat.heic"));
+    fs::write(&heic, &original).unwrap();
+    let thumbnail = format!("--thumbnail {}", picture.display());
+    for (flag, kind, expected) in [(thumbnail.as_str(), "picture", sent), ("--file-kind file", "file", original)] {
+        let (seq, to) = (setup.seq(&format!("send milk --file {} {flag}", heic.display())), desk.path().join(kind));
+        assert_eq!(setup.says(&format!("history milk --seqs {seq} --user bob"))[0]["files"][0]["kind"], kind);
+        setup.says(&format!("file get milk {seq} --user bob --output {}", to.display()));
+        assert_eq!(fs::read(to).unwrap(), expected, "{kind}");
+    }
 }
 
 /// Each check must find the text of a plain conversation.

@@ -11,7 +11,7 @@ use super::{Desk, download, files_of, run};
 use crate::support::Cluster;
 
 /// A file of the SDKs' shared cases, with and without its location.
-fn located(format: &str) -> [Vec<u8>; 2] {
+pub(crate) fn located(format: &str) -> [Vec<u8>; 2] {
     let cases: Vec<serde_json::Value> =
         serde_json::from_str(include_str!("../../../../clients/location-cases.json")).unwrap();
     let case = cases.iter().find(|case| case["name"].as_str().unwrap().starts_with(format)).unwrap();
