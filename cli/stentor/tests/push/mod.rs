@@ -65,9 +65,13 @@ impl Screen {
 
 type Shared = Arc<Mutex<Received>>;
 
-/// The token decides the response.
+/// The token decides the response. The text "slow" arrives late.
 async fn webhook(State(received): State<Shared>, headers: HeaderMap, body: String) -> (StatusCode, &'static str) {
     let data = serde_json::from_str::<Value>(&body).unwrap()["data"].take();
+    if data["notification"]["text"] == "slow" {
+        received.lock().unwrap().hanging += 1;
+        tokio::time::sleep(std::time::Duration::from_millis(3_200)).await;
+    }
     let (token, mut received) = (data["token"].as_str().unwrap().to_owned(), received.lock().unwrap());
     if let Some(status) = received.outage {
         return (status, "");

@@ -82,6 +82,11 @@ impl Recipients {
         Self([Recipient::ALL].into())
     }
 
+    /// Those who may have a wrong badge, whatever else they are owed.
+    pub fn badges(&self) -> Self {
+        Self(self.0.iter().copied().filter(|it| it.is_badge_only).collect())
+    }
+
     /// The part that concerns one user.
     pub fn of_user(&self, user: &str) -> Vec<Recipient> {
         let with =
@@ -191,6 +196,13 @@ impl Pending {
         }
         entry.lost.extend((!is_settled).then_some(recipient));
         entry.is_changed = true;
+    }
+
+    /// A job that is not from the feed runs for a recipient at once.
+    pub fn schedule(&mut self, job: &PushJob, hold: Option<u64>, recipient: Recipient) {
+        self.add(job, hold, recipient);
+        self.remove(job, recipient, false);
+        self.entries.entry(job::topic(job)).and_modify(|entry| entry.rerun_ms = Some(0));
     }
 
     /// The job runs again for a recipient when the app has credentials for this token.

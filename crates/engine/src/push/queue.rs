@@ -282,7 +282,7 @@ impl<T> Queue<T> {
             }
         };
         lane.failed_retries = lane.failed_retries.saturating_add(u32::from(ticket.attempts > 0));
-        if ticket.attempts > 0 && lane.failed_retries >= RETRIES_TO_PROBE {
+        if ticket.attempts > 0 && lane.failed_retries >= RETRIES_TO_PROBE && ticket.lane != RECOUNTS {
             lane.probe_ms = now_ms + retry_after_ms.clamp(PROBE_MS, MAX_PAUSE_MS);
         }
         if !is_newest {

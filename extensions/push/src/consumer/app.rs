@@ -16,7 +16,7 @@ use prometheus_client::{
 };
 use stentor_api::{Cluster, Handlers};
 use stentor_proto::{
-    ids::{AppId, UserId, id_hash},
+    ids::{AppId, ShardId, UserId, id_hash},
     internal::Integrations,
     reason::Reason,
     v1::{CountUnreadRequest, Refusal},
@@ -84,6 +84,8 @@ pub(super) struct App {
     pub(super) sender: Arc<crate::Sender>,
     pub(super) metrics: Metrics,
     pub(super) counts: Counts,
+    /// The shards in which a read of users has timed out.
+    pub(super) failing_until_ms: Mutex<BTreeMap<Option<ShardId>, u64>>,
     /// A cache by [`id_hash`], which is all that jobs have.
     pub(super) user_ids: Mutex<BTreeMap<u64, String>>,
 }

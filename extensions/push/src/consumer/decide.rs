@@ -30,7 +30,12 @@ use super::{
 
 /// How long the conversation's own shard is waited for, and a shard of some of its users.
 pub(super) const CONVERSATION_TIMEOUT: Duration = Duration::from_secs(60);
-const USERS_TIMEOUT: Duration = Duration::from_secs(15);
+const USERS_TIMEOUT: Duration = Duration::from_secs(3);
+/// A ring is not run again, so it waits longer.
+const CALL_USERS_TIMEOUT: Duration = Duration::from_secs(15);
+/// After a timeout, a shard gets less time for a while, so that its users do not hold up the jobs of others.
+const FAILING_TIMEOUT: Duration = Duration::from_millis(100);
+const FAILING_MS: u64 = 15_000;
 /// After this time, a notification goes without the sender's name.
 const NAMES_TIMEOUT: Duration = Duration::from_secs(2);
 /// Lookups that one batch has in flight.
@@ -122,26 +127,41 @@ impl App {
         users: Vec<String>,
         conversation: &str,
         senders: &[String],
+        is_call: bool,
     ) -> Option<Vec<(PushUser, bool)>> {
+        let Some(first) = users.first() else { return Some(Vec::new()) };
+        let shard = self.cluster.shard_of(&self.id, first).ok();
+        let is_failing = self.failing_until_ms.lock().get(&shard).is_some_and(|until_ms| self.now_ms() < *until_ms);
+        let limit = match (is_call, is_failing) {
+            (true, _) => CALL_USERS_TIMEOUT,
+            (false, true) => FAILING_TIMEOUT,
+            (false, false) => USERS_TIMEOUT,
+        };
         let request = PushUsersRequest {
             users,
             conversation_id: conversation.into(),
             senders: senders.to_vec(),
             without_tokens: false,
         };
-        let users = self.read(USERS_TIMEOUT, || self.handlers.push_users(&self.id, request.clone())).await?;
+        let Some(users) = self.read(limit, || self.handlers.push_users(&self.id, request.clone())).await else {
+            if !is_failing {
+                self.failing_until_ms.lock().insert(shard, self.now_ms() + FAILING_MS);
+            }
+            return None;
+        };
+        self.failing_until_ms.lock().remove(&shard);
         if users.is_empty() {
             return Some(Vec::new());
         }
         let ids: Vec<&str> = users.iter().map(|user| user.user.as_str()).collect();
-        let suspensions = self.read(USERS_TIMEOUT, || self.cluster.suspensions(&self.id, &ids)).await?;
+        let suspensions = self.read(limit.max(USERS_TIMEOUT), || self.cluster.suspensions(&self.id, &ids)).await?;
         Some(users.into_iter().zip(suspensions.iter().map(Option::is_some)).collect())
     }
 
     /// The verdicts for readers of one shard.
     pub(super) async fn notices(&self, subject: &Subject, readers: Vec<PushReader>, pass: Pass) -> Option<Vec<Notice>> {
         let ids = readers.iter().map(|reader| reader.user.clone()).collect();
-        let users = self.users(ids, &subject.query.conversation, &subject.senders).await?;
+        let users = self.users(ids, &subject.query.conversation, &subject.senders, subject.news.is_some()).await?;
         let decide = || self.of_users(subject, &readers, &users, pass);
         // Most reads cause no notice, and need no names.
         if !subject.names.initialized()

@@ -150,10 +150,7 @@ impl State {
     fn enqueue(&mut self, mut notice: Notice, due_ms: u64) {
         let (name, key) = (lane(&notice), key(&notice));
         if let Some(older) = self.queue.waiting_mut(&name, &key) {
-            older.settle();
-            if let Some(run) = older.run().filter(|_| notice.payload.call == 0) {
-                notice.replaced_seq = older.replaced_seq.min(run.job.after_seq);
-            }
+            notice.replace(older);
         }
         // A message overtakes the follow-ups that wait, which must then not replace it.
         for kind in FOLLOW_UPS.into_iter().filter(|_| !notice.is_follow_up()) {
@@ -206,7 +203,10 @@ impl State {
         };
         let jitter = self.app.cluster.host().random::<u64>();
         if let Some(mut replaced) = self.queue.finish(ticket, finish, now_ms, jitter) {
-            replaced.settle();
+            match self.queue.waiting_mut(&lane(&replaced), &key(&replaced)) {
+                Some(newer) => newer.replace(&mut replaced),
+                None => replaced.settle(),
+            }
         }
     }
 
@@ -324,7 +324,7 @@ async fn send(app: &App, notice: &mut Notice, is_retry: bool) -> Ended {
             notice.verdict = fresh.verdict;
             return Ended::Obsolete;
         }
-        (notice.to, notice.payload) = (fresh.to, fresh.payload);
+        (notice.to, notice.payload, notice.decided_ms) = (fresh.to, fresh.payload, fresh.decided_ms);
     }
     if notice.payload.call == 0 {
         notice.payload.badge = app.badge(&notice.payload.user).await.or(notice.payload.badge);
@@ -336,6 +336,9 @@ async fn send(app: &App, notice: &mut Notice, is_retry: bool) -> Ended {
     {
         // If this fails, the next notification finds the token dead again.
         let _ = timeout(REQUEST_TIMEOUT, app.handlers.remove_dead_push_token(&app.id, &user, notice.to.id)).await;
+    }
+    if outcome == Outcome::Sent && app.now_ms().saturating_sub(notice.decided_ms) > FRESH_MS {
+        let _ = timeout(REQUEST_TIMEOUT, Box::pin(app.repeat_follow_ups(notice))).await;
     }
     Ended::Called(outcome, began_ms)
 }

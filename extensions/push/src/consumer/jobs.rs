@@ -5,10 +5,15 @@ use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::{StreamExt, stream};
 use stentor_engine::push::{
-    SMALL_PARTICIPANTS, decide::Pass, job::is_follow_up, message::Message, providers::accepts_clear, rtc::News,
+    SMALL_PARTICIPANTS,
+    decide::{Pass, Verdict},
+    job::is_follow_up,
+    message::Message,
+    providers::accepts_clear,
+    rtc::News,
 };
 use stentor_proto::{
-    ids::{Slot, UserId},
+    ids::{Slot, UserId, id_hash},
     internal::{PushAudienceRequest, PushJob, PushJobKind, PushReader},
     push_queries::USERS,
     v1::Attendance,
@@ -17,7 +22,7 @@ use stentor_proto::{
 use super::{
     app::App,
     decide::{CONVERSATION_TIMEOUT, Subject},
-    notice::{Notice, Run, Sink},
+    notice::{Notice, Run, Sink, clear},
 };
 
 /// A large conversation is decided in chunks. Each waits this long for its attempts, so that decisions stay fresh.
@@ -89,6 +94,7 @@ impl App {
     }
 
     async fn notify_chunk(&self, users: &[String], pass: Pass, sink: Sink, is_paced: bool) {
+        Box::pin(self.send_owed_badges(users, &sink)).await;
         let Some(mut subject) = Box::pin(self.subject(&sink.run.job, sink.run.is_rerun, users.to_vec())).await else {
             return sink.run.postpone(users.iter().flat_map(|user| sink.run.recipients.of_user(user)));
         };
@@ -99,17 +105,55 @@ impl App {
         }
     }
 
+    /// A badge is owed even if the job's message is gone.
+    async fn send_owed_badges(&self, users: &[String], sink: &Sink) {
+        let owed = sink.run.recipients.badges();
+        let users: Vec<String> = users.iter().filter(|user| !owed.of_user(user).is_empty()).cloned().collect();
+        let Some(found) = self.users(users.clone(), "", &[], false).await else {
+            return sink.run.postpone(users.iter().flat_map(|user| owed.of_user(user)));
+        };
+        for (user, _) in found {
+            for to in user.registrations {
+                if owed.is_badge_only(&user.user, &to).is_some() {
+                    // The time 0 has it checked before it is sent.
+                    sink.enqueue(Notice::new(to, clear(self.id.as_str(), &user.user, "", 0, self.now_ms()), 0)).await;
+                }
+            }
+        }
+    }
+
+    /// A slow request can arrive after the follow-up that should replace it. If its message has changed, that is sent again.
+    pub(super) async fn repeat_follow_ups(&self, sent: &Notice) -> Option<()> {
+        let run = sent.run().filter(|run| matches!(run.job.kind(), PushJobKind::Messages | PushJobKind::Round))?;
+        let (shown, after_seq) = (&sent.payload, sent.payload.seq.checked_sub(1)?);
+        let kinds: &[PushJobKind] = match self.decide_again(sent).await? {
+            Some(fresh) if fresh.verdict == Verdict::Notify && fresh.payload.seq >= shown.seq => {
+                if fresh.payload.text == shown.text { &[] } else { &[PushJobKind::Edited] }
+            }
+            _ => &[PushJobKind::Deleted, PushJobKind::Listed],
+        };
+        let (user, time_ms) = (id_hash(self.id.as_str(), &shown.user), self.now_ms());
+        for &kind in kinds {
+            run.schedule(
+                &PushJob { kind: kind.into(), user, after_seq, upto_seq: shown.seq, time_ms, ..run.job.clone() },
+                sent,
+            );
+        }
+        Some(())
+    }
+
     /// Decides a notice again, since the message may have been read or deleted, or the device signed out.
     pub(super) async fn decide_again(&self, old: &Notice) -> Option<Option<Notice>> {
         let Some(run) = old.run() else { return Some(Box::pin(self.decide_ring_again(old)).await) };
         let user = vec![old.payload.user.clone()];
         if old.is_badge_only() {
-            let (found, is_suspended) = self.users(user, "", &[]).await?.pop().unwrap_or_default();
+            let (found, is_suspended) = self.users(user, "", &[], false).await?.pop().unwrap_or_default();
             let to = found.registrations.into_iter().find(|to| to.device == old.to.device);
             let to = to.filter(|to| !is_suspended && accepts_clear(&self.integrations(), to.token.as_ref()));
             return Some(to.map(|to| Notice::new(to, old.payload.clone(), self.now_ms())));
         }
-        let job = PushJob { after_seq: run.job.after_seq.min(old.replaced_seq), ..run.job.clone() };
+        let (after_seq, upto_seq) = (run.job.after_seq.min(old.replaced.0), run.job.upto_seq.max(old.replaced.1));
+        let job = PushJob { after_seq, upto_seq, ..run.job.clone() };
         let mut subject = Box::pin(self.subject(&job, run.is_rerun, user)).await?;
         let readers = std::mem::take(&mut subject.audience.readers);
         Some(self.notices(&subject, readers, Pass::All).await?.into_iter().find(|new| new.to.device == old.to.device))
@@ -153,7 +197,7 @@ impl App {
         let after_seq = match job.kind() {
             PushJobKind::Read | PushJobKind::Edited => job.after_seq,
             // Most senders have no token, or have moved their read cursor, which is a job of its own.
-            PushJobKind::Replied => match self.users(query.only.clone(), &job.conversation, &[]).await?.pop() {
+            PushJobKind::Replied => match self.users(query.only.clone(), &job.conversation, &[], false).await?.pop() {
                 Some((user, _)) if user.read < job.upto_seq.saturating_sub(1) => user.read,
                 _ => return Some(Subject::default()),
             },

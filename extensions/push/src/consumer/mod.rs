@@ -59,6 +59,7 @@ impl Push {
             sender: self.sender.clone(),
             metrics: self.metrics.clone(),
             counts: Counts::default(),
+            failing_until_ms: Mutex::default(),
             user_ids: Mutex::default(),
         };
         let dispatcher = Arc::new(Dispatcher::start(Arc::new(app)));

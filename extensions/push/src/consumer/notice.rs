@@ -42,6 +42,12 @@ impl Run {
         }
     }
 
+    /// Schedules another job for a notice's device.
+    pub(super) fn schedule(&self, job: &PushJob, notice: &Notice) {
+        let Some(pending) = self.pending.upgrade() else { return };
+        pending.lock().schedule(job, self.hold, Recipient::new(&notice.payload.user, &notice.to, false));
+    }
+
     fn receipt(self: &Arc<Self>, recipient: Recipient) -> Receipt {
         if let Some(pending) = self.pending.upgrade() {
             pending.lock().add(&self.job, self.hold, recipient);
@@ -72,8 +78,8 @@ pub(super) struct Notice {
     pub(super) decided_ms: u64,
     /// It is not sent, but compares the payload's badge, which the device has, with a recount.
     pub(super) is_recount: bool,
-    /// The lowest `after_seq` of the jobs whose notices it has replaced.
-    pub(super) replaced_seq: u64,
+    /// The range of seqs of the jobs whose notices it has replaced.
+    pub(super) replaced: (u64, u64),
     /// The result that was last reported.
     pub(super) recorded: &'static str,
     /// Dropped after the first attempt.
@@ -104,7 +110,7 @@ impl Notice {
             payload,
             decided_ms,
             is_recount: false,
-            replaced_seq: u64::MAX,
+            replaced: (u64::MAX, 0),
             recorded: "",
             unsent: None,
             receipt: None,
@@ -139,6 +145,19 @@ impl Notice {
         }
     }
 
+    /// Takes over what a notice with the same key was to show. That can be a later message, since mentions overtake rounds.
+    pub(super) fn replace(&mut self, other: &mut Self) {
+        other.settle();
+        let Some(run) = other.run().filter(|_| self.payload.call == 0 && !self.is_badge_only()) else { return };
+        self.replaced = (
+            self.replaced.0.min(other.replaced.0).min(run.job.after_seq),
+            self.replaced.1.max(other.replaced.1).max(run.job.upto_seq),
+        );
+        if other.payload.seq > self.payload.seq {
+            self.decided_ms = 0;
+        }
+    }
+
     /// A notice of the same run and device that has only the badge.
     pub(super) fn badge_only(&self, now_ms: u64) -> Self {
         let PushPayload { app, user, badge, .. } = &self.payload;
@@ -165,14 +184,14 @@ impl Sink {
         Self::new(self.run.clone(), self.queue.clone())
     }
 
-    /// Queues what the run owes the notice's device.
-    pub(super) async fn send(&self, mut notice: Notice) {
-        match self.run.recipients.is_badge_only(&notice.payload.user, &notice.to) {
-            Some(false) => {}
-            // The time 0 has it checked before it is sent.
-            Some(true) => notice = Notice { decided_ms: 0, ..notice.badge_only(notice.decided_ms) },
-            None => return,
+    /// Queues a notice if the run owes it to its device.
+    pub(super) async fn send(&self, notice: Notice) {
+        if self.run.recipients.is_badge_only(&notice.payload.user, &notice.to) == Some(false) {
+            self.enqueue(notice).await;
         }
+    }
+
+    pub(super) async fn enqueue(&self, mut notice: Notice) {
         if notice.verdict == Verdict::NotConfigured && notice.payload.ring_until_ms == 0 {
             self.run.park(&notice);
         }
