@@ -1,4 +1,4 @@
-// Word filters and the hook: set in the console, met in the chat.
+// Word filters and the hook: set in the console, met in the chat. Also the console's languages of search.
 
 import { createServer } from "node:http";
 import { expect } from "@playwright/test";
@@ -12,11 +12,18 @@ test("the sender sees a masked word, and the hook's reason for a refusal", async
   const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
   const outcome = page.getByRole("status", { name: "Outcome" });
   await page.goto(`${cluster.url()}/console/#token=${await cluster.run("token", "--admin", "--for=1h")}`);
+  await press("Languages of search");
+  await page.getByLabel("Language codes").fill("en, de");
+  await press("Save");
+  await expect(outcome).toContainText("The languages are saved.");
+  expect(await cluster.run("admin", "search", "status")).toContain("languages: de, en");
   await page.getByRole("link", { name: "Filters" }).click();
   await press("New filter");
   await page.getByLabel("Name").fill("rude");
   await page.getByLabel("Effect").selectOption("Mask the word");
   await page.getByLabel("Words, one per line").fill("darn\n\nheck*\ndarn");
+  await page.getByLabel("Exact:").check();
+  await page.getByLabel("Allow list").fill("heckle");
   await press("Save");
   await expect(page.getByRole("row", { name: /rude/ })).toContainText("Masks the word2");
 
@@ -43,9 +50,9 @@ test("the sender sees a masked word, and the hook's reason for a refusal", async
   await ann.room("tea").click();
   await ann.say("my card is 4111");
   await expect(ann.page.getByText("No card numbers.")).toBeVisible();
-  await ann.say("oh darn it");
-  await expect(ann.message("oh **** it")).toBeVisible();
+  await ann.say("oh darn it, dárn heckle");
+  await expect(ann.message("oh **** it, dárn heckle")).toBeVisible();
   await expect(ann.page.getByText("darn")).toHaveCount(0);
-  expect(await stored(cluster, "bob", "tea")).toEqual(["oh **** it"]);
+  expect(await stored(cluster, "bob", "tea")).toEqual(["oh **** it, dárn heckle"]);
   server.close();
 });
