@@ -786,6 +786,61 @@ func (SaslMechanism) EnumDescriptor() ([]byte, []int) {
 	return file_stentor_v1_api_proto_rawDescGZIP(), []int{13}
 }
 
+type KafkaCompression int32
+
+const (
+	KafkaCompression_KAFKA_COMPRESSION_UNSPECIFIED KafkaCompression = 0 // none
+	KafkaCompression_KAFKA_COMPRESSION_GZIP        KafkaCompression = 1
+	KafkaCompression_KAFKA_COMPRESSION_SNAPPY      KafkaCompression = 2
+	KafkaCompression_KAFKA_COMPRESSION_LZ4         KafkaCompression = 3
+	KafkaCompression_KAFKA_COMPRESSION_ZSTD        KafkaCompression = 4 // needs Kafka 2.1
+)
+
+// Enum value maps for KafkaCompression.
+var (
+	KafkaCompression_name = map[int32]string{
+		0: "KAFKA_COMPRESSION_UNSPECIFIED",
+		1: "KAFKA_COMPRESSION_GZIP",
+		2: "KAFKA_COMPRESSION_SNAPPY",
+		3: "KAFKA_COMPRESSION_LZ4",
+		4: "KAFKA_COMPRESSION_ZSTD",
+	}
+	KafkaCompression_value = map[string]int32{
+		"KAFKA_COMPRESSION_UNSPECIFIED": 0,
+		"KAFKA_COMPRESSION_GZIP":        1,
+		"KAFKA_COMPRESSION_SNAPPY":      2,
+		"KAFKA_COMPRESSION_LZ4":         3,
+		"KAFKA_COMPRESSION_ZSTD":        4,
+	}
+)
+
+func (x KafkaCompression) Enum() *KafkaCompression {
+	p := new(KafkaCompression)
+	*p = x
+	return p
+}
+
+func (x KafkaCompression) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (KafkaCompression) Descriptor() protoreflect.EnumDescriptor {
+	return file_stentor_v1_api_proto_enumTypes[14].Descriptor()
+}
+
+func (KafkaCompression) Type() protoreflect.EnumType {
+	return &file_stentor_v1_api_proto_enumTypes[14]
+}
+
+func (x KafkaCompression) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use KafkaCompression.Descriptor instead.
+func (KafkaCompression) EnumDescriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{14}
+}
+
 type PushProvider int32
 
 const (
@@ -825,11 +880,11 @@ func (x PushProvider) String() string {
 }
 
 func (PushProvider) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[14].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[15].Descriptor()
 }
 
 func (PushProvider) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[14]
+	return &file_stentor_v1_api_proto_enumTypes[15]
 }
 
 func (x PushProvider) Number() protoreflect.EnumNumber {
@@ -838,7 +893,7 @@ func (x PushProvider) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PushProvider.Descriptor instead.
 func (PushProvider) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{14}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{15}
 }
 
 type FilterAction int32
@@ -874,11 +929,11 @@ func (x FilterAction) String() string {
 }
 
 func (FilterAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[15].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[16].Descriptor()
 }
 
 func (FilterAction) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[15]
+	return &file_stentor_v1_api_proto_enumTypes[16]
 }
 
 func (x FilterAction) Number() protoreflect.EnumNumber {
@@ -887,7 +942,7 @@ func (x FilterAction) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FilterAction.Descriptor instead.
 func (FilterAction) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{15}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{16}
 }
 
 // What happens to a message when the hook gives no valid response in time.
@@ -924,11 +979,11 @@ func (x HookFailure) String() string {
 }
 
 func (HookFailure) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[16].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[17].Descriptor()
 }
 
 func (HookFailure) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[16]
+	return &file_stentor_v1_api_proto_enumTypes[17]
 }
 
 func (x HookFailure) Number() protoreflect.EnumNumber {
@@ -937,7 +992,7 @@ func (x HookFailure) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use HookFailure.Descriptor instead.
 func (HookFailure) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{16}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{17}
 }
 
 type ReportCategory int32
@@ -988,11 +1043,11 @@ func (x ReportCategory) String() string {
 }
 
 func (ReportCategory) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[17].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[18].Descriptor()
 }
 
 func (ReportCategory) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[17]
+	return &file_stentor_v1_api_proto_enumTypes[18]
 }
 
 func (x ReportCategory) Number() protoreflect.EnumNumber {
@@ -1001,7 +1056,7 @@ func (x ReportCategory) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ReportCategory.Descriptor instead.
 func (ReportCategory) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{17}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{18}
 }
 
 type ReportTarget int32
@@ -1040,11 +1095,11 @@ func (x ReportTarget) String() string {
 }
 
 func (ReportTarget) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[18].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[19].Descriptor()
 }
 
 func (ReportTarget) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[18]
+	return &file_stentor_v1_api_proto_enumTypes[19]
 }
 
 func (x ReportTarget) Number() protoreflect.EnumNumber {
@@ -1053,7 +1108,7 @@ func (x ReportTarget) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ReportTarget.Descriptor instead.
 func (ReportTarget) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{18}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{19}
 }
 
 // What has become of a reported message since the first complaint.
@@ -1093,11 +1148,11 @@ func (x ReportedState) String() string {
 }
 
 func (ReportedState) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[19].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[20].Descriptor()
 }
 
 func (ReportedState) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[19]
+	return &file_stentor_v1_api_proto_enumTypes[20]
 }
 
 func (x ReportedState) Number() protoreflect.EnumNumber {
@@ -1106,7 +1161,7 @@ func (x ReportedState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ReportedState.Descriptor instead.
 func (ReportedState) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{19}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{20}
 }
 
 type CallMode int32
@@ -1142,11 +1197,11 @@ func (x CallMode) String() string {
 }
 
 func (CallMode) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[20].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[21].Descriptor()
 }
 
 func (CallMode) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[20]
+	return &file_stentor_v1_api_proto_enumTypes[21]
 }
 
 func (x CallMode) Number() protoreflect.EnumNumber {
@@ -1155,7 +1210,7 @@ func (x CallMode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CallMode.Descriptor instead.
 func (CallMode) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{20}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{21}
 }
 
 type BotScope int32
@@ -1203,11 +1258,11 @@ func (x BotScope) String() string {
 }
 
 func (BotScope) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[21].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[22].Descriptor()
 }
 
 func (BotScope) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[21]
+	return &file_stentor_v1_api_proto_enumTypes[22]
 }
 
 func (x BotScope) Number() protoreflect.EnumNumber {
@@ -1216,7 +1271,7 @@ func (x BotScope) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BotScope.Descriptor instead.
 func (BotScope) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{21}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{22}
 }
 
 type BotUpdateKind int32
@@ -1273,11 +1328,11 @@ func (x BotUpdateKind) String() string {
 }
 
 func (BotUpdateKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_stentor_v1_api_proto_enumTypes[22].Descriptor()
+	return file_stentor_v1_api_proto_enumTypes[23].Descriptor()
 }
 
 func (BotUpdateKind) Type() protoreflect.EnumType {
-	return &file_stentor_v1_api_proto_enumTypes[22]
+	return &file_stentor_v1_api_proto_enumTypes[23]
 }
 
 func (x BotUpdateKind) Number() protoreflect.EnumNumber {
@@ -1286,7 +1341,7 @@ func (x BotUpdateKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BotUpdateKind.Descriptor instead.
 func (BotUpdateKind) EnumDescriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{22}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{23}
 }
 
 type SendAnswer struct {
@@ -8251,7 +8306,9 @@ type Policy struct {
 	MaxFileBytes   uint64            `protobuf:"varint,210,opt,name=max_file_bytes,json=maxFileBytes,proto3" json:"max_file_bytes,omitempty"` // lowers the gateways' limit; 0: that limit
 	// Media types that may be uploaded, as `image/png` or `image/*`; empty: all. Others are refused with FILE_TYPE_DENIED.
 	FileTypes []string `protobuf:"bytes,211,rep,name=file_types,json=fileTypes,proto3" json:"file_types,omitempty"`
-	Guests    bool     `protobuf:"varint,12,opt,name=guests,proto3" json:"guests,omitempty"` // guest tokens are accepted; they only read public conversations
+	// The total size of one user's files, unsent ones included; 0: unlimited. An upload beyond it is refused with STORAGE_QUOTA.
+	UserFileBytes uint64 `protobuf:"varint,212,opt,name=user_file_bytes,json=userFileBytes,proto3" json:"user_file_bytes,omitempty"`
+	Guests        bool   `protobuf:"varint,12,opt,name=guests,proto3" json:"guests,omitempty"` // guest tokens are accepted; they only read public conversations
 	// A device password lasts this many days, if that is longer than the token that has created it. At most 36,500.
 	DevicePasswordDays uint32 `protobuf:"varint,600,opt,name=device_password_days,json=devicePasswordDays,proto3" json:"device_password_days,omitempty"`
 	unknownFields      protoimpl.UnknownFields
@@ -8398,6 +8455,13 @@ func (x *Policy) GetFileTypes() []string {
 		return x.FileTypes
 	}
 	return nil
+}
+
+func (x *Policy) GetUserFileBytes() uint64 {
+	if x != nil {
+		return x.UserFileBytes
+	}
+	return 0
 }
 
 func (x *Policy) GetGuests() bool {
@@ -14498,6 +14562,8 @@ type WebhookSettings struct {
 	RetryForMs    *uint64                `protobuf:"varint,5,opt,name=retry_for_ms,json=retryForMs,proto3,oneof" json:"retry_for_ms,omitempty"`    // how long an entry is retried: 1 s to 7 days; 3 days by default
 	TimeoutMs     *uint32                `protobuf:"varint,6,opt,name=timeout_ms,json=timeoutMs,proto3,oneof" json:"timeout_ms,omitempty"`         // of one request: 100 ms to 30 s; 15 s by default
 	MaxInFlight   *uint32                `protobuf:"varint,7,opt,name=max_in_flight,json=maxInFlight,proto3,oneof" json:"max_in_flight,omitempty"` // concurrent requests per worker: 1 to 128; 16 by default
+	MaxBatch      *uint32                `protobuf:"varint,8,opt,name=max_batch,json=maxBatch,proto3,oneof" json:"max_batch,omitempty"`            // entries of one conversation per request: 1 to 500; 1 by default, which responses leave out
+	StrictOrder   *bool                  `protobuf:"varint,9,opt,name=strict_order,json=strictOrder,proto3,oneof" json:"strict_order,omitempty"`   // an entry that the receiver refuses holds up its conversation; false by default
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14579,6 +14645,20 @@ func (x *WebhookSettings) GetMaxInFlight() uint32 {
 		return *x.MaxInFlight
 	}
 	return 0
+}
+
+func (x *WebhookSettings) GetMaxBatch() uint32 {
+	if x != nil && x.MaxBatch != nil {
+		return *x.MaxBatch
+	}
+	return 0
+}
+
+func (x *WebhookSettings) GetStrictOrder() bool {
+	if x != nil && x.StrictOrder != nil {
+		return *x.StrictOrder
+	}
+	return false
 }
 
 type Webhook struct {
@@ -14678,6 +14758,7 @@ type DeliveryStatus struct {
 	LastErrorMs          uint64                 `protobuf:"varint,8,opt,name=last_error_ms,json=lastErrorMs,proto3" json:"last_error_ms,omitempty"`
 	ExpiredMs            uint64                 `protobuf:"varint,9,opt,name=expired_ms,json=expiredMs,proto3" json:"expired_ms,omitempty"`                          // when entries were last missed because the feed had expired (FEED_EXPIRED); 0: never
 	UnreachableShards    uint32                 `protobuf:"varint,10,opt,name=unreachable_shards,json=unreachableShards,proto3" json:"unreachable_shards,omitempty"` // the other fields lack these shards
+	Deferred             uint32                 `protobuf:"varint,11,opt,name=deferred,proto3" json:"deferred,omitempty"`                                            // entries, or runs of them, that a webhook has refused and that are retried separately
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
 }
@@ -14778,6 +14859,13 @@ func (x *DeliveryStatus) GetExpiredMs() uint64 {
 func (x *DeliveryStatus) GetUnreachableShards() uint32 {
 	if x != nil {
 		return x.UnreachableShards
+	}
+	return 0
+}
+
+func (x *DeliveryStatus) GetDeferred() uint32 {
+	if x != nil {
+		return x.Deferred
 	}
 	return 0
 }
@@ -15606,18 +15694,21 @@ func (x *ResolveDeadLettersResponse) GetResolved() uint32 {
 }
 
 type KafkaSink struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Brokers       []string               `protobuf:"bytes,1,rep,name=brokers,proto3" json:"brokers,omitempty"`                    // 1 to 16 bootstrap addresses as HOST:PORT
-	Topic         string                 `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`                        // it must exist
-	Filter        *DeliveryFilter        `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`                      // without `presence.*`
-	WithText      bool                   `protobuf:"varint,4,opt,name=with_text,json=withText,proto3" json:"with_text,omitempty"` // events have their content, which deletion and erasure cannot reach in Kafka
-	Tls           bool                   `protobuf:"varint,5,opt,name=tls,proto3" json:"tls,omitempty"`
-	Sasl          SaslMechanism          `protobuf:"varint,6,opt,name=sasl,proto3,enum=stentor.v1.SaslMechanism" json:"sasl,omitempty"`
-	Username      string                 `protobuf:"bytes,7,opt,name=username,proto3" json:"username,omitempty"`
-	Password      string                 `protobuf:"bytes,8,opt,name=password,proto3" json:"password,omitempty"`                                   // never returned
-	MaxBatchBytes uint32                 `protobuf:"varint,9,opt,name=max_batch_bytes,json=maxBatchBytes,proto3" json:"max_batch_bytes,omitempty"` // 4 KiB to 16 MiB; 0 means 900,000. A larger record is sent without its content
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Brokers           []string               `protobuf:"bytes,1,rep,name=brokers,proto3" json:"brokers,omitempty"`                    // 1 to 16 bootstrap addresses as HOST:PORT
+	Topic             string                 `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`                        // it must exist
+	Filter            *DeliveryFilter        `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`                      // without `presence.*`
+	WithText          bool                   `protobuf:"varint,4,opt,name=with_text,json=withText,proto3" json:"with_text,omitempty"` // events have their content, which deletion and erasure cannot reach in Kafka
+	Tls               bool                   `protobuf:"varint,5,opt,name=tls,proto3" json:"tls,omitempty"`
+	Sasl              SaslMechanism          `protobuf:"varint,6,opt,name=sasl,proto3,enum=stentor.v1.SaslMechanism" json:"sasl,omitempty"`
+	Username          string                 `protobuf:"bytes,7,opt,name=username,proto3" json:"username,omitempty"`
+	Password          string                 `protobuf:"bytes,8,opt,name=password,proto3" json:"password,omitempty"`                                             // never returned
+	MaxBatchBytes     uint32                 `protobuf:"varint,9,opt,name=max_batch_bytes,json=maxBatchBytes,proto3" json:"max_batch_bytes,omitempty"`           // 4 KiB to 16 MiB; 0 means 900,000. A larger record is sent without its content
+	Compression       KafkaCompression       `protobuf:"varint,10,opt,name=compression,proto3,enum=stentor.v1.KafkaCompression" json:"compression,omitempty"`    // this and the next two are refused with NOT_BUILT below apply level 6
+	ClientCertificate string                 `protobuf:"bytes,11,opt,name=client_certificate,json=clientCertificate,proto3" json:"client_certificate,omitempty"` // for mutual TLS: the chain as PEM, at most 16 KiB; it needs `tls`
+	ClientKey         string                 `protobuf:"bytes,12,opt,name=client_key,json=clientKey,proto3" json:"client_key,omitempty"`                         // its unencrypted private key as PEM, at most 16 KiB; never returned
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *KafkaSink) Reset() {
@@ -15711,6 +15802,27 @@ func (x *KafkaSink) GetMaxBatchBytes() uint32 {
 		return x.MaxBatchBytes
 	}
 	return 0
+}
+
+func (x *KafkaSink) GetCompression() KafkaCompression {
+	if x != nil {
+		return x.Compression
+	}
+	return KafkaCompression_KAFKA_COMPRESSION_UNSPECIFIED
+}
+
+func (x *KafkaSink) GetClientCertificate() string {
+	if x != nil {
+		return x.ClientCertificate
+	}
+	return ""
+}
+
+func (x *KafkaSink) GetClientKey() string {
+	if x != nil {
+		return x.ClientKey
+	}
+	return ""
 }
 
 type GetKafkaSinkRequest struct {
@@ -15905,6 +16017,10 @@ type PushToken struct {
 	Auth          string                 `protobuf:"bytes,4,opt,name=auth,proto3" json:"auth,omitempty"`
 	Sandbox       bool                   `protobuf:"varint,5,opt,name=sandbox,proto3" json:"sandbox,omitempty"`                     // APNs: the token of a development build
 	VoipToken     string                 `protobuf:"bytes,6,opt,name=voip_token,json=voipToken,proto3" json:"voip_token,omitempty"` // APNs: the device's PushKit token, which then gets the rings of calls
+	BundleId      string                 `protobuf:"bytes,7,opt,name=bundle_id,json=bundleId,proto3" json:"bundle_id,omitempty"`    // APNs: selects among the app's keys; empty: the default one
+	ProjectId     string                 `protobuf:"bytes,8,opt,name=project_id,json=projectId,proto3" json:"project_id,omitempty"` // FCM: selects among the app's Firebase projects; empty: the default one
+	DataOnly      bool                   `protobuf:"varint,9,opt,name=data_only,json=dataOnly,proto3" json:"data_only,omitempty"`   // FCM: the Android app shows notifications itself, and gets data-only messages. Custom: it gets `clear` too
+	Language      string                 `protobuf:"bytes,10,opt,name=language,proto3" json:"language,omitempty"`                   // a BCP 47 tag such as pt-BR; selects among the app's translations
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15977,6 +16093,34 @@ func (x *PushToken) GetSandbox() bool {
 func (x *PushToken) GetVoipToken() string {
 	if x != nil {
 		return x.VoipToken
+	}
+	return ""
+}
+
+func (x *PushToken) GetBundleId() string {
+	if x != nil {
+		return x.BundleId
+	}
+	return ""
+}
+
+func (x *PushToken) GetProjectId() string {
+	if x != nil {
+		return x.ProjectId
+	}
+	return ""
+}
+
+func (x *PushToken) GetDataOnly() bool {
+	if x != nil {
+		return x.DataOnly
+	}
+	return false
+}
+
+func (x *PushToken) GetLanguage() string {
+	if x != nil {
+		return x.Language
 	}
 	return ""
 }
@@ -16170,6 +16314,10 @@ type PushDevice struct {
 	TimeZone      string                 `protobuf:"bytes,3,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`
 	RegisteredMs  uint64                 `protobuf:"varint,4,opt,name=registered_ms,json=registeredMs,proto3" json:"registered_ms,omitempty"`
 	Preferences   *PushPreferences       `protobuf:"bytes,5,opt,name=preferences,proto3" json:"preferences,omitempty"`
+	BundleId      string                 `protobuf:"bytes,7,opt,name=bundle_id,json=bundleId,proto3" json:"bundle_id,omitempty"` // this and the following fields are those of its token
+	ProjectId     string                 `protobuf:"bytes,8,opt,name=project_id,json=projectId,proto3" json:"project_id,omitempty"`
+	DataOnly      bool                   `protobuf:"varint,9,opt,name=data_only,json=dataOnly,proto3" json:"data_only,omitempty"`
+	Language      string                 `protobuf:"bytes,10,opt,name=language,proto3" json:"language,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16237,6 +16385,34 @@ func (x *PushDevice) GetPreferences() *PushPreferences {
 		return x.Preferences
 	}
 	return nil
+}
+
+func (x *PushDevice) GetBundleId() string {
+	if x != nil {
+		return x.BundleId
+	}
+	return ""
+}
+
+func (x *PushDevice) GetProjectId() string {
+	if x != nil {
+		return x.ProjectId
+	}
+	return ""
+}
+
+func (x *PushDevice) GetDataOnly() bool {
+	if x != nil {
+		return x.DataOnly
+	}
+	return false
+}
+
+func (x *PushDevice) GetLanguage() string {
+	if x != nil {
+		return x.Language
+	}
+	return ""
 }
 
 type GetPushKeyRequest struct {
@@ -16774,6 +16950,7 @@ type PushAttempt struct {
 	Seq    uint64                 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"` // 0: a test
 	TimeMs uint64                 `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
 	// SENT, RETRYING, DEAD_TOKEN, REJECTED, BAD_CREDENTIALS or DROPPED; or the reason of the decision not to notify.
+	// QUEUED: it waits for a push service that is failing. UPDATED, CLEARED: a follow-up was sent.
 	Result        string `protobuf:"bytes,4,opt,name=result,proto3" json:"result,omitempty"`
 	Message       string `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"` // the push service's response
 	unknownFields protoimpl.UnknownFields
@@ -16956,9 +17133,11 @@ type PushPayload struct {
 	// For an app that has its own wording: text, hidden (no preview), picture, video, audio, voice, sticker, file, poll,
 	// location, contact, tasks, event, invoice, reminder or test.
 	// For calls: call (it rings), call_stopped (show nothing, and stop ringing) or call_missed.
+	// deleted: replaces the notification of a deleted message on a device that gets no clear.
+	// clear: show nothing, remove the notification with this `tag`, and set `badge`.
 	Kind          string  `protobuf:"bytes,9,opt,name=kind,proto3" json:"kind,omitempty"`
 	Text          string  `protobuf:"bytes,10,opt,name=text,proto3" json:"text,omitempty"`   // the preview, caption or poll question; at most 500 bytes
-	Title         string  `protobuf:"bytes,11,opt,name=title,proto3" json:"title,omitempty"` // this and `body` are ready to show, in English
+	Title         string  `protobuf:"bytes,11,opt,name=title,proto3" json:"title,omitempty"` // this and `body` are ready to show, in English or in the app's translation
 	Body          string  `protobuf:"bytes,12,opt,name=body,proto3" json:"body,omitempty"`
 	Mention       bool    `protobuf:"varint,13,opt,name=mention,proto3" json:"mention,omitempty"`                              // the message mentions the recipient, or replies to them
 	Badge         *uint32 `protobuf:"varint,14,opt,name=badge,proto3,oneof" json:"badge,omitempty"`                            // the recipient's unread conversations, if they were counted
@@ -16967,6 +17146,7 @@ type PushPayload struct {
 	Video         bool    `protobuf:"varint,17,opt,name=video,proto3" json:"video,omitempty"`                                  // the call began with video
 	RingUntilMs   uint64  `protobuf:"varint,18,opt,name=ring_until_ms,json=ringUntilMs,proto3" json:"ring_until_ms,omitempty"` // of call and call_stopped: when the ring ends by itself
 	StopReason    string  `protobuf:"bytes,19,opt,name=stop_reason,json=stopReason,proto3" json:"stop_reason,omitempty"`       // of call_stopped: answered or declined on another device, or ended
+	Update        bool    `protobuf:"varint,20,opt,name=update,proto3" json:"update,omitempty"`                                // it corrects the notification with this `tag`, and should make no sound
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17132,6 +17312,13 @@ func (x *PushPayload) GetStopReason() string {
 		return x.StopReason
 	}
 	return ""
+}
+
+func (x *PushPayload) GetUpdate() bool {
+	if x != nil {
+		return x.Update
+	}
+	return false
 }
 
 type GetPushDeliveryRequest struct {
@@ -17346,12 +17533,16 @@ func (*GetPushProvidersRequest) Descriptor() ([]byte, []int) {
 
 // A section that is not set stays as it is.
 type SetPushProvidersRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Vapid         *SetVapid              `protobuf:"bytes,1,opt,name=vapid,proto3" json:"vapid,omitempty"`
-	Apns          *SetApns               `protobuf:"bytes,2,opt,name=apns,proto3" json:"apns,omitempty"`
-	Fcm           *SetFcm                `protobuf:"bytes,3,opt,name=fcm,proto3" json:"fcm,omitempty"`
-	RemoveApns    bool                   `protobuf:"varint,4,opt,name=remove_apns,json=removeApns,proto3" json:"remove_apns,omitempty"`
-	RemoveFcm     bool                   `protobuf:"varint,5,opt,name=remove_fcm,json=removeFcm,proto3" json:"remove_fcm,omitempty"`
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Vapid           *SetVapid              `protobuf:"bytes,1,opt,name=vapid,proto3" json:"vapid,omitempty"`
+	Apns            *SetApns               `protobuf:"bytes,2,opt,name=apns,proto3" json:"apns,omitempty"`
+	Fcm             *SetFcm                `protobuf:"bytes,3,opt,name=fcm,proto3" json:"fcm,omitempty"`
+	RemoveApns      bool                   `protobuf:"varint,4,opt,name=remove_apns,json=removeApns,proto3" json:"remove_apns,omitempty"`                 // removes the keys of all bundle ids
+	RemoveFcm       bool                   `protobuf:"varint,5,opt,name=remove_fcm,json=removeFcm,proto3" json:"remove_fcm,omitempty"`                    // removes the service accounts of all projects
+	RemoveBundleId  string                 `protobuf:"bytes,6,opt,name=remove_bundle_id,json=removeBundleId,proto3" json:"remove_bundle_id,omitempty"`    // removes one APNs key
+	RemoveProjectId string                 `protobuf:"bytes,7,opt,name=remove_project_id,json=removeProjectId,proto3" json:"remove_project_id,omitempty"` // removes one service account
+	// By language tag, or `default`. Each entry replaces the texts of its language, and an empty one removes them.
+	Translations  map[string]*PushTexts `protobuf:"bytes,8,rep,name=translations,proto3" json:"translations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17421,6 +17612,72 @@ func (x *SetPushProvidersRequest) GetRemoveFcm() bool {
 	return false
 }
 
+func (x *SetPushProvidersRequest) GetRemoveBundleId() string {
+	if x != nil {
+		return x.RemoveBundleId
+	}
+	return ""
+}
+
+func (x *SetPushProvidersRequest) GetRemoveProjectId() string {
+	if x != nil {
+		return x.RemoveProjectId
+	}
+	return ""
+}
+
+func (x *SetPushProvidersRequest) GetTranslations() map[string]*PushTexts {
+	if x != nil {
+		return x.Translations
+	}
+	return nil
+}
+
+// The wording of notifications in one language (docs/features/push.md, "Translations").
+type PushTexts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Texts         map[string]string      `protobuf:"bytes,1,rep,name=texts,proto3" json:"texts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by key, such as picture or call_missed; each has at most 200 bytes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PushTexts) Reset() {
+	*x = PushTexts{}
+	mi := &file_stentor_v1_api_proto_msgTypes[263]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PushTexts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PushTexts) ProtoMessage() {}
+
+func (x *PushTexts) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[263]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PushTexts.ProtoReflect.Descriptor instead.
+func (*PushTexts) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{263}
+}
+
+func (x *PushTexts) GetTexts() map[string]string {
+	if x != nil {
+		return x.Texts
+	}
+	return nil
+}
+
 // The identity of the app at Web Push services. An app without a key gets a new one.
 type SetVapid struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -17433,7 +17690,7 @@ type SetVapid struct {
 
 func (x *SetVapid) Reset() {
 	*x = SetVapid{}
-	mi := &file_stentor_v1_api_proto_msgTypes[263]
+	mi := &file_stentor_v1_api_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17445,7 +17702,7 @@ func (x *SetVapid) String() string {
 func (*SetVapid) ProtoMessage() {}
 
 func (x *SetVapid) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[263]
+	mi := &file_stentor_v1_api_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17458,7 +17715,7 @@ func (x *SetVapid) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVapid.ProtoReflect.Descriptor instead.
 func (*SetVapid) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{263}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *SetVapid) GetSubject() string {
@@ -17490,13 +17747,14 @@ type SetApns struct {
 	Topic         string                 `protobuf:"bytes,4,opt,name=topic,proto3" json:"topic,omitempty"`                             // the app's bundle id
 	Sandbox       bool                   `protobuf:"varint,5,opt,name=sandbox,proto3" json:"sandbox,omitempty"`                        // all tokens are from development builds; otherwise each token says so itself
 	Url           string                 `protobuf:"bytes,6,opt,name=url,proto3" json:"url,omitempty"`                                 // replaces Apple's addresses, for a relay or a mock
+	Add           bool                   `protobuf:"varint,7,opt,name=add,proto3" json:"add,omitempty"`                                // a new bundle id is added, instead of replacing the default one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetApns) Reset() {
 	*x = SetApns{}
-	mi := &file_stentor_v1_api_proto_msgTypes[264]
+	mi := &file_stentor_v1_api_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17508,7 +17766,7 @@ func (x *SetApns) String() string {
 func (*SetApns) ProtoMessage() {}
 
 func (x *SetApns) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[264]
+	mi := &file_stentor_v1_api_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17521,7 +17779,7 @@ func (x *SetApns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetApns.ProtoReflect.Descriptor instead.
 func (*SetApns) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{264}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *SetApns) GetTeamId() string {
@@ -17566,18 +17824,27 @@ func (x *SetApns) GetUrl() string {
 	return ""
 }
 
+func (x *SetApns) GetAdd() bool {
+	if x != nil {
+		return x.Add
+	}
+	return false
+}
+
 type SetFcm struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	ServiceAccount string                 `protobuf:"bytes,1,opt,name=service_account,json=serviceAccount,proto3" json:"service_account,omitempty"` // the content of the service account's JSON key file
 	ProjectId      string                 `protobuf:"bytes,2,opt,name=project_id,json=projectId,proto3" json:"project_id,omitempty"`                // empty: the project of the service account
 	Url            string                 `protobuf:"bytes,3,opt,name=url,proto3" json:"url,omitempty"`                                             // replaces https://fcm.googleapis.com, for a relay or a mock
+	Add            bool                   `protobuf:"varint,4,opt,name=add,proto3" json:"add,omitempty"`                                            // a new project is added, instead of replacing the default one
+	DataOnly       *bool                  `protobuf:"varint,5,opt,name=data_only,json=dataOnly,proto3,oneof" json:"data_only,omitempty"`            // all tokens of the project count as `data_only`; unset: unchanged, at first false
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SetFcm) Reset() {
 	*x = SetFcm{}
-	mi := &file_stentor_v1_api_proto_msgTypes[265]
+	mi := &file_stentor_v1_api_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17589,7 +17856,7 @@ func (x *SetFcm) String() string {
 func (*SetFcm) ProtoMessage() {}
 
 func (x *SetFcm) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[265]
+	mi := &file_stentor_v1_api_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17602,7 +17869,7 @@ func (x *SetFcm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFcm.ProtoReflect.Descriptor instead.
 func (*SetFcm) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{265}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *SetFcm) GetServiceAccount() string {
@@ -17626,19 +17893,36 @@ func (x *SetFcm) GetUrl() string {
 	return ""
 }
 
+func (x *SetFcm) GetAdd() bool {
+	if x != nil {
+		return x.Add
+	}
+	return false
+}
+
+func (x *SetFcm) GetDataOnly() bool {
+	if x != nil && x.DataOnly != nil {
+		return *x.DataOnly
+	}
+	return false
+}
+
 // An app's credentials without their private keys. A provider without credentials is not set.
 type PushProviders struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	WebPush       *WebPushProvider       `protobuf:"bytes,1,opt,name=web_push,json=webPush,proto3" json:"web_push,omitempty"`
-	Apns          *ApnsProvider          `protobuf:"bytes,2,opt,name=apns,proto3" json:"apns,omitempty"`
-	Fcm           *FcmProvider           `protobuf:"bytes,3,opt,name=fcm,proto3" json:"fcm,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	WebPush        *WebPushProvider       `protobuf:"bytes,1,opt,name=web_push,json=webPush,proto3" json:"web_push,omitempty"`
+	Apns           *ApnsProvider          `protobuf:"bytes,2,opt,name=apns,proto3" json:"apns,omitempty"` // the default, for tokens without `bundle_id`
+	Fcm            *FcmProvider           `protobuf:"bytes,3,opt,name=fcm,proto3" json:"fcm,omitempty"`   // the default, for tokens without `project_id`
+	AdditionalApns []*ApnsProvider        `protobuf:"bytes,4,rep,name=additional_apns,json=additionalApns,proto3" json:"additional_apns,omitempty"`
+	AdditionalFcm  []*FcmProvider         `protobuf:"bytes,5,rep,name=additional_fcm,json=additionalFcm,proto3" json:"additional_fcm,omitempty"`
+	Translations   map[string]*PushTexts  `protobuf:"bytes,6,rep,name=translations,proto3" json:"translations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by language tag, in lower case
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *PushProviders) Reset() {
 	*x = PushProviders{}
-	mi := &file_stentor_v1_api_proto_msgTypes[266]
+	mi := &file_stentor_v1_api_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17650,7 +17934,7 @@ func (x *PushProviders) String() string {
 func (*PushProviders) ProtoMessage() {}
 
 func (x *PushProviders) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[266]
+	mi := &file_stentor_v1_api_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17663,7 +17947,7 @@ func (x *PushProviders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushProviders.ProtoReflect.Descriptor instead.
 func (*PushProviders) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{266}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *PushProviders) GetWebPush() *WebPushProvider {
@@ -17687,6 +17971,27 @@ func (x *PushProviders) GetFcm() *FcmProvider {
 	return nil
 }
 
+func (x *PushProviders) GetAdditionalApns() []*ApnsProvider {
+	if x != nil {
+		return x.AdditionalApns
+	}
+	return nil
+}
+
+func (x *PushProviders) GetAdditionalFcm() []*FcmProvider {
+	if x != nil {
+		return x.AdditionalFcm
+	}
+	return nil
+}
+
+func (x *PushProviders) GetTranslations() map[string]*PushTexts {
+	if x != nil {
+		return x.Translations
+	}
+	return nil
+}
+
 type WebPushProvider struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	PublicKey     string                 `protobuf:"bytes,1,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"` // in base64url
@@ -17697,7 +18002,7 @@ type WebPushProvider struct {
 
 func (x *WebPushProvider) Reset() {
 	*x = WebPushProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[267]
+	mi := &file_stentor_v1_api_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17709,7 +18014,7 @@ func (x *WebPushProvider) String() string {
 func (*WebPushProvider) ProtoMessage() {}
 
 func (x *WebPushProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[267]
+	mi := &file_stentor_v1_api_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17722,7 +18027,7 @@ func (x *WebPushProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebPushProvider.ProtoReflect.Descriptor instead.
 func (*WebPushProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{267}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *WebPushProvider) GetPublicKey() string {
@@ -17752,7 +18057,7 @@ type ApnsProvider struct {
 
 func (x *ApnsProvider) Reset() {
 	*x = ApnsProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[268]
+	mi := &file_stentor_v1_api_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17764,7 +18069,7 @@ func (x *ApnsProvider) String() string {
 func (*ApnsProvider) ProtoMessage() {}
 
 func (x *ApnsProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[268]
+	mi := &file_stentor_v1_api_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17777,7 +18082,7 @@ func (x *ApnsProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApnsProvider.ProtoReflect.Descriptor instead.
 func (*ApnsProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{268}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *ApnsProvider) GetTeamId() string {
@@ -17822,13 +18127,14 @@ type FcmProvider struct {
 	KeyId         string                 `protobuf:"bytes,3,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
 	TokenUrl      string                 `protobuf:"bytes,4,opt,name=token_url,json=tokenUrl,proto3" json:"token_url,omitempty"`
 	Url           string                 `protobuf:"bytes,5,opt,name=url,proto3" json:"url,omitempty"` // empty: Google's
+	DataOnly      bool                   `protobuf:"varint,6,opt,name=data_only,json=dataOnly,proto3" json:"data_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FcmProvider) Reset() {
 	*x = FcmProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[269]
+	mi := &file_stentor_v1_api_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17840,7 +18146,7 @@ func (x *FcmProvider) String() string {
 func (*FcmProvider) ProtoMessage() {}
 
 func (x *FcmProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[269]
+	mi := &file_stentor_v1_api_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17853,7 +18159,7 @@ func (x *FcmProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FcmProvider.ProtoReflect.Descriptor instead.
 func (*FcmProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{269}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *FcmProvider) GetProjectId() string {
@@ -17891,6 +18197,13 @@ func (x *FcmProvider) GetUrl() string {
 	return ""
 }
 
+func (x *FcmProvider) GetDataOnly() bool {
+	if x != nil {
+		return x.DataOnly
+	}
+	return false
+}
+
 type SearchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Query string                 `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"` // any text: words, "phrases" and prefixes*; it can be empty if a filter is set
@@ -17910,7 +18223,7 @@ type SearchRequest struct {
 
 func (x *SearchRequest) Reset() {
 	*x = SearchRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[270]
+	mi := &file_stentor_v1_api_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17922,7 +18235,7 @@ func (x *SearchRequest) String() string {
 func (*SearchRequest) ProtoMessage() {}
 
 func (x *SearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[270]
+	mi := &file_stentor_v1_api_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17935,7 +18248,7 @@ func (x *SearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchRequest.ProtoReflect.Descriptor instead.
 func (*SearchRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{270}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *SearchRequest) GetQuery() string {
@@ -18013,14 +18326,14 @@ type SearchResponse struct {
 	Hits          []*SearchHit           `protobuf:"bytes,1,rep,name=hits,proto3" json:"hits,omitempty"`
 	Next          string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`          // empty on the last page; an earlier page can be short or empty
 	Building      bool                   `protobuf:"varint,3,opt,name=building,proto3" json:"building,omitempty"` // the index is being built from history, so older messages can be missing
-	Partial       bool                   `protobuf:"varint,670,opt,name=partial,proto3" json:"partial,omitempty"` // a shard was unavailable, so what is missing may still exist
+	Partial       bool                   `protobuf:"varint,670,opt,name=partial,proto3" json:"partial,omitempty"` // a shard was unavailable or a conversation is damaged, so what is missing may still exist
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SearchResponse) Reset() {
 	*x = SearchResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[271]
+	mi := &file_stentor_v1_api_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18032,7 +18345,7 @@ func (x *SearchResponse) String() string {
 func (*SearchResponse) ProtoMessage() {}
 
 func (x *SearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[271]
+	mi := &file_stentor_v1_api_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18045,7 +18358,7 @@ func (x *SearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResponse.ProtoReflect.Descriptor instead.
 func (*SearchResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{271}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *SearchResponse) GetHits() []*SearchHit {
@@ -18089,7 +18402,7 @@ type SearchHit struct {
 
 func (x *SearchHit) Reset() {
 	*x = SearchHit{}
-	mi := &file_stentor_v1_api_proto_msgTypes[272]
+	mi := &file_stentor_v1_api_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18101,7 +18414,7 @@ func (x *SearchHit) String() string {
 func (*SearchHit) ProtoMessage() {}
 
 func (x *SearchHit) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[272]
+	mi := &file_stentor_v1_api_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18114,7 +18427,7 @@ func (x *SearchHit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchHit.ProtoReflect.Descriptor instead.
 func (*SearchHit) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{272}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *SearchHit) GetConversation() string {
@@ -18163,7 +18476,7 @@ type Highlight struct {
 
 func (x *Highlight) Reset() {
 	*x = Highlight{}
-	mi := &file_stentor_v1_api_proto_msgTypes[273]
+	mi := &file_stentor_v1_api_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18175,7 +18488,7 @@ func (x *Highlight) String() string {
 func (*Highlight) ProtoMessage() {}
 
 func (x *Highlight) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[273]
+	mi := &file_stentor_v1_api_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18188,7 +18501,7 @@ func (x *Highlight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Highlight.ProtoReflect.Descriptor instead.
 func (*Highlight) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{273}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *Highlight) GetStart() uint32 {
@@ -18213,7 +18526,7 @@ type GetSearchStatusRequest struct {
 
 func (x *GetSearchStatusRequest) Reset() {
 	*x = GetSearchStatusRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[274]
+	mi := &file_stentor_v1_api_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18225,7 +18538,7 @@ func (x *GetSearchStatusRequest) String() string {
 func (*GetSearchStatusRequest) ProtoMessage() {}
 
 func (x *GetSearchStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[274]
+	mi := &file_stentor_v1_api_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18238,10 +18551,10 @@ func (x *GetSearchStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSearchStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetSearchStatusRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{274}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{275}
 }
 
-// While apps are isolated, an app's admin gets only `state`.
+// While apps are isolated, an app's admin gets only `state` and `languages`.
 type SearchStatus struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
 	State             string                 `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`   // "ready", "building", "off" by the app's choice, "unavailable", or "none" without an index
@@ -18252,14 +18565,15 @@ type SearchStatus struct {
 	Documents         uint64                 `protobuf:"varint,6,opt,name=documents,proto3" json:"documents,omitempty"`                        // this and the next two count all apps
 	Bytes             uint64                 `protobuf:"varint,7,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	UnpurgedDocuments uint64                 `protobuf:"varint,8,opt,name=unpurged_documents,json=unpurgedDocuments,proto3" json:"unpurged_documents,omitempty"` // deleted or replaced ones whose words are still on disk
-	Problem           string                 `protobuf:"bytes,9,opt,name=problem,proto3" json:"problem,omitempty"`                                               // with "unavailable"
+	Problem           string                 `protobuf:"bytes,9,opt,name=problem,proto3" json:"problem,omitempty"`                                               // why it is "unavailable", or which conversations have damaged events
+	Languages         []string               `protobuf:"bytes,10,rep,name=languages,proto3" json:"languages,omitempty"`                                          // those whose inflected forms are found
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
 
 func (x *SearchStatus) Reset() {
 	*x = SearchStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[275]
+	mi := &file_stentor_v1_api_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18271,7 +18585,7 @@ func (x *SearchStatus) String() string {
 func (*SearchStatus) ProtoMessage() {}
 
 func (x *SearchStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[275]
+	mi := &file_stentor_v1_api_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18284,7 +18598,7 @@ func (x *SearchStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchStatus.ProtoReflect.Descriptor instead.
 func (*SearchStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{275}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *SearchStatus) GetState() string {
@@ -18350,19 +18664,27 @@ func (x *SearchStatus) GetProblem() string {
 	return ""
 }
 
+func (x *SearchStatus) GetLanguages() []string {
+	if x != nil {
+		return x.Languages
+	}
+	return nil
+}
+
 // Refused with MALFORMED unless a field is set, and with SEARCH_OFF for a rebuild while search is off.
 type ChangeSearchRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Enabled       *bool                  `protobuf:"varint,1,opt,name=enabled,proto3,oneof" json:"enabled,omitempty"`            // false removes the app's messages from the index; true indexes its history again
 	Rebuild       bool                   `protobuf:"varint,2,opt,name=rebuild,proto3" json:"rebuild,omitempty"`                  // removes the app's messages from the index, and indexes its history again
 	ClientId      string                 `protobuf:"bytes,3,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"` // a repeat of the latest rebuild starts no further one
+	Languages     *SearchLanguages       `protobuf:"bytes,4,opt,name=languages,proto3" json:"languages,omitempty"`               // replaces the app's languages; a change rebuilds its part of the index
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ChangeSearchRequest) Reset() {
 	*x = ChangeSearchRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[276]
+	mi := &file_stentor_v1_api_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18374,7 +18696,7 @@ func (x *ChangeSearchRequest) String() string {
 func (*ChangeSearchRequest) ProtoMessage() {}
 
 func (x *ChangeSearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[276]
+	mi := &file_stentor_v1_api_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18387,7 +18709,7 @@ func (x *ChangeSearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSearchRequest.ProtoReflect.Descriptor instead.
 func (*ChangeSearchRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{276}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *ChangeSearchRequest) GetEnabled() bool {
@@ -18411,6 +18733,58 @@ func (x *ChangeSearchRequest) GetClientId() string {
 	return ""
 }
 
+func (x *ChangeSearchRequest) GetLanguages() *SearchLanguages {
+	if x != nil {
+		return x.Languages
+	}
+	return nil
+}
+
+// The languages for stemming.
+type SearchLanguages struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Codes         []string               `protobuf:"bytes,1,rep,name=codes,proto3" json:"codes,omitempty"` // at most 8 of ISO 639-1, such as "en"; none: no stemming
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SearchLanguages) Reset() {
+	*x = SearchLanguages{}
+	mi := &file_stentor_v1_api_proto_msgTypes[278]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SearchLanguages) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SearchLanguages) ProtoMessage() {}
+
+func (x *SearchLanguages) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[278]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SearchLanguages.ProtoReflect.Descriptor instead.
+func (*SearchLanguages) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{278}
+}
+
+func (x *SearchLanguages) GetCodes() []string {
+	if x != nil {
+		return x.Codes
+	}
+	return nil
+}
+
 type ChangeSearchResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -18419,7 +18793,7 @@ type ChangeSearchResponse struct {
 
 func (x *ChangeSearchResponse) Reset() {
 	*x = ChangeSearchResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[277]
+	mi := &file_stentor_v1_api_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18431,7 +18805,7 @@ func (x *ChangeSearchResponse) String() string {
 func (*ChangeSearchResponse) ProtoMessage() {}
 
 func (x *ChangeSearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[277]
+	mi := &file_stentor_v1_api_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18444,7 +18818,7 @@ func (x *ChangeSearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSearchResponse.ProtoReflect.Descriptor instead.
 func (*ChangeSearchResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{277}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{279}
 }
 
 type GetContentChecksRequest struct {
@@ -18455,7 +18829,7 @@ type GetContentChecksRequest struct {
 
 func (x *GetContentChecksRequest) Reset() {
 	*x = GetContentChecksRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[278]
+	mi := &file_stentor_v1_api_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18467,7 +18841,7 @@ func (x *GetContentChecksRequest) String() string {
 func (*GetContentChecksRequest) ProtoMessage() {}
 
 func (x *GetContentChecksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[278]
+	mi := &file_stentor_v1_api_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18480,7 +18854,7 @@ func (x *GetContentChecksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContentChecksRequest.ProtoReflect.Descriptor instead.
 func (*GetContentChecksRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{278}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{280}
 }
 
 // What users' messages must pass. Admin tokens are exempt.
@@ -18494,7 +18868,7 @@ type ContentChecks struct {
 
 func (x *ContentChecks) Reset() {
 	*x = ContentChecks{}
-	mi := &file_stentor_v1_api_proto_msgTypes[279]
+	mi := &file_stentor_v1_api_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18506,7 +18880,7 @@ func (x *ContentChecks) String() string {
 func (*ContentChecks) ProtoMessage() {}
 
 func (x *ContentChecks) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[279]
+	mi := &file_stentor_v1_api_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18519,7 +18893,7 @@ func (x *ContentChecks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentChecks.ProtoReflect.Descriptor instead.
 func (*ContentChecks) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{279}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{281}
 }
 
 func (x *ContentChecks) GetFilters() []*WordFilter {
@@ -18542,13 +18916,15 @@ type WordFilter struct {
 	Action FilterAction           `protobuf:"varint,2,opt,name=action,proto3,enum=stentor.v1.FilterAction" json:"action,omitempty"`
 	// Words or phrases of at most 128 bytes. A `*` at the start or end also matches within longer words.
 	Words         []string `protobuf:"bytes,3,rep,name=words,proto3" json:"words,omitempty"`
+	Exact         bool     `protobuf:"varint,4,opt,name=exact,proto3" json:"exact,omitempty"`    // ignores only case and invisible characters; `darn` then matches neither "dárn" nor "darn1"
+	Allowed       []string `protobuf:"bytes,5,rep,name=allowed,proto3" json:"allowed,omitempty"` // the allow list, written as `words`: this filter ignores matches within these
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WordFilter) Reset() {
 	*x = WordFilter{}
-	mi := &file_stentor_v1_api_proto_msgTypes[280]
+	mi := &file_stentor_v1_api_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18560,7 +18936,7 @@ func (x *WordFilter) String() string {
 func (*WordFilter) ProtoMessage() {}
 
 func (x *WordFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[280]
+	mi := &file_stentor_v1_api_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18573,7 +18949,7 @@ func (x *WordFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WordFilter.ProtoReflect.Descriptor instead.
 func (*WordFilter) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{280}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{282}
 }
 
 func (x *WordFilter) GetName() string {
@@ -18597,6 +18973,20 @@ func (x *WordFilter) GetWords() []string {
 	return nil
 }
 
+func (x *WordFilter) GetExact() bool {
+	if x != nil {
+		return x.Exact
+	}
+	return false
+}
+
+func (x *WordFilter) GetAllowed() []string {
+	if x != nil {
+		return x.Allowed
+	}
+	return nil
+}
+
 // Refused with MALFORMED, also beyond 32 filters or 64 KiB in all.
 type PutWordFilterRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -18607,7 +18997,7 @@ type PutWordFilterRequest struct {
 
 func (x *PutWordFilterRequest) Reset() {
 	*x = PutWordFilterRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[281]
+	mi := &file_stentor_v1_api_proto_msgTypes[283]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18619,7 +19009,7 @@ func (x *PutWordFilterRequest) String() string {
 func (*PutWordFilterRequest) ProtoMessage() {}
 
 func (x *PutWordFilterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[281]
+	mi := &file_stentor_v1_api_proto_msgTypes[283]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18632,7 +19022,7 @@ func (x *PutWordFilterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWordFilterRequest.ProtoReflect.Descriptor instead.
 func (*PutWordFilterRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{281}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{283}
 }
 
 func (x *PutWordFilterRequest) GetFilter() *WordFilter {
@@ -18653,7 +19043,7 @@ type SendHook struct {
 
 func (x *SendHook) Reset() {
 	*x = SendHook{}
-	mi := &file_stentor_v1_api_proto_msgTypes[282]
+	mi := &file_stentor_v1_api_proto_msgTypes[284]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18665,7 +19055,7 @@ func (x *SendHook) String() string {
 func (*SendHook) ProtoMessage() {}
 
 func (x *SendHook) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[282]
+	mi := &file_stentor_v1_api_proto_msgTypes[284]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18678,7 +19068,7 @@ func (x *SendHook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendHook.ProtoReflect.Descriptor instead.
 func (*SendHook) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{282}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{284}
 }
 
 func (x *SendHook) GetUrl() string {
@@ -18714,7 +19104,7 @@ type SetSendHookRequest struct {
 
 func (x *SetSendHookRequest) Reset() {
 	*x = SetSendHookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[283]
+	mi := &file_stentor_v1_api_proto_msgTypes[285]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18726,7 +19116,7 @@ func (x *SetSendHookRequest) String() string {
 func (*SetSendHookRequest) ProtoMessage() {}
 
 func (x *SetSendHookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[283]
+	mi := &file_stentor_v1_api_proto_msgTypes[285]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18739,7 +19129,7 @@ func (x *SetSendHookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSendHookRequest.ProtoReflect.Descriptor instead.
 func (*SetSendHookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{283}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{285}
 }
 
 func (x *SetSendHookRequest) GetHook() *SendHook {
@@ -18772,7 +19162,7 @@ type SetSendHookResponse struct {
 
 func (x *SetSendHookResponse) Reset() {
 	*x = SetSendHookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[284]
+	mi := &file_stentor_v1_api_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18784,7 +19174,7 @@ func (x *SetSendHookResponse) String() string {
 func (*SetSendHookResponse) ProtoMessage() {}
 
 func (x *SetSendHookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[284]
+	mi := &file_stentor_v1_api_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18797,7 +19187,7 @@ func (x *SetSendHookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSendHookResponse.ProtoReflect.Descriptor instead.
 func (*SetSendHookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{284}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{286}
 }
 
 func (x *SetSendHookResponse) GetSecret() string {
@@ -18823,7 +19213,7 @@ type ReportRequest struct {
 
 func (x *ReportRequest) Reset() {
 	*x = ReportRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[285]
+	mi := &file_stentor_v1_api_proto_msgTypes[287]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18835,7 +19225,7 @@ func (x *ReportRequest) String() string {
 func (*ReportRequest) ProtoMessage() {}
 
 func (x *ReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[285]
+	mi := &file_stentor_v1_api_proto_msgTypes[287]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18848,7 +19238,7 @@ func (x *ReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
 func (*ReportRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{285}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{287}
 }
 
 func (x *ReportRequest) GetConversation() string {
@@ -18901,7 +19291,7 @@ type ReportResponse struct {
 
 func (x *ReportResponse) Reset() {
 	*x = ReportResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[286]
+	mi := &file_stentor_v1_api_proto_msgTypes[288]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18913,7 +19303,7 @@ func (x *ReportResponse) String() string {
 func (*ReportResponse) ProtoMessage() {}
 
 func (x *ReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[286]
+	mi := &file_stentor_v1_api_proto_msgTypes[288]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18926,7 +19316,7 @@ func (x *ReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportResponse.ProtoReflect.Descriptor instead.
 func (*ReportResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{286}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{288}
 }
 
 // One call of Moderation/Report.
@@ -18943,7 +19333,7 @@ type Complaint struct {
 
 func (x *Complaint) Reset() {
 	*x = Complaint{}
-	mi := &file_stentor_v1_api_proto_msgTypes[287]
+	mi := &file_stentor_v1_api_proto_msgTypes[289]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18955,7 +19345,7 @@ func (x *Complaint) String() string {
 func (*Complaint) ProtoMessage() {}
 
 func (x *Complaint) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[287]
+	mi := &file_stentor_v1_api_proto_msgTypes[289]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18968,7 +19358,7 @@ func (x *Complaint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Complaint.ProtoReflect.Descriptor instead.
 func (*Complaint) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{287}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{289}
 }
 
 func (x *Complaint) GetReporter() string {
@@ -19021,7 +19411,7 @@ type Resolution struct {
 
 func (x *Resolution) Reset() {
 	*x = Resolution{}
-	mi := &file_stentor_v1_api_proto_msgTypes[288]
+	mi := &file_stentor_v1_api_proto_msgTypes[290]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19033,7 +19423,7 @@ func (x *Resolution) String() string {
 func (*Resolution) ProtoMessage() {}
 
 func (x *Resolution) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[288]
+	mi := &file_stentor_v1_api_proto_msgTypes[290]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19046,7 +19436,7 @@ func (x *Resolution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resolution.ProtoReflect.Descriptor instead.
 func (*Resolution) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{288}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{290}
 }
 
 func (x *Resolution) GetRemoveMessage() bool {
@@ -19110,7 +19500,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_stentor_v1_api_proto_msgTypes[289]
+	mi := &file_stentor_v1_api_proto_msgTypes[291]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19122,7 +19512,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[289]
+	mi := &file_stentor_v1_api_proto_msgTypes[291]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19135,7 +19525,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{289}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{291}
 }
 
 func (x *Report) GetId() uint64 {
@@ -19224,7 +19614,7 @@ type ListReportsRequest struct {
 
 func (x *ListReportsRequest) Reset() {
 	*x = ListReportsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[290]
+	mi := &file_stentor_v1_api_proto_msgTypes[292]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19236,7 +19626,7 @@ func (x *ListReportsRequest) String() string {
 func (*ListReportsRequest) ProtoMessage() {}
 
 func (x *ListReportsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[290]
+	mi := &file_stentor_v1_api_proto_msgTypes[292]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19249,7 +19639,7 @@ func (x *ListReportsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReportsRequest.ProtoReflect.Descriptor instead.
 func (*ListReportsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{290}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{292}
 }
 
 func (x *ListReportsRequest) GetResolved() bool {
@@ -19312,7 +19702,7 @@ type ListReportsResponse struct {
 
 func (x *ListReportsResponse) Reset() {
 	*x = ListReportsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[291]
+	mi := &file_stentor_v1_api_proto_msgTypes[293]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19324,7 +19714,7 @@ func (x *ListReportsResponse) String() string {
 func (*ListReportsResponse) ProtoMessage() {}
 
 func (x *ListReportsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[291]
+	mi := &file_stentor_v1_api_proto_msgTypes[293]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19337,7 +19727,7 @@ func (x *ListReportsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReportsResponse.ProtoReflect.Descriptor instead.
 func (*ListReportsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{291}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{293}
 }
 
 func (x *ListReportsResponse) GetReports() []*Report {
@@ -19369,7 +19759,7 @@ type CountReportsRequest struct {
 
 func (x *CountReportsRequest) Reset() {
 	*x = CountReportsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[292]
+	mi := &file_stentor_v1_api_proto_msgTypes[294]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19381,7 +19771,7 @@ func (x *CountReportsRequest) String() string {
 func (*CountReportsRequest) ProtoMessage() {}
 
 func (x *CountReportsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[292]
+	mi := &file_stentor_v1_api_proto_msgTypes[294]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19394,7 +19784,7 @@ func (x *CountReportsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountReportsRequest.ProtoReflect.Descriptor instead.
 func (*CountReportsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{292}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{294}
 }
 
 type CountReportsResponse struct {
@@ -19406,7 +19796,7 @@ type CountReportsResponse struct {
 
 func (x *CountReportsResponse) Reset() {
 	*x = CountReportsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[293]
+	mi := &file_stentor_v1_api_proto_msgTypes[295]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19418,7 +19808,7 @@ func (x *CountReportsResponse) String() string {
 func (*CountReportsResponse) ProtoMessage() {}
 
 func (x *CountReportsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[293]
+	mi := &file_stentor_v1_api_proto_msgTypes[295]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19431,7 +19821,7 @@ func (x *CountReportsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountReportsResponse.ProtoReflect.Descriptor instead.
 func (*CountReportsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{293}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{295}
 }
 
 func (x *CountReportsResponse) GetOpen() uint32 {
@@ -19451,7 +19841,7 @@ type GetReportRequest struct {
 
 func (x *GetReportRequest) Reset() {
 	*x = GetReportRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[294]
+	mi := &file_stentor_v1_api_proto_msgTypes[296]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19463,7 +19853,7 @@ func (x *GetReportRequest) String() string {
 func (*GetReportRequest) ProtoMessage() {}
 
 func (x *GetReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[294]
+	mi := &file_stentor_v1_api_proto_msgTypes[296]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19476,7 +19866,7 @@ func (x *GetReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReportRequest.ProtoReflect.Descriptor instead.
 func (*GetReportRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{294}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{296}
 }
 
 func (x *GetReportRequest) GetId() uint64 {
@@ -19499,7 +19889,7 @@ type GetReportResponse struct {
 
 func (x *GetReportResponse) Reset() {
 	*x = GetReportResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[295]
+	mi := &file_stentor_v1_api_proto_msgTypes[297]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19511,7 +19901,7 @@ func (x *GetReportResponse) String() string {
 func (*GetReportResponse) ProtoMessage() {}
 
 func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[295]
+	mi := &file_stentor_v1_api_proto_msgTypes[297]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19524,7 +19914,7 @@ func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReportResponse.ProtoReflect.Descriptor instead.
 func (*GetReportResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{295}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{297}
 }
 
 func (x *GetReportResponse) GetReport() *Report {
@@ -19563,7 +19953,7 @@ type ResolveReportRequest struct {
 
 func (x *ResolveReportRequest) Reset() {
 	*x = ResolveReportRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[296]
+	mi := &file_stentor_v1_api_proto_msgTypes[298]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19575,7 +19965,7 @@ func (x *ResolveReportRequest) String() string {
 func (*ResolveReportRequest) ProtoMessage() {}
 
 func (x *ResolveReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[296]
+	mi := &file_stentor_v1_api_proto_msgTypes[298]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19588,7 +19978,7 @@ func (x *ResolveReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveReportRequest.ProtoReflect.Descriptor instead.
 func (*ResolveReportRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{296}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{298}
 }
 
 func (x *ResolveReportRequest) GetId() uint64 {
@@ -19655,7 +20045,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_stentor_v1_api_proto_msgTypes[297]
+	mi := &file_stentor_v1_api_proto_msgTypes[299]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19667,7 +20057,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[297]
+	mi := &file_stentor_v1_api_proto_msgTypes[299]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19680,7 +20070,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{297}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{299}
 }
 
 func (x *AuditRecord) GetId() uint64 {
@@ -19792,7 +20182,7 @@ type ListAuditRecordsRequest struct {
 
 func (x *ListAuditRecordsRequest) Reset() {
 	*x = ListAuditRecordsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[298]
+	mi := &file_stentor_v1_api_proto_msgTypes[300]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19804,7 +20194,7 @@ func (x *ListAuditRecordsRequest) String() string {
 func (*ListAuditRecordsRequest) ProtoMessage() {}
 
 func (x *ListAuditRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[298]
+	mi := &file_stentor_v1_api_proto_msgTypes[300]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19817,7 +20207,7 @@ func (x *ListAuditRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditRecordsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{298}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{300}
 }
 
 func (x *ListAuditRecordsRequest) GetCluster() bool {
@@ -19894,7 +20284,7 @@ type ListAuditRecordsResponse struct {
 
 func (x *ListAuditRecordsResponse) Reset() {
 	*x = ListAuditRecordsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[299]
+	mi := &file_stentor_v1_api_proto_msgTypes[301]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19906,7 +20296,7 @@ func (x *ListAuditRecordsResponse) String() string {
 func (*ListAuditRecordsResponse) ProtoMessage() {}
 
 func (x *ListAuditRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[299]
+	mi := &file_stentor_v1_api_proto_msgTypes[301]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19919,7 +20309,7 @@ func (x *ListAuditRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditRecordsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{299}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{301}
 }
 
 func (x *ListAuditRecordsResponse) GetRecords() []*AuditRecord {
@@ -19953,7 +20343,7 @@ type SetAuditRetentionRequest struct {
 
 func (x *SetAuditRetentionRequest) Reset() {
 	*x = SetAuditRetentionRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[300]
+	mi := &file_stentor_v1_api_proto_msgTypes[302]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19965,7 +20355,7 @@ func (x *SetAuditRetentionRequest) String() string {
 func (*SetAuditRetentionRequest) ProtoMessage() {}
 
 func (x *SetAuditRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[300]
+	mi := &file_stentor_v1_api_proto_msgTypes[302]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19978,7 +20368,7 @@ func (x *SetAuditRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuditRetentionRequest.ProtoReflect.Descriptor instead.
 func (*SetAuditRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{300}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{302}
 }
 
 func (x *SetAuditRetentionRequest) GetRetentionMs() uint64 {
@@ -19996,7 +20386,7 @@ type SetAuditRetentionResponse struct {
 
 func (x *SetAuditRetentionResponse) Reset() {
 	*x = SetAuditRetentionResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[301]
+	mi := &file_stentor_v1_api_proto_msgTypes[303]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20008,7 +20398,7 @@ func (x *SetAuditRetentionResponse) String() string {
 func (*SetAuditRetentionResponse) ProtoMessage() {}
 
 func (x *SetAuditRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[301]
+	mi := &file_stentor_v1_api_proto_msgTypes[303]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20021,7 +20411,7 @@ func (x *SetAuditRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuditRetentionResponse.ProtoReflect.Descriptor instead.
 func (*SetAuditRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{301}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{303}
 }
 
 // A running call.
@@ -20044,7 +20434,7 @@ type CallState struct {
 
 func (x *CallState) Reset() {
 	*x = CallState{}
-	mi := &file_stentor_v1_api_proto_msgTypes[302]
+	mi := &file_stentor_v1_api_proto_msgTypes[304]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20056,7 +20446,7 @@ func (x *CallState) String() string {
 func (*CallState) ProtoMessage() {}
 
 func (x *CallState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[302]
+	mi := &file_stentor_v1_api_proto_msgTypes[304]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20069,7 +20459,7 @@ func (x *CallState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallState.ProtoReflect.Descriptor instead.
 func (*CallState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{302}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{304}
 }
 
 func (x *CallState) GetCall() uint64 {
@@ -20160,7 +20550,7 @@ type CallDevice struct {
 
 func (x *CallDevice) Reset() {
 	*x = CallDevice{}
-	mi := &file_stentor_v1_api_proto_msgTypes[303]
+	mi := &file_stentor_v1_api_proto_msgTypes[305]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20172,7 +20562,7 @@ func (x *CallDevice) String() string {
 func (*CallDevice) ProtoMessage() {}
 
 func (x *CallDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[303]
+	mi := &file_stentor_v1_api_proto_msgTypes[305]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20185,7 +20575,7 @@ func (x *CallDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallDevice.ProtoReflect.Descriptor instead.
 func (*CallDevice) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{303}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{305}
 }
 
 func (x *CallDevice) GetUser() string {
@@ -20227,7 +20617,7 @@ type StartCallRequest struct {
 
 func (x *StartCallRequest) Reset() {
 	*x = StartCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[304]
+	mi := &file_stentor_v1_api_proto_msgTypes[306]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20239,7 +20629,7 @@ func (x *StartCallRequest) String() string {
 func (*StartCallRequest) ProtoMessage() {}
 
 func (x *StartCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[304]
+	mi := &file_stentor_v1_api_proto_msgTypes[306]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20252,7 +20642,7 @@ func (x *StartCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartCallRequest.ProtoReflect.Descriptor instead.
 func (*StartCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{304}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{306}
 }
 
 func (x *StartCallRequest) GetConversation() string {
@@ -20325,7 +20715,7 @@ type JoinCallRequest struct {
 
 func (x *JoinCallRequest) Reset() {
 	*x = JoinCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[305]
+	mi := &file_stentor_v1_api_proto_msgTypes[307]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20337,7 +20727,7 @@ func (x *JoinCallRequest) String() string {
 func (*JoinCallRequest) ProtoMessage() {}
 
 func (x *JoinCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[305]
+	mi := &file_stentor_v1_api_proto_msgTypes[307]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20350,7 +20740,7 @@ func (x *JoinCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinCallRequest.ProtoReflect.Descriptor instead.
 func (*JoinCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{305}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{307}
 }
 
 func (x *JoinCallRequest) GetConversation() string {
@@ -20395,7 +20785,7 @@ type JoinCallResponse struct {
 
 func (x *JoinCallResponse) Reset() {
 	*x = JoinCallResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[306]
+	mi := &file_stentor_v1_api_proto_msgTypes[308]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20407,7 +20797,7 @@ func (x *JoinCallResponse) String() string {
 func (*JoinCallResponse) ProtoMessage() {}
 
 func (x *JoinCallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[306]
+	mi := &file_stentor_v1_api_proto_msgTypes[308]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20420,7 +20810,7 @@ func (x *JoinCallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinCallResponse.ProtoReflect.Descriptor instead.
 func (*JoinCallResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{306}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{308}
 }
 
 func (x *JoinCallResponse) GetCall() *CallState {
@@ -20477,7 +20867,7 @@ type IceServer struct {
 
 func (x *IceServer) Reset() {
 	*x = IceServer{}
-	mi := &file_stentor_v1_api_proto_msgTypes[307]
+	mi := &file_stentor_v1_api_proto_msgTypes[309]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20489,7 +20879,7 @@ func (x *IceServer) String() string {
 func (*IceServer) ProtoMessage() {}
 
 func (x *IceServer) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[307]
+	mi := &file_stentor_v1_api_proto_msgTypes[309]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20502,7 +20892,7 @@ func (x *IceServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IceServer.ProtoReflect.Descriptor instead.
 func (*IceServer) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{307}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{309}
 }
 
 func (x *IceServer) GetUrls() []string {
@@ -20536,7 +20926,7 @@ type LiveKitAccess struct {
 
 func (x *LiveKitAccess) Reset() {
 	*x = LiveKitAccess{}
-	mi := &file_stentor_v1_api_proto_msgTypes[308]
+	mi := &file_stentor_v1_api_proto_msgTypes[310]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20548,7 +20938,7 @@ func (x *LiveKitAccess) String() string {
 func (*LiveKitAccess) ProtoMessage() {}
 
 func (x *LiveKitAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[308]
+	mi := &file_stentor_v1_api_proto_msgTypes[310]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20561,7 +20951,7 @@ func (x *LiveKitAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveKitAccess.ProtoReflect.Descriptor instead.
 func (*LiveKitAccess) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{308}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{310}
 }
 
 func (x *LiveKitAccess) GetUrl() string {
@@ -20590,7 +20980,7 @@ type DeclineCallRequest struct {
 
 func (x *DeclineCallRequest) Reset() {
 	*x = DeclineCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[309]
+	mi := &file_stentor_v1_api_proto_msgTypes[311]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20602,7 +20992,7 @@ func (x *DeclineCallRequest) String() string {
 func (*DeclineCallRequest) ProtoMessage() {}
 
 func (x *DeclineCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[309]
+	mi := &file_stentor_v1_api_proto_msgTypes[311]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20615,7 +21005,7 @@ func (x *DeclineCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclineCallRequest.ProtoReflect.Descriptor instead.
 func (*DeclineCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{309}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{311}
 }
 
 func (x *DeclineCallRequest) GetConversation() string {
@@ -20652,7 +21042,7 @@ type LeaveCallRequest struct {
 
 func (x *LeaveCallRequest) Reset() {
 	*x = LeaveCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[310]
+	mi := &file_stentor_v1_api_proto_msgTypes[312]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20664,7 +21054,7 @@ func (x *LeaveCallRequest) String() string {
 func (*LeaveCallRequest) ProtoMessage() {}
 
 func (x *LeaveCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[310]
+	mi := &file_stentor_v1_api_proto_msgTypes[312]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20677,7 +21067,7 @@ func (x *LeaveCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveCallRequest.ProtoReflect.Descriptor instead.
 func (*LeaveCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{310}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{312}
 }
 
 func (x *LeaveCallRequest) GetConversation() string {
@@ -20719,7 +21109,7 @@ type EndCallRequest struct {
 
 func (x *EndCallRequest) Reset() {
 	*x = EndCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[311]
+	mi := &file_stentor_v1_api_proto_msgTypes[313]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20731,7 +21121,7 @@ func (x *EndCallRequest) String() string {
 func (*EndCallRequest) ProtoMessage() {}
 
 func (x *EndCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[311]
+	mi := &file_stentor_v1_api_proto_msgTypes[313]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20744,7 +21134,7 @@ func (x *EndCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndCallRequest.ProtoReflect.Descriptor instead.
 func (*EndCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{311}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{313}
 }
 
 func (x *EndCallRequest) GetConversation() string {
@@ -20774,7 +21164,7 @@ type RenewCallRequest struct {
 
 func (x *RenewCallRequest) Reset() {
 	*x = RenewCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[312]
+	mi := &file_stentor_v1_api_proto_msgTypes[314]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20786,7 +21176,7 @@ func (x *RenewCallRequest) String() string {
 func (*RenewCallRequest) ProtoMessage() {}
 
 func (x *RenewCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[312]
+	mi := &file_stentor_v1_api_proto_msgTypes[314]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20799,7 +21189,7 @@ func (x *RenewCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCallRequest.ProtoReflect.Descriptor instead.
 func (*RenewCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{312}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{314}
 }
 
 func (x *RenewCallRequest) GetConversation() string {
@@ -20839,7 +21229,7 @@ type GetCallRequest struct {
 
 func (x *GetCallRequest) Reset() {
 	*x = GetCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[313]
+	mi := &file_stentor_v1_api_proto_msgTypes[315]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20851,7 +21241,7 @@ func (x *GetCallRequest) String() string {
 func (*GetCallRequest) ProtoMessage() {}
 
 func (x *GetCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[313]
+	mi := &file_stentor_v1_api_proto_msgTypes[315]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20864,7 +21254,7 @@ func (x *GetCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCallRequest.ProtoReflect.Descriptor instead.
 func (*GetCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{313}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{315}
 }
 
 func (x *GetCallRequest) GetConversation() string {
@@ -20884,7 +21274,7 @@ type CallResponse struct {
 
 func (x *CallResponse) Reset() {
 	*x = CallResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[314]
+	mi := &file_stentor_v1_api_proto_msgTypes[316]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20896,7 +21286,7 @@ func (x *CallResponse) String() string {
 func (*CallResponse) ProtoMessage() {}
 
 func (x *CallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[314]
+	mi := &file_stentor_v1_api_proto_msgTypes[316]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20909,7 +21299,7 @@ func (x *CallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallResponse.ProtoReflect.Descriptor instead.
 func (*CallResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{314}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{316}
 }
 
 func (x *CallResponse) GetCall() *CallState {
@@ -20938,7 +21328,7 @@ type EnableEncryptionRequest struct {
 
 func (x *EnableEncryptionRequest) Reset() {
 	*x = EnableEncryptionRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[315]
+	mi := &file_stentor_v1_api_proto_msgTypes[317]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20950,7 +21340,7 @@ func (x *EnableEncryptionRequest) String() string {
 func (*EnableEncryptionRequest) ProtoMessage() {}
 
 func (x *EnableEncryptionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[315]
+	mi := &file_stentor_v1_api_proto_msgTypes[317]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20963,7 +21353,7 @@ func (x *EnableEncryptionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableEncryptionRequest.ProtoReflect.Descriptor instead.
 func (*EnableEncryptionRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{315}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{317}
 }
 
 func (x *EnableEncryptionRequest) GetConversation() string {
@@ -20999,7 +21389,7 @@ type CommitRequest struct {
 
 func (x *CommitRequest) Reset() {
 	*x = CommitRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[316]
+	mi := &file_stentor_v1_api_proto_msgTypes[318]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21011,7 +21401,7 @@ func (x *CommitRequest) String() string {
 func (*CommitRequest) ProtoMessage() {}
 
 func (x *CommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[316]
+	mi := &file_stentor_v1_api_proto_msgTypes[318]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21024,7 +21414,7 @@ func (x *CommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRequest.ProtoReflect.Descriptor instead.
 func (*CommitRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{316}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{318}
 }
 
 func (x *CommitRequest) GetConversation() string {
@@ -21086,7 +21476,7 @@ type CommitResponse struct {
 
 func (x *CommitResponse) Reset() {
 	*x = CommitResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[317]
+	mi := &file_stentor_v1_api_proto_msgTypes[319]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21098,7 +21488,7 @@ func (x *CommitResponse) String() string {
 func (*CommitResponse) ProtoMessage() {}
 
 func (x *CommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[317]
+	mi := &file_stentor_v1_api_proto_msgTypes[319]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21111,7 +21501,7 @@ func (x *CommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResponse.ProtoReflect.Descriptor instead.
 func (*CommitResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{317}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{319}
 }
 
 func (x *CommitResponse) GetSeq() uint64 {
@@ -21144,7 +21534,7 @@ type AnnotateRequest struct {
 
 func (x *AnnotateRequest) Reset() {
 	*x = AnnotateRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[318]
+	mi := &file_stentor_v1_api_proto_msgTypes[320]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21156,7 +21546,7 @@ func (x *AnnotateRequest) String() string {
 func (*AnnotateRequest) ProtoMessage() {}
 
 func (x *AnnotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[318]
+	mi := &file_stentor_v1_api_proto_msgTypes[320]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21169,7 +21559,7 @@ func (x *AnnotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnotateRequest.ProtoReflect.Descriptor instead.
 func (*AnnotateRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{318}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{320}
 }
 
 func (x *AnnotateRequest) GetConversation() string {
@@ -21227,7 +21617,7 @@ type GetGroupRequest struct {
 
 func (x *GetGroupRequest) Reset() {
 	*x = GetGroupRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[319]
+	mi := &file_stentor_v1_api_proto_msgTypes[321]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21239,7 +21629,7 @@ func (x *GetGroupRequest) String() string {
 func (*GetGroupRequest) ProtoMessage() {}
 
 func (x *GetGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[319]
+	mi := &file_stentor_v1_api_proto_msgTypes[321]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21252,7 +21642,7 @@ func (x *GetGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupRequest.ProtoReflect.Descriptor instead.
 func (*GetGroupRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{319}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{321}
 }
 
 func (x *GetGroupRequest) GetConversation() string {
@@ -21293,7 +21683,7 @@ type GetGroupResponse struct {
 
 func (x *GetGroupResponse) Reset() {
 	*x = GetGroupResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[320]
+	mi := &file_stentor_v1_api_proto_msgTypes[322]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21305,7 +21695,7 @@ func (x *GetGroupResponse) String() string {
 func (*GetGroupResponse) ProtoMessage() {}
 
 func (x *GetGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[320]
+	mi := &file_stentor_v1_api_proto_msgTypes[322]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21318,7 +21708,7 @@ func (x *GetGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupResponse.ProtoReflect.Descriptor instead.
 func (*GetGroupResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{320}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{322}
 }
 
 func (x *GetGroupResponse) GetEncryptedSeq() uint64 {
@@ -21389,7 +21779,7 @@ type WelcomeRequest struct {
 
 func (x *WelcomeRequest) Reset() {
 	*x = WelcomeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[321]
+	mi := &file_stentor_v1_api_proto_msgTypes[323]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21401,7 +21791,7 @@ func (x *WelcomeRequest) String() string {
 func (*WelcomeRequest) ProtoMessage() {}
 
 func (x *WelcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[321]
+	mi := &file_stentor_v1_api_proto_msgTypes[323]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21414,7 +21804,7 @@ func (x *WelcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WelcomeRequest.ProtoReflect.Descriptor instead.
 func (*WelcomeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{321}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{323}
 }
 
 func (x *WelcomeRequest) GetConversation() string {
@@ -21440,7 +21830,7 @@ type GetWelcomeResponse struct {
 
 func (x *GetWelcomeResponse) Reset() {
 	*x = GetWelcomeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[322]
+	mi := &file_stentor_v1_api_proto_msgTypes[324]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21452,7 +21842,7 @@ func (x *GetWelcomeResponse) String() string {
 func (*GetWelcomeResponse) ProtoMessage() {}
 
 func (x *GetWelcomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[322]
+	mi := &file_stentor_v1_api_proto_msgTypes[324]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21465,7 +21855,7 @@ func (x *GetWelcomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWelcomeResponse.ProtoReflect.Descriptor instead.
 func (*GetWelcomeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{322}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{324}
 }
 
 func (x *GetWelcomeResponse) GetWelcome() []byte {
@@ -21483,7 +21873,7 @@ type ConfirmWelcomeResponse struct {
 
 func (x *ConfirmWelcomeResponse) Reset() {
 	*x = ConfirmWelcomeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[323]
+	mi := &file_stentor_v1_api_proto_msgTypes[325]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21495,7 +21885,7 @@ func (x *ConfirmWelcomeResponse) String() string {
 func (*ConfirmWelcomeResponse) ProtoMessage() {}
 
 func (x *ConfirmWelcomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[323]
+	mi := &file_stentor_v1_api_proto_msgTypes[325]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21508,7 +21898,7 @@ func (x *ConfirmWelcomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmWelcomeResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmWelcomeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{323}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{325}
 }
 
 type ListGroupKeysRequest struct {
@@ -21520,7 +21910,7 @@ type ListGroupKeysRequest struct {
 
 func (x *ListGroupKeysRequest) Reset() {
 	*x = ListGroupKeysRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[324]
+	mi := &file_stentor_v1_api_proto_msgTypes[326]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21532,7 +21922,7 @@ func (x *ListGroupKeysRequest) String() string {
 func (*ListGroupKeysRequest) ProtoMessage() {}
 
 func (x *ListGroupKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[324]
+	mi := &file_stentor_v1_api_proto_msgTypes[326]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21545,7 +21935,7 @@ func (x *ListGroupKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupKeysRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupKeysRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{324}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{326}
 }
 
 func (x *ListGroupKeysRequest) GetConversation() string {
@@ -21565,7 +21955,7 @@ type ListGroupKeysResponse struct {
 
 func (x *ListGroupKeysResponse) Reset() {
 	*x = ListGroupKeysResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[325]
+	mi := &file_stentor_v1_api_proto_msgTypes[327]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21577,7 +21967,7 @@ func (x *ListGroupKeysResponse) String() string {
 func (*ListGroupKeysResponse) ProtoMessage() {}
 
 func (x *ListGroupKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[325]
+	mi := &file_stentor_v1_api_proto_msgTypes[327]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21590,7 +21980,7 @@ func (x *ListGroupKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupKeysResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupKeysResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{325}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{327}
 }
 
 func (x *ListGroupKeysResponse) GetChanges() uint64 {
@@ -21618,7 +22008,7 @@ type UserKeys struct {
 
 func (x *UserKeys) Reset() {
 	*x = UserKeys{}
-	mi := &file_stentor_v1_api_proto_msgTypes[326]
+	mi := &file_stentor_v1_api_proto_msgTypes[328]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21630,7 +22020,7 @@ func (x *UserKeys) String() string {
 func (*UserKeys) ProtoMessage() {}
 
 func (x *UserKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[326]
+	mi := &file_stentor_v1_api_proto_msgTypes[328]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21643,7 +22033,7 @@ func (x *UserKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserKeys.ProtoReflect.Descriptor instead.
 func (*UserKeys) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{326}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{328}
 }
 
 func (x *UserKeys) GetUser() string {
@@ -21680,7 +22070,7 @@ type DeviceKey struct {
 
 func (x *DeviceKey) Reset() {
 	*x = DeviceKey{}
-	mi := &file_stentor_v1_api_proto_msgTypes[327]
+	mi := &file_stentor_v1_api_proto_msgTypes[329]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21692,7 +22082,7 @@ func (x *DeviceKey) String() string {
 func (*DeviceKey) ProtoMessage() {}
 
 func (x *DeviceKey) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[327]
+	mi := &file_stentor_v1_api_proto_msgTypes[329]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21705,7 +22095,7 @@ func (x *DeviceKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceKey.ProtoReflect.Descriptor instead.
 func (*DeviceKey) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{327}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{329}
 }
 
 func (x *DeviceKey) GetDevice() string {
@@ -21755,7 +22145,7 @@ type ClaimKeyPackagesRequest struct {
 
 func (x *ClaimKeyPackagesRequest) Reset() {
 	*x = ClaimKeyPackagesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[328]
+	mi := &file_stentor_v1_api_proto_msgTypes[330]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21767,7 +22157,7 @@ func (x *ClaimKeyPackagesRequest) String() string {
 func (*ClaimKeyPackagesRequest) ProtoMessage() {}
 
 func (x *ClaimKeyPackagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[328]
+	mi := &file_stentor_v1_api_proto_msgTypes[330]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21780,7 +22170,7 @@ func (x *ClaimKeyPackagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimKeyPackagesRequest.ProtoReflect.Descriptor instead.
 func (*ClaimKeyPackagesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{328}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{330}
 }
 
 func (x *ClaimKeyPackagesRequest) GetConversation() string {
@@ -21815,7 +22205,7 @@ type ClaimKeyPackagesResponse struct {
 
 func (x *ClaimKeyPackagesResponse) Reset() {
 	*x = ClaimKeyPackagesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[329]
+	mi := &file_stentor_v1_api_proto_msgTypes[331]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21827,7 +22217,7 @@ func (x *ClaimKeyPackagesResponse) String() string {
 func (*ClaimKeyPackagesResponse) ProtoMessage() {}
 
 func (x *ClaimKeyPackagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[329]
+	mi := &file_stentor_v1_api_proto_msgTypes[331]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21840,7 +22230,7 @@ func (x *ClaimKeyPackagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimKeyPackagesResponse.ProtoReflect.Descriptor instead.
 func (*ClaimKeyPackagesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{329}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{331}
 }
 
 func (x *ClaimKeyPackagesResponse) GetDevices() []*DeviceKeyPackage {
@@ -21861,7 +22251,7 @@ type DeviceKeyPackage struct {
 
 func (x *DeviceKeyPackage) Reset() {
 	*x = DeviceKeyPackage{}
-	mi := &file_stentor_v1_api_proto_msgTypes[330]
+	mi := &file_stentor_v1_api_proto_msgTypes[332]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21873,7 +22263,7 @@ func (x *DeviceKeyPackage) String() string {
 func (*DeviceKeyPackage) ProtoMessage() {}
 
 func (x *DeviceKeyPackage) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[330]
+	mi := &file_stentor_v1_api_proto_msgTypes[332]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21886,7 +22276,7 @@ func (x *DeviceKeyPackage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceKeyPackage.ProtoReflect.Descriptor instead.
 func (*DeviceKeyPackage) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{330}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{332}
 }
 
 func (x *DeviceKeyPackage) GetUser() string {
@@ -21919,7 +22309,7 @@ type GetKeysRequest struct {
 
 func (x *GetKeysRequest) Reset() {
 	*x = GetKeysRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[331]
+	mi := &file_stentor_v1_api_proto_msgTypes[333]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21931,7 +22321,7 @@ func (x *GetKeysRequest) String() string {
 func (*GetKeysRequest) ProtoMessage() {}
 
 func (x *GetKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[331]
+	mi := &file_stentor_v1_api_proto_msgTypes[333]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21944,7 +22334,7 @@ func (x *GetKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKeysRequest.ProtoReflect.Descriptor instead.
 func (*GetKeysRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{331}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{333}
 }
 
 func (x *GetKeysRequest) GetUser() string {
@@ -21967,7 +22357,7 @@ type GetKeysResponse struct {
 
 func (x *GetKeysResponse) Reset() {
 	*x = GetKeysResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[332]
+	mi := &file_stentor_v1_api_proto_msgTypes[334]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21979,7 +22369,7 @@ func (x *GetKeysResponse) String() string {
 func (*GetKeysResponse) ProtoMessage() {}
 
 func (x *GetKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[332]
+	mi := &file_stentor_v1_api_proto_msgTypes[334]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21992,7 +22382,7 @@ func (x *GetKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKeysResponse.ProtoReflect.Descriptor instead.
 func (*GetKeysResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{332}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{334}
 }
 
 func (x *GetKeysResponse) GetKeys() *UserKeys {
@@ -22040,7 +22430,7 @@ type PublishKeysRequest struct {
 
 func (x *PublishKeysRequest) Reset() {
 	*x = PublishKeysRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[333]
+	mi := &file_stentor_v1_api_proto_msgTypes[335]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22052,7 +22442,7 @@ func (x *PublishKeysRequest) String() string {
 func (*PublishKeysRequest) ProtoMessage() {}
 
 func (x *PublishKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[333]
+	mi := &file_stentor_v1_api_proto_msgTypes[335]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22065,7 +22455,7 @@ func (x *PublishKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishKeysRequest.ProtoReflect.Descriptor instead.
 func (*PublishKeysRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{333}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{335}
 }
 
 func (x *PublishKeysRequest) GetExpectUserKey() []byte {
@@ -22118,7 +22508,7 @@ type PublishKeysResponse struct {
 
 func (x *PublishKeysResponse) Reset() {
 	*x = PublishKeysResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[334]
+	mi := &file_stentor_v1_api_proto_msgTypes[336]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22130,7 +22520,7 @@ func (x *PublishKeysResponse) String() string {
 func (*PublishKeysResponse) ProtoMessage() {}
 
 func (x *PublishKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[334]
+	mi := &file_stentor_v1_api_proto_msgTypes[336]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22143,7 +22533,7 @@ func (x *PublishKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishKeysResponse.ProtoReflect.Descriptor instead.
 func (*PublishKeysResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{334}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{336}
 }
 
 // Refused with WRONG_USER_KEY, UNKNOWN_DEVICE (no such device awaits approval), or BODY_TOO_LARGE above 1 KiB.
@@ -22158,7 +22548,7 @@ type ShareSecretsRequest struct {
 
 func (x *ShareSecretsRequest) Reset() {
 	*x = ShareSecretsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[335]
+	mi := &file_stentor_v1_api_proto_msgTypes[337]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22170,7 +22560,7 @@ func (x *ShareSecretsRequest) String() string {
 func (*ShareSecretsRequest) ProtoMessage() {}
 
 func (x *ShareSecretsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[335]
+	mi := &file_stentor_v1_api_proto_msgTypes[337]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22183,7 +22573,7 @@ func (x *ShareSecretsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareSecretsRequest.ProtoReflect.Descriptor instead.
 func (*ShareSecretsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{335}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{337}
 }
 
 func (x *ShareSecretsRequest) GetExpectUserKey() []byte {
@@ -22215,7 +22605,7 @@ type ShareSecretsResponse struct {
 
 func (x *ShareSecretsResponse) Reset() {
 	*x = ShareSecretsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[336]
+	mi := &file_stentor_v1_api_proto_msgTypes[338]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22227,7 +22617,7 @@ func (x *ShareSecretsResponse) String() string {
 func (*ShareSecretsResponse) ProtoMessage() {}
 
 func (x *ShareSecretsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[336]
+	mi := &file_stentor_v1_api_proto_msgTypes[338]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22240,7 +22630,7 @@ func (x *ShareSecretsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareSecretsResponse.ProtoReflect.Descriptor instead.
 func (*ShareSecretsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{336}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{338}
 }
 
 // Refused with WRONG_USER_KEY, BODY_TOO_LARGE above 256 KiB, or ARCHIVE_FULL above 64 MiB or 20,000 parts.
@@ -22255,7 +22645,7 @@ type PutArchivePartRequest struct {
 
 func (x *PutArchivePartRequest) Reset() {
 	*x = PutArchivePartRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[337]
+	mi := &file_stentor_v1_api_proto_msgTypes[339]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22267,7 +22657,7 @@ func (x *PutArchivePartRequest) String() string {
 func (*PutArchivePartRequest) ProtoMessage() {}
 
 func (x *PutArchivePartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[337]
+	mi := &file_stentor_v1_api_proto_msgTypes[339]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22280,7 +22670,7 @@ func (x *PutArchivePartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutArchivePartRequest.ProtoReflect.Descriptor instead.
 func (*PutArchivePartRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{337}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{339}
 }
 
 func (x *PutArchivePartRequest) GetExpectUserKey() []byte {
@@ -22312,7 +22702,7 @@ type PutArchivePartResponse struct {
 
 func (x *PutArchivePartResponse) Reset() {
 	*x = PutArchivePartResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[338]
+	mi := &file_stentor_v1_api_proto_msgTypes[340]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22324,7 +22714,7 @@ func (x *PutArchivePartResponse) String() string {
 func (*PutArchivePartResponse) ProtoMessage() {}
 
 func (x *PutArchivePartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[338]
+	mi := &file_stentor_v1_api_proto_msgTypes[340]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22337,7 +22727,7 @@ func (x *PutArchivePartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutArchivePartResponse.ProtoReflect.Descriptor instead.
 func (*PutArchivePartResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{338}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{340}
 }
 
 type ListArchivePartsRequest struct {
@@ -22349,7 +22739,7 @@ type ListArchivePartsRequest struct {
 
 func (x *ListArchivePartsRequest) Reset() {
 	*x = ListArchivePartsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[339]
+	mi := &file_stentor_v1_api_proto_msgTypes[341]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22361,7 +22751,7 @@ func (x *ListArchivePartsRequest) String() string {
 func (*ListArchivePartsRequest) ProtoMessage() {}
 
 func (x *ListArchivePartsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[339]
+	mi := &file_stentor_v1_api_proto_msgTypes[341]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22374,7 +22764,7 @@ func (x *ListArchivePartsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListArchivePartsRequest.ProtoReflect.Descriptor instead.
 func (*ListArchivePartsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{339}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{341}
 }
 
 func (x *ListArchivePartsRequest) GetAfter() []byte {
@@ -22394,7 +22784,7 @@ type ListArchivePartsResponse struct {
 
 func (x *ListArchivePartsResponse) Reset() {
 	*x = ListArchivePartsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[340]
+	mi := &file_stentor_v1_api_proto_msgTypes[342]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22406,7 +22796,7 @@ func (x *ListArchivePartsResponse) String() string {
 func (*ListArchivePartsResponse) ProtoMessage() {}
 
 func (x *ListArchivePartsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[340]
+	mi := &file_stentor_v1_api_proto_msgTypes[342]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22419,7 +22809,7 @@ func (x *ListArchivePartsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListArchivePartsResponse.ProtoReflect.Descriptor instead.
 func (*ListArchivePartsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{340}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{342}
 }
 
 func (x *ListArchivePartsResponse) GetParts() []*ArchivePart {
@@ -22446,7 +22836,7 @@ type ArchivePart struct {
 
 func (x *ArchivePart) Reset() {
 	*x = ArchivePart{}
-	mi := &file_stentor_v1_api_proto_msgTypes[341]
+	mi := &file_stentor_v1_api_proto_msgTypes[343]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22458,7 +22848,7 @@ func (x *ArchivePart) String() string {
 func (*ArchivePart) ProtoMessage() {}
 
 func (x *ArchivePart) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[341]
+	mi := &file_stentor_v1_api_proto_msgTypes[343]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22471,7 +22861,7 @@ func (x *ArchivePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchivePart.ProtoReflect.Descriptor instead.
 func (*ArchivePart) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{341}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{343}
 }
 
 func (x *ArchivePart) GetId() []byte {
@@ -22497,7 +22887,7 @@ type GetArchivePartRequest struct {
 
 func (x *GetArchivePartRequest) Reset() {
 	*x = GetArchivePartRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[342]
+	mi := &file_stentor_v1_api_proto_msgTypes[344]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22509,7 +22899,7 @@ func (x *GetArchivePartRequest) String() string {
 func (*GetArchivePartRequest) ProtoMessage() {}
 
 func (x *GetArchivePartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[342]
+	mi := &file_stentor_v1_api_proto_msgTypes[344]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22522,7 +22912,7 @@ func (x *GetArchivePartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetArchivePartRequest.ProtoReflect.Descriptor instead.
 func (*GetArchivePartRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{342}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{344}
 }
 
 func (x *GetArchivePartRequest) GetId() []byte {
@@ -22541,7 +22931,7 @@ type GetArchivePartResponse struct {
 
 func (x *GetArchivePartResponse) Reset() {
 	*x = GetArchivePartResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[343]
+	mi := &file_stentor_v1_api_proto_msgTypes[345]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22553,7 +22943,7 @@ func (x *GetArchivePartResponse) String() string {
 func (*GetArchivePartResponse) ProtoMessage() {}
 
 func (x *GetArchivePartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[343]
+	mi := &file_stentor_v1_api_proto_msgTypes[345]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22566,7 +22956,7 @@ func (x *GetArchivePartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetArchivePartResponse.ProtoReflect.Descriptor instead.
 func (*GetArchivePartResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{343}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{345}
 }
 
 func (x *GetArchivePartResponse) GetData() []byte {
@@ -22591,7 +22981,7 @@ type Bot struct {
 
 func (x *Bot) Reset() {
 	*x = Bot{}
-	mi := &file_stentor_v1_api_proto_msgTypes[344]
+	mi := &file_stentor_v1_api_proto_msgTypes[346]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22603,7 +22993,7 @@ func (x *Bot) String() string {
 func (*Bot) ProtoMessage() {}
 
 func (x *Bot) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[344]
+	mi := &file_stentor_v1_api_proto_msgTypes[346]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22616,7 +23006,7 @@ func (x *Bot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bot.ProtoReflect.Descriptor instead.
 func (*Bot) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{344}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{346}
 }
 
 func (x *Bot) GetUser() string {
@@ -22682,7 +23072,7 @@ type CreateBotRequest struct {
 
 func (x *CreateBotRequest) Reset() {
 	*x = CreateBotRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[345]
+	mi := &file_stentor_v1_api_proto_msgTypes[347]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22694,7 +23084,7 @@ func (x *CreateBotRequest) String() string {
 func (*CreateBotRequest) ProtoMessage() {}
 
 func (x *CreateBotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[345]
+	mi := &file_stentor_v1_api_proto_msgTypes[347]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22707,7 +23097,7 @@ func (x *CreateBotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBotRequest.ProtoReflect.Descriptor instead.
 func (*CreateBotRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{345}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{347}
 }
 
 func (x *CreateBotRequest) GetUser() string {
@@ -22755,7 +23145,7 @@ type BotWithToken struct {
 
 func (x *BotWithToken) Reset() {
 	*x = BotWithToken{}
-	mi := &file_stentor_v1_api_proto_msgTypes[346]
+	mi := &file_stentor_v1_api_proto_msgTypes[348]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22767,7 +23157,7 @@ func (x *BotWithToken) String() string {
 func (*BotWithToken) ProtoMessage() {}
 
 func (x *BotWithToken) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[346]
+	mi := &file_stentor_v1_api_proto_msgTypes[348]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22780,7 +23170,7 @@ func (x *BotWithToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotWithToken.ProtoReflect.Descriptor instead.
 func (*BotWithToken) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{346}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{348}
 }
 
 func (x *BotWithToken) GetBot() *Bot {
@@ -22806,7 +23196,7 @@ type ListBotsRequest struct {
 
 func (x *ListBotsRequest) Reset() {
 	*x = ListBotsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[347]
+	mi := &file_stentor_v1_api_proto_msgTypes[349]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22818,7 +23208,7 @@ func (x *ListBotsRequest) String() string {
 func (*ListBotsRequest) ProtoMessage() {}
 
 func (x *ListBotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[347]
+	mi := &file_stentor_v1_api_proto_msgTypes[349]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22831,7 +23221,7 @@ func (x *ListBotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBotsRequest.ProtoReflect.Descriptor instead.
 func (*ListBotsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{347}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{349}
 }
 
 func (x *ListBotsRequest) GetWithInboxes() bool {
@@ -22851,7 +23241,7 @@ type ListBotsResponse struct {
 
 func (x *ListBotsResponse) Reset() {
 	*x = ListBotsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[348]
+	mi := &file_stentor_v1_api_proto_msgTypes[350]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22863,7 +23253,7 @@ func (x *ListBotsResponse) String() string {
 func (*ListBotsResponse) ProtoMessage() {}
 
 func (x *ListBotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[348]
+	mi := &file_stentor_v1_api_proto_msgTypes[350]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22876,7 +23266,7 @@ func (x *ListBotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBotsResponse.ProtoReflect.Descriptor instead.
 func (*ListBotsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{348}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{350}
 }
 
 func (x *ListBotsResponse) GetBots() []*Bot {
@@ -22907,7 +23297,7 @@ type UpdateBotRequest struct {
 
 func (x *UpdateBotRequest) Reset() {
 	*x = UpdateBotRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[349]
+	mi := &file_stentor_v1_api_proto_msgTypes[351]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22919,7 +23309,7 @@ func (x *UpdateBotRequest) String() string {
 func (*UpdateBotRequest) ProtoMessage() {}
 
 func (x *UpdateBotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[349]
+	mi := &file_stentor_v1_api_proto_msgTypes[351]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22932,7 +23322,7 @@ func (x *UpdateBotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateBotRequest.ProtoReflect.Descriptor instead.
 func (*UpdateBotRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{349}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{351}
 }
 
 func (x *UpdateBotRequest) GetUser() string {
@@ -22980,7 +23370,7 @@ type ReplaceBotTokenRequest struct {
 
 func (x *ReplaceBotTokenRequest) Reset() {
 	*x = ReplaceBotTokenRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[350]
+	mi := &file_stentor_v1_api_proto_msgTypes[352]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22992,7 +23382,7 @@ func (x *ReplaceBotTokenRequest) String() string {
 func (*ReplaceBotTokenRequest) ProtoMessage() {}
 
 func (x *ReplaceBotTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[350]
+	mi := &file_stentor_v1_api_proto_msgTypes[352]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23005,7 +23395,7 @@ func (x *ReplaceBotTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceBotTokenRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceBotTokenRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{350}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{352}
 }
 
 func (x *ReplaceBotTokenRequest) GetUser() string {
@@ -23031,7 +23421,7 @@ type RemoveBotRequest struct {
 
 func (x *RemoveBotRequest) Reset() {
 	*x = RemoveBotRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[351]
+	mi := &file_stentor_v1_api_proto_msgTypes[353]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23043,7 +23433,7 @@ func (x *RemoveBotRequest) String() string {
 func (*RemoveBotRequest) ProtoMessage() {}
 
 func (x *RemoveBotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[351]
+	mi := &file_stentor_v1_api_proto_msgTypes[353]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23056,7 +23446,7 @@ func (x *RemoveBotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveBotRequest.ProtoReflect.Descriptor instead.
 func (*RemoveBotRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{351}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{353}
 }
 
 func (x *RemoveBotRequest) GetUser() string {
@@ -23074,7 +23464,7 @@ type RemoveBotResponse struct {
 
 func (x *RemoveBotResponse) Reset() {
 	*x = RemoveBotResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[352]
+	mi := &file_stentor_v1_api_proto_msgTypes[354]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23086,7 +23476,7 @@ func (x *RemoveBotResponse) String() string {
 func (*RemoveBotResponse) ProtoMessage() {}
 
 func (x *RemoveBotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[352]
+	mi := &file_stentor_v1_api_proto_msgTypes[354]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23099,7 +23489,7 @@ func (x *RemoveBotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveBotResponse.ProtoReflect.Descriptor instead.
 func (*RemoveBotResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{352}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{354}
 }
 
 // Refused with UNKNOWN_BOT, or with NOT_A_PARTICIPANT unless the bot is in the conversation.
@@ -23113,7 +23503,7 @@ type GetBotAddressRequest struct {
 
 func (x *GetBotAddressRequest) Reset() {
 	*x = GetBotAddressRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[353]
+	mi := &file_stentor_v1_api_proto_msgTypes[355]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23125,7 +23515,7 @@ func (x *GetBotAddressRequest) String() string {
 func (*GetBotAddressRequest) ProtoMessage() {}
 
 func (x *GetBotAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[353]
+	mi := &file_stentor_v1_api_proto_msgTypes[355]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23138,7 +23528,7 @@ func (x *GetBotAddressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBotAddressRequest.ProtoReflect.Descriptor instead.
 func (*GetBotAddressRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{353}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{355}
 }
 
 func (x *GetBotAddressRequest) GetUser() string {
@@ -23165,7 +23555,7 @@ type BotAddress struct {
 
 func (x *BotAddress) Reset() {
 	*x = BotAddress{}
-	mi := &file_stentor_v1_api_proto_msgTypes[354]
+	mi := &file_stentor_v1_api_proto_msgTypes[356]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23177,7 +23567,7 @@ func (x *BotAddress) String() string {
 func (*BotAddress) ProtoMessage() {}
 
 func (x *BotAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[354]
+	mi := &file_stentor_v1_api_proto_msgTypes[356]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23190,7 +23580,7 @@ func (x *BotAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotAddress.ProtoReflect.Descriptor instead.
 func (*BotAddress) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{354}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{356}
 }
 
 func (x *BotAddress) GetSlackPath() string {
@@ -23219,7 +23609,7 @@ type BotInbox struct {
 
 func (x *BotInbox) Reset() {
 	*x = BotInbox{}
-	mi := &file_stentor_v1_api_proto_msgTypes[355]
+	mi := &file_stentor_v1_api_proto_msgTypes[357]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23231,7 +23621,7 @@ func (x *BotInbox) String() string {
 func (*BotInbox) ProtoMessage() {}
 
 func (x *BotInbox) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[355]
+	mi := &file_stentor_v1_api_proto_msgTypes[357]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23244,7 +23634,7 @@ func (x *BotInbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotInbox.ProtoReflect.Descriptor instead.
 func (*BotInbox) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{355}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{357}
 }
 
 func (x *BotInbox) GetPending() uint64 {
@@ -23286,7 +23676,7 @@ type BotCommand struct {
 
 func (x *BotCommand) Reset() {
 	*x = BotCommand{}
-	mi := &file_stentor_v1_api_proto_msgTypes[356]
+	mi := &file_stentor_v1_api_proto_msgTypes[358]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23298,7 +23688,7 @@ func (x *BotCommand) String() string {
 func (*BotCommand) ProtoMessage() {}
 
 func (x *BotCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[356]
+	mi := &file_stentor_v1_api_proto_msgTypes[358]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23311,7 +23701,7 @@ func (x *BotCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotCommand.ProtoReflect.Descriptor instead.
 func (*BotCommand) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{356}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{358}
 }
 
 func (x *BotCommand) GetName() string {
@@ -23344,7 +23734,7 @@ type ListConversationBotsRequest struct {
 
 func (x *ListConversationBotsRequest) Reset() {
 	*x = ListConversationBotsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[357]
+	mi := &file_stentor_v1_api_proto_msgTypes[359]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23356,7 +23746,7 @@ func (x *ListConversationBotsRequest) String() string {
 func (*ListConversationBotsRequest) ProtoMessage() {}
 
 func (x *ListConversationBotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[357]
+	mi := &file_stentor_v1_api_proto_msgTypes[359]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23369,7 +23759,7 @@ func (x *ListConversationBotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConversationBotsRequest.ProtoReflect.Descriptor instead.
 func (*ListConversationBotsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{357}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{359}
 }
 
 func (x *ListConversationBotsRequest) GetConversation() string {
@@ -23388,7 +23778,7 @@ type ListConversationBotsResponse struct {
 
 func (x *ListConversationBotsResponse) Reset() {
 	*x = ListConversationBotsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[358]
+	mi := &file_stentor_v1_api_proto_msgTypes[360]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23400,7 +23790,7 @@ func (x *ListConversationBotsResponse) String() string {
 func (*ListConversationBotsResponse) ProtoMessage() {}
 
 func (x *ListConversationBotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[358]
+	mi := &file_stentor_v1_api_proto_msgTypes[360]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23413,7 +23803,7 @@ func (x *ListConversationBotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConversationBotsResponse.ProtoReflect.Descriptor instead.
 func (*ListConversationBotsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{358}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{360}
 }
 
 func (x *ListConversationBotsResponse) GetBots() []*ConversationBot {
@@ -23434,7 +23824,7 @@ type ConversationBot struct {
 
 func (x *ConversationBot) Reset() {
 	*x = ConversationBot{}
-	mi := &file_stentor_v1_api_proto_msgTypes[359]
+	mi := &file_stentor_v1_api_proto_msgTypes[361]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23446,7 +23836,7 @@ func (x *ConversationBot) String() string {
 func (*ConversationBot) ProtoMessage() {}
 
 func (x *ConversationBot) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[359]
+	mi := &file_stentor_v1_api_proto_msgTypes[361]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23459,7 +23849,7 @@ func (x *ConversationBot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConversationBot.ProtoReflect.Descriptor instead.
 func (*ConversationBot) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{359}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{361}
 }
 
 func (x *ConversationBot) GetUser() string {
@@ -23497,7 +23887,7 @@ type PressButtonRequest struct {
 
 func (x *PressButtonRequest) Reset() {
 	*x = PressButtonRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[360]
+	mi := &file_stentor_v1_api_proto_msgTypes[362]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23509,7 +23899,7 @@ func (x *PressButtonRequest) String() string {
 func (*PressButtonRequest) ProtoMessage() {}
 
 func (x *PressButtonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[360]
+	mi := &file_stentor_v1_api_proto_msgTypes[362]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23522,7 +23912,7 @@ func (x *PressButtonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PressButtonRequest.ProtoReflect.Descriptor instead.
 func (*PressButtonRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{360}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{362}
 }
 
 func (x *PressButtonRequest) GetConversation() string {
@@ -23566,7 +23956,7 @@ type InvokeRequest struct {
 
 func (x *InvokeRequest) Reset() {
 	*x = InvokeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[361]
+	mi := &file_stentor_v1_api_proto_msgTypes[363]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23578,7 +23968,7 @@ func (x *InvokeRequest) String() string {
 func (*InvokeRequest) ProtoMessage() {}
 
 func (x *InvokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[361]
+	mi := &file_stentor_v1_api_proto_msgTypes[363]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23591,7 +23981,7 @@ func (x *InvokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvokeRequest.ProtoReflect.Descriptor instead.
 func (*InvokeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{361}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{363}
 }
 
 func (x *InvokeRequest) GetConversation() string {
@@ -23631,7 +24021,7 @@ type QueuedUpdate struct {
 
 func (x *QueuedUpdate) Reset() {
 	*x = QueuedUpdate{}
-	mi := &file_stentor_v1_api_proto_msgTypes[362]
+	mi := &file_stentor_v1_api_proto_msgTypes[364]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23643,7 +24033,7 @@ func (x *QueuedUpdate) String() string {
 func (*QueuedUpdate) ProtoMessage() {}
 
 func (x *QueuedUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[362]
+	mi := &file_stentor_v1_api_proto_msgTypes[364]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23656,7 +24046,7 @@ func (x *QueuedUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueuedUpdate.ProtoReflect.Descriptor instead.
 func (*QueuedUpdate) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{362}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{364}
 }
 
 func (x *QueuedUpdate) GetUpdate() uint64 {
@@ -23679,7 +24069,7 @@ type LaunchMiniAppRequest struct {
 
 func (x *LaunchMiniAppRequest) Reset() {
 	*x = LaunchMiniAppRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[363]
+	mi := &file_stentor_v1_api_proto_msgTypes[365]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23691,7 +24081,7 @@ func (x *LaunchMiniAppRequest) String() string {
 func (*LaunchMiniAppRequest) ProtoMessage() {}
 
 func (x *LaunchMiniAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[363]
+	mi := &file_stentor_v1_api_proto_msgTypes[365]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23704,7 +24094,7 @@ func (x *LaunchMiniAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchMiniAppRequest.ProtoReflect.Descriptor instead.
 func (*LaunchMiniAppRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{363}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{365}
 }
 
 func (x *LaunchMiniAppRequest) GetConversation() string {
@@ -23745,7 +24135,7 @@ type LaunchMiniAppResponse struct {
 
 func (x *LaunchMiniAppResponse) Reset() {
 	*x = LaunchMiniAppResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[364]
+	mi := &file_stentor_v1_api_proto_msgTypes[366]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23757,7 +24147,7 @@ func (x *LaunchMiniAppResponse) String() string {
 func (*LaunchMiniAppResponse) ProtoMessage() {}
 
 func (x *LaunchMiniAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[364]
+	mi := &file_stentor_v1_api_proto_msgTypes[366]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23770,7 +24160,7 @@ func (x *LaunchMiniAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchMiniAppResponse.ProtoReflect.Descriptor instead.
 func (*LaunchMiniAppResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{364}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{366}
 }
 
 func (x *LaunchMiniAppResponse) GetUrl() string {
@@ -23801,7 +24191,7 @@ type MiniAppResultRequest struct {
 
 func (x *MiniAppResultRequest) Reset() {
 	*x = MiniAppResultRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[365]
+	mi := &file_stentor_v1_api_proto_msgTypes[367]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23813,7 +24203,7 @@ func (x *MiniAppResultRequest) String() string {
 func (*MiniAppResultRequest) ProtoMessage() {}
 
 func (x *MiniAppResultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[365]
+	mi := &file_stentor_v1_api_proto_msgTypes[367]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23826,7 +24216,7 @@ func (x *MiniAppResultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MiniAppResultRequest.ProtoReflect.Descriptor instead.
 func (*MiniAppResultRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{365}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{367}
 }
 
 func (x *MiniAppResultRequest) GetConversation() string {
@@ -23872,7 +24262,7 @@ type GetMeRequest struct {
 
 func (x *GetMeRequest) Reset() {
 	*x = GetMeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[366]
+	mi := &file_stentor_v1_api_proto_msgTypes[368]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23884,7 +24274,7 @@ func (x *GetMeRequest) String() string {
 func (*GetMeRequest) ProtoMessage() {}
 
 func (x *GetMeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[366]
+	mi := &file_stentor_v1_api_proto_msgTypes[368]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23897,7 +24287,7 @@ func (x *GetMeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMeRequest.ProtoReflect.Descriptor instead.
 func (*GetMeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{366}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{368}
 }
 
 type GetMeResponse struct {
@@ -23912,7 +24302,7 @@ type GetMeResponse struct {
 
 func (x *GetMeResponse) Reset() {
 	*x = GetMeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[367]
+	mi := &file_stentor_v1_api_proto_msgTypes[369]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23924,7 +24314,7 @@ func (x *GetMeResponse) String() string {
 func (*GetMeResponse) ProtoMessage() {}
 
 func (x *GetMeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[367]
+	mi := &file_stentor_v1_api_proto_msgTypes[369]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23937,7 +24327,7 @@ func (x *GetMeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMeResponse.ProtoReflect.Descriptor instead.
 func (*GetMeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{367}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{369}
 }
 
 func (x *GetMeResponse) GetBot() *Bot {
@@ -23981,7 +24371,7 @@ type GetUpdatesRequest struct {
 
 func (x *GetUpdatesRequest) Reset() {
 	*x = GetUpdatesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[368]
+	mi := &file_stentor_v1_api_proto_msgTypes[370]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23993,7 +24383,7 @@ func (x *GetUpdatesRequest) String() string {
 func (*GetUpdatesRequest) ProtoMessage() {}
 
 func (x *GetUpdatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[368]
+	mi := &file_stentor_v1_api_proto_msgTypes[370]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24006,7 +24396,7 @@ func (x *GetUpdatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpdatesRequest.ProtoReflect.Descriptor instead.
 func (*GetUpdatesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{368}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{370}
 }
 
 func (x *GetUpdatesRequest) GetAfter() uint64 {
@@ -24046,7 +24436,7 @@ type GetUpdatesResponse struct {
 
 func (x *GetUpdatesResponse) Reset() {
 	*x = GetUpdatesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[369]
+	mi := &file_stentor_v1_api_proto_msgTypes[371]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24058,7 +24448,7 @@ func (x *GetUpdatesResponse) String() string {
 func (*GetUpdatesResponse) ProtoMessage() {}
 
 func (x *GetUpdatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[369]
+	mi := &file_stentor_v1_api_proto_msgTypes[371]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24071,7 +24461,7 @@ func (x *GetUpdatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpdatesResponse.ProtoReflect.Descriptor instead.
 func (*GetUpdatesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{369}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{371}
 }
 
 func (x *GetUpdatesResponse) GetUpdates() []*BotUpdate {
@@ -24104,7 +24494,7 @@ type BotUpdate struct {
 
 func (x *BotUpdate) Reset() {
 	*x = BotUpdate{}
-	mi := &file_stentor_v1_api_proto_msgTypes[370]
+	mi := &file_stentor_v1_api_proto_msgTypes[372]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24116,7 +24506,7 @@ func (x *BotUpdate) String() string {
 func (*BotUpdate) ProtoMessage() {}
 
 func (x *BotUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[370]
+	mi := &file_stentor_v1_api_proto_msgTypes[372]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24129,7 +24519,7 @@ func (x *BotUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotUpdate.ProtoReflect.Descriptor instead.
 func (*BotUpdate) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{370}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{372}
 }
 
 func (x *BotUpdate) GetNumber() uint64 {
@@ -24240,7 +24630,7 @@ type SetCommandsRequest struct {
 
 func (x *SetCommandsRequest) Reset() {
 	*x = SetCommandsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[371]
+	mi := &file_stentor_v1_api_proto_msgTypes[373]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24252,7 +24642,7 @@ func (x *SetCommandsRequest) String() string {
 func (*SetCommandsRequest) ProtoMessage() {}
 
 func (x *SetCommandsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[371]
+	mi := &file_stentor_v1_api_proto_msgTypes[373]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24265,7 +24655,7 @@ func (x *SetCommandsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetCommandsRequest.ProtoReflect.Descriptor instead.
 func (*SetCommandsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{371}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{373}
 }
 
 func (x *SetCommandsRequest) GetCommands() []*BotCommand {
@@ -24283,7 +24673,7 @@ type SetCommandsResponse struct {
 
 func (x *SetCommandsResponse) Reset() {
 	*x = SetCommandsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[372]
+	mi := &file_stentor_v1_api_proto_msgTypes[374]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24295,7 +24685,7 @@ func (x *SetCommandsResponse) String() string {
 func (*SetCommandsResponse) ProtoMessage() {}
 
 func (x *SetCommandsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[372]
+	mi := &file_stentor_v1_api_proto_msgTypes[374]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24308,7 +24698,7 @@ func (x *SetCommandsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetCommandsResponse.ProtoReflect.Descriptor instead.
 func (*SetCommandsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{372}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{374}
 }
 
 // Refused with ADDRESS_DENIED or MALFORMED.
@@ -24326,7 +24716,7 @@ type SetBotWebhookRequest struct {
 
 func (x *SetBotWebhookRequest) Reset() {
 	*x = SetBotWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[373]
+	mi := &file_stentor_v1_api_proto_msgTypes[375]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24338,7 +24728,7 @@ func (x *SetBotWebhookRequest) String() string {
 func (*SetBotWebhookRequest) ProtoMessage() {}
 
 func (x *SetBotWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[373]
+	mi := &file_stentor_v1_api_proto_msgTypes[375]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24351,7 +24741,7 @@ func (x *SetBotWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBotWebhookRequest.ProtoReflect.Descriptor instead.
 func (*SetBotWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{373}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{375}
 }
 
 func (x *SetBotWebhookRequest) GetUrl() string {
@@ -24399,7 +24789,7 @@ type AllowedUpdates struct {
 
 func (x *AllowedUpdates) Reset() {
 	*x = AllowedUpdates{}
-	mi := &file_stentor_v1_api_proto_msgTypes[374]
+	mi := &file_stentor_v1_api_proto_msgTypes[376]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24411,7 +24801,7 @@ func (x *AllowedUpdates) String() string {
 func (*AllowedUpdates) ProtoMessage() {}
 
 func (x *AllowedUpdates) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[374]
+	mi := &file_stentor_v1_api_proto_msgTypes[376]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24424,7 +24814,7 @@ func (x *AllowedUpdates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowedUpdates.ProtoReflect.Descriptor instead.
 func (*AllowedUpdates) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{374}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{376}
 }
 
 func (x *AllowedUpdates) GetTypes() []string {
@@ -24442,7 +24832,7 @@ type SetBotWebhookResponse struct {
 
 func (x *SetBotWebhookResponse) Reset() {
 	*x = SetBotWebhookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[375]
+	mi := &file_stentor_v1_api_proto_msgTypes[377]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24454,7 +24844,7 @@ func (x *SetBotWebhookResponse) String() string {
 func (*SetBotWebhookResponse) ProtoMessage() {}
 
 func (x *SetBotWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[375]
+	mi := &file_stentor_v1_api_proto_msgTypes[377]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24467,7 +24857,7 @@ func (x *SetBotWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBotWebhookResponse.ProtoReflect.Descriptor instead.
 func (*SetBotWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{375}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{377}
 }
 
 // The user's connected devices get a signal of type application/vnd.stentor.bot-answer+json with the body {"update":…,
@@ -24486,7 +24876,7 @@ type BotAnswerRequest struct {
 
 func (x *BotAnswerRequest) Reset() {
 	*x = BotAnswerRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[376]
+	mi := &file_stentor_v1_api_proto_msgTypes[378]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24498,7 +24888,7 @@ func (x *BotAnswerRequest) String() string {
 func (*BotAnswerRequest) ProtoMessage() {}
 
 func (x *BotAnswerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[376]
+	mi := &file_stentor_v1_api_proto_msgTypes[378]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24511,7 +24901,7 @@ func (x *BotAnswerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotAnswerRequest.ProtoReflect.Descriptor instead.
 func (*BotAnswerRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{376}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{378}
 }
 
 func (x *BotAnswerRequest) GetConversation() string {
@@ -24564,7 +24954,7 @@ type BotAnswerResponse struct {
 
 func (x *BotAnswerResponse) Reset() {
 	*x = BotAnswerResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[377]
+	mi := &file_stentor_v1_api_proto_msgTypes[379]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24576,7 +24966,7 @@ func (x *BotAnswerResponse) String() string {
 func (*BotAnswerResponse) ProtoMessage() {}
 
 func (x *BotAnswerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[377]
+	mi := &file_stentor_v1_api_proto_msgTypes[379]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24589,7 +24979,7 @@ func (x *BotAnswerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotAnswerResponse.ProtoReflect.Descriptor instead.
 func (*BotAnswerResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{377}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{379}
 }
 
 // Connected devices get a signal of type application/vnd.stentor.stream+json with the body {"stream":…, "text":…}.
@@ -24604,7 +24994,7 @@ type StreamTextRequest struct {
 
 func (x *StreamTextRequest) Reset() {
 	*x = StreamTextRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[378]
+	mi := &file_stentor_v1_api_proto_msgTypes[380]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24616,7 +25006,7 @@ func (x *StreamTextRequest) String() string {
 func (*StreamTextRequest) ProtoMessage() {}
 
 func (x *StreamTextRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[378]
+	mi := &file_stentor_v1_api_proto_msgTypes[380]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24629,7 +25019,7 @@ func (x *StreamTextRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamTextRequest.ProtoReflect.Descriptor instead.
 func (*StreamTextRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{378}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{380}
 }
 
 func (x *StreamTextRequest) GetConversation() string {
@@ -24661,7 +25051,7 @@ type StreamTextResponse struct {
 
 func (x *StreamTextResponse) Reset() {
 	*x = StreamTextResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[379]
+	mi := &file_stentor_v1_api_proto_msgTypes[381]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24673,7 +25063,7 @@ func (x *StreamTextResponse) String() string {
 func (*StreamTextResponse) ProtoMessage() {}
 
 func (x *StreamTextResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[379]
+	mi := &file_stentor_v1_api_proto_msgTypes[381]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24686,7 +25076,7 @@ func (x *StreamTextResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamTextResponse.ProtoReflect.Descriptor instead.
 func (*StreamTextResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{379}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{381}
 }
 
 // Telegram's Bot API names users and chats by numbers. Refused with UNKNOWN_CONVERSATION if the bot has not met this one.
@@ -24699,7 +25089,7 @@ type ResolveNumberRequest struct {
 
 func (x *ResolveNumberRequest) Reset() {
 	*x = ResolveNumberRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[380]
+	mi := &file_stentor_v1_api_proto_msgTypes[382]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24711,7 +25101,7 @@ func (x *ResolveNumberRequest) String() string {
 func (*ResolveNumberRequest) ProtoMessage() {}
 
 func (x *ResolveNumberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[380]
+	mi := &file_stentor_v1_api_proto_msgTypes[382]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24724,7 +25114,7 @@ func (x *ResolveNumberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNumberRequest.ProtoReflect.Descriptor instead.
 func (*ResolveNumberRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{380}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{382}
 }
 
 func (x *ResolveNumberRequest) GetNumber() int64 {
@@ -24744,7 +25134,7 @@ type ResolveNumberResponse struct {
 
 func (x *ResolveNumberResponse) Reset() {
 	*x = ResolveNumberResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[381]
+	mi := &file_stentor_v1_api_proto_msgTypes[383]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24756,7 +25146,7 @@ func (x *ResolveNumberResponse) String() string {
 func (*ResolveNumberResponse) ProtoMessage() {}
 
 func (x *ResolveNumberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[381]
+	mi := &file_stentor_v1_api_proto_msgTypes[383]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24769,7 +25159,7 @@ func (x *ResolveNumberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNumberResponse.ProtoReflect.Descriptor instead.
 func (*ResolveNumberResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{381}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{383}
 }
 
 func (x *ResolveNumberResponse) GetConversation() string {
@@ -24797,7 +25187,7 @@ type GetCardsRequest struct {
 
 func (x *GetCardsRequest) Reset() {
 	*x = GetCardsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[382]
+	mi := &file_stentor_v1_api_proto_msgTypes[384]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24809,7 +25199,7 @@ func (x *GetCardsRequest) String() string {
 func (*GetCardsRequest) ProtoMessage() {}
 
 func (x *GetCardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[382]
+	mi := &file_stentor_v1_api_proto_msgTypes[384]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24822,7 +25212,7 @@ func (x *GetCardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCardsRequest.ProtoReflect.Descriptor instead.
 func (*GetCardsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{382}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{384}
 }
 
 func (x *GetCardsRequest) GetConversation() string {
@@ -24856,7 +25246,7 @@ type GetCardsResponse struct {
 
 func (x *GetCardsResponse) Reset() {
 	*x = GetCardsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[383]
+	mi := &file_stentor_v1_api_proto_msgTypes[385]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24868,7 +25258,7 @@ func (x *GetCardsResponse) String() string {
 func (*GetCardsResponse) ProtoMessage() {}
 
 func (x *GetCardsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[383]
+	mi := &file_stentor_v1_api_proto_msgTypes[385]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24881,7 +25271,7 @@ func (x *GetCardsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCardsResponse.ProtoReflect.Descriptor instead.
 func (*GetCardsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{383}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{385}
 }
 
 func (x *GetCardsResponse) GetCards() []*CardState {
@@ -24914,7 +25304,7 @@ type CardState struct {
 
 func (x *CardState) Reset() {
 	*x = CardState{}
-	mi := &file_stentor_v1_api_proto_msgTypes[384]
+	mi := &file_stentor_v1_api_proto_msgTypes[386]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24926,7 +25316,7 @@ func (x *CardState) String() string {
 func (*CardState) ProtoMessage() {}
 
 func (x *CardState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[384]
+	mi := &file_stentor_v1_api_proto_msgTypes[386]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24939,7 +25329,7 @@ func (x *CardState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CardState.ProtoReflect.Descriptor instead.
 func (*CardState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{384}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{386}
 }
 
 func (x *CardState) GetSeq() uint64 {
@@ -25010,7 +25400,7 @@ type TaskState struct {
 
 func (x *TaskState) Reset() {
 	*x = TaskState{}
-	mi := &file_stentor_v1_api_proto_msgTypes[385]
+	mi := &file_stentor_v1_api_proto_msgTypes[387]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25022,7 +25412,7 @@ func (x *TaskState) String() string {
 func (*TaskState) ProtoMessage() {}
 
 func (x *TaskState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[385]
+	mi := &file_stentor_v1_api_proto_msgTypes[387]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25035,7 +25425,7 @@ func (x *TaskState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskState.ProtoReflect.Descriptor instead.
 func (*TaskState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{385}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{387}
 }
 
 func (x *TaskState) GetTask() string {
@@ -25076,7 +25466,7 @@ type Attendee struct {
 
 func (x *Attendee) Reset() {
 	*x = Attendee{}
-	mi := &file_stentor_v1_api_proto_msgTypes[386]
+	mi := &file_stentor_v1_api_proto_msgTypes[388]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25088,7 +25478,7 @@ func (x *Attendee) String() string {
 func (*Attendee) ProtoMessage() {}
 
 func (x *Attendee) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[386]
+	mi := &file_stentor_v1_api_proto_msgTypes[388]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25101,7 +25491,7 @@ func (x *Attendee) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attendee.ProtoReflect.Descriptor instead.
 func (*Attendee) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{386}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{388}
 }
 
 func (x *Attendee) GetUser() string {
@@ -25134,7 +25524,7 @@ type ChangeTaskRequest struct {
 
 func (x *ChangeTaskRequest) Reset() {
 	*x = ChangeTaskRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[387]
+	mi := &file_stentor_v1_api_proto_msgTypes[389]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25146,7 +25536,7 @@ func (x *ChangeTaskRequest) String() string {
 func (*ChangeTaskRequest) ProtoMessage() {}
 
 func (x *ChangeTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[387]
+	mi := &file_stentor_v1_api_proto_msgTypes[389]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25159,7 +25549,7 @@ func (x *ChangeTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTaskRequest.ProtoReflect.Descriptor instead.
 func (*ChangeTaskRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{387}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{389}
 }
 
 func (x *ChangeTaskRequest) GetConversation() string {
@@ -25217,7 +25607,7 @@ type RespondRequest struct {
 
 func (x *RespondRequest) Reset() {
 	*x = RespondRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[388]
+	mi := &file_stentor_v1_api_proto_msgTypes[390]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25229,7 +25619,7 @@ func (x *RespondRequest) String() string {
 func (*RespondRequest) ProtoMessage() {}
 
 func (x *RespondRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[388]
+	mi := &file_stentor_v1_api_proto_msgTypes[390]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25242,7 +25632,7 @@ func (x *RespondRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RespondRequest.ProtoReflect.Descriptor instead.
 func (*RespondRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{388}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{390}
 }
 
 func (x *RespondRequest) GetConversation() string {
@@ -25284,7 +25674,7 @@ type GetCalendarFileRequest struct {
 
 func (x *GetCalendarFileRequest) Reset() {
 	*x = GetCalendarFileRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[389]
+	mi := &file_stentor_v1_api_proto_msgTypes[391]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25296,7 +25686,7 @@ func (x *GetCalendarFileRequest) String() string {
 func (*GetCalendarFileRequest) ProtoMessage() {}
 
 func (x *GetCalendarFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[389]
+	mi := &file_stentor_v1_api_proto_msgTypes[391]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25309,7 +25699,7 @@ func (x *GetCalendarFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCalendarFileRequest.ProtoReflect.Descriptor instead.
 func (*GetCalendarFileRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{389}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{391}
 }
 
 func (x *GetCalendarFileRequest) GetConversation() string {
@@ -25336,7 +25726,7 @@ type CalendarFile struct {
 
 func (x *CalendarFile) Reset() {
 	*x = CalendarFile{}
-	mi := &file_stentor_v1_api_proto_msgTypes[390]
+	mi := &file_stentor_v1_api_proto_msgTypes[392]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25348,7 +25738,7 @@ func (x *CalendarFile) String() string {
 func (*CalendarFile) ProtoMessage() {}
 
 func (x *CalendarFile) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[390]
+	mi := &file_stentor_v1_api_proto_msgTypes[392]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25361,7 +25751,7 @@ func (x *CalendarFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CalendarFile.ProtoReflect.Descriptor instead.
 func (*CalendarFile) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{390}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{392}
 }
 
 func (x *CalendarFile) GetName() string {
@@ -25396,7 +25786,7 @@ type Payment struct {
 
 func (x *Payment) Reset() {
 	*x = Payment{}
-	mi := &file_stentor_v1_api_proto_msgTypes[391]
+	mi := &file_stentor_v1_api_proto_msgTypes[393]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25408,7 +25798,7 @@ func (x *Payment) String() string {
 func (*Payment) ProtoMessage() {}
 
 func (x *Payment) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[391]
+	mi := &file_stentor_v1_api_proto_msgTypes[393]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25421,7 +25811,7 @@ func (x *Payment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Payment.ProtoReflect.Descriptor instead.
 func (*Payment) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{391}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{393}
 }
 
 func (x *Payment) GetId() string {
@@ -25507,7 +25897,7 @@ type CheckoutRequest struct {
 
 func (x *CheckoutRequest) Reset() {
 	*x = CheckoutRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[392]
+	mi := &file_stentor_v1_api_proto_msgTypes[394]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25519,7 +25909,7 @@ func (x *CheckoutRequest) String() string {
 func (*CheckoutRequest) ProtoMessage() {}
 
 func (x *CheckoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[392]
+	mi := &file_stentor_v1_api_proto_msgTypes[394]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25532,7 +25922,7 @@ func (x *CheckoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckoutRequest.ProtoReflect.Descriptor instead.
 func (*CheckoutRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{392}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{394}
 }
 
 func (x *CheckoutRequest) GetConversation() string {
@@ -25566,7 +25956,7 @@ type CheckoutResponse struct {
 
 func (x *CheckoutResponse) Reset() {
 	*x = CheckoutResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[393]
+	mi := &file_stentor_v1_api_proto_msgTypes[395]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25578,7 +25968,7 @@ func (x *CheckoutResponse) String() string {
 func (*CheckoutResponse) ProtoMessage() {}
 
 func (x *CheckoutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[393]
+	mi := &file_stentor_v1_api_proto_msgTypes[395]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25591,7 +25981,7 @@ func (x *CheckoutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckoutResponse.ProtoReflect.Descriptor instead.
 func (*CheckoutResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{393}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{395}
 }
 
 func (x *CheckoutResponse) GetPayment() *Payment {
@@ -25620,7 +26010,7 @@ type ConfirmCheckoutRequest struct {
 
 func (x *ConfirmCheckoutRequest) Reset() {
 	*x = ConfirmCheckoutRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[394]
+	mi := &file_stentor_v1_api_proto_msgTypes[396]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25632,7 +26022,7 @@ func (x *ConfirmCheckoutRequest) String() string {
 func (*ConfirmCheckoutRequest) ProtoMessage() {}
 
 func (x *ConfirmCheckoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[394]
+	mi := &file_stentor_v1_api_proto_msgTypes[396]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25645,7 +26035,7 @@ func (x *ConfirmCheckoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmCheckoutRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmCheckoutRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{394}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{396}
 }
 
 func (x *ConfirmCheckoutRequest) GetConversation() string {
@@ -25680,7 +26070,7 @@ type ListPaymentsRequest struct {
 
 func (x *ListPaymentsRequest) Reset() {
 	*x = ListPaymentsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[395]
+	mi := &file_stentor_v1_api_proto_msgTypes[397]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25692,7 +26082,7 @@ func (x *ListPaymentsRequest) String() string {
 func (*ListPaymentsRequest) ProtoMessage() {}
 
 func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[395]
+	mi := &file_stentor_v1_api_proto_msgTypes[397]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25705,7 +26095,7 @@ func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsRequest.ProtoReflect.Descriptor instead.
 func (*ListPaymentsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{395}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{397}
 }
 
 func (x *ListPaymentsRequest) GetConversation() string {
@@ -25740,7 +26130,7 @@ type ListPaymentsResponse struct {
 
 func (x *ListPaymentsResponse) Reset() {
 	*x = ListPaymentsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[396]
+	mi := &file_stentor_v1_api_proto_msgTypes[398]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25752,7 +26142,7 @@ func (x *ListPaymentsResponse) String() string {
 func (*ListPaymentsResponse) ProtoMessage() {}
 
 func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[396]
+	mi := &file_stentor_v1_api_proto_msgTypes[398]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25765,7 +26155,7 @@ func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsResponse.ProtoReflect.Descriptor instead.
 func (*ListPaymentsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{396}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{398}
 }
 
 func (x *ListPaymentsResponse) GetPayments() []*Payment {
@@ -25802,7 +26192,7 @@ type SetPaymentProviderRequest struct {
 
 func (x *SetPaymentProviderRequest) Reset() {
 	*x = SetPaymentProviderRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[397]
+	mi := &file_stentor_v1_api_proto_msgTypes[399]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25814,7 +26204,7 @@ func (x *SetPaymentProviderRequest) String() string {
 func (*SetPaymentProviderRequest) ProtoMessage() {}
 
 func (x *SetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[397]
+	mi := &file_stentor_v1_api_proto_msgTypes[399]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25827,7 +26217,7 @@ func (x *SetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPaymentProviderRequest.ProtoReflect.Descriptor instead.
 func (*SetPaymentProviderRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{397}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{399}
 }
 
 func (x *SetPaymentProviderRequest) GetName() string {
@@ -25873,7 +26263,7 @@ type GetPaymentProviderRequest struct {
 
 func (x *GetPaymentProviderRequest) Reset() {
 	*x = GetPaymentProviderRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[398]
+	mi := &file_stentor_v1_api_proto_msgTypes[400]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25885,7 +26275,7 @@ func (x *GetPaymentProviderRequest) String() string {
 func (*GetPaymentProviderRequest) ProtoMessage() {}
 
 func (x *GetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[398]
+	mi := &file_stentor_v1_api_proto_msgTypes[400]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25898,7 +26288,7 @@ func (x *GetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPaymentProviderRequest.ProtoReflect.Descriptor instead.
 func (*GetPaymentProviderRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{398}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{400}
 }
 
 type PaymentProvider struct {
@@ -25913,7 +26303,7 @@ type PaymentProvider struct {
 
 func (x *PaymentProvider) Reset() {
 	*x = PaymentProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[399]
+	mi := &file_stentor_v1_api_proto_msgTypes[401]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25925,7 +26315,7 @@ func (x *PaymentProvider) String() string {
 func (*PaymentProvider) ProtoMessage() {}
 
 func (x *PaymentProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[399]
+	mi := &file_stentor_v1_api_proto_msgTypes[401]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25938,7 +26328,7 @@ func (x *PaymentProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PaymentProvider.ProtoReflect.Descriptor instead.
 func (*PaymentProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{399}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{401}
 }
 
 func (x *PaymentProvider) GetName() string {
@@ -26509,7 +26899,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"encryption\x18\x88\x04 \x01(\v2\x1c.stentor.v1.EncryptionPolicyR\n" +
 	"encryption\"B\n" +
 	"\x10EncryptionPolicy\x12.\n" +
-	"\x04mode\x18\x01 \x01(\x0e2\x1a.stentor.v1.EncryptionModeR\x04mode\"\xde\a\n" +
+	"\x04mode\x18\x01 \x01(\x0e2\x1a.stentor.v1.EncryptionModeR\x04mode\"\x87\b\n" +
 	"\x06Policy\x124\n" +
 	"\x16backend_creates_groups\x18\x01 \x01(\bR\x14backendCreatesGroups\x128\n" +
 	"\x18backend_creates_channels\x18\x02 \x01(\bR\x16backendCreatesChannels\x124\n" +
@@ -26529,7 +26919,8 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\fpeople_rates\x18y \x01(\bR\vpeopleRates\x12%\n" +
 	"\x0emax_file_bytes\x18\xd2\x01 \x01(\x04R\fmaxFileBytes\x12\x1e\n" +
 	"\n" +
-	"file_types\x18\xd3\x01 \x03(\tR\tfileTypes\x12\x16\n" +
+	"file_types\x18\xd3\x01 \x03(\tR\tfileTypes\x12'\n" +
+	"\x0fuser_file_bytes\x18\xd4\x01 \x01(\x04R\ruserFileBytes\x12\x16\n" +
 	"\x06guests\x18\f \x01(\bR\x06guests\x121\n" +
 	"\x14device_password_days\x18\xd8\x04 \x01(\rR\x12devicePasswordDays\x1aA\n" +
 	"\x13DevicesPerKindEntry\x12\x10\n" +
@@ -26962,7 +27353,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x0eDeliveryFilter\x12\x14\n" +
 	"\x05types\x18\x01 \x03(\tR\x05types\x12/\n" +
 	"\x13conversation_prefix\x18\x02 \x01(\tR\x12conversationPrefix\x12K\n" +
-	"\x12conversation_kinds\x18\x03 \x03(\x0e2\x1c.stentor.v1.ConversationKindR\x11conversationKinds\"\xf1\x02\n" +
+	"\x12conversation_kinds\x18\x03 \x03(\x0e2\x1c.stentor.v1.ConversationKindR\x11conversationKinds\"\xda\x03\n" +
 	"\x0fWebhookSettings\x12\x15\n" +
 	"\x03url\x18\x01 \x01(\tH\x00R\x03url\x88\x01\x01\x12%\n" +
 	"\vdescription\x18\x02 \x01(\tH\x01R\vdescription\x88\x01\x01\x122\n" +
@@ -26972,14 +27363,19 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"retryForMs\x88\x01\x01\x12\"\n" +
 	"\n" +
 	"timeout_ms\x18\x06 \x01(\rH\x04R\ttimeoutMs\x88\x01\x01\x12'\n" +
-	"\rmax_in_flight\x18\a \x01(\rH\x05R\vmaxInFlight\x88\x01\x01B\x06\n" +
+	"\rmax_in_flight\x18\a \x01(\rH\x05R\vmaxInFlight\x88\x01\x01\x12 \n" +
+	"\tmax_batch\x18\b \x01(\rH\x06R\bmaxBatch\x88\x01\x01\x12&\n" +
+	"\fstrict_order\x18\t \x01(\bH\aR\vstrictOrder\x88\x01\x01B\x06\n" +
 	"\x04_urlB\x0e\n" +
 	"\f_descriptionB\f\n" +
 	"\n" +
 	"_with_textB\x0f\n" +
 	"\r_retry_for_msB\r\n" +
 	"\v_timeout_msB\x10\n" +
-	"\x0e_max_in_flight\"\x84\x02\n" +
+	"\x0e_max_in_flightB\f\n" +
+	"\n" +
+	"_max_batchB\x0f\n" +
+	"\r_strict_order\"\x84\x02\n" +
 	"\aWebhook\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x127\n" +
 	"\bsettings\x18\x02 \x01(\v2\x1b.stentor.v1.WebhookSettingsR\bsettings\x12.\n" +
@@ -26987,7 +27383,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\n" +
 	"created_ms\x18\x04 \x01(\x04R\tcreatedMs\x12-\n" +
 	"\x13old_secret_until_ms\x18\x05 \x01(\x04R\x10oldSecretUntilMs\x122\n" +
-	"\x06status\x18\x06 \x01(\v2\x1a.stentor.v1.DeliveryStatusR\x06status\"\x94\x03\n" +
+	"\x06status\x18\x06 \x01(\v2\x1a.stentor.v1.DeliveryStatusR\x06status\"\xb0\x03\n" +
 	"\x0eDeliveryStatus\x12%\n" +
 	"\x0eunread_entries\x18\x01 \x01(\x04R\runreadEntries\x12\x15\n" +
 	"\x06lag_ms\x18\x02 \x01(\x04R\x05lagMs\x123\n" +
@@ -27001,7 +27397,8 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\n" +
 	"expired_ms\x18\t \x01(\x04R\texpiredMs\x12-\n" +
 	"\x12unreachable_shards\x18\n" +
-	" \x01(\rR\x11unreachableShards\"l\n" +
+	" \x01(\rR\x11unreachableShards\x12\x1a\n" +
+	"\bdeferred\x18\v \x01(\rR\bdeferred\"l\n" +
 	"\x14CreateWebhookRequest\x127\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1b.stentor.v1.WebhookSettingsR\bsettings\x12\x1b\n" +
 	"\tclient_id\x18\x02 \x01(\tR\bclientId\"Z\n" +
@@ -27057,7 +27454,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x03ids\x18\x02 \x03(\tR\x03ids\x124\n" +
 	"\x06action\x18\x03 \x01(\x0e2\x1c.stentor.v1.DeadLetterActionR\x06action\"8\n" +
 	"\x1aResolveDeadLettersResponse\x12\x1a\n" +
-	"\bresolved\x18\x01 \x01(\rR\bresolved\"\xad\x02\n" +
+	"\bresolved\x18\x01 \x01(\rR\bresolved\"\xbb\x03\n" +
 	"\tKafkaSink\x12\x18\n" +
 	"\abrokers\x18\x01 \x03(\tR\abrokers\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x122\n" +
@@ -27067,7 +27464,12 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x04sasl\x18\x06 \x01(\x0e2\x19.stentor.v1.SaslMechanismR\x04sasl\x12\x1a\n" +
 	"\busername\x18\a \x01(\tR\busername\x12\x1a\n" +
 	"\bpassword\x18\b \x01(\tR\bpassword\x12&\n" +
-	"\x0fmax_batch_bytes\x18\t \x01(\rR\rmaxBatchBytes\"6\n" +
+	"\x0fmax_batch_bytes\x18\t \x01(\rR\rmaxBatchBytes\x12>\n" +
+	"\vcompression\x18\n" +
+	" \x01(\x0e2\x1c.stentor.v1.KafkaCompressionR\vcompression\x12-\n" +
+	"\x12client_certificate\x18\v \x01(\tR\x11clientCertificate\x12\x1d\n" +
+	"\n" +
+	"client_key\x18\f \x01(\tR\tclientKey\"6\n" +
 	"\x13GetKafkaSinkRequest\x12\x1f\n" +
 	"\vwith_status\x18\x01 \x01(\bR\n" +
 	"withStatus\"u\n" +
@@ -27077,7 +27479,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x13SetKafkaSinkRequest\x12)\n" +
 	"\x04sink\x18\x01 \x01(\v2\x15.stentor.v1.KafkaSinkR\x04sink\x12\x16\n" +
 	"\x06remove\x18\x02 \x01(\bR\x06remove\"\x16\n" +
-	"\x14SetKafkaSinkResponse\"\xbc\x01\n" +
+	"\x14SetKafkaSinkResponse\"\xb1\x02\n" +
 	"\tPushToken\x124\n" +
 	"\bprovider\x18\x01 \x01(\x0e2\x18.stentor.v1.PushProviderR\bprovider\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\tR\x05token\x12\x16\n" +
@@ -27085,7 +27487,13 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x04auth\x18\x04 \x01(\tR\x04auth\x12\x18\n" +
 	"\asandbox\x18\x05 \x01(\bR\asandbox\x12\x1d\n" +
 	"\n" +
-	"voip_token\x18\x06 \x01(\tR\tvoipToken\"\xc8\x01\n" +
+	"voip_token\x18\x06 \x01(\tR\tvoipToken\x12\x1b\n" +
+	"\tbundle_id\x18\a \x01(\tR\bbundleId\x12\x1d\n" +
+	"\n" +
+	"project_id\x18\b \x01(\tR\tprojectId\x12\x1b\n" +
+	"\tdata_only\x18\t \x01(\bR\bdataOnly\x12\x1a\n" +
+	"\blanguage\x18\n" +
+	" \x01(\tR\blanguage\"\xc8\x01\n" +
 	"\x0fPushPreferences\x12+\n" +
 	"\x05level\x18\x01 \x01(\x0e2\x15.stentor.v1.PushLevelR\x05level\x12\x1d\n" +
 	"\apreview\x18\x02 \x01(\bH\x00R\apreview\x88\x01\x01\x127\n" +
@@ -27102,14 +27510,20 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\fPushSettings\x12=\n" +
 	"\vpreferences\x18\x01 \x01(\v2\x1b.stentor.v1.PushPreferencesR\vpreferences\x120\n" +
 	"\adevices\x18\x02 \x03(\v2\x16.stentor.v1.PushDeviceR\adevices\x12?\n" +
-	"\fconversation\x18\x03 \x01(\v2\x1b.stentor.v1.PushPreferencesR\fconversation\"\xdb\x01\n" +
+	"\fconversation\x18\x03 \x01(\v2\x1b.stentor.v1.PushPreferencesR\fconversation\"\xd0\x02\n" +
 	"\n" +
 	"PushDevice\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x124\n" +
 	"\bprovider\x18\x02 \x01(\x0e2\x18.stentor.v1.PushProviderR\bprovider\x12\x1b\n" +
 	"\ttime_zone\x18\x03 \x01(\tR\btimeZone\x12#\n" +
 	"\rregistered_ms\x18\x04 \x01(\x04R\fregisteredMs\x12=\n" +
-	"\vpreferences\x18\x05 \x01(\v2\x1b.stentor.v1.PushPreferencesR\vpreferences\"\x13\n" +
+	"\vpreferences\x18\x05 \x01(\v2\x1b.stentor.v1.PushPreferencesR\vpreferences\x12\x1b\n" +
+	"\tbundle_id\x18\a \x01(\tR\bbundleId\x12\x1d\n" +
+	"\n" +
+	"project_id\x18\b \x01(\tR\tprojectId\x12\x1b\n" +
+	"\tdata_only\x18\t \x01(\bR\bdataOnly\x12\x1a\n" +
+	"\blanguage\x18\n" +
+	" \x01(\tR\blanguage\"\x13\n" +
 	"\x11GetPushKeyRequest\"1\n" +
 	"\x12GetPushKeyResponse\x12\x1b\n" +
 	"\tvapid_key\x18\x01 \x01(\tR\bvapidKey\"\xa3\x01\n" +
@@ -27155,7 +27569,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\"G\n" +
 	"\x10TestPushResponse\x123\n" +
-	"\battempts\x18\x01 \x03(\v2\x17.stentor.v1.PushAttemptR\battempts\"\xfc\x03\n" +
+	"\battempts\x18\x01 \x03(\v2\x17.stentor.v1.PushAttemptR\battempts\"\x94\x04\n" +
 	"\vPushPayload\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\"\n" +
@@ -27178,7 +27592,8 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x05video\x18\x11 \x01(\bR\x05video\x12\"\n" +
 	"\rring_until_ms\x18\x12 \x01(\x04R\vringUntilMs\x12\x1f\n" +
 	"\vstop_reason\x18\x13 \x01(\tR\n" +
-	"stopReasonB\b\n" +
+	"stopReason\x12\x16\n" +
+	"\x06update\x18\x14 \x01(\bR\x06updateB\b\n" +
 	"\x06_badge\"\x18\n" +
 	"\x16GetPushDeliveryRequest\"\xa8\x01\n" +
 	"\x16SetPushDeliveryRequest\x12\x1e\n" +
@@ -27196,7 +27611,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\vwebhook_url\x18\x04 \x01(\tR\n" +
 	"webhookUrl\x12%\n" +
 	"\x0ewebhook_secret\x18\x05 \x01(\tR\rwebhookSecret\"\x19\n" +
-	"\x17GetPushProvidersRequest\"\xd4\x01\n" +
+	"\x17GetPushProvidersRequest\"\xdd\x03\n" +
 	"\x17SetPushProvidersRequest\x12*\n" +
 	"\x05vapid\x18\x01 \x01(\v2\x14.stentor.v1.SetVapidR\x05vapid\x12'\n" +
 	"\x04apns\x18\x02 \x01(\v2\x13.stentor.v1.SetApnsR\x04apns\x12$\n" +
@@ -27204,13 +27619,25 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\vremove_apns\x18\x04 \x01(\bR\n" +
 	"removeApns\x12\x1d\n" +
 	"\n" +
-	"remove_fcm\x18\x05 \x01(\bR\tremoveFcm\"f\n" +
+	"remove_fcm\x18\x05 \x01(\bR\tremoveFcm\x12(\n" +
+	"\x10remove_bundle_id\x18\x06 \x01(\tR\x0eremoveBundleId\x12*\n" +
+	"\x11remove_project_id\x18\a \x01(\tR\x0fremoveProjectId\x12Y\n" +
+	"\ftranslations\x18\b \x03(\v25.stentor.v1.SetPushProvidersRequest.TranslationsEntryR\ftranslations\x1aV\n" +
+	"\x11TranslationsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.stentor.v1.PushTextsR\x05value:\x028\x01\"}\n" +
+	"\tPushTexts\x126\n" +
+	"\x05texts\x18\x01 \x03(\v2 .stentor.v1.PushTexts.TextsEntryR\x05texts\x1a8\n" +
+	"\n" +
+	"TextsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"f\n" +
 	"\bSetVapid\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\x1f\n" +
 	"\vprivate_key\x18\x02 \x01(\tR\n" +
 	"privateKey\x12\x1f\n" +
 	"\vreplace_key\x18\x03 \x01(\bR\n" +
-	"replaceKey\"\x9c\x01\n" +
+	"replaceKey\"\xae\x01\n" +
 	"\aSetApns\x12\x17\n" +
 	"\ateam_id\x18\x01 \x01(\tR\x06teamId\x12\x15\n" +
 	"\x06key_id\x18\x02 \x01(\tR\x05keyId\x12\x1f\n" +
@@ -27218,16 +27645,27 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"privateKey\x12\x14\n" +
 	"\x05topic\x18\x04 \x01(\tR\x05topic\x12\x18\n" +
 	"\asandbox\x18\x05 \x01(\bR\asandbox\x12\x10\n" +
-	"\x03url\x18\x06 \x01(\tR\x03url\"b\n" +
+	"\x03url\x18\x06 \x01(\tR\x03url\x12\x10\n" +
+	"\x03add\x18\a \x01(\bR\x03add\"\xa4\x01\n" +
 	"\x06SetFcm\x12'\n" +
 	"\x0fservice_account\x18\x01 \x01(\tR\x0eserviceAccount\x12\x1d\n" +
 	"\n" +
 	"project_id\x18\x02 \x01(\tR\tprojectId\x12\x10\n" +
-	"\x03url\x18\x03 \x01(\tR\x03url\"\xa0\x01\n" +
+	"\x03url\x18\x03 \x01(\tR\x03url\x12\x10\n" +
+	"\x03add\x18\x04 \x01(\bR\x03add\x12 \n" +
+	"\tdata_only\x18\x05 \x01(\bH\x00R\bdataOnly\x88\x01\x01B\f\n" +
+	"\n" +
+	"_data_only\"\xcc\x03\n" +
 	"\rPushProviders\x126\n" +
 	"\bweb_push\x18\x01 \x01(\v2\x1b.stentor.v1.WebPushProviderR\awebPush\x12,\n" +
 	"\x04apns\x18\x02 \x01(\v2\x18.stentor.v1.ApnsProviderR\x04apns\x12)\n" +
-	"\x03fcm\x18\x03 \x01(\v2\x17.stentor.v1.FcmProviderR\x03fcm\"J\n" +
+	"\x03fcm\x18\x03 \x01(\v2\x17.stentor.v1.FcmProviderR\x03fcm\x12A\n" +
+	"\x0fadditional_apns\x18\x04 \x03(\v2\x18.stentor.v1.ApnsProviderR\x0eadditionalApns\x12>\n" +
+	"\x0eadditional_fcm\x18\x05 \x03(\v2\x17.stentor.v1.FcmProviderR\radditionalFcm\x12O\n" +
+	"\ftranslations\x18\x06 \x03(\v2+.stentor.v1.PushProviders.TranslationsEntryR\ftranslations\x1aV\n" +
+	"\x11TranslationsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.stentor.v1.PushTextsR\x05value:\x028\x01\"J\n" +
 	"\x0fWebPushProvider\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x01 \x01(\tR\tpublicKey\x12\x18\n" +
@@ -27237,14 +27675,15 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x06key_id\x18\x02 \x01(\tR\x05keyId\x12\x14\n" +
 	"\x05topic\x18\x03 \x01(\tR\x05topic\x12\x18\n" +
 	"\asandbox\x18\x04 \x01(\bR\asandbox\x12\x10\n" +
-	"\x03url\x18\x05 \x01(\tR\x03url\"\x95\x01\n" +
+	"\x03url\x18\x05 \x01(\tR\x03url\"\xb2\x01\n" +
 	"\vFcmProvider\x12\x1d\n" +
 	"\n" +
 	"project_id\x18\x01 \x01(\tR\tprojectId\x12!\n" +
 	"\fclient_email\x18\x02 \x01(\tR\vclientEmail\x12\x15\n" +
 	"\x06key_id\x18\x03 \x01(\tR\x05keyId\x12\x1b\n" +
 	"\ttoken_url\x18\x04 \x01(\tR\btokenUrl\x12\x10\n" +
-	"\x03url\x18\x05 \x01(\tR\x03url\"\xa7\x02\n" +
+	"\x03url\x18\x05 \x01(\tR\x03url\x12\x1b\n" +
+	"\tdata_only\x18\x06 \x01(\bR\bdataOnly\"\xa7\x02\n" +
 	"\rSearchRequest\x12\x14\n" +
 	"\x05query\x18\x01 \x01(\tR\x05query\x12\"\n" +
 	"\fconversation\x18\x02 \x01(\tR\fconversation\x12\x16\n" +
@@ -27272,7 +27711,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\tHighlight\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\rR\x05start\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\rR\x06length\"\x18\n" +
-	"\x16GetSearchStatusRequest\"\x8a\x02\n" +
+	"\x16GetSearchStatusRequest\"\xa8\x02\n" +
 	"\fSearchStatus\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x16\n" +
 	"\x06engine\x18\x02 \x01(\tR\x06engine\x12\x16\n" +
@@ -27282,23 +27721,30 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\tdocuments\x18\x06 \x01(\x04R\tdocuments\x12\x14\n" +
 	"\x05bytes\x18\a \x01(\x04R\x05bytes\x12-\n" +
 	"\x12unpurged_documents\x18\b \x01(\x04R\x11unpurgedDocuments\x12\x18\n" +
-	"\aproblem\x18\t \x01(\tR\aproblem\"w\n" +
+	"\aproblem\x18\t \x01(\tR\aproblem\x12\x1c\n" +
+	"\tlanguages\x18\n" +
+	" \x03(\tR\tlanguages\"\xb2\x01\n" +
 	"\x13ChangeSearchRequest\x12\x1d\n" +
 	"\aenabled\x18\x01 \x01(\bH\x00R\aenabled\x88\x01\x01\x12\x18\n" +
 	"\arebuild\x18\x02 \x01(\bR\arebuild\x12\x1b\n" +
-	"\tclient_id\x18\x03 \x01(\tR\bclientIdB\n" +
+	"\tclient_id\x18\x03 \x01(\tR\bclientId\x129\n" +
+	"\tlanguages\x18\x04 \x01(\v2\x1b.stentor.v1.SearchLanguagesR\tlanguagesB\n" +
 	"\n" +
-	"\b_enabled\"\x16\n" +
+	"\b_enabled\"'\n" +
+	"\x0fSearchLanguages\x12\x14\n" +
+	"\x05codes\x18\x01 \x03(\tR\x05codes\"\x16\n" +
 	"\x14ChangeSearchResponse\"\x19\n" +
 	"\x17GetContentChecksRequest\"k\n" +
 	"\rContentChecks\x120\n" +
 	"\afilters\x18\x01 \x03(\v2\x16.stentor.v1.WordFilterR\afilters\x12(\n" +
-	"\x04hook\x18\x02 \x01(\v2\x14.stentor.v1.SendHookR\x04hook\"h\n" +
+	"\x04hook\x18\x02 \x01(\v2\x14.stentor.v1.SendHookR\x04hook\"\x98\x01\n" +
 	"\n" +
 	"WordFilter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x18.stentor.v1.FilterActionR\x06action\x12\x14\n" +
-	"\x05words\x18\x03 \x03(\tR\x05words\"F\n" +
+	"\x05words\x18\x03 \x03(\tR\x05words\x12\x14\n" +
+	"\x05exact\x18\x04 \x01(\bR\x05exact\x12\x18\n" +
+	"\aallowed\x18\x05 \x03(\tR\aallowed\"F\n" +
 	"\x14PutWordFilterRequest\x12.\n" +
 	"\x06filter\x18\x01 \x01(\v2\x16.stentor.v1.WordFilterR\x06filter\"s\n" +
 	"\bSendHook\x12\x10\n" +
@@ -27923,7 +28369,13 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x1aSASL_MECHANISM_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14SASL_MECHANISM_PLAIN\x10\x01\x12 \n" +
 	"\x1cSASL_MECHANISM_SCRAM_SHA_256\x10\x02\x12 \n" +
-	"\x1cSASL_MECHANISM_SCRAM_SHA_512\x10\x03*\x8d\x01\n" +
+	"\x1cSASL_MECHANISM_SCRAM_SHA_512\x10\x03*\xa6\x01\n" +
+	"\x10KafkaCompression\x12!\n" +
+	"\x1dKAFKA_COMPRESSION_UNSPECIFIED\x10\x00\x12\x1a\n" +
+	"\x16KAFKA_COMPRESSION_GZIP\x10\x01\x12\x1c\n" +
+	"\x18KAFKA_COMPRESSION_SNAPPY\x10\x02\x12\x19\n" +
+	"\x15KAFKA_COMPRESSION_LZ4\x10\x03\x12\x1a\n" +
+	"\x16KAFKA_COMPRESSION_ZSTD\x10\x04*\x8d\x01\n" +
 	"\fPushProvider\x12\x1d\n" +
 	"\x19PUSH_PROVIDER_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11PUSH_PROVIDER_WEB\x10\x01\x12\x16\n" +
@@ -28243,8 +28695,8 @@ func file_stentor_v1_api_proto_rawDescGZIP() []byte {
 	return file_stentor_v1_api_proto_rawDescData
 }
 
-var file_stentor_v1_api_proto_enumTypes = make([]protoimpl.EnumInfo, 23)
-var file_stentor_v1_api_proto_msgTypes = make([]protoimpl.MessageInfo, 403)
+var file_stentor_v1_api_proto_enumTypes = make([]protoimpl.EnumInfo, 24)
+var file_stentor_v1_api_proto_msgTypes = make([]protoimpl.MessageInfo, 408)
 var file_stentor_v1_api_proto_goTypes = []any{
 	(Retry)(0),                           // 0: stentor.v1.Retry
 	(BackupStatePart)(0),                 // 1: stentor.v1.BackupStatePart
@@ -28260,1171 +28712,1186 @@ var file_stentor_v1_api_proto_goTypes = []any{
 	(WebhookState)(0),                    // 11: stentor.v1.WebhookState
 	(DeadLetterAction)(0),                // 12: stentor.v1.DeadLetterAction
 	(SaslMechanism)(0),                   // 13: stentor.v1.SaslMechanism
-	(PushProvider)(0),                    // 14: stentor.v1.PushProvider
-	(FilterAction)(0),                    // 15: stentor.v1.FilterAction
-	(HookFailure)(0),                     // 16: stentor.v1.HookFailure
-	(ReportCategory)(0),                  // 17: stentor.v1.ReportCategory
-	(ReportTarget)(0),                    // 18: stentor.v1.ReportTarget
-	(ReportedState)(0),                   // 19: stentor.v1.ReportedState
-	(CallMode)(0),                        // 20: stentor.v1.CallMode
-	(BotScope)(0),                        // 21: stentor.v1.BotScope
-	(BotUpdateKind)(0),                   // 22: stentor.v1.BotUpdateKind
-	(*SendAnswer)(nil),                   // 23: stentor.v1.SendAnswer
-	(*ListReactionsRequest)(nil),         // 24: stentor.v1.ListReactionsRequest
-	(*ListReactionsResponse)(nil),        // 25: stentor.v1.ListReactionsResponse
-	(*UserReaction)(nil),                 // 26: stentor.v1.UserReaction
-	(*SubscribeRequest)(nil),             // 27: stentor.v1.SubscribeRequest
-	(*SubscribeResponse)(nil),            // 28: stentor.v1.SubscribeResponse
-	(*ListDevicesRequest)(nil),           // 29: stentor.v1.ListDevicesRequest
-	(*ListDevicesResponse)(nil),          // 30: stentor.v1.ListDevicesResponse
-	(*Device)(nil),                       // 31: stentor.v1.Device
-	(*CreateDevicePasswordRequest)(nil),  // 32: stentor.v1.CreateDevicePasswordRequest
-	(*CreateDevicePasswordResponse)(nil), // 33: stentor.v1.CreateDevicePasswordResponse
-	(*RemoveDeviceRequest)(nil),          // 34: stentor.v1.RemoveDeviceRequest
-	(*RemoveDeviceResponse)(nil),         // 35: stentor.v1.RemoveDeviceResponse
-	(*LocateRequest)(nil),                // 36: stentor.v1.LocateRequest
-	(*LocateResponse)(nil),               // 37: stentor.v1.LocateResponse
-	(*Gateway)(nil),                      // 38: stentor.v1.Gateway
-	(*PreviewRequest)(nil),               // 39: stentor.v1.PreviewRequest
-	(*PreviewResponse)(nil),              // 40: stentor.v1.PreviewResponse
-	(*FindConversationsRequest)(nil),     // 41: stentor.v1.FindConversationsRequest
-	(*FindConversationsResponse)(nil),    // 42: stentor.v1.FindConversationsResponse
-	(*InspectConversationRequest)(nil),   // 43: stentor.v1.InspectConversationRequest
-	(*InspectConversationResponse)(nil),  // 44: stentor.v1.InspectConversationResponse
-	(*ReplicaHead)(nil),                  // 45: stentor.v1.ReplicaHead
-	(*InspectUserRequest)(nil),           // 46: stentor.v1.InspectUserRequest
-	(*InspectUserResponse)(nil),          // 47: stentor.v1.InspectUserResponse
-	(*DeviceSession)(nil),                // 48: stentor.v1.DeviceSession
-	(*ListConnectedRequest)(nil),         // 49: stentor.v1.ListConnectedRequest
-	(*ListConnectedResponse)(nil),        // 50: stentor.v1.ListConnectedResponse
-	(*HoldRequest)(nil),                  // 51: stentor.v1.HoldRequest
-	(*HoldResponse)(nil),                 // 52: stentor.v1.HoldResponse
-	(*RetentionRequest)(nil),             // 53: stentor.v1.RetentionRequest
-	(*RetentionResponse)(nil),            // 54: stentor.v1.RetentionResponse
-	(*EraseUserRequest)(nil),             // 55: stentor.v1.EraseUserRequest
-	(*EraseUserResponse)(nil),            // 56: stentor.v1.EraseUserResponse
-	(*ReadShardRequest)(nil),             // 57: stentor.v1.ReadShardRequest
-	(*ReadShardResponse)(nil),            // 58: stentor.v1.ReadShardResponse
-	(*KeyRange)(nil),                     // 59: stentor.v1.KeyRange
-	(*RestoreRequest)(nil),               // 60: stentor.v1.RestoreRequest
-	(*RestorePart)(nil),                  // 61: stentor.v1.RestorePart
-	(*BackupRow)(nil),                    // 62: stentor.v1.BackupRow
-	(*RestoreResponse)(nil),              // 63: stentor.v1.RestoreResponse
-	(*AppendImportedRequest)(nil),        // 64: stentor.v1.AppendImportedRequest
-	(*AppendImportedResponse)(nil),       // 65: stentor.v1.AppendImportedResponse
-	(*NoteBackupRequest)(nil),            // 66: stentor.v1.NoteBackupRequest
-	(*NoteBackupResponse)(nil),           // 67: stentor.v1.NoteBackupResponse
-	(*BackupLineage)(nil),                // 68: stentor.v1.BackupLineage
-	(*GetBackupStateRequest)(nil),        // 69: stentor.v1.GetBackupStateRequest
-	(*GetBackupStateResponse)(nil),       // 70: stentor.v1.GetBackupStateResponse
-	(*RestoringApp)(nil),                 // 71: stentor.v1.RestoringApp
-	(*AppSettings)(nil),                  // 72: stentor.v1.AppSettings
-	(*Revocation)(nil),                   // 73: stentor.v1.Revocation
-	(*SetRestoreStateRequest)(nil),       // 74: stentor.v1.SetRestoreStateRequest
-	(*SetRestoreStateResponse)(nil),      // 75: stentor.v1.SetRestoreStateResponse
-	(*RestoreSettingsRequest)(nil),       // 76: stentor.v1.RestoreSettingsRequest
-	(*RestoreSettingsResponse)(nil),      // 77: stentor.v1.RestoreSettingsResponse
-	(*RebalanceRequest)(nil),             // 78: stentor.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),            // 79: stentor.v1.RebalanceResponse
-	(*Move)(nil),                         // 80: stentor.v1.Move
-	(*MoveReplicaRequest)(nil),           // 81: stentor.v1.MoveReplicaRequest
-	(*MoveReplicaResponse)(nil),          // 82: stentor.v1.MoveReplicaResponse
-	(*SplitShardRequest)(nil),            // 83: stentor.v1.SplitShardRequest
-	(*SplitShardResponse)(nil),           // 84: stentor.v1.SplitShardResponse
-	(*ShardHalf)(nil),                    // 85: stentor.v1.ShardHalf
-	(*AutoSplit)(nil),                    // 86: stentor.v1.AutoSplit
-	(*GetAutoSplitRequest)(nil),          // 87: stentor.v1.GetAutoSplitRequest
-	(*SetAutoSplitRequest)(nil),          // 88: stentor.v1.SetAutoSplitRequest
-	(*ChangeBrokerRequest)(nil),          // 89: stentor.v1.ChangeBrokerRequest
-	(*ChangeBrokerResponse)(nil),         // 90: stentor.v1.ChangeBrokerResponse
-	(*RescueRequest)(nil),                // 91: stentor.v1.RescueRequest
-	(*RescueResponse)(nil),               // 92: stentor.v1.RescueResponse
-	(*RescuedShard)(nil),                 // 93: stentor.v1.RescuedShard
-	(*RotateGossipKeyRequest)(nil),       // 94: stentor.v1.RotateGossipKeyRequest
-	(*RotateGossipKeyResponse)(nil),      // 95: stentor.v1.RotateGossipKeyResponse
-	(*UpgradeRequest)(nil),               // 96: stentor.v1.UpgradeRequest
-	(*UpgradeResponse)(nil),              // 97: stentor.v1.UpgradeResponse
-	(*UpgradeNode)(nil),                  // 98: stentor.v1.UpgradeNode
-	(*ListAppsRequest)(nil),              // 99: stentor.v1.ListAppsRequest
-	(*ListAppsResponse)(nil),             // 100: stentor.v1.ListAppsResponse
-	(*PutAppRequest)(nil),                // 101: stentor.v1.PutAppRequest
-	(*PutAppResponse)(nil),               // 102: stentor.v1.PutAppResponse
-	(*FreezeAppRequest)(nil),             // 103: stentor.v1.FreezeAppRequest
-	(*FreezeAppResponse)(nil),            // 104: stentor.v1.FreezeAppResponse
-	(*RemoveAppRequest)(nil),             // 105: stentor.v1.RemoveAppRequest
-	(*RemoveAppResponse)(nil),            // 106: stentor.v1.RemoveAppResponse
-	(*RevokeRequest)(nil),                // 107: stentor.v1.RevokeRequest
-	(*RevokeResponse)(nil),               // 108: stentor.v1.RevokeResponse
-	(*App)(nil),                          // 109: stentor.v1.App
-	(*SigningKey)(nil),                   // 110: stentor.v1.SigningKey
-	(*StatusRequest)(nil),                // 111: stentor.v1.StatusRequest
-	(*NodeStatus)(nil),                   // 112: stentor.v1.NodeStatus
-	(*DiskStatus)(nil),                   // 113: stentor.v1.DiskStatus
-	(*ShardStatus)(nil),                  // 114: stentor.v1.ShardStatus
-	(*ReplicaStatus)(nil),                // 115: stentor.v1.ReplicaStatus
-	(*StatusResponse)(nil),               // 116: stentor.v1.StatusResponse
-	(*NodeFault)(nil),                    // 117: stentor.v1.NodeFault
-	(*CordonRequest)(nil),                // 118: stentor.v1.CordonRequest
-	(*CordonResponse)(nil),               // 119: stentor.v1.CordonResponse
-	(*ShardsRequest)(nil),                // 120: stentor.v1.ShardsRequest
-	(*ShardsResponse)(nil),               // 121: stentor.v1.ShardsResponse
-	(*TransferLeaderRequest)(nil),        // 122: stentor.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil),       // 123: stentor.v1.TransferLeaderResponse
-	(*VerifyLocalRequest)(nil),           // 124: stentor.v1.VerifyLocalRequest
-	(*ScrubRequest)(nil),                 // 125: stentor.v1.ScrubRequest
-	(*ScrubResponse)(nil),                // 126: stentor.v1.ScrubResponse
-	(*ScrubBacklog)(nil),                 // 127: stentor.v1.ScrubBacklog
-	(*ShardPosition)(nil),                // 128: stentor.v1.ShardPosition
-	(*ReplicaReport)(nil),                // 129: stentor.v1.ReplicaReport
-	(*Problem)(nil),                      // 130: stentor.v1.Problem
-	(*VerifyLocalResponse)(nil),          // 131: stentor.v1.VerifyLocalResponse
-	(*GetAppConfigRequest)(nil),          // 132: stentor.v1.GetAppConfigRequest
-	(*SetAppConfigRequest)(nil),          // 133: stentor.v1.SetAppConfigRequest
-	(*AppConfig)(nil),                    // 134: stentor.v1.AppConfig
-	(*EncryptionPolicy)(nil),             // 135: stentor.v1.EncryptionPolicy
-	(*Policy)(nil),                       // 136: stentor.v1.Policy
-	(*TokenRules)(nil),                   // 137: stentor.v1.TokenRules
-	(*AppLimits)(nil),                    // 138: stentor.v1.AppLimits
-	(*Safeguards)(nil),                   // 139: stentor.v1.Safeguards
-	(*GetSafeguardsRequest)(nil),         // 140: stentor.v1.GetSafeguardsRequest
-	(*SetSafeguardsRequest)(nil),         // 141: stentor.v1.SetSafeguardsRequest
-	(*SuspendUserRequest)(nil),           // 142: stentor.v1.SuspendUserRequest
-	(*SuspendUserResponse)(nil),          // 143: stentor.v1.SuspendUserResponse
-	(*Suspension)(nil),                   // 144: stentor.v1.Suspension
-	(*ListSuspensionsRequest)(nil),       // 145: stentor.v1.ListSuspensionsRequest
-	(*ListSuspensionsResponse)(nil),      // 146: stentor.v1.ListSuspensionsResponse
-	(*ListUsersRequest)(nil),             // 147: stentor.v1.ListUsersRequest
-	(*ListUsersResponse)(nil),            // 148: stentor.v1.ListUsersResponse
-	(*ListedUser)(nil),                   // 149: stentor.v1.ListedUser
-	(*GetHoldRequest)(nil),               // 150: stentor.v1.GetHoldRequest
-	(*GetHoldResponse)(nil),              // 151: stentor.v1.GetHoldResponse
-	(*Rates)(nil),                        // 152: stentor.v1.Rates
-	(*RateLimit)(nil),                    // 153: stentor.v1.RateLimit
-	(*GetAppUsageRequest)(nil),           // 154: stentor.v1.GetAppUsageRequest
-	(*AppUsage)(nil),                     // 155: stentor.v1.AppUsage
-	(*RequestContactRequest)(nil),        // 156: stentor.v1.RequestContactRequest
-	(*AnswerContactRequest)(nil),         // 157: stentor.v1.AnswerContactRequest
-	(*RemoveContactRequest)(nil),         // 158: stentor.v1.RemoveContactRequest
-	(*ContactResponse)(nil),              // 159: stentor.v1.ContactResponse
-	(*ListContactsRequest)(nil),          // 160: stentor.v1.ListContactsRequest
-	(*ListContactsResponse)(nil),         // 161: stentor.v1.ListContactsResponse
-	(*Contact)(nil),                      // 162: stentor.v1.Contact
-	(*ListInvitationsRequest)(nil),       // 163: stentor.v1.ListInvitationsRequest
-	(*ListInvitationsResponse)(nil),      // 164: stentor.v1.ListInvitationsResponse
-	(*ReceivedInvitation)(nil),           // 165: stentor.v1.ReceivedInvitation
-	(*AnswerInvitationRequest)(nil),      // 166: stentor.v1.AnswerInvitationRequest
-	(*AnswerInvitationResponse)(nil),     // 167: stentor.v1.AnswerInvitationResponse
-	(*WithdrawInvitationRequest)(nil),    // 168: stentor.v1.WithdrawInvitationRequest
-	(*WithdrawInvitationResponse)(nil),   // 169: stentor.v1.WithdrawInvitationResponse
-	(*ListInvitedRequest)(nil),           // 170: stentor.v1.ListInvitedRequest
-	(*ListInvitedResponse)(nil),          // 171: stentor.v1.ListInvitedResponse
-	(*InvitedUser)(nil),                  // 172: stentor.v1.InvitedUser
-	(*AnswerMessageRequestRequest)(nil),  // 173: stentor.v1.AnswerMessageRequestRequest
-	(*AnswerMessageRequestResponse)(nil), // 174: stentor.v1.AnswerMessageRequestResponse
-	(*ListPinsRequest)(nil),              // 175: stentor.v1.ListPinsRequest
-	(*ListPinsResponse)(nil),             // 176: stentor.v1.ListPinsResponse
-	(*PinnedMessage)(nil),                // 177: stentor.v1.PinnedMessage
-	(*InboxRequest)(nil),                 // 178: stentor.v1.InboxRequest
-	(*InboxResponse)(nil),                // 179: stentor.v1.InboxResponse
-	(*InboxEntry)(nil),                   // 180: stentor.v1.InboxEntry
-	(*CountUnreadRequest)(nil),           // 181: stentor.v1.CountUnreadRequest
-	(*UnreadTotal)(nil),                  // 182: stentor.v1.UnreadTotal
-	(*DeleteConversationRequest)(nil),    // 183: stentor.v1.DeleteConversationRequest
-	(*DeleteConversationResponse)(nil),   // 184: stentor.v1.DeleteConversationResponse
-	(*ClearRequest)(nil),                 // 185: stentor.v1.ClearRequest
-	(*ClearResponse)(nil),                // 186: stentor.v1.ClearResponse
-	(*DeleteForMeRequest)(nil),           // 187: stentor.v1.DeleteForMeRequest
-	(*DeleteForMeResponse)(nil),          // 188: stentor.v1.DeleteForMeResponse
-	(*SignalResponse)(nil),               // 189: stentor.v1.SignalResponse
-	(*SendBatchRequest)(nil),             // 190: stentor.v1.SendBatchRequest
-	(*BatchSend)(nil),                    // 191: stentor.v1.BatchSend
-	(*DeleteBatchRequest)(nil),           // 192: stentor.v1.DeleteBatchRequest
-	(*BatchDelete)(nil),                  // 193: stentor.v1.BatchDelete
-	(*ChangeParticipantsRequest)(nil),    // 194: stentor.v1.ChangeParticipantsRequest
-	(*ParticipantChange)(nil),            // 195: stentor.v1.ParticipantChange
-	(*BatchResponse)(nil),                // 196: stentor.v1.BatchResponse
-	(*BatchResult)(nil),                  // 197: stentor.v1.BatchResult
-	(*ListPublicRequest)(nil),            // 198: stentor.v1.ListPublicRequest
-	(*ListPublicResponse)(nil),           // 199: stentor.v1.ListPublicResponse
-	(*PublicConversation)(nil),           // 200: stentor.v1.PublicConversation
-	(*SearchUsersRequest)(nil),           // 201: stentor.v1.SearchUsersRequest
-	(*SearchUsersResponse)(nil),          // 202: stentor.v1.SearchUsersResponse
-	(*FoundUser)(nil),                    // 203: stentor.v1.FoundUser
-	(*WatchProfilesRequest)(nil),         // 204: stentor.v1.WatchProfilesRequest
-	(*WatchProfilesResponse)(nil),        // 205: stentor.v1.WatchProfilesResponse
-	(*SetUserAvatarRequest)(nil),         // 206: stentor.v1.SetUserAvatarRequest
-	(*SetConversationAvatarRequest)(nil), // 207: stentor.v1.SetConversationAvatarRequest
-	(*SetAvatarResponse)(nil),            // 208: stentor.v1.SetAvatarResponse
-	(*GetUserAvatarRequest)(nil),         // 209: stentor.v1.GetUserAvatarRequest
-	(*GetConversationAvatarRequest)(nil), // 210: stentor.v1.GetConversationAvatarRequest
-	(*Avatar)(nil),                       // 211: stentor.v1.Avatar
-	(*SignOutRequest)(nil),               // 212: stentor.v1.SignOutRequest
-	(*SignOutResponse)(nil),              // 213: stentor.v1.SignOutResponse
-	(*CreateSignInCodeRequest)(nil),      // 214: stentor.v1.CreateSignInCodeRequest
-	(*CreateSignInCodeResponse)(nil),     // 215: stentor.v1.CreateSignInCodeResponse
-	(*RedeemSignInCodeRequest)(nil),      // 216: stentor.v1.RedeemSignInCodeRequest
-	(*RedeemSignInCodeResponse)(nil),     // 217: stentor.v1.RedeemSignInCodeResponse
-	(*File)(nil),                         // 218: stentor.v1.File
-	(*FileKey)(nil),                      // 219: stentor.v1.FileKey
-	(*GetFilesRequest)(nil),              // 220: stentor.v1.GetFilesRequest
-	(*GetFilesResponse)(nil),             // 221: stentor.v1.GetFilesResponse
-	(*ListFilesRequest)(nil),             // 222: stentor.v1.ListFilesRequest
-	(*ListFilesResponse)(nil),            // 223: stentor.v1.ListFilesResponse
-	(*CopyFileRequest)(nil),              // 224: stentor.v1.CopyFileRequest
-	(*FeedEntry)(nil),                    // 225: stentor.v1.FeedEntry
-	(*GroupTokenRequest)(nil),            // 226: stentor.v1.GroupTokenRequest
-	(*GroupTokenResponse)(nil),           // 227: stentor.v1.GroupTokenResponse
-	(*ListGroupsRequest)(nil),            // 228: stentor.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),           // 229: stentor.v1.ListGroupsResponse
-	(*ConsumerStatus)(nil),               // 230: stentor.v1.ConsumerStatus
-	(*ResetGroupRequest)(nil),            // 231: stentor.v1.ResetGroupRequest
-	(*ResetGroupResponse)(nil),           // 232: stentor.v1.ResetGroupResponse
-	(*DeleteGroupRequest)(nil),           // 233: stentor.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),          // 234: stentor.v1.DeleteGroupResponse
-	(*PullRequest)(nil),                  // 235: stentor.v1.PullRequest
-	(*PullResponse)(nil),                 // 236: stentor.v1.PullResponse
-	(*AckRequest)(nil),                   // 237: stentor.v1.AckRequest
-	(*AckResponse)(nil),                  // 238: stentor.v1.AckResponse
-	(*DeliveryFilter)(nil),               // 239: stentor.v1.DeliveryFilter
-	(*WebhookSettings)(nil),              // 240: stentor.v1.WebhookSettings
-	(*Webhook)(nil),                      // 241: stentor.v1.Webhook
-	(*DeliveryStatus)(nil),               // 242: stentor.v1.DeliveryStatus
-	(*CreateWebhookRequest)(nil),         // 243: stentor.v1.CreateWebhookRequest
-	(*WebhookWithSecret)(nil),            // 244: stentor.v1.WebhookWithSecret
-	(*ListWebhooksRequest)(nil),          // 245: stentor.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),         // 246: stentor.v1.ListWebhooksResponse
-	(*UpdateWebhookRequest)(nil),         // 247: stentor.v1.UpdateWebhookRequest
-	(*RemoveWebhookRequest)(nil),         // 248: stentor.v1.RemoveWebhookRequest
-	(*RemoveWebhookResponse)(nil),        // 249: stentor.v1.RemoveWebhookResponse
-	(*RotateWebhookSecretRequest)(nil),   // 250: stentor.v1.RotateWebhookSecretRequest
-	(*TestWebhookRequest)(nil),           // 251: stentor.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),          // 252: stentor.v1.TestWebhookResponse
-	(*DeadLetter)(nil),                   // 253: stentor.v1.DeadLetter
-	(*ListDeadLettersRequest)(nil),       // 254: stentor.v1.ListDeadLettersRequest
-	(*ListDeadLettersResponse)(nil),      // 255: stentor.v1.ListDeadLettersResponse
-	(*ResolveDeadLettersRequest)(nil),    // 256: stentor.v1.ResolveDeadLettersRequest
-	(*ResolveDeadLettersResponse)(nil),   // 257: stentor.v1.ResolveDeadLettersResponse
-	(*KafkaSink)(nil),                    // 258: stentor.v1.KafkaSink
-	(*GetKafkaSinkRequest)(nil),          // 259: stentor.v1.GetKafkaSinkRequest
-	(*GetKafkaSinkResponse)(nil),         // 260: stentor.v1.GetKafkaSinkResponse
-	(*SetKafkaSinkRequest)(nil),          // 261: stentor.v1.SetKafkaSinkRequest
-	(*SetKafkaSinkResponse)(nil),         // 262: stentor.v1.SetKafkaSinkResponse
-	(*PushToken)(nil),                    // 263: stentor.v1.PushToken
-	(*PushPreferences)(nil),              // 264: stentor.v1.PushPreferences
-	(*QuietHours)(nil),                   // 265: stentor.v1.QuietHours
-	(*PushSettings)(nil),                 // 266: stentor.v1.PushSettings
-	(*PushDevice)(nil),                   // 267: stentor.v1.PushDevice
-	(*GetPushKeyRequest)(nil),            // 268: stentor.v1.GetPushKeyRequest
-	(*GetPushKeyResponse)(nil),           // 269: stentor.v1.GetPushKeyResponse
-	(*RegisterPushRequest)(nil),          // 270: stentor.v1.RegisterPushRequest
-	(*UnregisterPushRequest)(nil),        // 271: stentor.v1.UnregisterPushRequest
-	(*GetPushSettingsRequest)(nil),       // 272: stentor.v1.GetPushSettingsRequest
-	(*SetPushPreferencesRequest)(nil),    // 273: stentor.v1.SetPushPreferencesRequest
-	(*ExplainPushRequest)(nil),           // 274: stentor.v1.ExplainPushRequest
-	(*ExplainPushResponse)(nil),          // 275: stentor.v1.ExplainPushResponse
-	(*PushDecision)(nil),                 // 276: stentor.v1.PushDecision
-	(*PushAttempt)(nil),                  // 277: stentor.v1.PushAttempt
-	(*TestPushRequest)(nil),              // 278: stentor.v1.TestPushRequest
-	(*TestPushResponse)(nil),             // 279: stentor.v1.TestPushResponse
-	(*PushPayload)(nil),                  // 280: stentor.v1.PushPayload
-	(*GetPushDeliveryRequest)(nil),       // 281: stentor.v1.GetPushDeliveryRequest
-	(*SetPushDeliveryRequest)(nil),       // 282: stentor.v1.SetPushDeliveryRequest
-	(*PushDelivery)(nil),                 // 283: stentor.v1.PushDelivery
-	(*GetPushProvidersRequest)(nil),      // 284: stentor.v1.GetPushProvidersRequest
-	(*SetPushProvidersRequest)(nil),      // 285: stentor.v1.SetPushProvidersRequest
-	(*SetVapid)(nil),                     // 286: stentor.v1.SetVapid
-	(*SetApns)(nil),                      // 287: stentor.v1.SetApns
-	(*SetFcm)(nil),                       // 288: stentor.v1.SetFcm
-	(*PushProviders)(nil),                // 289: stentor.v1.PushProviders
-	(*WebPushProvider)(nil),              // 290: stentor.v1.WebPushProvider
-	(*ApnsProvider)(nil),                 // 291: stentor.v1.ApnsProvider
-	(*FcmProvider)(nil),                  // 292: stentor.v1.FcmProvider
-	(*SearchRequest)(nil),                // 293: stentor.v1.SearchRequest
-	(*SearchResponse)(nil),               // 294: stentor.v1.SearchResponse
-	(*SearchHit)(nil),                    // 295: stentor.v1.SearchHit
-	(*Highlight)(nil),                    // 296: stentor.v1.Highlight
-	(*GetSearchStatusRequest)(nil),       // 297: stentor.v1.GetSearchStatusRequest
-	(*SearchStatus)(nil),                 // 298: stentor.v1.SearchStatus
-	(*ChangeSearchRequest)(nil),          // 299: stentor.v1.ChangeSearchRequest
-	(*ChangeSearchResponse)(nil),         // 300: stentor.v1.ChangeSearchResponse
-	(*GetContentChecksRequest)(nil),      // 301: stentor.v1.GetContentChecksRequest
-	(*ContentChecks)(nil),                // 302: stentor.v1.ContentChecks
-	(*WordFilter)(nil),                   // 303: stentor.v1.WordFilter
-	(*PutWordFilterRequest)(nil),         // 304: stentor.v1.PutWordFilterRequest
-	(*SendHook)(nil),                     // 305: stentor.v1.SendHook
-	(*SetSendHookRequest)(nil),           // 306: stentor.v1.SetSendHookRequest
-	(*SetSendHookResponse)(nil),          // 307: stentor.v1.SetSendHookResponse
-	(*ReportRequest)(nil),                // 308: stentor.v1.ReportRequest
-	(*ReportResponse)(nil),               // 309: stentor.v1.ReportResponse
-	(*Complaint)(nil),                    // 310: stentor.v1.Complaint
-	(*Resolution)(nil),                   // 311: stentor.v1.Resolution
-	(*Report)(nil),                       // 312: stentor.v1.Report
-	(*ListReportsRequest)(nil),           // 313: stentor.v1.ListReportsRequest
-	(*ListReportsResponse)(nil),          // 314: stentor.v1.ListReportsResponse
-	(*CountReportsRequest)(nil),          // 315: stentor.v1.CountReportsRequest
-	(*CountReportsResponse)(nil),         // 316: stentor.v1.CountReportsResponse
-	(*GetReportRequest)(nil),             // 317: stentor.v1.GetReportRequest
-	(*GetReportResponse)(nil),            // 318: stentor.v1.GetReportResponse
-	(*ResolveReportRequest)(nil),         // 319: stentor.v1.ResolveReportRequest
-	(*AuditRecord)(nil),                  // 320: stentor.v1.AuditRecord
-	(*ListAuditRecordsRequest)(nil),      // 321: stentor.v1.ListAuditRecordsRequest
-	(*ListAuditRecordsResponse)(nil),     // 322: stentor.v1.ListAuditRecordsResponse
-	(*SetAuditRetentionRequest)(nil),     // 323: stentor.v1.SetAuditRetentionRequest
-	(*SetAuditRetentionResponse)(nil),    // 324: stentor.v1.SetAuditRetentionResponse
-	(*CallState)(nil),                    // 325: stentor.v1.CallState
-	(*CallDevice)(nil),                   // 326: stentor.v1.CallDevice
-	(*StartCallRequest)(nil),             // 327: stentor.v1.StartCallRequest
-	(*JoinCallRequest)(nil),              // 328: stentor.v1.JoinCallRequest
-	(*JoinCallResponse)(nil),             // 329: stentor.v1.JoinCallResponse
-	(*IceServer)(nil),                    // 330: stentor.v1.IceServer
-	(*LiveKitAccess)(nil),                // 331: stentor.v1.LiveKitAccess
-	(*DeclineCallRequest)(nil),           // 332: stentor.v1.DeclineCallRequest
-	(*LeaveCallRequest)(nil),             // 333: stentor.v1.LeaveCallRequest
-	(*EndCallRequest)(nil),               // 334: stentor.v1.EndCallRequest
-	(*RenewCallRequest)(nil),             // 335: stentor.v1.RenewCallRequest
-	(*GetCallRequest)(nil),               // 336: stentor.v1.GetCallRequest
-	(*CallResponse)(nil),                 // 337: stentor.v1.CallResponse
-	(*EnableEncryptionRequest)(nil),      // 338: stentor.v1.EnableEncryptionRequest
-	(*CommitRequest)(nil),                // 339: stentor.v1.CommitRequest
-	(*CommitResponse)(nil),               // 340: stentor.v1.CommitResponse
-	(*AnnotateRequest)(nil),              // 341: stentor.v1.AnnotateRequest
-	(*GetGroupRequest)(nil),              // 342: stentor.v1.GetGroupRequest
-	(*GetGroupResponse)(nil),             // 343: stentor.v1.GetGroupResponse
-	(*WelcomeRequest)(nil),               // 344: stentor.v1.WelcomeRequest
-	(*GetWelcomeResponse)(nil),           // 345: stentor.v1.GetWelcomeResponse
-	(*ConfirmWelcomeResponse)(nil),       // 346: stentor.v1.ConfirmWelcomeResponse
-	(*ListGroupKeysRequest)(nil),         // 347: stentor.v1.ListGroupKeysRequest
-	(*ListGroupKeysResponse)(nil),        // 348: stentor.v1.ListGroupKeysResponse
-	(*UserKeys)(nil),                     // 349: stentor.v1.UserKeys
-	(*DeviceKey)(nil),                    // 350: stentor.v1.DeviceKey
-	(*ClaimKeyPackagesRequest)(nil),      // 351: stentor.v1.ClaimKeyPackagesRequest
-	(*ClaimKeyPackagesResponse)(nil),     // 352: stentor.v1.ClaimKeyPackagesResponse
-	(*DeviceKeyPackage)(nil),             // 353: stentor.v1.DeviceKeyPackage
-	(*GetKeysRequest)(nil),               // 354: stentor.v1.GetKeysRequest
-	(*GetKeysResponse)(nil),              // 355: stentor.v1.GetKeysResponse
-	(*PublishKeysRequest)(nil),           // 356: stentor.v1.PublishKeysRequest
-	(*PublishKeysResponse)(nil),          // 357: stentor.v1.PublishKeysResponse
-	(*ShareSecretsRequest)(nil),          // 358: stentor.v1.ShareSecretsRequest
-	(*ShareSecretsResponse)(nil),         // 359: stentor.v1.ShareSecretsResponse
-	(*PutArchivePartRequest)(nil),        // 360: stentor.v1.PutArchivePartRequest
-	(*PutArchivePartResponse)(nil),       // 361: stentor.v1.PutArchivePartResponse
-	(*ListArchivePartsRequest)(nil),      // 362: stentor.v1.ListArchivePartsRequest
-	(*ListArchivePartsResponse)(nil),     // 363: stentor.v1.ListArchivePartsResponse
-	(*ArchivePart)(nil),                  // 364: stentor.v1.ArchivePart
-	(*GetArchivePartRequest)(nil),        // 365: stentor.v1.GetArchivePartRequest
-	(*GetArchivePartResponse)(nil),       // 366: stentor.v1.GetArchivePartResponse
-	(*Bot)(nil),                          // 367: stentor.v1.Bot
-	(*CreateBotRequest)(nil),             // 368: stentor.v1.CreateBotRequest
-	(*BotWithToken)(nil),                 // 369: stentor.v1.BotWithToken
-	(*ListBotsRequest)(nil),              // 370: stentor.v1.ListBotsRequest
-	(*ListBotsResponse)(nil),             // 371: stentor.v1.ListBotsResponse
-	(*UpdateBotRequest)(nil),             // 372: stentor.v1.UpdateBotRequest
-	(*ReplaceBotTokenRequest)(nil),       // 373: stentor.v1.ReplaceBotTokenRequest
-	(*RemoveBotRequest)(nil),             // 374: stentor.v1.RemoveBotRequest
-	(*RemoveBotResponse)(nil),            // 375: stentor.v1.RemoveBotResponse
-	(*GetBotAddressRequest)(nil),         // 376: stentor.v1.GetBotAddressRequest
-	(*BotAddress)(nil),                   // 377: stentor.v1.BotAddress
-	(*BotInbox)(nil),                     // 378: stentor.v1.BotInbox
-	(*BotCommand)(nil),                   // 379: stentor.v1.BotCommand
-	(*ListConversationBotsRequest)(nil),  // 380: stentor.v1.ListConversationBotsRequest
-	(*ListConversationBotsResponse)(nil), // 381: stentor.v1.ListConversationBotsResponse
-	(*ConversationBot)(nil),              // 382: stentor.v1.ConversationBot
-	(*PressButtonRequest)(nil),           // 383: stentor.v1.PressButtonRequest
-	(*InvokeRequest)(nil),                // 384: stentor.v1.InvokeRequest
-	(*QueuedUpdate)(nil),                 // 385: stentor.v1.QueuedUpdate
-	(*LaunchMiniAppRequest)(nil),         // 386: stentor.v1.LaunchMiniAppRequest
-	(*LaunchMiniAppResponse)(nil),        // 387: stentor.v1.LaunchMiniAppResponse
-	(*MiniAppResultRequest)(nil),         // 388: stentor.v1.MiniAppResultRequest
-	(*GetMeRequest)(nil),                 // 389: stentor.v1.GetMeRequest
-	(*GetMeResponse)(nil),                // 390: stentor.v1.GetMeResponse
-	(*GetUpdatesRequest)(nil),            // 391: stentor.v1.GetUpdatesRequest
-	(*GetUpdatesResponse)(nil),           // 392: stentor.v1.GetUpdatesResponse
-	(*BotUpdate)(nil),                    // 393: stentor.v1.BotUpdate
-	(*SetCommandsRequest)(nil),           // 394: stentor.v1.SetCommandsRequest
-	(*SetCommandsResponse)(nil),          // 395: stentor.v1.SetCommandsResponse
-	(*SetBotWebhookRequest)(nil),         // 396: stentor.v1.SetBotWebhookRequest
-	(*AllowedUpdates)(nil),               // 397: stentor.v1.AllowedUpdates
-	(*SetBotWebhookResponse)(nil),        // 398: stentor.v1.SetBotWebhookResponse
-	(*BotAnswerRequest)(nil),             // 399: stentor.v1.BotAnswerRequest
-	(*BotAnswerResponse)(nil),            // 400: stentor.v1.BotAnswerResponse
-	(*StreamTextRequest)(nil),            // 401: stentor.v1.StreamTextRequest
-	(*StreamTextResponse)(nil),           // 402: stentor.v1.StreamTextResponse
-	(*ResolveNumberRequest)(nil),         // 403: stentor.v1.ResolveNumberRequest
-	(*ResolveNumberResponse)(nil),        // 404: stentor.v1.ResolveNumberResponse
-	(*GetCardsRequest)(nil),              // 405: stentor.v1.GetCardsRequest
-	(*GetCardsResponse)(nil),             // 406: stentor.v1.GetCardsResponse
-	(*CardState)(nil),                    // 407: stentor.v1.CardState
-	(*TaskState)(nil),                    // 408: stentor.v1.TaskState
-	(*Attendee)(nil),                     // 409: stentor.v1.Attendee
-	(*ChangeTaskRequest)(nil),            // 410: stentor.v1.ChangeTaskRequest
-	(*RespondRequest)(nil),               // 411: stentor.v1.RespondRequest
-	(*GetCalendarFileRequest)(nil),       // 412: stentor.v1.GetCalendarFileRequest
-	(*CalendarFile)(nil),                 // 413: stentor.v1.CalendarFile
-	(*Payment)(nil),                      // 414: stentor.v1.Payment
-	(*CheckoutRequest)(nil),              // 415: stentor.v1.CheckoutRequest
-	(*CheckoutResponse)(nil),             // 416: stentor.v1.CheckoutResponse
-	(*ConfirmCheckoutRequest)(nil),       // 417: stentor.v1.ConfirmCheckoutRequest
-	(*ListPaymentsRequest)(nil),          // 418: stentor.v1.ListPaymentsRequest
-	(*ListPaymentsResponse)(nil),         // 419: stentor.v1.ListPaymentsResponse
-	(*SetPaymentProviderRequest)(nil),    // 420: stentor.v1.SetPaymentProviderRequest
-	(*GetPaymentProviderRequest)(nil),    // 421: stentor.v1.GetPaymentProviderRequest
-	(*PaymentProvider)(nil),              // 422: stentor.v1.PaymentProvider
-	nil,                                  // 423: stentor.v1.Policy.DevicesPerKindEntry
-	nil,                                  // 424: stentor.v1.ListBotsResponse.InboxesEntry
-	nil,                                  // 425: stentor.v1.BotUpdate.NamesEntry
-	(*Sent)(nil),                         // 426: stentor.v1.Sent
-	(*SendRefused)(nil),                  // 427: stentor.v1.SendRefused
-	(*Cursor)(nil),                       // 428: stentor.v1.Cursor
-	(*Event)(nil),                        // 429: stentor.v1.Event
-	(*Refusal)(nil),                      // 430: stentor.v1.Refusal
-	(*ContactsChanged)(nil),              // 431: stentor.v1.ContactsChanged
-	(*ConversationView)(nil),             // 432: stentor.v1.ConversationView
-	(*ReceivedPosition)(nil),             // 433: stentor.v1.ReceivedPosition
-	(*Signaled)(nil),                     // 434: stentor.v1.Signaled
-	(*StreamsDelayed)(nil),               // 435: stentor.v1.StreamsDelayed
-	(*Conversation)(nil),                 // 436: stentor.v1.Conversation
-	(EncryptionMode)(0),                  // 437: stentor.v1.EncryptionMode
-	(Role)(0),                            // 438: stentor.v1.Role
-	(*Profile)(nil),                      // 439: stentor.v1.Profile
-	(*Send)(nil),                         // 440: stentor.v1.Send
-	(ConversationKind)(0),                // 441: stentor.v1.ConversationKind
-	(*UserProfile)(nil),                  // 442: stentor.v1.UserProfile
-	(FileKind)(0),                        // 443: stentor.v1.FileKind
-	(PushLevel)(0),                       // 444: stentor.v1.PushLevel
-	(*CommitEvent)(nil),                  // 445: stentor.v1.CommitEvent
-	(Attendance)(0),                      // 446: stentor.v1.Attendance
-	(PaymentStatus)(0),                   // 447: stentor.v1.PaymentStatus
-	(*descriptorpb.MethodOptions)(nil),   // 448: google.protobuf.MethodOptions
-	(*CreateRequest)(nil),                // 449: stentor.v1.CreateRequest
-	(*ParticipantRequest)(nil),           // 450: stentor.v1.ParticipantRequest
-	(*ShowRequest)(nil),                  // 451: stentor.v1.ShowRequest
-	(*ListRequest)(nil),                  // 452: stentor.v1.ListRequest
-	(*ListParticipantsRequest)(nil),      // 453: stentor.v1.ListParticipantsRequest
-	(*UpdateRequest)(nil),                // 454: stentor.v1.UpdateRequest
-	(*SetPermissionsRequest)(nil),        // 455: stentor.v1.SetPermissionsRequest
-	(*RestrictRequest)(nil),              // 456: stentor.v1.RestrictRequest
-	(*ListBansRequest)(nil),              // 457: stentor.v1.ListBansRequest
-	(*CreateLinkRequest)(nil),            // 458: stentor.v1.CreateLinkRequest
-	(*ListLinksRequest)(nil),             // 459: stentor.v1.ListLinksRequest
-	(*RevokeLinkRequest)(nil),            // 460: stentor.v1.RevokeLinkRequest
-	(*JoinRequest)(nil),                  // 461: stentor.v1.JoinRequest
-	(*ListApplicantsRequest)(nil),        // 462: stentor.v1.ListApplicantsRequest
-	(*AnswerApplicantRequest)(nil),       // 463: stentor.v1.AnswerApplicantRequest
-	(*ExplainRequest)(nil),               // 464: stentor.v1.ExplainRequest
-	(*ReactRequest)(nil),                 // 465: stentor.v1.ReactRequest
-	(*EditRequest)(nil),                  // 466: stentor.v1.EditRequest
-	(*DeleteRequest)(nil),                // 467: stentor.v1.DeleteRequest
-	(*Signal)(nil),                       // 468: stentor.v1.Signal
-	(*PinRequest)(nil),                   // 469: stentor.v1.PinRequest
-	(*VoteRequest)(nil),                  // 470: stentor.v1.VoteRequest
-	(*EndPollRequest)(nil),               // 471: stentor.v1.EndPollRequest
-	(*ScheduleRequest)(nil),              // 472: stentor.v1.ScheduleRequest
-	(*UnscheduleRequest)(nil),            // 473: stentor.v1.UnscheduleRequest
-	(*ListScheduledRequest)(nil),         // 474: stentor.v1.ListScheduledRequest
-	(*HistoryRequest)(nil),               // 475: stentor.v1.HistoryRequest
-	(*ReadThreadRequest)(nil),            // 476: stentor.v1.ReadThreadRequest
-	(*CountReceiptsRequest)(nil),         // 477: stentor.v1.CountReceiptsRequest
-	(*SendStateRequest)(nil),             // 478: stentor.v1.SendStateRequest
-	(*MoveCursors)(nil),                  // 479: stentor.v1.MoveCursors
-	(*UpdateProfileRequest)(nil),         // 480: stentor.v1.UpdateProfileRequest
-	(*GetProfilesRequest)(nil),           // 481: stentor.v1.GetProfilesRequest
-	(*SetViewRequest)(nil),               // 482: stentor.v1.SetViewRequest
-	(*BlockRequest)(nil),                 // 483: stentor.v1.BlockRequest
-	(*ListBlockedRequest)(nil),           // 484: stentor.v1.ListBlockedRequest
-	(*GetPresenceRequest)(nil),           // 485: stentor.v1.GetPresenceRequest
-	(*SetPresenceRequest)(nil),           // 486: stentor.v1.SetPresenceRequest
-	(*CreateResponse)(nil),               // 487: stentor.v1.CreateResponse
-	(*ParticipantResponse)(nil),          // 488: stentor.v1.ParticipantResponse
-	(*ListResponse)(nil),                 // 489: stentor.v1.ListResponse
-	(*ListParticipantsResponse)(nil),     // 490: stentor.v1.ListParticipantsResponse
-	(*UpdateResponse)(nil),               // 491: stentor.v1.UpdateResponse
-	(*ListBansResponse)(nil),             // 492: stentor.v1.ListBansResponse
-	(*CreateLinkResponse)(nil),           // 493: stentor.v1.CreateLinkResponse
-	(*ListLinksResponse)(nil),            // 494: stentor.v1.ListLinksResponse
-	(*JoinResponse)(nil),                 // 495: stentor.v1.JoinResponse
-	(*ListApplicantsResponse)(nil),       // 496: stentor.v1.ListApplicantsResponse
-	(*ExplainResponse)(nil),              // 497: stentor.v1.ExplainResponse
-	(*RelateResponse)(nil),               // 498: stentor.v1.RelateResponse
-	(*ScheduleResponse)(nil),             // 499: stentor.v1.ScheduleResponse
-	(*UnscheduleResponse)(nil),           // 500: stentor.v1.UnscheduleResponse
-	(*ListScheduledResponse)(nil),        // 501: stentor.v1.ListScheduledResponse
-	(*HistoryResponse)(nil),              // 502: stentor.v1.HistoryResponse
-	(*ReadThreadResponse)(nil),           // 503: stentor.v1.ReadThreadResponse
-	(*CountReceiptsResponse)(nil),        // 504: stentor.v1.CountReceiptsResponse
-	(*SendStateResponse)(nil),            // 505: stentor.v1.SendStateResponse
-	(*CursorsMoved)(nil),                 // 506: stentor.v1.CursorsMoved
-	(*UpdateProfileResponse)(nil),        // 507: stentor.v1.UpdateProfileResponse
-	(*GetProfilesResponse)(nil),          // 508: stentor.v1.GetProfilesResponse
-	(*SetViewResponse)(nil),              // 509: stentor.v1.SetViewResponse
-	(*BlockResponse)(nil),                // 510: stentor.v1.BlockResponse
-	(*ListBlockedResponse)(nil),          // 511: stentor.v1.ListBlockedResponse
-	(*GetPresenceResponse)(nil),          // 512: stentor.v1.GetPresenceResponse
-	(*SetPresenceResponse)(nil),          // 513: stentor.v1.SetPresenceResponse
+	(KafkaCompression)(0),                // 14: stentor.v1.KafkaCompression
+	(PushProvider)(0),                    // 15: stentor.v1.PushProvider
+	(FilterAction)(0),                    // 16: stentor.v1.FilterAction
+	(HookFailure)(0),                     // 17: stentor.v1.HookFailure
+	(ReportCategory)(0),                  // 18: stentor.v1.ReportCategory
+	(ReportTarget)(0),                    // 19: stentor.v1.ReportTarget
+	(ReportedState)(0),                   // 20: stentor.v1.ReportedState
+	(CallMode)(0),                        // 21: stentor.v1.CallMode
+	(BotScope)(0),                        // 22: stentor.v1.BotScope
+	(BotUpdateKind)(0),                   // 23: stentor.v1.BotUpdateKind
+	(*SendAnswer)(nil),                   // 24: stentor.v1.SendAnswer
+	(*ListReactionsRequest)(nil),         // 25: stentor.v1.ListReactionsRequest
+	(*ListReactionsResponse)(nil),        // 26: stentor.v1.ListReactionsResponse
+	(*UserReaction)(nil),                 // 27: stentor.v1.UserReaction
+	(*SubscribeRequest)(nil),             // 28: stentor.v1.SubscribeRequest
+	(*SubscribeResponse)(nil),            // 29: stentor.v1.SubscribeResponse
+	(*ListDevicesRequest)(nil),           // 30: stentor.v1.ListDevicesRequest
+	(*ListDevicesResponse)(nil),          // 31: stentor.v1.ListDevicesResponse
+	(*Device)(nil),                       // 32: stentor.v1.Device
+	(*CreateDevicePasswordRequest)(nil),  // 33: stentor.v1.CreateDevicePasswordRequest
+	(*CreateDevicePasswordResponse)(nil), // 34: stentor.v1.CreateDevicePasswordResponse
+	(*RemoveDeviceRequest)(nil),          // 35: stentor.v1.RemoveDeviceRequest
+	(*RemoveDeviceResponse)(nil),         // 36: stentor.v1.RemoveDeviceResponse
+	(*LocateRequest)(nil),                // 37: stentor.v1.LocateRequest
+	(*LocateResponse)(nil),               // 38: stentor.v1.LocateResponse
+	(*Gateway)(nil),                      // 39: stentor.v1.Gateway
+	(*PreviewRequest)(nil),               // 40: stentor.v1.PreviewRequest
+	(*PreviewResponse)(nil),              // 41: stentor.v1.PreviewResponse
+	(*FindConversationsRequest)(nil),     // 42: stentor.v1.FindConversationsRequest
+	(*FindConversationsResponse)(nil),    // 43: stentor.v1.FindConversationsResponse
+	(*InspectConversationRequest)(nil),   // 44: stentor.v1.InspectConversationRequest
+	(*InspectConversationResponse)(nil),  // 45: stentor.v1.InspectConversationResponse
+	(*ReplicaHead)(nil),                  // 46: stentor.v1.ReplicaHead
+	(*InspectUserRequest)(nil),           // 47: stentor.v1.InspectUserRequest
+	(*InspectUserResponse)(nil),          // 48: stentor.v1.InspectUserResponse
+	(*DeviceSession)(nil),                // 49: stentor.v1.DeviceSession
+	(*ListConnectedRequest)(nil),         // 50: stentor.v1.ListConnectedRequest
+	(*ListConnectedResponse)(nil),        // 51: stentor.v1.ListConnectedResponse
+	(*HoldRequest)(nil),                  // 52: stentor.v1.HoldRequest
+	(*HoldResponse)(nil),                 // 53: stentor.v1.HoldResponse
+	(*RetentionRequest)(nil),             // 54: stentor.v1.RetentionRequest
+	(*RetentionResponse)(nil),            // 55: stentor.v1.RetentionResponse
+	(*EraseUserRequest)(nil),             // 56: stentor.v1.EraseUserRequest
+	(*EraseUserResponse)(nil),            // 57: stentor.v1.EraseUserResponse
+	(*ReadShardRequest)(nil),             // 58: stentor.v1.ReadShardRequest
+	(*ReadShardResponse)(nil),            // 59: stentor.v1.ReadShardResponse
+	(*KeyRange)(nil),                     // 60: stentor.v1.KeyRange
+	(*RestoreRequest)(nil),               // 61: stentor.v1.RestoreRequest
+	(*RestorePart)(nil),                  // 62: stentor.v1.RestorePart
+	(*BackupRow)(nil),                    // 63: stentor.v1.BackupRow
+	(*RestoreResponse)(nil),              // 64: stentor.v1.RestoreResponse
+	(*AppendImportedRequest)(nil),        // 65: stentor.v1.AppendImportedRequest
+	(*AppendImportedResponse)(nil),       // 66: stentor.v1.AppendImportedResponse
+	(*NoteBackupRequest)(nil),            // 67: stentor.v1.NoteBackupRequest
+	(*NoteBackupResponse)(nil),           // 68: stentor.v1.NoteBackupResponse
+	(*BackupLineage)(nil),                // 69: stentor.v1.BackupLineage
+	(*GetBackupStateRequest)(nil),        // 70: stentor.v1.GetBackupStateRequest
+	(*GetBackupStateResponse)(nil),       // 71: stentor.v1.GetBackupStateResponse
+	(*RestoringApp)(nil),                 // 72: stentor.v1.RestoringApp
+	(*AppSettings)(nil),                  // 73: stentor.v1.AppSettings
+	(*Revocation)(nil),                   // 74: stentor.v1.Revocation
+	(*SetRestoreStateRequest)(nil),       // 75: stentor.v1.SetRestoreStateRequest
+	(*SetRestoreStateResponse)(nil),      // 76: stentor.v1.SetRestoreStateResponse
+	(*RestoreSettingsRequest)(nil),       // 77: stentor.v1.RestoreSettingsRequest
+	(*RestoreSettingsResponse)(nil),      // 78: stentor.v1.RestoreSettingsResponse
+	(*RebalanceRequest)(nil),             // 79: stentor.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),            // 80: stentor.v1.RebalanceResponse
+	(*Move)(nil),                         // 81: stentor.v1.Move
+	(*MoveReplicaRequest)(nil),           // 82: stentor.v1.MoveReplicaRequest
+	(*MoveReplicaResponse)(nil),          // 83: stentor.v1.MoveReplicaResponse
+	(*SplitShardRequest)(nil),            // 84: stentor.v1.SplitShardRequest
+	(*SplitShardResponse)(nil),           // 85: stentor.v1.SplitShardResponse
+	(*ShardHalf)(nil),                    // 86: stentor.v1.ShardHalf
+	(*AutoSplit)(nil),                    // 87: stentor.v1.AutoSplit
+	(*GetAutoSplitRequest)(nil),          // 88: stentor.v1.GetAutoSplitRequest
+	(*SetAutoSplitRequest)(nil),          // 89: stentor.v1.SetAutoSplitRequest
+	(*ChangeBrokerRequest)(nil),          // 90: stentor.v1.ChangeBrokerRequest
+	(*ChangeBrokerResponse)(nil),         // 91: stentor.v1.ChangeBrokerResponse
+	(*RescueRequest)(nil),                // 92: stentor.v1.RescueRequest
+	(*RescueResponse)(nil),               // 93: stentor.v1.RescueResponse
+	(*RescuedShard)(nil),                 // 94: stentor.v1.RescuedShard
+	(*RotateGossipKeyRequest)(nil),       // 95: stentor.v1.RotateGossipKeyRequest
+	(*RotateGossipKeyResponse)(nil),      // 96: stentor.v1.RotateGossipKeyResponse
+	(*UpgradeRequest)(nil),               // 97: stentor.v1.UpgradeRequest
+	(*UpgradeResponse)(nil),              // 98: stentor.v1.UpgradeResponse
+	(*UpgradeNode)(nil),                  // 99: stentor.v1.UpgradeNode
+	(*ListAppsRequest)(nil),              // 100: stentor.v1.ListAppsRequest
+	(*ListAppsResponse)(nil),             // 101: stentor.v1.ListAppsResponse
+	(*PutAppRequest)(nil),                // 102: stentor.v1.PutAppRequest
+	(*PutAppResponse)(nil),               // 103: stentor.v1.PutAppResponse
+	(*FreezeAppRequest)(nil),             // 104: stentor.v1.FreezeAppRequest
+	(*FreezeAppResponse)(nil),            // 105: stentor.v1.FreezeAppResponse
+	(*RemoveAppRequest)(nil),             // 106: stentor.v1.RemoveAppRequest
+	(*RemoveAppResponse)(nil),            // 107: stentor.v1.RemoveAppResponse
+	(*RevokeRequest)(nil),                // 108: stentor.v1.RevokeRequest
+	(*RevokeResponse)(nil),               // 109: stentor.v1.RevokeResponse
+	(*App)(nil),                          // 110: stentor.v1.App
+	(*SigningKey)(nil),                   // 111: stentor.v1.SigningKey
+	(*StatusRequest)(nil),                // 112: stentor.v1.StatusRequest
+	(*NodeStatus)(nil),                   // 113: stentor.v1.NodeStatus
+	(*DiskStatus)(nil),                   // 114: stentor.v1.DiskStatus
+	(*ShardStatus)(nil),                  // 115: stentor.v1.ShardStatus
+	(*ReplicaStatus)(nil),                // 116: stentor.v1.ReplicaStatus
+	(*StatusResponse)(nil),               // 117: stentor.v1.StatusResponse
+	(*NodeFault)(nil),                    // 118: stentor.v1.NodeFault
+	(*CordonRequest)(nil),                // 119: stentor.v1.CordonRequest
+	(*CordonResponse)(nil),               // 120: stentor.v1.CordonResponse
+	(*ShardsRequest)(nil),                // 121: stentor.v1.ShardsRequest
+	(*ShardsResponse)(nil),               // 122: stentor.v1.ShardsResponse
+	(*TransferLeaderRequest)(nil),        // 123: stentor.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil),       // 124: stentor.v1.TransferLeaderResponse
+	(*VerifyLocalRequest)(nil),           // 125: stentor.v1.VerifyLocalRequest
+	(*ScrubRequest)(nil),                 // 126: stentor.v1.ScrubRequest
+	(*ScrubResponse)(nil),                // 127: stentor.v1.ScrubResponse
+	(*ScrubBacklog)(nil),                 // 128: stentor.v1.ScrubBacklog
+	(*ShardPosition)(nil),                // 129: stentor.v1.ShardPosition
+	(*ReplicaReport)(nil),                // 130: stentor.v1.ReplicaReport
+	(*Problem)(nil),                      // 131: stentor.v1.Problem
+	(*VerifyLocalResponse)(nil),          // 132: stentor.v1.VerifyLocalResponse
+	(*GetAppConfigRequest)(nil),          // 133: stentor.v1.GetAppConfigRequest
+	(*SetAppConfigRequest)(nil),          // 134: stentor.v1.SetAppConfigRequest
+	(*AppConfig)(nil),                    // 135: stentor.v1.AppConfig
+	(*EncryptionPolicy)(nil),             // 136: stentor.v1.EncryptionPolicy
+	(*Policy)(nil),                       // 137: stentor.v1.Policy
+	(*TokenRules)(nil),                   // 138: stentor.v1.TokenRules
+	(*AppLimits)(nil),                    // 139: stentor.v1.AppLimits
+	(*Safeguards)(nil),                   // 140: stentor.v1.Safeguards
+	(*GetSafeguardsRequest)(nil),         // 141: stentor.v1.GetSafeguardsRequest
+	(*SetSafeguardsRequest)(nil),         // 142: stentor.v1.SetSafeguardsRequest
+	(*SuspendUserRequest)(nil),           // 143: stentor.v1.SuspendUserRequest
+	(*SuspendUserResponse)(nil),          // 144: stentor.v1.SuspendUserResponse
+	(*Suspension)(nil),                   // 145: stentor.v1.Suspension
+	(*ListSuspensionsRequest)(nil),       // 146: stentor.v1.ListSuspensionsRequest
+	(*ListSuspensionsResponse)(nil),      // 147: stentor.v1.ListSuspensionsResponse
+	(*ListUsersRequest)(nil),             // 148: stentor.v1.ListUsersRequest
+	(*ListUsersResponse)(nil),            // 149: stentor.v1.ListUsersResponse
+	(*ListedUser)(nil),                   // 150: stentor.v1.ListedUser
+	(*GetHoldRequest)(nil),               // 151: stentor.v1.GetHoldRequest
+	(*GetHoldResponse)(nil),              // 152: stentor.v1.GetHoldResponse
+	(*Rates)(nil),                        // 153: stentor.v1.Rates
+	(*RateLimit)(nil),                    // 154: stentor.v1.RateLimit
+	(*GetAppUsageRequest)(nil),           // 155: stentor.v1.GetAppUsageRequest
+	(*AppUsage)(nil),                     // 156: stentor.v1.AppUsage
+	(*RequestContactRequest)(nil),        // 157: stentor.v1.RequestContactRequest
+	(*AnswerContactRequest)(nil),         // 158: stentor.v1.AnswerContactRequest
+	(*RemoveContactRequest)(nil),         // 159: stentor.v1.RemoveContactRequest
+	(*ContactResponse)(nil),              // 160: stentor.v1.ContactResponse
+	(*ListContactsRequest)(nil),          // 161: stentor.v1.ListContactsRequest
+	(*ListContactsResponse)(nil),         // 162: stentor.v1.ListContactsResponse
+	(*Contact)(nil),                      // 163: stentor.v1.Contact
+	(*ListInvitationsRequest)(nil),       // 164: stentor.v1.ListInvitationsRequest
+	(*ListInvitationsResponse)(nil),      // 165: stentor.v1.ListInvitationsResponse
+	(*ReceivedInvitation)(nil),           // 166: stentor.v1.ReceivedInvitation
+	(*AnswerInvitationRequest)(nil),      // 167: stentor.v1.AnswerInvitationRequest
+	(*AnswerInvitationResponse)(nil),     // 168: stentor.v1.AnswerInvitationResponse
+	(*WithdrawInvitationRequest)(nil),    // 169: stentor.v1.WithdrawInvitationRequest
+	(*WithdrawInvitationResponse)(nil),   // 170: stentor.v1.WithdrawInvitationResponse
+	(*ListInvitedRequest)(nil),           // 171: stentor.v1.ListInvitedRequest
+	(*ListInvitedResponse)(nil),          // 172: stentor.v1.ListInvitedResponse
+	(*InvitedUser)(nil),                  // 173: stentor.v1.InvitedUser
+	(*AnswerMessageRequestRequest)(nil),  // 174: stentor.v1.AnswerMessageRequestRequest
+	(*AnswerMessageRequestResponse)(nil), // 175: stentor.v1.AnswerMessageRequestResponse
+	(*ListPinsRequest)(nil),              // 176: stentor.v1.ListPinsRequest
+	(*ListPinsResponse)(nil),             // 177: stentor.v1.ListPinsResponse
+	(*PinnedMessage)(nil),                // 178: stentor.v1.PinnedMessage
+	(*InboxRequest)(nil),                 // 179: stentor.v1.InboxRequest
+	(*InboxResponse)(nil),                // 180: stentor.v1.InboxResponse
+	(*InboxEntry)(nil),                   // 181: stentor.v1.InboxEntry
+	(*CountUnreadRequest)(nil),           // 182: stentor.v1.CountUnreadRequest
+	(*UnreadTotal)(nil),                  // 183: stentor.v1.UnreadTotal
+	(*DeleteConversationRequest)(nil),    // 184: stentor.v1.DeleteConversationRequest
+	(*DeleteConversationResponse)(nil),   // 185: stentor.v1.DeleteConversationResponse
+	(*ClearRequest)(nil),                 // 186: stentor.v1.ClearRequest
+	(*ClearResponse)(nil),                // 187: stentor.v1.ClearResponse
+	(*DeleteForMeRequest)(nil),           // 188: stentor.v1.DeleteForMeRequest
+	(*DeleteForMeResponse)(nil),          // 189: stentor.v1.DeleteForMeResponse
+	(*SignalResponse)(nil),               // 190: stentor.v1.SignalResponse
+	(*SendBatchRequest)(nil),             // 191: stentor.v1.SendBatchRequest
+	(*BatchSend)(nil),                    // 192: stentor.v1.BatchSend
+	(*DeleteBatchRequest)(nil),           // 193: stentor.v1.DeleteBatchRequest
+	(*BatchDelete)(nil),                  // 194: stentor.v1.BatchDelete
+	(*ChangeParticipantsRequest)(nil),    // 195: stentor.v1.ChangeParticipantsRequest
+	(*ParticipantChange)(nil),            // 196: stentor.v1.ParticipantChange
+	(*BatchResponse)(nil),                // 197: stentor.v1.BatchResponse
+	(*BatchResult)(nil),                  // 198: stentor.v1.BatchResult
+	(*ListPublicRequest)(nil),            // 199: stentor.v1.ListPublicRequest
+	(*ListPublicResponse)(nil),           // 200: stentor.v1.ListPublicResponse
+	(*PublicConversation)(nil),           // 201: stentor.v1.PublicConversation
+	(*SearchUsersRequest)(nil),           // 202: stentor.v1.SearchUsersRequest
+	(*SearchUsersResponse)(nil),          // 203: stentor.v1.SearchUsersResponse
+	(*FoundUser)(nil),                    // 204: stentor.v1.FoundUser
+	(*WatchProfilesRequest)(nil),         // 205: stentor.v1.WatchProfilesRequest
+	(*WatchProfilesResponse)(nil),        // 206: stentor.v1.WatchProfilesResponse
+	(*SetUserAvatarRequest)(nil),         // 207: stentor.v1.SetUserAvatarRequest
+	(*SetConversationAvatarRequest)(nil), // 208: stentor.v1.SetConversationAvatarRequest
+	(*SetAvatarResponse)(nil),            // 209: stentor.v1.SetAvatarResponse
+	(*GetUserAvatarRequest)(nil),         // 210: stentor.v1.GetUserAvatarRequest
+	(*GetConversationAvatarRequest)(nil), // 211: stentor.v1.GetConversationAvatarRequest
+	(*Avatar)(nil),                       // 212: stentor.v1.Avatar
+	(*SignOutRequest)(nil),               // 213: stentor.v1.SignOutRequest
+	(*SignOutResponse)(nil),              // 214: stentor.v1.SignOutResponse
+	(*CreateSignInCodeRequest)(nil),      // 215: stentor.v1.CreateSignInCodeRequest
+	(*CreateSignInCodeResponse)(nil),     // 216: stentor.v1.CreateSignInCodeResponse
+	(*RedeemSignInCodeRequest)(nil),      // 217: stentor.v1.RedeemSignInCodeRequest
+	(*RedeemSignInCodeResponse)(nil),     // 218: stentor.v1.RedeemSignInCodeResponse
+	(*File)(nil),                         // 219: stentor.v1.File
+	(*FileKey)(nil),                      // 220: stentor.v1.FileKey
+	(*GetFilesRequest)(nil),              // 221: stentor.v1.GetFilesRequest
+	(*GetFilesResponse)(nil),             // 222: stentor.v1.GetFilesResponse
+	(*ListFilesRequest)(nil),             // 223: stentor.v1.ListFilesRequest
+	(*ListFilesResponse)(nil),            // 224: stentor.v1.ListFilesResponse
+	(*CopyFileRequest)(nil),              // 225: stentor.v1.CopyFileRequest
+	(*FeedEntry)(nil),                    // 226: stentor.v1.FeedEntry
+	(*GroupTokenRequest)(nil),            // 227: stentor.v1.GroupTokenRequest
+	(*GroupTokenResponse)(nil),           // 228: stentor.v1.GroupTokenResponse
+	(*ListGroupsRequest)(nil),            // 229: stentor.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),           // 230: stentor.v1.ListGroupsResponse
+	(*ConsumerStatus)(nil),               // 231: stentor.v1.ConsumerStatus
+	(*ResetGroupRequest)(nil),            // 232: stentor.v1.ResetGroupRequest
+	(*ResetGroupResponse)(nil),           // 233: stentor.v1.ResetGroupResponse
+	(*DeleteGroupRequest)(nil),           // 234: stentor.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),          // 235: stentor.v1.DeleteGroupResponse
+	(*PullRequest)(nil),                  // 236: stentor.v1.PullRequest
+	(*PullResponse)(nil),                 // 237: stentor.v1.PullResponse
+	(*AckRequest)(nil),                   // 238: stentor.v1.AckRequest
+	(*AckResponse)(nil),                  // 239: stentor.v1.AckResponse
+	(*DeliveryFilter)(nil),               // 240: stentor.v1.DeliveryFilter
+	(*WebhookSettings)(nil),              // 241: stentor.v1.WebhookSettings
+	(*Webhook)(nil),                      // 242: stentor.v1.Webhook
+	(*DeliveryStatus)(nil),               // 243: stentor.v1.DeliveryStatus
+	(*CreateWebhookRequest)(nil),         // 244: stentor.v1.CreateWebhookRequest
+	(*WebhookWithSecret)(nil),            // 245: stentor.v1.WebhookWithSecret
+	(*ListWebhooksRequest)(nil),          // 246: stentor.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),         // 247: stentor.v1.ListWebhooksResponse
+	(*UpdateWebhookRequest)(nil),         // 248: stentor.v1.UpdateWebhookRequest
+	(*RemoveWebhookRequest)(nil),         // 249: stentor.v1.RemoveWebhookRequest
+	(*RemoveWebhookResponse)(nil),        // 250: stentor.v1.RemoveWebhookResponse
+	(*RotateWebhookSecretRequest)(nil),   // 251: stentor.v1.RotateWebhookSecretRequest
+	(*TestWebhookRequest)(nil),           // 252: stentor.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),          // 253: stentor.v1.TestWebhookResponse
+	(*DeadLetter)(nil),                   // 254: stentor.v1.DeadLetter
+	(*ListDeadLettersRequest)(nil),       // 255: stentor.v1.ListDeadLettersRequest
+	(*ListDeadLettersResponse)(nil),      // 256: stentor.v1.ListDeadLettersResponse
+	(*ResolveDeadLettersRequest)(nil),    // 257: stentor.v1.ResolveDeadLettersRequest
+	(*ResolveDeadLettersResponse)(nil),   // 258: stentor.v1.ResolveDeadLettersResponse
+	(*KafkaSink)(nil),                    // 259: stentor.v1.KafkaSink
+	(*GetKafkaSinkRequest)(nil),          // 260: stentor.v1.GetKafkaSinkRequest
+	(*GetKafkaSinkResponse)(nil),         // 261: stentor.v1.GetKafkaSinkResponse
+	(*SetKafkaSinkRequest)(nil),          // 262: stentor.v1.SetKafkaSinkRequest
+	(*SetKafkaSinkResponse)(nil),         // 263: stentor.v1.SetKafkaSinkResponse
+	(*PushToken)(nil),                    // 264: stentor.v1.PushToken
+	(*PushPreferences)(nil),              // 265: stentor.v1.PushPreferences
+	(*QuietHours)(nil),                   // 266: stentor.v1.QuietHours
+	(*PushSettings)(nil),                 // 267: stentor.v1.PushSettings
+	(*PushDevice)(nil),                   // 268: stentor.v1.PushDevice
+	(*GetPushKeyRequest)(nil),            // 269: stentor.v1.GetPushKeyRequest
+	(*GetPushKeyResponse)(nil),           // 270: stentor.v1.GetPushKeyResponse
+	(*RegisterPushRequest)(nil),          // 271: stentor.v1.RegisterPushRequest
+	(*UnregisterPushRequest)(nil),        // 272: stentor.v1.UnregisterPushRequest
+	(*GetPushSettingsRequest)(nil),       // 273: stentor.v1.GetPushSettingsRequest
+	(*SetPushPreferencesRequest)(nil),    // 274: stentor.v1.SetPushPreferencesRequest
+	(*ExplainPushRequest)(nil),           // 275: stentor.v1.ExplainPushRequest
+	(*ExplainPushResponse)(nil),          // 276: stentor.v1.ExplainPushResponse
+	(*PushDecision)(nil),                 // 277: stentor.v1.PushDecision
+	(*PushAttempt)(nil),                  // 278: stentor.v1.PushAttempt
+	(*TestPushRequest)(nil),              // 279: stentor.v1.TestPushRequest
+	(*TestPushResponse)(nil),             // 280: stentor.v1.TestPushResponse
+	(*PushPayload)(nil),                  // 281: stentor.v1.PushPayload
+	(*GetPushDeliveryRequest)(nil),       // 282: stentor.v1.GetPushDeliveryRequest
+	(*SetPushDeliveryRequest)(nil),       // 283: stentor.v1.SetPushDeliveryRequest
+	(*PushDelivery)(nil),                 // 284: stentor.v1.PushDelivery
+	(*GetPushProvidersRequest)(nil),      // 285: stentor.v1.GetPushProvidersRequest
+	(*SetPushProvidersRequest)(nil),      // 286: stentor.v1.SetPushProvidersRequest
+	(*PushTexts)(nil),                    // 287: stentor.v1.PushTexts
+	(*SetVapid)(nil),                     // 288: stentor.v1.SetVapid
+	(*SetApns)(nil),                      // 289: stentor.v1.SetApns
+	(*SetFcm)(nil),                       // 290: stentor.v1.SetFcm
+	(*PushProviders)(nil),                // 291: stentor.v1.PushProviders
+	(*WebPushProvider)(nil),              // 292: stentor.v1.WebPushProvider
+	(*ApnsProvider)(nil),                 // 293: stentor.v1.ApnsProvider
+	(*FcmProvider)(nil),                  // 294: stentor.v1.FcmProvider
+	(*SearchRequest)(nil),                // 295: stentor.v1.SearchRequest
+	(*SearchResponse)(nil),               // 296: stentor.v1.SearchResponse
+	(*SearchHit)(nil),                    // 297: stentor.v1.SearchHit
+	(*Highlight)(nil),                    // 298: stentor.v1.Highlight
+	(*GetSearchStatusRequest)(nil),       // 299: stentor.v1.GetSearchStatusRequest
+	(*SearchStatus)(nil),                 // 300: stentor.v1.SearchStatus
+	(*ChangeSearchRequest)(nil),          // 301: stentor.v1.ChangeSearchRequest
+	(*SearchLanguages)(nil),              // 302: stentor.v1.SearchLanguages
+	(*ChangeSearchResponse)(nil),         // 303: stentor.v1.ChangeSearchResponse
+	(*GetContentChecksRequest)(nil),      // 304: stentor.v1.GetContentChecksRequest
+	(*ContentChecks)(nil),                // 305: stentor.v1.ContentChecks
+	(*WordFilter)(nil),                   // 306: stentor.v1.WordFilter
+	(*PutWordFilterRequest)(nil),         // 307: stentor.v1.PutWordFilterRequest
+	(*SendHook)(nil),                     // 308: stentor.v1.SendHook
+	(*SetSendHookRequest)(nil),           // 309: stentor.v1.SetSendHookRequest
+	(*SetSendHookResponse)(nil),          // 310: stentor.v1.SetSendHookResponse
+	(*ReportRequest)(nil),                // 311: stentor.v1.ReportRequest
+	(*ReportResponse)(nil),               // 312: stentor.v1.ReportResponse
+	(*Complaint)(nil),                    // 313: stentor.v1.Complaint
+	(*Resolution)(nil),                   // 314: stentor.v1.Resolution
+	(*Report)(nil),                       // 315: stentor.v1.Report
+	(*ListReportsRequest)(nil),           // 316: stentor.v1.ListReportsRequest
+	(*ListReportsResponse)(nil),          // 317: stentor.v1.ListReportsResponse
+	(*CountReportsRequest)(nil),          // 318: stentor.v1.CountReportsRequest
+	(*CountReportsResponse)(nil),         // 319: stentor.v1.CountReportsResponse
+	(*GetReportRequest)(nil),             // 320: stentor.v1.GetReportRequest
+	(*GetReportResponse)(nil),            // 321: stentor.v1.GetReportResponse
+	(*ResolveReportRequest)(nil),         // 322: stentor.v1.ResolveReportRequest
+	(*AuditRecord)(nil),                  // 323: stentor.v1.AuditRecord
+	(*ListAuditRecordsRequest)(nil),      // 324: stentor.v1.ListAuditRecordsRequest
+	(*ListAuditRecordsResponse)(nil),     // 325: stentor.v1.ListAuditRecordsResponse
+	(*SetAuditRetentionRequest)(nil),     // 326: stentor.v1.SetAuditRetentionRequest
+	(*SetAuditRetentionResponse)(nil),    // 327: stentor.v1.SetAuditRetentionResponse
+	(*CallState)(nil),                    // 328: stentor.v1.CallState
+	(*CallDevice)(nil),                   // 329: stentor.v1.CallDevice
+	(*StartCallRequest)(nil),             // 330: stentor.v1.StartCallRequest
+	(*JoinCallRequest)(nil),              // 331: stentor.v1.JoinCallRequest
+	(*JoinCallResponse)(nil),             // 332: stentor.v1.JoinCallResponse
+	(*IceServer)(nil),                    // 333: stentor.v1.IceServer
+	(*LiveKitAccess)(nil),                // 334: stentor.v1.LiveKitAccess
+	(*DeclineCallRequest)(nil),           // 335: stentor.v1.DeclineCallRequest
+	(*LeaveCallRequest)(nil),             // 336: stentor.v1.LeaveCallRequest
+	(*EndCallRequest)(nil),               // 337: stentor.v1.EndCallRequest
+	(*RenewCallRequest)(nil),             // 338: stentor.v1.RenewCallRequest
+	(*GetCallRequest)(nil),               // 339: stentor.v1.GetCallRequest
+	(*CallResponse)(nil),                 // 340: stentor.v1.CallResponse
+	(*EnableEncryptionRequest)(nil),      // 341: stentor.v1.EnableEncryptionRequest
+	(*CommitRequest)(nil),                // 342: stentor.v1.CommitRequest
+	(*CommitResponse)(nil),               // 343: stentor.v1.CommitResponse
+	(*AnnotateRequest)(nil),              // 344: stentor.v1.AnnotateRequest
+	(*GetGroupRequest)(nil),              // 345: stentor.v1.GetGroupRequest
+	(*GetGroupResponse)(nil),             // 346: stentor.v1.GetGroupResponse
+	(*WelcomeRequest)(nil),               // 347: stentor.v1.WelcomeRequest
+	(*GetWelcomeResponse)(nil),           // 348: stentor.v1.GetWelcomeResponse
+	(*ConfirmWelcomeResponse)(nil),       // 349: stentor.v1.ConfirmWelcomeResponse
+	(*ListGroupKeysRequest)(nil),         // 350: stentor.v1.ListGroupKeysRequest
+	(*ListGroupKeysResponse)(nil),        // 351: stentor.v1.ListGroupKeysResponse
+	(*UserKeys)(nil),                     // 352: stentor.v1.UserKeys
+	(*DeviceKey)(nil),                    // 353: stentor.v1.DeviceKey
+	(*ClaimKeyPackagesRequest)(nil),      // 354: stentor.v1.ClaimKeyPackagesRequest
+	(*ClaimKeyPackagesResponse)(nil),     // 355: stentor.v1.ClaimKeyPackagesResponse
+	(*DeviceKeyPackage)(nil),             // 356: stentor.v1.DeviceKeyPackage
+	(*GetKeysRequest)(nil),               // 357: stentor.v1.GetKeysRequest
+	(*GetKeysResponse)(nil),              // 358: stentor.v1.GetKeysResponse
+	(*PublishKeysRequest)(nil),           // 359: stentor.v1.PublishKeysRequest
+	(*PublishKeysResponse)(nil),          // 360: stentor.v1.PublishKeysResponse
+	(*ShareSecretsRequest)(nil),          // 361: stentor.v1.ShareSecretsRequest
+	(*ShareSecretsResponse)(nil),         // 362: stentor.v1.ShareSecretsResponse
+	(*PutArchivePartRequest)(nil),        // 363: stentor.v1.PutArchivePartRequest
+	(*PutArchivePartResponse)(nil),       // 364: stentor.v1.PutArchivePartResponse
+	(*ListArchivePartsRequest)(nil),      // 365: stentor.v1.ListArchivePartsRequest
+	(*ListArchivePartsResponse)(nil),     // 366: stentor.v1.ListArchivePartsResponse
+	(*ArchivePart)(nil),                  // 367: stentor.v1.ArchivePart
+	(*GetArchivePartRequest)(nil),        // 368: stentor.v1.GetArchivePartRequest
+	(*GetArchivePartResponse)(nil),       // 369: stentor.v1.GetArchivePartResponse
+	(*Bot)(nil),                          // 370: stentor.v1.Bot
+	(*CreateBotRequest)(nil),             // 371: stentor.v1.CreateBotRequest
+	(*BotWithToken)(nil),                 // 372: stentor.v1.BotWithToken
+	(*ListBotsRequest)(nil),              // 373: stentor.v1.ListBotsRequest
+	(*ListBotsResponse)(nil),             // 374: stentor.v1.ListBotsResponse
+	(*UpdateBotRequest)(nil),             // 375: stentor.v1.UpdateBotRequest
+	(*ReplaceBotTokenRequest)(nil),       // 376: stentor.v1.ReplaceBotTokenRequest
+	(*RemoveBotRequest)(nil),             // 377: stentor.v1.RemoveBotRequest
+	(*RemoveBotResponse)(nil),            // 378: stentor.v1.RemoveBotResponse
+	(*GetBotAddressRequest)(nil),         // 379: stentor.v1.GetBotAddressRequest
+	(*BotAddress)(nil),                   // 380: stentor.v1.BotAddress
+	(*BotInbox)(nil),                     // 381: stentor.v1.BotInbox
+	(*BotCommand)(nil),                   // 382: stentor.v1.BotCommand
+	(*ListConversationBotsRequest)(nil),  // 383: stentor.v1.ListConversationBotsRequest
+	(*ListConversationBotsResponse)(nil), // 384: stentor.v1.ListConversationBotsResponse
+	(*ConversationBot)(nil),              // 385: stentor.v1.ConversationBot
+	(*PressButtonRequest)(nil),           // 386: stentor.v1.PressButtonRequest
+	(*InvokeRequest)(nil),                // 387: stentor.v1.InvokeRequest
+	(*QueuedUpdate)(nil),                 // 388: stentor.v1.QueuedUpdate
+	(*LaunchMiniAppRequest)(nil),         // 389: stentor.v1.LaunchMiniAppRequest
+	(*LaunchMiniAppResponse)(nil),        // 390: stentor.v1.LaunchMiniAppResponse
+	(*MiniAppResultRequest)(nil),         // 391: stentor.v1.MiniAppResultRequest
+	(*GetMeRequest)(nil),                 // 392: stentor.v1.GetMeRequest
+	(*GetMeResponse)(nil),                // 393: stentor.v1.GetMeResponse
+	(*GetUpdatesRequest)(nil),            // 394: stentor.v1.GetUpdatesRequest
+	(*GetUpdatesResponse)(nil),           // 395: stentor.v1.GetUpdatesResponse
+	(*BotUpdate)(nil),                    // 396: stentor.v1.BotUpdate
+	(*SetCommandsRequest)(nil),           // 397: stentor.v1.SetCommandsRequest
+	(*SetCommandsResponse)(nil),          // 398: stentor.v1.SetCommandsResponse
+	(*SetBotWebhookRequest)(nil),         // 399: stentor.v1.SetBotWebhookRequest
+	(*AllowedUpdates)(nil),               // 400: stentor.v1.AllowedUpdates
+	(*SetBotWebhookResponse)(nil),        // 401: stentor.v1.SetBotWebhookResponse
+	(*BotAnswerRequest)(nil),             // 402: stentor.v1.BotAnswerRequest
+	(*BotAnswerResponse)(nil),            // 403: stentor.v1.BotAnswerResponse
+	(*StreamTextRequest)(nil),            // 404: stentor.v1.StreamTextRequest
+	(*StreamTextResponse)(nil),           // 405: stentor.v1.StreamTextResponse
+	(*ResolveNumberRequest)(nil),         // 406: stentor.v1.ResolveNumberRequest
+	(*ResolveNumberResponse)(nil),        // 407: stentor.v1.ResolveNumberResponse
+	(*GetCardsRequest)(nil),              // 408: stentor.v1.GetCardsRequest
+	(*GetCardsResponse)(nil),             // 409: stentor.v1.GetCardsResponse
+	(*CardState)(nil),                    // 410: stentor.v1.CardState
+	(*TaskState)(nil),                    // 411: stentor.v1.TaskState
+	(*Attendee)(nil),                     // 412: stentor.v1.Attendee
+	(*ChangeTaskRequest)(nil),            // 413: stentor.v1.ChangeTaskRequest
+	(*RespondRequest)(nil),               // 414: stentor.v1.RespondRequest
+	(*GetCalendarFileRequest)(nil),       // 415: stentor.v1.GetCalendarFileRequest
+	(*CalendarFile)(nil),                 // 416: stentor.v1.CalendarFile
+	(*Payment)(nil),                      // 417: stentor.v1.Payment
+	(*CheckoutRequest)(nil),              // 418: stentor.v1.CheckoutRequest
+	(*CheckoutResponse)(nil),             // 419: stentor.v1.CheckoutResponse
+	(*ConfirmCheckoutRequest)(nil),       // 420: stentor.v1.ConfirmCheckoutRequest
+	(*ListPaymentsRequest)(nil),          // 421: stentor.v1.ListPaymentsRequest
+	(*ListPaymentsResponse)(nil),         // 422: stentor.v1.ListPaymentsResponse
+	(*SetPaymentProviderRequest)(nil),    // 423: stentor.v1.SetPaymentProviderRequest
+	(*GetPaymentProviderRequest)(nil),    // 424: stentor.v1.GetPaymentProviderRequest
+	(*PaymentProvider)(nil),              // 425: stentor.v1.PaymentProvider
+	nil,                                  // 426: stentor.v1.Policy.DevicesPerKindEntry
+	nil,                                  // 427: stentor.v1.SetPushProvidersRequest.TranslationsEntry
+	nil,                                  // 428: stentor.v1.PushTexts.TextsEntry
+	nil,                                  // 429: stentor.v1.PushProviders.TranslationsEntry
+	nil,                                  // 430: stentor.v1.ListBotsResponse.InboxesEntry
+	nil,                                  // 431: stentor.v1.BotUpdate.NamesEntry
+	(*Sent)(nil),                         // 432: stentor.v1.Sent
+	(*SendRefused)(nil),                  // 433: stentor.v1.SendRefused
+	(*Cursor)(nil),                       // 434: stentor.v1.Cursor
+	(*Event)(nil),                        // 435: stentor.v1.Event
+	(*Refusal)(nil),                      // 436: stentor.v1.Refusal
+	(*ContactsChanged)(nil),              // 437: stentor.v1.ContactsChanged
+	(*ConversationView)(nil),             // 438: stentor.v1.ConversationView
+	(*ReceivedPosition)(nil),             // 439: stentor.v1.ReceivedPosition
+	(*Signaled)(nil),                     // 440: stentor.v1.Signaled
+	(*StreamsDelayed)(nil),               // 441: stentor.v1.StreamsDelayed
+	(*Conversation)(nil),                 // 442: stentor.v1.Conversation
+	(EncryptionMode)(0),                  // 443: stentor.v1.EncryptionMode
+	(Role)(0),                            // 444: stentor.v1.Role
+	(*Profile)(nil),                      // 445: stentor.v1.Profile
+	(*Send)(nil),                         // 446: stentor.v1.Send
+	(ConversationKind)(0),                // 447: stentor.v1.ConversationKind
+	(*UserProfile)(nil),                  // 448: stentor.v1.UserProfile
+	(FileKind)(0),                        // 449: stentor.v1.FileKind
+	(PushLevel)(0),                       // 450: stentor.v1.PushLevel
+	(*CommitEvent)(nil),                  // 451: stentor.v1.CommitEvent
+	(Attendance)(0),                      // 452: stentor.v1.Attendance
+	(PaymentStatus)(0),                   // 453: stentor.v1.PaymentStatus
+	(*descriptorpb.MethodOptions)(nil),   // 454: google.protobuf.MethodOptions
+	(*CreateRequest)(nil),                // 455: stentor.v1.CreateRequest
+	(*ParticipantRequest)(nil),           // 456: stentor.v1.ParticipantRequest
+	(*ShowRequest)(nil),                  // 457: stentor.v1.ShowRequest
+	(*ListRequest)(nil),                  // 458: stentor.v1.ListRequest
+	(*ListParticipantsRequest)(nil),      // 459: stentor.v1.ListParticipantsRequest
+	(*UpdateRequest)(nil),                // 460: stentor.v1.UpdateRequest
+	(*SetPermissionsRequest)(nil),        // 461: stentor.v1.SetPermissionsRequest
+	(*RestrictRequest)(nil),              // 462: stentor.v1.RestrictRequest
+	(*ListBansRequest)(nil),              // 463: stentor.v1.ListBansRequest
+	(*CreateLinkRequest)(nil),            // 464: stentor.v1.CreateLinkRequest
+	(*ListLinksRequest)(nil),             // 465: stentor.v1.ListLinksRequest
+	(*RevokeLinkRequest)(nil),            // 466: stentor.v1.RevokeLinkRequest
+	(*JoinRequest)(nil),                  // 467: stentor.v1.JoinRequest
+	(*ListApplicantsRequest)(nil),        // 468: stentor.v1.ListApplicantsRequest
+	(*AnswerApplicantRequest)(nil),       // 469: stentor.v1.AnswerApplicantRequest
+	(*ExplainRequest)(nil),               // 470: stentor.v1.ExplainRequest
+	(*ReactRequest)(nil),                 // 471: stentor.v1.ReactRequest
+	(*EditRequest)(nil),                  // 472: stentor.v1.EditRequest
+	(*DeleteRequest)(nil),                // 473: stentor.v1.DeleteRequest
+	(*Signal)(nil),                       // 474: stentor.v1.Signal
+	(*PinRequest)(nil),                   // 475: stentor.v1.PinRequest
+	(*VoteRequest)(nil),                  // 476: stentor.v1.VoteRequest
+	(*EndPollRequest)(nil),               // 477: stentor.v1.EndPollRequest
+	(*ScheduleRequest)(nil),              // 478: stentor.v1.ScheduleRequest
+	(*UnscheduleRequest)(nil),            // 479: stentor.v1.UnscheduleRequest
+	(*ListScheduledRequest)(nil),         // 480: stentor.v1.ListScheduledRequest
+	(*HistoryRequest)(nil),               // 481: stentor.v1.HistoryRequest
+	(*ReadThreadRequest)(nil),            // 482: stentor.v1.ReadThreadRequest
+	(*CountReceiptsRequest)(nil),         // 483: stentor.v1.CountReceiptsRequest
+	(*SendStateRequest)(nil),             // 484: stentor.v1.SendStateRequest
+	(*MoveCursors)(nil),                  // 485: stentor.v1.MoveCursors
+	(*UpdateProfileRequest)(nil),         // 486: stentor.v1.UpdateProfileRequest
+	(*GetProfilesRequest)(nil),           // 487: stentor.v1.GetProfilesRequest
+	(*SetViewRequest)(nil),               // 488: stentor.v1.SetViewRequest
+	(*BlockRequest)(nil),                 // 489: stentor.v1.BlockRequest
+	(*ListBlockedRequest)(nil),           // 490: stentor.v1.ListBlockedRequest
+	(*GetPresenceRequest)(nil),           // 491: stentor.v1.GetPresenceRequest
+	(*SetPresenceRequest)(nil),           // 492: stentor.v1.SetPresenceRequest
+	(*CreateResponse)(nil),               // 493: stentor.v1.CreateResponse
+	(*ParticipantResponse)(nil),          // 494: stentor.v1.ParticipantResponse
+	(*ListResponse)(nil),                 // 495: stentor.v1.ListResponse
+	(*ListParticipantsResponse)(nil),     // 496: stentor.v1.ListParticipantsResponse
+	(*UpdateResponse)(nil),               // 497: stentor.v1.UpdateResponse
+	(*ListBansResponse)(nil),             // 498: stentor.v1.ListBansResponse
+	(*CreateLinkResponse)(nil),           // 499: stentor.v1.CreateLinkResponse
+	(*ListLinksResponse)(nil),            // 500: stentor.v1.ListLinksResponse
+	(*JoinResponse)(nil),                 // 501: stentor.v1.JoinResponse
+	(*ListApplicantsResponse)(nil),       // 502: stentor.v1.ListApplicantsResponse
+	(*ExplainResponse)(nil),              // 503: stentor.v1.ExplainResponse
+	(*RelateResponse)(nil),               // 504: stentor.v1.RelateResponse
+	(*ScheduleResponse)(nil),             // 505: stentor.v1.ScheduleResponse
+	(*UnscheduleResponse)(nil),           // 506: stentor.v1.UnscheduleResponse
+	(*ListScheduledResponse)(nil),        // 507: stentor.v1.ListScheduledResponse
+	(*HistoryResponse)(nil),              // 508: stentor.v1.HistoryResponse
+	(*ReadThreadResponse)(nil),           // 509: stentor.v1.ReadThreadResponse
+	(*CountReceiptsResponse)(nil),        // 510: stentor.v1.CountReceiptsResponse
+	(*SendStateResponse)(nil),            // 511: stentor.v1.SendStateResponse
+	(*CursorsMoved)(nil),                 // 512: stentor.v1.CursorsMoved
+	(*UpdateProfileResponse)(nil),        // 513: stentor.v1.UpdateProfileResponse
+	(*GetProfilesResponse)(nil),          // 514: stentor.v1.GetProfilesResponse
+	(*SetViewResponse)(nil),              // 515: stentor.v1.SetViewResponse
+	(*BlockResponse)(nil),                // 516: stentor.v1.BlockResponse
+	(*ListBlockedResponse)(nil),          // 517: stentor.v1.ListBlockedResponse
+	(*GetPresenceResponse)(nil),          // 518: stentor.v1.GetPresenceResponse
+	(*SetPresenceResponse)(nil),          // 519: stentor.v1.SetPresenceResponse
 }
 var file_stentor_v1_api_proto_depIdxs = []int32{
-	426, // 0: stentor.v1.SendAnswer.sent:type_name -> stentor.v1.Sent
-	427, // 1: stentor.v1.SendAnswer.refused:type_name -> stentor.v1.SendRefused
-	26,  // 2: stentor.v1.ListReactionsResponse.reactions:type_name -> stentor.v1.UserReaction
-	428, // 3: stentor.v1.SubscribeRequest.cursors:type_name -> stentor.v1.Cursor
-	429, // 4: stentor.v1.SubscribeResponse.events:type_name -> stentor.v1.Event
-	430, // 5: stentor.v1.SubscribeResponse.refusal:type_name -> stentor.v1.Refusal
-	431, // 6: stentor.v1.SubscribeResponse.contacts:type_name -> stentor.v1.ContactsChanged
-	432, // 7: stentor.v1.SubscribeResponse.view:type_name -> stentor.v1.ConversationView
-	433, // 8: stentor.v1.SubscribeResponse.receipts:type_name -> stentor.v1.ReceivedPosition
-	434, // 9: stentor.v1.SubscribeResponse.signal:type_name -> stentor.v1.Signaled
-	435, // 10: stentor.v1.SubscribeResponse.delayed:type_name -> stentor.v1.StreamsDelayed
-	31,  // 11: stentor.v1.ListDevicesResponse.devices:type_name -> stentor.v1.Device
-	38,  // 12: stentor.v1.LocateResponse.gateways:type_name -> stentor.v1.Gateway
-	89,  // 13: stentor.v1.PreviewRequest.change_broker:type_name -> stentor.v1.ChangeBrokerRequest
-	81,  // 14: stentor.v1.PreviewRequest.move_replica:type_name -> stentor.v1.MoveReplicaRequest
-	80,  // 15: stentor.v1.PreviewResponse.moves:type_name -> stentor.v1.Move
-	80,  // 16: stentor.v1.PreviewResponse.leaders:type_name -> stentor.v1.Move
-	436, // 17: stentor.v1.FindConversationsResponse.conversations:type_name -> stentor.v1.Conversation
-	45,  // 18: stentor.v1.InspectConversationResponse.replicas:type_name -> stentor.v1.ReplicaHead
-	48,  // 19: stentor.v1.InspectUserResponse.devices:type_name -> stentor.v1.DeviceSession
-	31,  // 20: stentor.v1.DeviceSession.device:type_name -> stentor.v1.Device
-	59,  // 21: stentor.v1.ReadShardResponse.changed:type_name -> stentor.v1.KeyRange
-	61,  // 22: stentor.v1.RestoreRequest.parts:type_name -> stentor.v1.RestorePart
-	62,  // 23: stentor.v1.RestorePart.rows:type_name -> stentor.v1.BackupRow
-	68,  // 24: stentor.v1.NoteBackupRequest.lineage:type_name -> stentor.v1.BackupLineage
+	432, // 0: stentor.v1.SendAnswer.sent:type_name -> stentor.v1.Sent
+	433, // 1: stentor.v1.SendAnswer.refused:type_name -> stentor.v1.SendRefused
+	27,  // 2: stentor.v1.ListReactionsResponse.reactions:type_name -> stentor.v1.UserReaction
+	434, // 3: stentor.v1.SubscribeRequest.cursors:type_name -> stentor.v1.Cursor
+	435, // 4: stentor.v1.SubscribeResponse.events:type_name -> stentor.v1.Event
+	436, // 5: stentor.v1.SubscribeResponse.refusal:type_name -> stentor.v1.Refusal
+	437, // 6: stentor.v1.SubscribeResponse.contacts:type_name -> stentor.v1.ContactsChanged
+	438, // 7: stentor.v1.SubscribeResponse.view:type_name -> stentor.v1.ConversationView
+	439, // 8: stentor.v1.SubscribeResponse.receipts:type_name -> stentor.v1.ReceivedPosition
+	440, // 9: stentor.v1.SubscribeResponse.signal:type_name -> stentor.v1.Signaled
+	441, // 10: stentor.v1.SubscribeResponse.delayed:type_name -> stentor.v1.StreamsDelayed
+	32,  // 11: stentor.v1.ListDevicesResponse.devices:type_name -> stentor.v1.Device
+	39,  // 12: stentor.v1.LocateResponse.gateways:type_name -> stentor.v1.Gateway
+	90,  // 13: stentor.v1.PreviewRequest.change_broker:type_name -> stentor.v1.ChangeBrokerRequest
+	82,  // 14: stentor.v1.PreviewRequest.move_replica:type_name -> stentor.v1.MoveReplicaRequest
+	81,  // 15: stentor.v1.PreviewResponse.moves:type_name -> stentor.v1.Move
+	81,  // 16: stentor.v1.PreviewResponse.leaders:type_name -> stentor.v1.Move
+	442, // 17: stentor.v1.FindConversationsResponse.conversations:type_name -> stentor.v1.Conversation
+	46,  // 18: stentor.v1.InspectConversationResponse.replicas:type_name -> stentor.v1.ReplicaHead
+	49,  // 19: stentor.v1.InspectUserResponse.devices:type_name -> stentor.v1.DeviceSession
+	32,  // 20: stentor.v1.DeviceSession.device:type_name -> stentor.v1.Device
+	60,  // 21: stentor.v1.ReadShardResponse.changed:type_name -> stentor.v1.KeyRange
+	62,  // 22: stentor.v1.RestoreRequest.parts:type_name -> stentor.v1.RestorePart
+	63,  // 23: stentor.v1.RestorePart.rows:type_name -> stentor.v1.BackupRow
+	69,  // 24: stentor.v1.NoteBackupRequest.lineage:type_name -> stentor.v1.BackupLineage
 	1,   // 25: stentor.v1.GetBackupStateRequest.part:type_name -> stentor.v1.BackupStatePart
-	72,  // 26: stentor.v1.GetBackupStateResponse.apps:type_name -> stentor.v1.AppSettings
-	68,  // 27: stentor.v1.GetBackupStateResponse.lineage:type_name -> stentor.v1.BackupLineage
-	139, // 28: stentor.v1.GetBackupStateResponse.safeguards:type_name -> stentor.v1.Safeguards
-	71,  // 29: stentor.v1.GetBackupStateResponse.restoring_apps:type_name -> stentor.v1.RestoringApp
-	110, // 30: stentor.v1.AppSettings.keys:type_name -> stentor.v1.SigningKey
-	73,  // 31: stentor.v1.AppSettings.revocations:type_name -> stentor.v1.Revocation
-	134, // 32: stentor.v1.AppSettings.config:type_name -> stentor.v1.AppConfig
-	144, // 33: stentor.v1.AppSettings.suspensions:type_name -> stentor.v1.Suspension
-	68,  // 34: stentor.v1.SetRestoreStateRequest.lineage:type_name -> stentor.v1.BackupLineage
-	72,  // 35: stentor.v1.RestoreSettingsRequest.settings:type_name -> stentor.v1.AppSettings
-	80,  // 36: stentor.v1.RebalanceResponse.moves:type_name -> stentor.v1.Move
-	85,  // 37: stentor.v1.SplitShardResponse.parent:type_name -> stentor.v1.ShardHalf
-	85,  // 38: stentor.v1.SplitShardResponse.child:type_name -> stentor.v1.ShardHalf
+	73,  // 26: stentor.v1.GetBackupStateResponse.apps:type_name -> stentor.v1.AppSettings
+	69,  // 27: stentor.v1.GetBackupStateResponse.lineage:type_name -> stentor.v1.BackupLineage
+	140, // 28: stentor.v1.GetBackupStateResponse.safeguards:type_name -> stentor.v1.Safeguards
+	72,  // 29: stentor.v1.GetBackupStateResponse.restoring_apps:type_name -> stentor.v1.RestoringApp
+	111, // 30: stentor.v1.AppSettings.keys:type_name -> stentor.v1.SigningKey
+	74,  // 31: stentor.v1.AppSettings.revocations:type_name -> stentor.v1.Revocation
+	135, // 32: stentor.v1.AppSettings.config:type_name -> stentor.v1.AppConfig
+	145, // 33: stentor.v1.AppSettings.suspensions:type_name -> stentor.v1.Suspension
+	69,  // 34: stentor.v1.SetRestoreStateRequest.lineage:type_name -> stentor.v1.BackupLineage
+	73,  // 35: stentor.v1.RestoreSettingsRequest.settings:type_name -> stentor.v1.AppSettings
+	81,  // 36: stentor.v1.RebalanceResponse.moves:type_name -> stentor.v1.Move
+	86,  // 37: stentor.v1.SplitShardResponse.parent:type_name -> stentor.v1.ShardHalf
+	86,  // 38: stentor.v1.SplitShardResponse.child:type_name -> stentor.v1.ShardHalf
 	2,   // 39: stentor.v1.ChangeBrokerRequest.action:type_name -> stentor.v1.BrokerAction
-	93,  // 40: stentor.v1.RescueResponse.shards:type_name -> stentor.v1.RescuedShard
+	94,  // 40: stentor.v1.RescueResponse.shards:type_name -> stentor.v1.RescuedShard
 	3,   // 41: stentor.v1.UpgradeRequest.action:type_name -> stentor.v1.UpgradeAction
-	98,  // 42: stentor.v1.UpgradeResponse.nodes:type_name -> stentor.v1.UpgradeNode
-	109, // 43: stentor.v1.ListAppsResponse.apps:type_name -> stentor.v1.App
-	109, // 44: stentor.v1.PutAppRequest.app:type_name -> stentor.v1.App
-	110, // 45: stentor.v1.App.keys:type_name -> stentor.v1.SigningKey
-	113, // 46: stentor.v1.NodeStatus.disk:type_name -> stentor.v1.DiskStatus
-	117, // 47: stentor.v1.NodeStatus.faults:type_name -> stentor.v1.NodeFault
-	115, // 48: stentor.v1.ShardStatus.replicas:type_name -> stentor.v1.ReplicaStatus
-	112, // 49: stentor.v1.StatusResponse.nodes:type_name -> stentor.v1.NodeStatus
-	114, // 50: stentor.v1.StatusResponse.shards:type_name -> stentor.v1.ShardStatus
-	114, // 51: stentor.v1.ShardsResponse.shards:type_name -> stentor.v1.ShardStatus
-	113, // 52: stentor.v1.ShardsResponse.disk:type_name -> stentor.v1.DiskStatus
-	128, // 53: stentor.v1.VerifyLocalRequest.at:type_name -> stentor.v1.ShardPosition
-	128, // 54: stentor.v1.ScrubRequest.at:type_name -> stentor.v1.ShardPosition
-	127, // 55: stentor.v1.ScrubResponse.brokers:type_name -> stentor.v1.ScrubBacklog
-	129, // 56: stentor.v1.VerifyLocalResponse.replicas:type_name -> stentor.v1.ReplicaReport
-	130, // 57: stentor.v1.VerifyLocalResponse.problems:type_name -> stentor.v1.Problem
-	134, // 58: stentor.v1.SetAppConfigRequest.config:type_name -> stentor.v1.AppConfig
-	136, // 59: stentor.v1.AppConfig.policy:type_name -> stentor.v1.Policy
-	137, // 60: stentor.v1.AppConfig.tokens:type_name -> stentor.v1.TokenRules
-	138, // 61: stentor.v1.AppConfig.limits:type_name -> stentor.v1.AppLimits
-	135, // 62: stentor.v1.AppConfig.encryption:type_name -> stentor.v1.EncryptionPolicy
-	437, // 63: stentor.v1.EncryptionPolicy.mode:type_name -> stentor.v1.EncryptionMode
+	99,  // 42: stentor.v1.UpgradeResponse.nodes:type_name -> stentor.v1.UpgradeNode
+	110, // 43: stentor.v1.ListAppsResponse.apps:type_name -> stentor.v1.App
+	110, // 44: stentor.v1.PutAppRequest.app:type_name -> stentor.v1.App
+	111, // 45: stentor.v1.App.keys:type_name -> stentor.v1.SigningKey
+	114, // 46: stentor.v1.NodeStatus.disk:type_name -> stentor.v1.DiskStatus
+	118, // 47: stentor.v1.NodeStatus.faults:type_name -> stentor.v1.NodeFault
+	116, // 48: stentor.v1.ShardStatus.replicas:type_name -> stentor.v1.ReplicaStatus
+	113, // 49: stentor.v1.StatusResponse.nodes:type_name -> stentor.v1.NodeStatus
+	115, // 50: stentor.v1.StatusResponse.shards:type_name -> stentor.v1.ShardStatus
+	115, // 51: stentor.v1.ShardsResponse.shards:type_name -> stentor.v1.ShardStatus
+	114, // 52: stentor.v1.ShardsResponse.disk:type_name -> stentor.v1.DiskStatus
+	129, // 53: stentor.v1.VerifyLocalRequest.at:type_name -> stentor.v1.ShardPosition
+	129, // 54: stentor.v1.ScrubRequest.at:type_name -> stentor.v1.ShardPosition
+	128, // 55: stentor.v1.ScrubResponse.brokers:type_name -> stentor.v1.ScrubBacklog
+	130, // 56: stentor.v1.VerifyLocalResponse.replicas:type_name -> stentor.v1.ReplicaReport
+	131, // 57: stentor.v1.VerifyLocalResponse.problems:type_name -> stentor.v1.Problem
+	135, // 58: stentor.v1.SetAppConfigRequest.config:type_name -> stentor.v1.AppConfig
+	137, // 59: stentor.v1.AppConfig.policy:type_name -> stentor.v1.Policy
+	138, // 60: stentor.v1.AppConfig.tokens:type_name -> stentor.v1.TokenRules
+	139, // 61: stentor.v1.AppConfig.limits:type_name -> stentor.v1.AppLimits
+	136, // 62: stentor.v1.AppConfig.encryption:type_name -> stentor.v1.EncryptionPolicy
+	443, // 63: stentor.v1.EncryptionPolicy.mode:type_name -> stentor.v1.EncryptionMode
 	4,   // 64: stentor.v1.Policy.add_users:type_name -> stentor.v1.Reach
 	4,   // 65: stentor.v1.Policy.direct_messages:type_name -> stentor.v1.Reach
-	438, // 66: stentor.v1.Policy.list_subscribers:type_name -> stentor.v1.Role
-	438, // 67: stentor.v1.Policy.mention_everybody:type_name -> stentor.v1.Role
-	423, // 68: stentor.v1.Policy.devices_per_kind:type_name -> stentor.v1.Policy.DevicesPerKindEntry
+	444, // 66: stentor.v1.Policy.list_subscribers:type_name -> stentor.v1.Role
+	444, // 67: stentor.v1.Policy.mention_everybody:type_name -> stentor.v1.Role
+	426, // 68: stentor.v1.Policy.devices_per_kind:type_name -> stentor.v1.Policy.DevicesPerKindEntry
 	8,   // 69: stentor.v1.Policy.directory:type_name -> stentor.v1.Directory
-	152, // 70: stentor.v1.Policy.user_rates:type_name -> stentor.v1.Rates
+	153, // 70: stentor.v1.Policy.user_rates:type_name -> stentor.v1.Rates
 	5,   // 71: stentor.v1.AppLimits.preset:type_name -> stentor.v1.RatePreset
-	152, // 72: stentor.v1.AppLimits.user_rates:type_name -> stentor.v1.Rates
-	152, // 73: stentor.v1.AppLimits.app_rates:type_name -> stentor.v1.Rates
-	152, // 74: stentor.v1.AppLimits.bot_rates:type_name -> stentor.v1.Rates
-	144, // 75: stentor.v1.SuspendUserResponse.suspension:type_name -> stentor.v1.Suspension
-	144, // 76: stentor.v1.ListSuspensionsResponse.suspensions:type_name -> stentor.v1.Suspension
-	149, // 77: stentor.v1.ListUsersResponse.users:type_name -> stentor.v1.ListedUser
-	439, // 78: stentor.v1.ListedUser.profile:type_name -> stentor.v1.Profile
-	144, // 79: stentor.v1.ListedUser.suspension:type_name -> stentor.v1.Suspension
-	153, // 80: stentor.v1.Rates.sends:type_name -> stentor.v1.RateLimit
-	153, // 81: stentor.v1.Rates.send_bytes:type_name -> stentor.v1.RateLimit
-	153, // 82: stentor.v1.Rates.signals:type_name -> stentor.v1.RateLimit
-	153, // 83: stentor.v1.Rates.calls:type_name -> stentor.v1.RateLimit
-	153, // 84: stentor.v1.Rates.creations:type_name -> stentor.v1.RateLimit
-	153, // 85: stentor.v1.Rates.additions:type_name -> stentor.v1.RateLimit
-	153, // 86: stentor.v1.Rates.sessions:type_name -> stentor.v1.RateLimit
+	153, // 72: stentor.v1.AppLimits.user_rates:type_name -> stentor.v1.Rates
+	153, // 73: stentor.v1.AppLimits.app_rates:type_name -> stentor.v1.Rates
+	153, // 74: stentor.v1.AppLimits.bot_rates:type_name -> stentor.v1.Rates
+	145, // 75: stentor.v1.SuspendUserResponse.suspension:type_name -> stentor.v1.Suspension
+	145, // 76: stentor.v1.ListSuspensionsResponse.suspensions:type_name -> stentor.v1.Suspension
+	150, // 77: stentor.v1.ListUsersResponse.users:type_name -> stentor.v1.ListedUser
+	445, // 78: stentor.v1.ListedUser.profile:type_name -> stentor.v1.Profile
+	145, // 79: stentor.v1.ListedUser.suspension:type_name -> stentor.v1.Suspension
+	154, // 80: stentor.v1.Rates.sends:type_name -> stentor.v1.RateLimit
+	154, // 81: stentor.v1.Rates.send_bytes:type_name -> stentor.v1.RateLimit
+	154, // 82: stentor.v1.Rates.signals:type_name -> stentor.v1.RateLimit
+	154, // 83: stentor.v1.Rates.calls:type_name -> stentor.v1.RateLimit
+	154, // 84: stentor.v1.Rates.creations:type_name -> stentor.v1.RateLimit
+	154, // 85: stentor.v1.Rates.additions:type_name -> stentor.v1.RateLimit
+	154, // 86: stentor.v1.Rates.sessions:type_name -> stentor.v1.RateLimit
 	6,   // 87: stentor.v1.ListContactsRequest.state:type_name -> stentor.v1.ContactState
-	162, // 88: stentor.v1.ListContactsResponse.contacts:type_name -> stentor.v1.Contact
+	163, // 88: stentor.v1.ListContactsResponse.contacts:type_name -> stentor.v1.Contact
 	6,   // 89: stentor.v1.Contact.state:type_name -> stentor.v1.ContactState
-	165, // 90: stentor.v1.ListInvitationsResponse.invitations:type_name -> stentor.v1.ReceivedInvitation
-	172, // 91: stentor.v1.ListInvitedResponse.users:type_name -> stentor.v1.InvitedUser
-	438, // 92: stentor.v1.InvitedUser.role:type_name -> stentor.v1.Role
-	177, // 93: stentor.v1.ListPinsResponse.pins:type_name -> stentor.v1.PinnedMessage
-	180, // 94: stentor.v1.InboxResponse.entries:type_name -> stentor.v1.InboxEntry
-	182, // 95: stentor.v1.InboxResponse.unread:type_name -> stentor.v1.UnreadTotal
-	436, // 96: stentor.v1.InboxEntry.conversation:type_name -> stentor.v1.Conversation
-	429, // 97: stentor.v1.InboxEntry.last_message:type_name -> stentor.v1.Event
-	429, // 98: stentor.v1.InboxEntry.last_call:type_name -> stentor.v1.Event
-	191, // 99: stentor.v1.SendBatchRequest.sends:type_name -> stentor.v1.BatchSend
-	440, // 100: stentor.v1.BatchSend.message:type_name -> stentor.v1.Send
-	193, // 101: stentor.v1.DeleteBatchRequest.messages:type_name -> stentor.v1.BatchDelete
-	195, // 102: stentor.v1.ChangeParticipantsRequest.changes:type_name -> stentor.v1.ParticipantChange
+	166, // 90: stentor.v1.ListInvitationsResponse.invitations:type_name -> stentor.v1.ReceivedInvitation
+	173, // 91: stentor.v1.ListInvitedResponse.users:type_name -> stentor.v1.InvitedUser
+	444, // 92: stentor.v1.InvitedUser.role:type_name -> stentor.v1.Role
+	178, // 93: stentor.v1.ListPinsResponse.pins:type_name -> stentor.v1.PinnedMessage
+	181, // 94: stentor.v1.InboxResponse.entries:type_name -> stentor.v1.InboxEntry
+	183, // 95: stentor.v1.InboxResponse.unread:type_name -> stentor.v1.UnreadTotal
+	442, // 96: stentor.v1.InboxEntry.conversation:type_name -> stentor.v1.Conversation
+	435, // 97: stentor.v1.InboxEntry.last_message:type_name -> stentor.v1.Event
+	435, // 98: stentor.v1.InboxEntry.last_call:type_name -> stentor.v1.Event
+	192, // 99: stentor.v1.SendBatchRequest.sends:type_name -> stentor.v1.BatchSend
+	446, // 100: stentor.v1.BatchSend.message:type_name -> stentor.v1.Send
+	194, // 101: stentor.v1.DeleteBatchRequest.messages:type_name -> stentor.v1.BatchDelete
+	196, // 102: stentor.v1.ChangeParticipantsRequest.changes:type_name -> stentor.v1.ParticipantChange
 	7,   // 103: stentor.v1.ParticipantChange.action:type_name -> stentor.v1.ParticipantAction
-	438, // 104: stentor.v1.ParticipantChange.role:type_name -> stentor.v1.Role
-	197, // 105: stentor.v1.BatchResponse.results:type_name -> stentor.v1.BatchResult
-	430, // 106: stentor.v1.BatchResult.refusal:type_name -> stentor.v1.Refusal
-	200, // 107: stentor.v1.ListPublicResponse.conversations:type_name -> stentor.v1.PublicConversation
-	441, // 108: stentor.v1.PublicConversation.kind:type_name -> stentor.v1.ConversationKind
-	203, // 109: stentor.v1.SearchUsersResponse.users:type_name -> stentor.v1.FoundUser
-	442, // 110: stentor.v1.WatchProfilesResponse.profiles:type_name -> stentor.v1.UserProfile
-	443, // 111: stentor.v1.File.kind:type_name -> stentor.v1.FileKind
-	219, // 112: stentor.v1.File.key:type_name -> stentor.v1.FileKey
-	218, // 113: stentor.v1.GetFilesResponse.files:type_name -> stentor.v1.File
-	443, // 114: stentor.v1.ListFilesRequest.kinds:type_name -> stentor.v1.FileKind
-	218, // 115: stentor.v1.ListFilesResponse.files:type_name -> stentor.v1.File
+	444, // 104: stentor.v1.ParticipantChange.role:type_name -> stentor.v1.Role
+	198, // 105: stentor.v1.BatchResponse.results:type_name -> stentor.v1.BatchResult
+	436, // 106: stentor.v1.BatchResult.refusal:type_name -> stentor.v1.Refusal
+	201, // 107: stentor.v1.ListPublicResponse.conversations:type_name -> stentor.v1.PublicConversation
+	447, // 108: stentor.v1.PublicConversation.kind:type_name -> stentor.v1.ConversationKind
+	204, // 109: stentor.v1.SearchUsersResponse.users:type_name -> stentor.v1.FoundUser
+	448, // 110: stentor.v1.WatchProfilesResponse.profiles:type_name -> stentor.v1.UserProfile
+	449, // 111: stentor.v1.File.kind:type_name -> stentor.v1.FileKind
+	220, // 112: stentor.v1.File.key:type_name -> stentor.v1.FileKey
+	219, // 113: stentor.v1.GetFilesResponse.files:type_name -> stentor.v1.File
+	449, // 114: stentor.v1.ListFilesRequest.kinds:type_name -> stentor.v1.FileKind
+	219, // 115: stentor.v1.ListFilesResponse.files:type_name -> stentor.v1.File
 	9,   // 116: stentor.v1.FeedEntry.kind:type_name -> stentor.v1.FeedEntryKind
-	441, // 117: stentor.v1.FeedEntry.conversation_kind:type_name -> stentor.v1.ConversationKind
-	429, // 118: stentor.v1.FeedEntry.event:type_name -> stentor.v1.Event
-	230, // 119: stentor.v1.ListGroupsResponse.groups:type_name -> stentor.v1.ConsumerStatus
-	230, // 120: stentor.v1.ListGroupsResponse.built_in:type_name -> stentor.v1.ConsumerStatus
+	447, // 117: stentor.v1.FeedEntry.conversation_kind:type_name -> stentor.v1.ConversationKind
+	435, // 118: stentor.v1.FeedEntry.event:type_name -> stentor.v1.Event
+	231, // 119: stentor.v1.ListGroupsResponse.groups:type_name -> stentor.v1.ConsumerStatus
+	231, // 120: stentor.v1.ListGroupsResponse.built_in:type_name -> stentor.v1.ConsumerStatus
 	10,  // 121: stentor.v1.ResetGroupRequest.to:type_name -> stentor.v1.FeedStart
-	225, // 122: stentor.v1.PullResponse.entries:type_name -> stentor.v1.FeedEntry
-	441, // 123: stentor.v1.DeliveryFilter.conversation_kinds:type_name -> stentor.v1.ConversationKind
-	239, // 124: stentor.v1.WebhookSettings.filter:type_name -> stentor.v1.DeliveryFilter
-	240, // 125: stentor.v1.Webhook.settings:type_name -> stentor.v1.WebhookSettings
+	226, // 122: stentor.v1.PullResponse.entries:type_name -> stentor.v1.FeedEntry
+	447, // 123: stentor.v1.DeliveryFilter.conversation_kinds:type_name -> stentor.v1.ConversationKind
+	240, // 124: stentor.v1.WebhookSettings.filter:type_name -> stentor.v1.DeliveryFilter
+	241, // 125: stentor.v1.Webhook.settings:type_name -> stentor.v1.WebhookSettings
 	11,  // 126: stentor.v1.Webhook.state:type_name -> stentor.v1.WebhookState
-	242, // 127: stentor.v1.Webhook.status:type_name -> stentor.v1.DeliveryStatus
-	240, // 128: stentor.v1.CreateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
-	241, // 129: stentor.v1.WebhookWithSecret.webhook:type_name -> stentor.v1.Webhook
-	241, // 130: stentor.v1.ListWebhooksResponse.webhooks:type_name -> stentor.v1.Webhook
-	240, // 131: stentor.v1.UpdateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
+	243, // 127: stentor.v1.Webhook.status:type_name -> stentor.v1.DeliveryStatus
+	241, // 128: stentor.v1.CreateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
+	242, // 129: stentor.v1.WebhookWithSecret.webhook:type_name -> stentor.v1.Webhook
+	242, // 130: stentor.v1.ListWebhooksResponse.webhooks:type_name -> stentor.v1.Webhook
+	241, // 131: stentor.v1.UpdateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
 	9,   // 132: stentor.v1.DeadLetter.kind:type_name -> stentor.v1.FeedEntryKind
-	253, // 133: stentor.v1.ListDeadLettersResponse.dead_letters:type_name -> stentor.v1.DeadLetter
+	254, // 133: stentor.v1.ListDeadLettersResponse.dead_letters:type_name -> stentor.v1.DeadLetter
 	12,  // 134: stentor.v1.ResolveDeadLettersRequest.action:type_name -> stentor.v1.DeadLetterAction
-	239, // 135: stentor.v1.KafkaSink.filter:type_name -> stentor.v1.DeliveryFilter
+	240, // 135: stentor.v1.KafkaSink.filter:type_name -> stentor.v1.DeliveryFilter
 	13,  // 136: stentor.v1.KafkaSink.sasl:type_name -> stentor.v1.SaslMechanism
-	258, // 137: stentor.v1.GetKafkaSinkResponse.sink:type_name -> stentor.v1.KafkaSink
-	242, // 138: stentor.v1.GetKafkaSinkResponse.status:type_name -> stentor.v1.DeliveryStatus
-	258, // 139: stentor.v1.SetKafkaSinkRequest.sink:type_name -> stentor.v1.KafkaSink
-	14,  // 140: stentor.v1.PushToken.provider:type_name -> stentor.v1.PushProvider
-	444, // 141: stentor.v1.PushPreferences.level:type_name -> stentor.v1.PushLevel
-	265, // 142: stentor.v1.PushPreferences.quiet_hours:type_name -> stentor.v1.QuietHours
-	264, // 143: stentor.v1.PushSettings.preferences:type_name -> stentor.v1.PushPreferences
-	267, // 144: stentor.v1.PushSettings.devices:type_name -> stentor.v1.PushDevice
-	264, // 145: stentor.v1.PushSettings.conversation:type_name -> stentor.v1.PushPreferences
-	14,  // 146: stentor.v1.PushDevice.provider:type_name -> stentor.v1.PushProvider
-	264, // 147: stentor.v1.PushDevice.preferences:type_name -> stentor.v1.PushPreferences
-	263, // 148: stentor.v1.RegisterPushRequest.token:type_name -> stentor.v1.PushToken
-	264, // 149: stentor.v1.SetPushPreferencesRequest.preferences:type_name -> stentor.v1.PushPreferences
-	276, // 150: stentor.v1.ExplainPushResponse.devices:type_name -> stentor.v1.PushDecision
-	14,  // 151: stentor.v1.PushDecision.provider:type_name -> stentor.v1.PushProvider
-	277, // 152: stentor.v1.PushDecision.attempts:type_name -> stentor.v1.PushAttempt
-	277, // 153: stentor.v1.TestPushResponse.attempts:type_name -> stentor.v1.PushAttempt
-	286, // 154: stentor.v1.SetPushProvidersRequest.vapid:type_name -> stentor.v1.SetVapid
-	287, // 155: stentor.v1.SetPushProvidersRequest.apns:type_name -> stentor.v1.SetApns
-	288, // 156: stentor.v1.SetPushProvidersRequest.fcm:type_name -> stentor.v1.SetFcm
-	290, // 157: stentor.v1.PushProviders.web_push:type_name -> stentor.v1.WebPushProvider
-	291, // 158: stentor.v1.PushProviders.apns:type_name -> stentor.v1.ApnsProvider
-	292, // 159: stentor.v1.PushProviders.fcm:type_name -> stentor.v1.FcmProvider
-	295, // 160: stentor.v1.SearchResponse.hits:type_name -> stentor.v1.SearchHit
-	429, // 161: stentor.v1.SearchHit.event:type_name -> stentor.v1.Event
-	296, // 162: stentor.v1.SearchHit.highlights:type_name -> stentor.v1.Highlight
-	296, // 163: stentor.v1.SearchHit.label_highlights:type_name -> stentor.v1.Highlight
-	303, // 164: stentor.v1.ContentChecks.filters:type_name -> stentor.v1.WordFilter
-	305, // 165: stentor.v1.ContentChecks.hook:type_name -> stentor.v1.SendHook
-	15,  // 166: stentor.v1.WordFilter.action:type_name -> stentor.v1.FilterAction
-	303, // 167: stentor.v1.PutWordFilterRequest.filter:type_name -> stentor.v1.WordFilter
-	16,  // 168: stentor.v1.SendHook.on_failure:type_name -> stentor.v1.HookFailure
-	305, // 169: stentor.v1.SetSendHookRequest.hook:type_name -> stentor.v1.SendHook
-	17,  // 170: stentor.v1.ReportRequest.category:type_name -> stentor.v1.ReportCategory
-	17,  // 171: stentor.v1.Complaint.category:type_name -> stentor.v1.ReportCategory
-	18,  // 172: stentor.v1.Report.target:type_name -> stentor.v1.ReportTarget
-	310, // 173: stentor.v1.Report.complaints:type_name -> stentor.v1.Complaint
-	311, // 174: stentor.v1.Report.resolution:type_name -> stentor.v1.Resolution
-	19,  // 175: stentor.v1.Report.state:type_name -> stentor.v1.ReportedState
-	429, // 176: stentor.v1.Report.message:type_name -> stentor.v1.Event
-	18,  // 177: stentor.v1.ListReportsRequest.target:type_name -> stentor.v1.ReportTarget
-	17,  // 178: stentor.v1.ListReportsRequest.category:type_name -> stentor.v1.ReportCategory
-	312, // 179: stentor.v1.ListReportsResponse.reports:type_name -> stentor.v1.Report
-	312, // 180: stentor.v1.GetReportResponse.report:type_name -> stentor.v1.Report
-	429, // 181: stentor.v1.GetReportResponse.versions:type_name -> stentor.v1.Event
-	429, // 182: stentor.v1.GetReportResponse.context:type_name -> stentor.v1.Event
-	320, // 183: stentor.v1.ListAuditRecordsResponse.records:type_name -> stentor.v1.AuditRecord
-	20,  // 184: stentor.v1.CallState.mode:type_name -> stentor.v1.CallMode
-	326, // 185: stentor.v1.CallState.devices:type_name -> stentor.v1.CallDevice
-	325, // 186: stentor.v1.JoinCallResponse.call:type_name -> stentor.v1.CallState
-	330, // 187: stentor.v1.JoinCallResponse.ice_servers:type_name -> stentor.v1.IceServer
-	331, // 188: stentor.v1.JoinCallResponse.livekit:type_name -> stentor.v1.LiveKitAccess
-	325, // 189: stentor.v1.CallResponse.call:type_name -> stentor.v1.CallState
-	445, // 190: stentor.v1.CommitRequest.commit:type_name -> stentor.v1.CommitEvent
-	349, // 191: stentor.v1.ListGroupKeysResponse.users:type_name -> stentor.v1.UserKeys
-	350, // 192: stentor.v1.UserKeys.devices:type_name -> stentor.v1.DeviceKey
-	353, // 193: stentor.v1.ClaimKeyPackagesRequest.devices:type_name -> stentor.v1.DeviceKeyPackage
-	353, // 194: stentor.v1.ClaimKeyPackagesResponse.devices:type_name -> stentor.v1.DeviceKeyPackage
-	349, // 195: stentor.v1.GetKeysResponse.keys:type_name -> stentor.v1.UserKeys
-	350, // 196: stentor.v1.PublishKeysRequest.device:type_name -> stentor.v1.DeviceKey
-	364, // 197: stentor.v1.ListArchivePartsResponse.parts:type_name -> stentor.v1.ArchivePart
-	21,  // 198: stentor.v1.Bot.scopes:type_name -> stentor.v1.BotScope
-	21,  // 199: stentor.v1.CreateBotRequest.scopes:type_name -> stentor.v1.BotScope
-	367, // 200: stentor.v1.BotWithToken.bot:type_name -> stentor.v1.Bot
-	367, // 201: stentor.v1.ListBotsResponse.bots:type_name -> stentor.v1.Bot
-	424, // 202: stentor.v1.ListBotsResponse.inboxes:type_name -> stentor.v1.ListBotsResponse.InboxesEntry
-	21,  // 203: stentor.v1.UpdateBotRequest.scopes:type_name -> stentor.v1.BotScope
-	382, // 204: stentor.v1.ListConversationBotsResponse.bots:type_name -> stentor.v1.ConversationBot
-	379, // 205: stentor.v1.ConversationBot.commands:type_name -> stentor.v1.BotCommand
-	367, // 206: stentor.v1.GetMeResponse.bot:type_name -> stentor.v1.Bot
-	379, // 207: stentor.v1.GetMeResponse.commands:type_name -> stentor.v1.BotCommand
-	378, // 208: stentor.v1.GetMeResponse.inbox:type_name -> stentor.v1.BotInbox
-	393, // 209: stentor.v1.GetUpdatesResponse.updates:type_name -> stentor.v1.BotUpdate
-	22,  // 210: stentor.v1.BotUpdate.kind:type_name -> stentor.v1.BotUpdateKind
-	441, // 211: stentor.v1.BotUpdate.conversation_kind:type_name -> stentor.v1.ConversationKind
-	429, // 212: stentor.v1.BotUpdate.event:type_name -> stentor.v1.Event
-	429, // 213: stentor.v1.BotUpdate.about:type_name -> stentor.v1.Event
-	414, // 214: stentor.v1.BotUpdate.payment:type_name -> stentor.v1.Payment
-	218, // 215: stentor.v1.BotUpdate.files:type_name -> stentor.v1.File
-	425, // 216: stentor.v1.BotUpdate.names:type_name -> stentor.v1.BotUpdate.NamesEntry
-	379, // 217: stentor.v1.SetCommandsRequest.commands:type_name -> stentor.v1.BotCommand
-	397, // 218: stentor.v1.SetBotWebhookRequest.allowed_updates:type_name -> stentor.v1.AllowedUpdates
-	407, // 219: stentor.v1.GetCardsResponse.cards:type_name -> stentor.v1.CardState
-	408, // 220: stentor.v1.CardState.tasks:type_name -> stentor.v1.TaskState
-	409, // 221: stentor.v1.CardState.attendees:type_name -> stentor.v1.Attendee
-	446, // 222: stentor.v1.CardState.own:type_name -> stentor.v1.Attendance
-	446, // 223: stentor.v1.Attendee.attendance:type_name -> stentor.v1.Attendance
-	446, // 224: stentor.v1.RespondRequest.attendance:type_name -> stentor.v1.Attendance
-	447, // 225: stentor.v1.Payment.status:type_name -> stentor.v1.PaymentStatus
-	414, // 226: stentor.v1.CheckoutResponse.payment:type_name -> stentor.v1.Payment
-	414, // 227: stentor.v1.ListPaymentsResponse.payments:type_name -> stentor.v1.Payment
-	378, // 228: stentor.v1.ListBotsResponse.InboxesEntry.value:type_name -> stentor.v1.BotInbox
-	448, // 229: stentor.v1.retry:extendee -> google.protobuf.MethodOptions
-	448, // 230: stentor.v1.frame:extendee -> google.protobuf.MethodOptions
-	0,   // 231: stentor.v1.retry:type_name -> stentor.v1.Retry
-	449, // 232: stentor.v1.Conversations.Create:input_type -> stentor.v1.CreateRequest
-	450, // 233: stentor.v1.Conversations.AddParticipant:input_type -> stentor.v1.ParticipantRequest
-	450, // 234: stentor.v1.Conversations.RemoveParticipant:input_type -> stentor.v1.ParticipantRequest
-	450, // 235: stentor.v1.Conversations.ChangeRole:input_type -> stentor.v1.ParticipantRequest
-	194, // 236: stentor.v1.Conversations.ChangeParticipants:input_type -> stentor.v1.ChangeParticipantsRequest
-	198, // 237: stentor.v1.Conversations.ListPublic:input_type -> stentor.v1.ListPublicRequest
-	451, // 238: stentor.v1.Conversations.Show:input_type -> stentor.v1.ShowRequest
-	452, // 239: stentor.v1.Conversations.List:input_type -> stentor.v1.ListRequest
-	178, // 240: stentor.v1.Conversations.Inbox:input_type -> stentor.v1.InboxRequest
-	183, // 241: stentor.v1.Conversations.Delete:input_type -> stentor.v1.DeleteConversationRequest
-	185, // 242: stentor.v1.Conversations.Clear:input_type -> stentor.v1.ClearRequest
-	453, // 243: stentor.v1.Conversations.ListParticipants:input_type -> stentor.v1.ListParticipantsRequest
-	454, // 244: stentor.v1.Conversations.Update:input_type -> stentor.v1.UpdateRequest
-	207, // 245: stentor.v1.Conversations.SetAvatar:input_type -> stentor.v1.SetConversationAvatarRequest
-	210, // 246: stentor.v1.Conversations.GetAvatar:input_type -> stentor.v1.GetConversationAvatarRequest
-	455, // 247: stentor.v1.Conversations.SetPermissions:input_type -> stentor.v1.SetPermissionsRequest
-	456, // 248: stentor.v1.Conversations.Restrict:input_type -> stentor.v1.RestrictRequest
-	457, // 249: stentor.v1.Conversations.ListBans:input_type -> stentor.v1.ListBansRequest
-	458, // 250: stentor.v1.Conversations.CreateLink:input_type -> stentor.v1.CreateLinkRequest
-	459, // 251: stentor.v1.Conversations.ListLinks:input_type -> stentor.v1.ListLinksRequest
-	460, // 252: stentor.v1.Conversations.RevokeLink:input_type -> stentor.v1.RevokeLinkRequest
-	461, // 253: stentor.v1.Conversations.Join:input_type -> stentor.v1.JoinRequest
-	462, // 254: stentor.v1.Conversations.ListApplicants:input_type -> stentor.v1.ListApplicantsRequest
-	463, // 255: stentor.v1.Conversations.AnswerApplicant:input_type -> stentor.v1.AnswerApplicantRequest
-	166, // 256: stentor.v1.Conversations.AnswerInvitation:input_type -> stentor.v1.AnswerInvitationRequest
-	168, // 257: stentor.v1.Conversations.WithdrawInvitation:input_type -> stentor.v1.WithdrawInvitationRequest
-	170, // 258: stentor.v1.Conversations.ListInvited:input_type -> stentor.v1.ListInvitedRequest
-	173, // 259: stentor.v1.Conversations.AnswerMessageRequest:input_type -> stentor.v1.AnswerMessageRequestRequest
-	464, // 260: stentor.v1.Conversations.Explain:input_type -> stentor.v1.ExplainRequest
-	440, // 261: stentor.v1.Messages.Send:input_type -> stentor.v1.Send
-	440, // 262: stentor.v1.Messages.SendStream:input_type -> stentor.v1.Send
-	190, // 263: stentor.v1.Messages.SendBatch:input_type -> stentor.v1.SendBatchRequest
-	192, // 264: stentor.v1.Messages.DeleteBatch:input_type -> stentor.v1.DeleteBatchRequest
-	465, // 265: stentor.v1.Messages.React:input_type -> stentor.v1.ReactRequest
-	466, // 266: stentor.v1.Messages.Edit:input_type -> stentor.v1.EditRequest
-	467, // 267: stentor.v1.Messages.Delete:input_type -> stentor.v1.DeleteRequest
-	187, // 268: stentor.v1.Messages.DeleteForMe:input_type -> stentor.v1.DeleteForMeRequest
-	468, // 269: stentor.v1.Messages.Signal:input_type -> stentor.v1.Signal
-	469, // 270: stentor.v1.Messages.Pin:input_type -> stentor.v1.PinRequest
-	175, // 271: stentor.v1.Messages.ListPins:input_type -> stentor.v1.ListPinsRequest
-	470, // 272: stentor.v1.Messages.Vote:input_type -> stentor.v1.VoteRequest
-	471, // 273: stentor.v1.Messages.EndPoll:input_type -> stentor.v1.EndPollRequest
-	24,  // 274: stentor.v1.Messages.ListReactions:input_type -> stentor.v1.ListReactionsRequest
-	472, // 275: stentor.v1.Messages.Schedule:input_type -> stentor.v1.ScheduleRequest
-	473, // 276: stentor.v1.Messages.Unschedule:input_type -> stentor.v1.UnscheduleRequest
-	474, // 277: stentor.v1.Messages.ListScheduled:input_type -> stentor.v1.ListScheduledRequest
-	475, // 278: stentor.v1.Messages.History:input_type -> stentor.v1.HistoryRequest
-	476, // 279: stentor.v1.Messages.ReadThread:input_type -> stentor.v1.ReadThreadRequest
-	477, // 280: stentor.v1.Messages.CountReceipts:input_type -> stentor.v1.CountReceiptsRequest
-	478, // 281: stentor.v1.Messages.GetSendState:input_type -> stentor.v1.SendStateRequest
-	27,  // 282: stentor.v1.Messages.Subscribe:input_type -> stentor.v1.SubscribeRequest
-	479, // 283: stentor.v1.Users.MoveCursors:input_type -> stentor.v1.MoveCursors
-	181, // 284: stentor.v1.Users.CountUnread:input_type -> stentor.v1.CountUnreadRequest
-	29,  // 285: stentor.v1.Users.ListDevices:input_type -> stentor.v1.ListDevicesRequest
-	34,  // 286: stentor.v1.Users.RemoveDevice:input_type -> stentor.v1.RemoveDeviceRequest
-	212, // 287: stentor.v1.Users.SignOut:input_type -> stentor.v1.SignOutRequest
-	214, // 288: stentor.v1.Users.CreateSignInCode:input_type -> stentor.v1.CreateSignInCodeRequest
-	32,  // 289: stentor.v1.Users.CreateDevicePassword:input_type -> stentor.v1.CreateDevicePasswordRequest
-	480, // 290: stentor.v1.Users.UpdateProfile:input_type -> stentor.v1.UpdateProfileRequest
-	481, // 291: stentor.v1.Users.GetProfiles:input_type -> stentor.v1.GetProfilesRequest
-	204, // 292: stentor.v1.Users.WatchProfiles:input_type -> stentor.v1.WatchProfilesRequest
-	201, // 293: stentor.v1.Users.Search:input_type -> stentor.v1.SearchUsersRequest
-	206, // 294: stentor.v1.Users.SetAvatar:input_type -> stentor.v1.SetUserAvatarRequest
-	209, // 295: stentor.v1.Users.GetAvatar:input_type -> stentor.v1.GetUserAvatarRequest
-	482, // 296: stentor.v1.Users.SetView:input_type -> stentor.v1.SetViewRequest
-	156, // 297: stentor.v1.Users.RequestContact:input_type -> stentor.v1.RequestContactRequest
-	157, // 298: stentor.v1.Users.AnswerContact:input_type -> stentor.v1.AnswerContactRequest
-	158, // 299: stentor.v1.Users.RemoveContact:input_type -> stentor.v1.RemoveContactRequest
-	160, // 300: stentor.v1.Users.ListContacts:input_type -> stentor.v1.ListContactsRequest
-	163, // 301: stentor.v1.Users.ListInvitations:input_type -> stentor.v1.ListInvitationsRequest
-	483, // 302: stentor.v1.Users.Block:input_type -> stentor.v1.BlockRequest
-	484, // 303: stentor.v1.Users.ListBlocked:input_type -> stentor.v1.ListBlockedRequest
-	485, // 304: stentor.v1.Presence.Get:input_type -> stentor.v1.GetPresenceRequest
-	486, // 305: stentor.v1.Presence.Set:input_type -> stentor.v1.SetPresenceRequest
-	485, // 306: stentor.v1.Presence.Watch:input_type -> stentor.v1.GetPresenceRequest
-	36,  // 307: stentor.v1.Gateways.Locate:input_type -> stentor.v1.LocateRequest
-	216, // 308: stentor.v1.Gateways.RedeemSignInCode:input_type -> stentor.v1.RedeemSignInCodeRequest
-	111, // 309: stentor.v1.Admin.Status:input_type -> stentor.v1.StatusRequest
-	120, // 310: stentor.v1.Admin.Shards:input_type -> stentor.v1.ShardsRequest
-	118, // 311: stentor.v1.Admin.Cordon:input_type -> stentor.v1.CordonRequest
-	122, // 312: stentor.v1.Admin.TransferLeader:input_type -> stentor.v1.TransferLeaderRequest
-	124, // 313: stentor.v1.Admin.VerifyLocal:input_type -> stentor.v1.VerifyLocalRequest
-	125, // 314: stentor.v1.Admin.Scrub:input_type -> stentor.v1.ScrubRequest
-	96,  // 315: stentor.v1.Admin.Upgrade:input_type -> stentor.v1.UpgradeRequest
-	99,  // 316: stentor.v1.Admin.ListApps:input_type -> stentor.v1.ListAppsRequest
-	101, // 317: stentor.v1.Admin.PutApp:input_type -> stentor.v1.PutAppRequest
-	105, // 318: stentor.v1.Admin.RemoveApp:input_type -> stentor.v1.RemoveAppRequest
-	103, // 319: stentor.v1.Admin.FreezeApp:input_type -> stentor.v1.FreezeAppRequest
-	107, // 320: stentor.v1.Admin.Revoke:input_type -> stentor.v1.RevokeRequest
-	94,  // 321: stentor.v1.Admin.RotateGossipKey:input_type -> stentor.v1.RotateGossipKeyRequest
-	78,  // 322: stentor.v1.Admin.Rebalance:input_type -> stentor.v1.RebalanceRequest
-	81,  // 323: stentor.v1.Admin.MoveReplica:input_type -> stentor.v1.MoveReplicaRequest
-	83,  // 324: stentor.v1.Admin.SplitShard:input_type -> stentor.v1.SplitShardRequest
-	87,  // 325: stentor.v1.Admin.GetAutoSplit:input_type -> stentor.v1.GetAutoSplitRequest
-	88,  // 326: stentor.v1.Admin.SetAutoSplit:input_type -> stentor.v1.SetAutoSplitRequest
-	89,  // 327: stentor.v1.Admin.ChangeBroker:input_type -> stentor.v1.ChangeBrokerRequest
-	91,  // 328: stentor.v1.Admin.Rescue:input_type -> stentor.v1.RescueRequest
-	57,  // 329: stentor.v1.Admin.ReadShard:input_type -> stentor.v1.ReadShardRequest
-	64,  // 330: stentor.v1.Admin.AppendImported:input_type -> stentor.v1.AppendImportedRequest
-	60,  // 331: stentor.v1.Admin.Restore:input_type -> stentor.v1.RestoreRequest
-	66,  // 332: stentor.v1.Admin.NoteBackup:input_type -> stentor.v1.NoteBackupRequest
-	69,  // 333: stentor.v1.Admin.GetBackupState:input_type -> stentor.v1.GetBackupStateRequest
-	74,  // 334: stentor.v1.Admin.SetRestoreState:input_type -> stentor.v1.SetRestoreStateRequest
-	76,  // 335: stentor.v1.Admin.RestoreSettings:input_type -> stentor.v1.RestoreSettingsRequest
-	51,  // 336: stentor.v1.Admin.Hold:input_type -> stentor.v1.HoldRequest
-	53,  // 337: stentor.v1.Admin.Retention:input_type -> stentor.v1.RetentionRequest
-	55,  // 338: stentor.v1.Admin.EraseUser:input_type -> stentor.v1.EraseUserRequest
-	39,  // 339: stentor.v1.Admin.Preview:input_type -> stentor.v1.PreviewRequest
-	41,  // 340: stentor.v1.Admin.FindConversations:input_type -> stentor.v1.FindConversationsRequest
-	43,  // 341: stentor.v1.Admin.InspectConversation:input_type -> stentor.v1.InspectConversationRequest
-	46,  // 342: stentor.v1.Admin.InspectUser:input_type -> stentor.v1.InspectUserRequest
-	140, // 343: stentor.v1.Admin.GetSafeguards:input_type -> stentor.v1.GetSafeguardsRequest
-	141, // 344: stentor.v1.Admin.SetSafeguards:input_type -> stentor.v1.SetSafeguardsRequest
-	142, // 345: stentor.v1.Admin.SuspendUser:input_type -> stentor.v1.SuspendUserRequest
-	145, // 346: stentor.v1.Admin.ListSuspensions:input_type -> stentor.v1.ListSuspensionsRequest
-	147, // 347: stentor.v1.Admin.ListUsers:input_type -> stentor.v1.ListUsersRequest
-	313, // 348: stentor.v1.Admin.ListReports:input_type -> stentor.v1.ListReportsRequest
-	315, // 349: stentor.v1.Admin.CountReports:input_type -> stentor.v1.CountReportsRequest
-	317, // 350: stentor.v1.Admin.GetReport:input_type -> stentor.v1.GetReportRequest
-	319, // 351: stentor.v1.Admin.ResolveReport:input_type -> stentor.v1.ResolveReportRequest
-	321, // 352: stentor.v1.Admin.ListAuditRecords:input_type -> stentor.v1.ListAuditRecordsRequest
-	323, // 353: stentor.v1.Admin.SetAuditRetention:input_type -> stentor.v1.SetAuditRetentionRequest
-	150, // 354: stentor.v1.Admin.GetHold:input_type -> stentor.v1.GetHoldRequest
-	132, // 355: stentor.v1.Admin.GetAppConfig:input_type -> stentor.v1.GetAppConfigRequest
-	133, // 356: stentor.v1.Admin.SetAppConfig:input_type -> stentor.v1.SetAppConfigRequest
-	284, // 357: stentor.v1.Admin.GetPushProviders:input_type -> stentor.v1.GetPushProvidersRequest
-	285, // 358: stentor.v1.Admin.SetPushProviders:input_type -> stentor.v1.SetPushProvidersRequest
-	281, // 359: stentor.v1.Admin.GetPushDelivery:input_type -> stentor.v1.GetPushDeliveryRequest
-	282, // 360: stentor.v1.Admin.SetPushDelivery:input_type -> stentor.v1.SetPushDeliveryRequest
-	301, // 361: stentor.v1.Admin.GetContentChecks:input_type -> stentor.v1.GetContentChecksRequest
-	304, // 362: stentor.v1.Admin.PutWordFilter:input_type -> stentor.v1.PutWordFilterRequest
-	306, // 363: stentor.v1.Admin.SetSendHook:input_type -> stentor.v1.SetSendHookRequest
-	243, // 364: stentor.v1.Admin.CreateWebhook:input_type -> stentor.v1.CreateWebhookRequest
-	245, // 365: stentor.v1.Admin.ListWebhooks:input_type -> stentor.v1.ListWebhooksRequest
-	247, // 366: stentor.v1.Admin.UpdateWebhook:input_type -> stentor.v1.UpdateWebhookRequest
-	248, // 367: stentor.v1.Admin.RemoveWebhook:input_type -> stentor.v1.RemoveWebhookRequest
-	250, // 368: stentor.v1.Admin.RotateWebhookSecret:input_type -> stentor.v1.RotateWebhookSecretRequest
-	251, // 369: stentor.v1.Admin.TestWebhook:input_type -> stentor.v1.TestWebhookRequest
-	254, // 370: stentor.v1.Admin.ListDeadLetters:input_type -> stentor.v1.ListDeadLettersRequest
-	256, // 371: stentor.v1.Admin.ResolveDeadLetters:input_type -> stentor.v1.ResolveDeadLettersRequest
-	259, // 372: stentor.v1.Admin.GetKafkaSink:input_type -> stentor.v1.GetKafkaSinkRequest
-	261, // 373: stentor.v1.Admin.SetKafkaSink:input_type -> stentor.v1.SetKafkaSinkRequest
-	154, // 374: stentor.v1.Admin.GetAppUsage:input_type -> stentor.v1.GetAppUsageRequest
-	49,  // 375: stentor.v1.Admin.ListConnected:input_type -> stentor.v1.ListConnectedRequest
-	297, // 376: stentor.v1.Admin.GetSearchStatus:input_type -> stentor.v1.GetSearchStatusRequest
-	299, // 377: stentor.v1.Admin.ChangeSearch:input_type -> stentor.v1.ChangeSearchRequest
-	368, // 378: stentor.v1.Admin.CreateBot:input_type -> stentor.v1.CreateBotRequest
-	370, // 379: stentor.v1.Admin.ListBots:input_type -> stentor.v1.ListBotsRequest
-	372, // 380: stentor.v1.Admin.UpdateBot:input_type -> stentor.v1.UpdateBotRequest
-	373, // 381: stentor.v1.Admin.ReplaceBotToken:input_type -> stentor.v1.ReplaceBotTokenRequest
-	374, // 382: stentor.v1.Admin.RemoveBot:input_type -> stentor.v1.RemoveBotRequest
-	376, // 383: stentor.v1.Admin.GetBotAddress:input_type -> stentor.v1.GetBotAddressRequest
-	420, // 384: stentor.v1.Admin.SetPaymentProvider:input_type -> stentor.v1.SetPaymentProviderRequest
-	421, // 385: stentor.v1.Admin.GetPaymentProvider:input_type -> stentor.v1.GetPaymentProviderRequest
-	220, // 386: stentor.v1.Files.Get:input_type -> stentor.v1.GetFilesRequest
-	222, // 387: stentor.v1.Files.List:input_type -> stentor.v1.ListFilesRequest
-	224, // 388: stentor.v1.Files.Copy:input_type -> stentor.v1.CopyFileRequest
-	226, // 389: stentor.v1.Feed.CreateGroup:input_type -> stentor.v1.GroupTokenRequest
-	226, // 390: stentor.v1.Feed.ReplaceToken:input_type -> stentor.v1.GroupTokenRequest
-	228, // 391: stentor.v1.Feed.ListGroups:input_type -> stentor.v1.ListGroupsRequest
-	231, // 392: stentor.v1.Feed.ResetGroup:input_type -> stentor.v1.ResetGroupRequest
-	233, // 393: stentor.v1.Feed.DeleteGroup:input_type -> stentor.v1.DeleteGroupRequest
-	235, // 394: stentor.v1.Feed.Pull:input_type -> stentor.v1.PullRequest
-	237, // 395: stentor.v1.Feed.Ack:input_type -> stentor.v1.AckRequest
-	268, // 396: stentor.v1.Push.GetKey:input_type -> stentor.v1.GetPushKeyRequest
-	270, // 397: stentor.v1.Push.Register:input_type -> stentor.v1.RegisterPushRequest
-	271, // 398: stentor.v1.Push.Unregister:input_type -> stentor.v1.UnregisterPushRequest
-	272, // 399: stentor.v1.Push.GetSettings:input_type -> stentor.v1.GetPushSettingsRequest
-	273, // 400: stentor.v1.Push.SetPreferences:input_type -> stentor.v1.SetPushPreferencesRequest
-	274, // 401: stentor.v1.Push.Explain:input_type -> stentor.v1.ExplainPushRequest
-	278, // 402: stentor.v1.Push.Test:input_type -> stentor.v1.TestPushRequest
-	293, // 403: stentor.v1.Search.Messages:input_type -> stentor.v1.SearchRequest
-	308, // 404: stentor.v1.Moderation.Report:input_type -> stentor.v1.ReportRequest
-	327, // 405: stentor.v1.Calls.Start:input_type -> stentor.v1.StartCallRequest
-	328, // 406: stentor.v1.Calls.Join:input_type -> stentor.v1.JoinCallRequest
-	332, // 407: stentor.v1.Calls.Decline:input_type -> stentor.v1.DeclineCallRequest
-	333, // 408: stentor.v1.Calls.Leave:input_type -> stentor.v1.LeaveCallRequest
-	334, // 409: stentor.v1.Calls.End:input_type -> stentor.v1.EndCallRequest
-	335, // 410: stentor.v1.Calls.Renew:input_type -> stentor.v1.RenewCallRequest
-	336, // 411: stentor.v1.Calls.Get:input_type -> stentor.v1.GetCallRequest
-	338, // 412: stentor.v1.Encryption.Enable:input_type -> stentor.v1.EnableEncryptionRequest
-	339, // 413: stentor.v1.Encryption.Commit:input_type -> stentor.v1.CommitRequest
-	341, // 414: stentor.v1.Encryption.Annotate:input_type -> stentor.v1.AnnotateRequest
-	342, // 415: stentor.v1.Encryption.GetGroup:input_type -> stentor.v1.GetGroupRequest
-	344, // 416: stentor.v1.Encryption.GetWelcome:input_type -> stentor.v1.WelcomeRequest
-	344, // 417: stentor.v1.Encryption.ConfirmWelcome:input_type -> stentor.v1.WelcomeRequest
-	347, // 418: stentor.v1.Encryption.ListGroupKeys:input_type -> stentor.v1.ListGroupKeysRequest
-	351, // 419: stentor.v1.Encryption.ClaimKeyPackages:input_type -> stentor.v1.ClaimKeyPackagesRequest
-	354, // 420: stentor.v1.Encryption.GetKeys:input_type -> stentor.v1.GetKeysRequest
-	356, // 421: stentor.v1.Encryption.PublishKeys:input_type -> stentor.v1.PublishKeysRequest
-	358, // 422: stentor.v1.Encryption.ShareSecrets:input_type -> stentor.v1.ShareSecretsRequest
-	360, // 423: stentor.v1.Encryption.PutArchivePart:input_type -> stentor.v1.PutArchivePartRequest
-	362, // 424: stentor.v1.Encryption.ListArchiveParts:input_type -> stentor.v1.ListArchivePartsRequest
-	365, // 425: stentor.v1.Encryption.GetArchivePart:input_type -> stentor.v1.GetArchivePartRequest
-	380, // 426: stentor.v1.Bots.ListInConversation:input_type -> stentor.v1.ListConversationBotsRequest
-	383, // 427: stentor.v1.Bots.PressButton:input_type -> stentor.v1.PressButtonRequest
-	384, // 428: stentor.v1.Bots.Invoke:input_type -> stentor.v1.InvokeRequest
-	386, // 429: stentor.v1.Bots.LaunchMiniApp:input_type -> stentor.v1.LaunchMiniAppRequest
-	388, // 430: stentor.v1.Bots.SendMiniAppResult:input_type -> stentor.v1.MiniAppResultRequest
-	389, // 431: stentor.v1.Bots.GetMe:input_type -> stentor.v1.GetMeRequest
-	391, // 432: stentor.v1.Bots.GetUpdates:input_type -> stentor.v1.GetUpdatesRequest
-	394, // 433: stentor.v1.Bots.SetCommands:input_type -> stentor.v1.SetCommandsRequest
-	396, // 434: stentor.v1.Bots.SetWebhook:input_type -> stentor.v1.SetBotWebhookRequest
-	399, // 435: stentor.v1.Bots.Answer:input_type -> stentor.v1.BotAnswerRequest
-	401, // 436: stentor.v1.Bots.StreamText:input_type -> stentor.v1.StreamTextRequest
-	403, // 437: stentor.v1.Bots.ResolveNumber:input_type -> stentor.v1.ResolveNumberRequest
-	405, // 438: stentor.v1.Cards.Get:input_type -> stentor.v1.GetCardsRequest
-	410, // 439: stentor.v1.Cards.ChangeTask:input_type -> stentor.v1.ChangeTaskRequest
-	411, // 440: stentor.v1.Cards.Respond:input_type -> stentor.v1.RespondRequest
-	412, // 441: stentor.v1.Cards.GetCalendarFile:input_type -> stentor.v1.GetCalendarFileRequest
-	415, // 442: stentor.v1.Payments.Checkout:input_type -> stentor.v1.CheckoutRequest
-	417, // 443: stentor.v1.Payments.Confirm:input_type -> stentor.v1.ConfirmCheckoutRequest
-	418, // 444: stentor.v1.Payments.List:input_type -> stentor.v1.ListPaymentsRequest
-	487, // 445: stentor.v1.Conversations.Create:output_type -> stentor.v1.CreateResponse
-	488, // 446: stentor.v1.Conversations.AddParticipant:output_type -> stentor.v1.ParticipantResponse
-	488, // 447: stentor.v1.Conversations.RemoveParticipant:output_type -> stentor.v1.ParticipantResponse
-	488, // 448: stentor.v1.Conversations.ChangeRole:output_type -> stentor.v1.ParticipantResponse
-	196, // 449: stentor.v1.Conversations.ChangeParticipants:output_type -> stentor.v1.BatchResponse
-	199, // 450: stentor.v1.Conversations.ListPublic:output_type -> stentor.v1.ListPublicResponse
-	436, // 451: stentor.v1.Conversations.Show:output_type -> stentor.v1.Conversation
-	489, // 452: stentor.v1.Conversations.List:output_type -> stentor.v1.ListResponse
-	179, // 453: stentor.v1.Conversations.Inbox:output_type -> stentor.v1.InboxResponse
-	184, // 454: stentor.v1.Conversations.Delete:output_type -> stentor.v1.DeleteConversationResponse
-	186, // 455: stentor.v1.Conversations.Clear:output_type -> stentor.v1.ClearResponse
-	490, // 456: stentor.v1.Conversations.ListParticipants:output_type -> stentor.v1.ListParticipantsResponse
-	491, // 457: stentor.v1.Conversations.Update:output_type -> stentor.v1.UpdateResponse
-	208, // 458: stentor.v1.Conversations.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
-	211, // 459: stentor.v1.Conversations.GetAvatar:output_type -> stentor.v1.Avatar
-	491, // 460: stentor.v1.Conversations.SetPermissions:output_type -> stentor.v1.UpdateResponse
-	491, // 461: stentor.v1.Conversations.Restrict:output_type -> stentor.v1.UpdateResponse
-	492, // 462: stentor.v1.Conversations.ListBans:output_type -> stentor.v1.ListBansResponse
-	493, // 463: stentor.v1.Conversations.CreateLink:output_type -> stentor.v1.CreateLinkResponse
-	494, // 464: stentor.v1.Conversations.ListLinks:output_type -> stentor.v1.ListLinksResponse
-	491, // 465: stentor.v1.Conversations.RevokeLink:output_type -> stentor.v1.UpdateResponse
-	495, // 466: stentor.v1.Conversations.Join:output_type -> stentor.v1.JoinResponse
-	496, // 467: stentor.v1.Conversations.ListApplicants:output_type -> stentor.v1.ListApplicantsResponse
-	491, // 468: stentor.v1.Conversations.AnswerApplicant:output_type -> stentor.v1.UpdateResponse
-	167, // 469: stentor.v1.Conversations.AnswerInvitation:output_type -> stentor.v1.AnswerInvitationResponse
-	169, // 470: stentor.v1.Conversations.WithdrawInvitation:output_type -> stentor.v1.WithdrawInvitationResponse
-	171, // 471: stentor.v1.Conversations.ListInvited:output_type -> stentor.v1.ListInvitedResponse
-	174, // 472: stentor.v1.Conversations.AnswerMessageRequest:output_type -> stentor.v1.AnswerMessageRequestResponse
-	497, // 473: stentor.v1.Conversations.Explain:output_type -> stentor.v1.ExplainResponse
-	426, // 474: stentor.v1.Messages.Send:output_type -> stentor.v1.Sent
-	23,  // 475: stentor.v1.Messages.SendStream:output_type -> stentor.v1.SendAnswer
-	196, // 476: stentor.v1.Messages.SendBatch:output_type -> stentor.v1.BatchResponse
-	196, // 477: stentor.v1.Messages.DeleteBatch:output_type -> stentor.v1.BatchResponse
-	498, // 478: stentor.v1.Messages.React:output_type -> stentor.v1.RelateResponse
-	498, // 479: stentor.v1.Messages.Edit:output_type -> stentor.v1.RelateResponse
-	498, // 480: stentor.v1.Messages.Delete:output_type -> stentor.v1.RelateResponse
-	188, // 481: stentor.v1.Messages.DeleteForMe:output_type -> stentor.v1.DeleteForMeResponse
-	189, // 482: stentor.v1.Messages.Signal:output_type -> stentor.v1.SignalResponse
-	498, // 483: stentor.v1.Messages.Pin:output_type -> stentor.v1.RelateResponse
-	176, // 484: stentor.v1.Messages.ListPins:output_type -> stentor.v1.ListPinsResponse
-	498, // 485: stentor.v1.Messages.Vote:output_type -> stentor.v1.RelateResponse
-	498, // 486: stentor.v1.Messages.EndPoll:output_type -> stentor.v1.RelateResponse
-	25,  // 487: stentor.v1.Messages.ListReactions:output_type -> stentor.v1.ListReactionsResponse
-	499, // 488: stentor.v1.Messages.Schedule:output_type -> stentor.v1.ScheduleResponse
-	500, // 489: stentor.v1.Messages.Unschedule:output_type -> stentor.v1.UnscheduleResponse
-	501, // 490: stentor.v1.Messages.ListScheduled:output_type -> stentor.v1.ListScheduledResponse
-	502, // 491: stentor.v1.Messages.History:output_type -> stentor.v1.HistoryResponse
-	503, // 492: stentor.v1.Messages.ReadThread:output_type -> stentor.v1.ReadThreadResponse
-	504, // 493: stentor.v1.Messages.CountReceipts:output_type -> stentor.v1.CountReceiptsResponse
-	505, // 494: stentor.v1.Messages.GetSendState:output_type -> stentor.v1.SendStateResponse
-	28,  // 495: stentor.v1.Messages.Subscribe:output_type -> stentor.v1.SubscribeResponse
-	506, // 496: stentor.v1.Users.MoveCursors:output_type -> stentor.v1.CursorsMoved
-	182, // 497: stentor.v1.Users.CountUnread:output_type -> stentor.v1.UnreadTotal
-	30,  // 498: stentor.v1.Users.ListDevices:output_type -> stentor.v1.ListDevicesResponse
-	35,  // 499: stentor.v1.Users.RemoveDevice:output_type -> stentor.v1.RemoveDeviceResponse
-	213, // 500: stentor.v1.Users.SignOut:output_type -> stentor.v1.SignOutResponse
-	215, // 501: stentor.v1.Users.CreateSignInCode:output_type -> stentor.v1.CreateSignInCodeResponse
-	33,  // 502: stentor.v1.Users.CreateDevicePassword:output_type -> stentor.v1.CreateDevicePasswordResponse
-	507, // 503: stentor.v1.Users.UpdateProfile:output_type -> stentor.v1.UpdateProfileResponse
-	508, // 504: stentor.v1.Users.GetProfiles:output_type -> stentor.v1.GetProfilesResponse
-	205, // 505: stentor.v1.Users.WatchProfiles:output_type -> stentor.v1.WatchProfilesResponse
-	202, // 506: stentor.v1.Users.Search:output_type -> stentor.v1.SearchUsersResponse
-	208, // 507: stentor.v1.Users.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
-	211, // 508: stentor.v1.Users.GetAvatar:output_type -> stentor.v1.Avatar
-	509, // 509: stentor.v1.Users.SetView:output_type -> stentor.v1.SetViewResponse
-	159, // 510: stentor.v1.Users.RequestContact:output_type -> stentor.v1.ContactResponse
-	159, // 511: stentor.v1.Users.AnswerContact:output_type -> stentor.v1.ContactResponse
-	159, // 512: stentor.v1.Users.RemoveContact:output_type -> stentor.v1.ContactResponse
-	161, // 513: stentor.v1.Users.ListContacts:output_type -> stentor.v1.ListContactsResponse
-	164, // 514: stentor.v1.Users.ListInvitations:output_type -> stentor.v1.ListInvitationsResponse
-	510, // 515: stentor.v1.Users.Block:output_type -> stentor.v1.BlockResponse
-	511, // 516: stentor.v1.Users.ListBlocked:output_type -> stentor.v1.ListBlockedResponse
-	512, // 517: stentor.v1.Presence.Get:output_type -> stentor.v1.GetPresenceResponse
-	513, // 518: stentor.v1.Presence.Set:output_type -> stentor.v1.SetPresenceResponse
-	512, // 519: stentor.v1.Presence.Watch:output_type -> stentor.v1.GetPresenceResponse
-	37,  // 520: stentor.v1.Gateways.Locate:output_type -> stentor.v1.LocateResponse
-	217, // 521: stentor.v1.Gateways.RedeemSignInCode:output_type -> stentor.v1.RedeemSignInCodeResponse
-	116, // 522: stentor.v1.Admin.Status:output_type -> stentor.v1.StatusResponse
-	121, // 523: stentor.v1.Admin.Shards:output_type -> stentor.v1.ShardsResponse
-	119, // 524: stentor.v1.Admin.Cordon:output_type -> stentor.v1.CordonResponse
-	123, // 525: stentor.v1.Admin.TransferLeader:output_type -> stentor.v1.TransferLeaderResponse
-	131, // 526: stentor.v1.Admin.VerifyLocal:output_type -> stentor.v1.VerifyLocalResponse
-	126, // 527: stentor.v1.Admin.Scrub:output_type -> stentor.v1.ScrubResponse
-	97,  // 528: stentor.v1.Admin.Upgrade:output_type -> stentor.v1.UpgradeResponse
-	100, // 529: stentor.v1.Admin.ListApps:output_type -> stentor.v1.ListAppsResponse
-	102, // 530: stentor.v1.Admin.PutApp:output_type -> stentor.v1.PutAppResponse
-	106, // 531: stentor.v1.Admin.RemoveApp:output_type -> stentor.v1.RemoveAppResponse
-	104, // 532: stentor.v1.Admin.FreezeApp:output_type -> stentor.v1.FreezeAppResponse
-	108, // 533: stentor.v1.Admin.Revoke:output_type -> stentor.v1.RevokeResponse
-	95,  // 534: stentor.v1.Admin.RotateGossipKey:output_type -> stentor.v1.RotateGossipKeyResponse
-	79,  // 535: stentor.v1.Admin.Rebalance:output_type -> stentor.v1.RebalanceResponse
-	82,  // 536: stentor.v1.Admin.MoveReplica:output_type -> stentor.v1.MoveReplicaResponse
-	84,  // 537: stentor.v1.Admin.SplitShard:output_type -> stentor.v1.SplitShardResponse
-	86,  // 538: stentor.v1.Admin.GetAutoSplit:output_type -> stentor.v1.AutoSplit
-	86,  // 539: stentor.v1.Admin.SetAutoSplit:output_type -> stentor.v1.AutoSplit
-	90,  // 540: stentor.v1.Admin.ChangeBroker:output_type -> stentor.v1.ChangeBrokerResponse
-	92,  // 541: stentor.v1.Admin.Rescue:output_type -> stentor.v1.RescueResponse
-	58,  // 542: stentor.v1.Admin.ReadShard:output_type -> stentor.v1.ReadShardResponse
-	65,  // 543: stentor.v1.Admin.AppendImported:output_type -> stentor.v1.AppendImportedResponse
-	63,  // 544: stentor.v1.Admin.Restore:output_type -> stentor.v1.RestoreResponse
-	67,  // 545: stentor.v1.Admin.NoteBackup:output_type -> stentor.v1.NoteBackupResponse
-	70,  // 546: stentor.v1.Admin.GetBackupState:output_type -> stentor.v1.GetBackupStateResponse
-	75,  // 547: stentor.v1.Admin.SetRestoreState:output_type -> stentor.v1.SetRestoreStateResponse
-	77,  // 548: stentor.v1.Admin.RestoreSettings:output_type -> stentor.v1.RestoreSettingsResponse
-	52,  // 549: stentor.v1.Admin.Hold:output_type -> stentor.v1.HoldResponse
-	54,  // 550: stentor.v1.Admin.Retention:output_type -> stentor.v1.RetentionResponse
-	56,  // 551: stentor.v1.Admin.EraseUser:output_type -> stentor.v1.EraseUserResponse
-	40,  // 552: stentor.v1.Admin.Preview:output_type -> stentor.v1.PreviewResponse
-	42,  // 553: stentor.v1.Admin.FindConversations:output_type -> stentor.v1.FindConversationsResponse
-	44,  // 554: stentor.v1.Admin.InspectConversation:output_type -> stentor.v1.InspectConversationResponse
-	47,  // 555: stentor.v1.Admin.InspectUser:output_type -> stentor.v1.InspectUserResponse
-	139, // 556: stentor.v1.Admin.GetSafeguards:output_type -> stentor.v1.Safeguards
-	139, // 557: stentor.v1.Admin.SetSafeguards:output_type -> stentor.v1.Safeguards
-	143, // 558: stentor.v1.Admin.SuspendUser:output_type -> stentor.v1.SuspendUserResponse
-	146, // 559: stentor.v1.Admin.ListSuspensions:output_type -> stentor.v1.ListSuspensionsResponse
-	148, // 560: stentor.v1.Admin.ListUsers:output_type -> stentor.v1.ListUsersResponse
-	314, // 561: stentor.v1.Admin.ListReports:output_type -> stentor.v1.ListReportsResponse
-	316, // 562: stentor.v1.Admin.CountReports:output_type -> stentor.v1.CountReportsResponse
-	318, // 563: stentor.v1.Admin.GetReport:output_type -> stentor.v1.GetReportResponse
-	312, // 564: stentor.v1.Admin.ResolveReport:output_type -> stentor.v1.Report
-	322, // 565: stentor.v1.Admin.ListAuditRecords:output_type -> stentor.v1.ListAuditRecordsResponse
-	324, // 566: stentor.v1.Admin.SetAuditRetention:output_type -> stentor.v1.SetAuditRetentionResponse
-	151, // 567: stentor.v1.Admin.GetHold:output_type -> stentor.v1.GetHoldResponse
-	134, // 568: stentor.v1.Admin.GetAppConfig:output_type -> stentor.v1.AppConfig
-	134, // 569: stentor.v1.Admin.SetAppConfig:output_type -> stentor.v1.AppConfig
-	289, // 570: stentor.v1.Admin.GetPushProviders:output_type -> stentor.v1.PushProviders
-	289, // 571: stentor.v1.Admin.SetPushProviders:output_type -> stentor.v1.PushProviders
-	283, // 572: stentor.v1.Admin.GetPushDelivery:output_type -> stentor.v1.PushDelivery
-	283, // 573: stentor.v1.Admin.SetPushDelivery:output_type -> stentor.v1.PushDelivery
-	302, // 574: stentor.v1.Admin.GetContentChecks:output_type -> stentor.v1.ContentChecks
-	302, // 575: stentor.v1.Admin.PutWordFilter:output_type -> stentor.v1.ContentChecks
-	307, // 576: stentor.v1.Admin.SetSendHook:output_type -> stentor.v1.SetSendHookResponse
-	244, // 577: stentor.v1.Admin.CreateWebhook:output_type -> stentor.v1.WebhookWithSecret
-	246, // 578: stentor.v1.Admin.ListWebhooks:output_type -> stentor.v1.ListWebhooksResponse
-	241, // 579: stentor.v1.Admin.UpdateWebhook:output_type -> stentor.v1.Webhook
-	249, // 580: stentor.v1.Admin.RemoveWebhook:output_type -> stentor.v1.RemoveWebhookResponse
-	244, // 581: stentor.v1.Admin.RotateWebhookSecret:output_type -> stentor.v1.WebhookWithSecret
-	252, // 582: stentor.v1.Admin.TestWebhook:output_type -> stentor.v1.TestWebhookResponse
-	255, // 583: stentor.v1.Admin.ListDeadLetters:output_type -> stentor.v1.ListDeadLettersResponse
-	257, // 584: stentor.v1.Admin.ResolveDeadLetters:output_type -> stentor.v1.ResolveDeadLettersResponse
-	260, // 585: stentor.v1.Admin.GetKafkaSink:output_type -> stentor.v1.GetKafkaSinkResponse
-	262, // 586: stentor.v1.Admin.SetKafkaSink:output_type -> stentor.v1.SetKafkaSinkResponse
-	155, // 587: stentor.v1.Admin.GetAppUsage:output_type -> stentor.v1.AppUsage
-	50,  // 588: stentor.v1.Admin.ListConnected:output_type -> stentor.v1.ListConnectedResponse
-	298, // 589: stentor.v1.Admin.GetSearchStatus:output_type -> stentor.v1.SearchStatus
-	300, // 590: stentor.v1.Admin.ChangeSearch:output_type -> stentor.v1.ChangeSearchResponse
-	369, // 591: stentor.v1.Admin.CreateBot:output_type -> stentor.v1.BotWithToken
-	371, // 592: stentor.v1.Admin.ListBots:output_type -> stentor.v1.ListBotsResponse
-	367, // 593: stentor.v1.Admin.UpdateBot:output_type -> stentor.v1.Bot
-	369, // 594: stentor.v1.Admin.ReplaceBotToken:output_type -> stentor.v1.BotWithToken
-	375, // 595: stentor.v1.Admin.RemoveBot:output_type -> stentor.v1.RemoveBotResponse
-	377, // 596: stentor.v1.Admin.GetBotAddress:output_type -> stentor.v1.BotAddress
-	422, // 597: stentor.v1.Admin.SetPaymentProvider:output_type -> stentor.v1.PaymentProvider
-	422, // 598: stentor.v1.Admin.GetPaymentProvider:output_type -> stentor.v1.PaymentProvider
-	221, // 599: stentor.v1.Files.Get:output_type -> stentor.v1.GetFilesResponse
-	223, // 600: stentor.v1.Files.List:output_type -> stentor.v1.ListFilesResponse
-	218, // 601: stentor.v1.Files.Copy:output_type -> stentor.v1.File
-	227, // 602: stentor.v1.Feed.CreateGroup:output_type -> stentor.v1.GroupTokenResponse
-	227, // 603: stentor.v1.Feed.ReplaceToken:output_type -> stentor.v1.GroupTokenResponse
-	229, // 604: stentor.v1.Feed.ListGroups:output_type -> stentor.v1.ListGroupsResponse
-	232, // 605: stentor.v1.Feed.ResetGroup:output_type -> stentor.v1.ResetGroupResponse
-	234, // 606: stentor.v1.Feed.DeleteGroup:output_type -> stentor.v1.DeleteGroupResponse
-	236, // 607: stentor.v1.Feed.Pull:output_type -> stentor.v1.PullResponse
-	238, // 608: stentor.v1.Feed.Ack:output_type -> stentor.v1.AckResponse
-	269, // 609: stentor.v1.Push.GetKey:output_type -> stentor.v1.GetPushKeyResponse
-	266, // 610: stentor.v1.Push.Register:output_type -> stentor.v1.PushSettings
-	266, // 611: stentor.v1.Push.Unregister:output_type -> stentor.v1.PushSettings
-	266, // 612: stentor.v1.Push.GetSettings:output_type -> stentor.v1.PushSettings
-	266, // 613: stentor.v1.Push.SetPreferences:output_type -> stentor.v1.PushSettings
-	275, // 614: stentor.v1.Push.Explain:output_type -> stentor.v1.ExplainPushResponse
-	279, // 615: stentor.v1.Push.Test:output_type -> stentor.v1.TestPushResponse
-	294, // 616: stentor.v1.Search.Messages:output_type -> stentor.v1.SearchResponse
-	309, // 617: stentor.v1.Moderation.Report:output_type -> stentor.v1.ReportResponse
-	329, // 618: stentor.v1.Calls.Start:output_type -> stentor.v1.JoinCallResponse
-	329, // 619: stentor.v1.Calls.Join:output_type -> stentor.v1.JoinCallResponse
-	337, // 620: stentor.v1.Calls.Decline:output_type -> stentor.v1.CallResponse
-	337, // 621: stentor.v1.Calls.Leave:output_type -> stentor.v1.CallResponse
-	337, // 622: stentor.v1.Calls.End:output_type -> stentor.v1.CallResponse
-	329, // 623: stentor.v1.Calls.Renew:output_type -> stentor.v1.JoinCallResponse
-	337, // 624: stentor.v1.Calls.Get:output_type -> stentor.v1.CallResponse
-	491, // 625: stentor.v1.Encryption.Enable:output_type -> stentor.v1.UpdateResponse
-	340, // 626: stentor.v1.Encryption.Commit:output_type -> stentor.v1.CommitResponse
-	498, // 627: stentor.v1.Encryption.Annotate:output_type -> stentor.v1.RelateResponse
-	343, // 628: stentor.v1.Encryption.GetGroup:output_type -> stentor.v1.GetGroupResponse
-	345, // 629: stentor.v1.Encryption.GetWelcome:output_type -> stentor.v1.GetWelcomeResponse
-	346, // 630: stentor.v1.Encryption.ConfirmWelcome:output_type -> stentor.v1.ConfirmWelcomeResponse
-	348, // 631: stentor.v1.Encryption.ListGroupKeys:output_type -> stentor.v1.ListGroupKeysResponse
-	352, // 632: stentor.v1.Encryption.ClaimKeyPackages:output_type -> stentor.v1.ClaimKeyPackagesResponse
-	355, // 633: stentor.v1.Encryption.GetKeys:output_type -> stentor.v1.GetKeysResponse
-	357, // 634: stentor.v1.Encryption.PublishKeys:output_type -> stentor.v1.PublishKeysResponse
-	359, // 635: stentor.v1.Encryption.ShareSecrets:output_type -> stentor.v1.ShareSecretsResponse
-	361, // 636: stentor.v1.Encryption.PutArchivePart:output_type -> stentor.v1.PutArchivePartResponse
-	363, // 637: stentor.v1.Encryption.ListArchiveParts:output_type -> stentor.v1.ListArchivePartsResponse
-	366, // 638: stentor.v1.Encryption.GetArchivePart:output_type -> stentor.v1.GetArchivePartResponse
-	381, // 639: stentor.v1.Bots.ListInConversation:output_type -> stentor.v1.ListConversationBotsResponse
-	385, // 640: stentor.v1.Bots.PressButton:output_type -> stentor.v1.QueuedUpdate
-	385, // 641: stentor.v1.Bots.Invoke:output_type -> stentor.v1.QueuedUpdate
-	387, // 642: stentor.v1.Bots.LaunchMiniApp:output_type -> stentor.v1.LaunchMiniAppResponse
-	385, // 643: stentor.v1.Bots.SendMiniAppResult:output_type -> stentor.v1.QueuedUpdate
-	390, // 644: stentor.v1.Bots.GetMe:output_type -> stentor.v1.GetMeResponse
-	392, // 645: stentor.v1.Bots.GetUpdates:output_type -> stentor.v1.GetUpdatesResponse
-	395, // 646: stentor.v1.Bots.SetCommands:output_type -> stentor.v1.SetCommandsResponse
-	398, // 647: stentor.v1.Bots.SetWebhook:output_type -> stentor.v1.SetBotWebhookResponse
-	400, // 648: stentor.v1.Bots.Answer:output_type -> stentor.v1.BotAnswerResponse
-	402, // 649: stentor.v1.Bots.StreamText:output_type -> stentor.v1.StreamTextResponse
-	404, // 650: stentor.v1.Bots.ResolveNumber:output_type -> stentor.v1.ResolveNumberResponse
-	406, // 651: stentor.v1.Cards.Get:output_type -> stentor.v1.GetCardsResponse
-	498, // 652: stentor.v1.Cards.ChangeTask:output_type -> stentor.v1.RelateResponse
-	498, // 653: stentor.v1.Cards.Respond:output_type -> stentor.v1.RelateResponse
-	413, // 654: stentor.v1.Cards.GetCalendarFile:output_type -> stentor.v1.CalendarFile
-	416, // 655: stentor.v1.Payments.Checkout:output_type -> stentor.v1.CheckoutResponse
-	414, // 656: stentor.v1.Payments.Confirm:output_type -> stentor.v1.Payment
-	419, // 657: stentor.v1.Payments.List:output_type -> stentor.v1.ListPaymentsResponse
-	445, // [445:658] is the sub-list for method output_type
-	232, // [232:445] is the sub-list for method input_type
-	231, // [231:232] is the sub-list for extension type_name
-	229, // [229:231] is the sub-list for extension extendee
-	0,   // [0:229] is the sub-list for field type_name
+	14,  // 137: stentor.v1.KafkaSink.compression:type_name -> stentor.v1.KafkaCompression
+	259, // 138: stentor.v1.GetKafkaSinkResponse.sink:type_name -> stentor.v1.KafkaSink
+	243, // 139: stentor.v1.GetKafkaSinkResponse.status:type_name -> stentor.v1.DeliveryStatus
+	259, // 140: stentor.v1.SetKafkaSinkRequest.sink:type_name -> stentor.v1.KafkaSink
+	15,  // 141: stentor.v1.PushToken.provider:type_name -> stentor.v1.PushProvider
+	450, // 142: stentor.v1.PushPreferences.level:type_name -> stentor.v1.PushLevel
+	266, // 143: stentor.v1.PushPreferences.quiet_hours:type_name -> stentor.v1.QuietHours
+	265, // 144: stentor.v1.PushSettings.preferences:type_name -> stentor.v1.PushPreferences
+	268, // 145: stentor.v1.PushSettings.devices:type_name -> stentor.v1.PushDevice
+	265, // 146: stentor.v1.PushSettings.conversation:type_name -> stentor.v1.PushPreferences
+	15,  // 147: stentor.v1.PushDevice.provider:type_name -> stentor.v1.PushProvider
+	265, // 148: stentor.v1.PushDevice.preferences:type_name -> stentor.v1.PushPreferences
+	264, // 149: stentor.v1.RegisterPushRequest.token:type_name -> stentor.v1.PushToken
+	265, // 150: stentor.v1.SetPushPreferencesRequest.preferences:type_name -> stentor.v1.PushPreferences
+	277, // 151: stentor.v1.ExplainPushResponse.devices:type_name -> stentor.v1.PushDecision
+	15,  // 152: stentor.v1.PushDecision.provider:type_name -> stentor.v1.PushProvider
+	278, // 153: stentor.v1.PushDecision.attempts:type_name -> stentor.v1.PushAttempt
+	278, // 154: stentor.v1.TestPushResponse.attempts:type_name -> stentor.v1.PushAttempt
+	288, // 155: stentor.v1.SetPushProvidersRequest.vapid:type_name -> stentor.v1.SetVapid
+	289, // 156: stentor.v1.SetPushProvidersRequest.apns:type_name -> stentor.v1.SetApns
+	290, // 157: stentor.v1.SetPushProvidersRequest.fcm:type_name -> stentor.v1.SetFcm
+	427, // 158: stentor.v1.SetPushProvidersRequest.translations:type_name -> stentor.v1.SetPushProvidersRequest.TranslationsEntry
+	428, // 159: stentor.v1.PushTexts.texts:type_name -> stentor.v1.PushTexts.TextsEntry
+	292, // 160: stentor.v1.PushProviders.web_push:type_name -> stentor.v1.WebPushProvider
+	293, // 161: stentor.v1.PushProviders.apns:type_name -> stentor.v1.ApnsProvider
+	294, // 162: stentor.v1.PushProviders.fcm:type_name -> stentor.v1.FcmProvider
+	293, // 163: stentor.v1.PushProviders.additional_apns:type_name -> stentor.v1.ApnsProvider
+	294, // 164: stentor.v1.PushProviders.additional_fcm:type_name -> stentor.v1.FcmProvider
+	429, // 165: stentor.v1.PushProviders.translations:type_name -> stentor.v1.PushProviders.TranslationsEntry
+	297, // 166: stentor.v1.SearchResponse.hits:type_name -> stentor.v1.SearchHit
+	435, // 167: stentor.v1.SearchHit.event:type_name -> stentor.v1.Event
+	298, // 168: stentor.v1.SearchHit.highlights:type_name -> stentor.v1.Highlight
+	298, // 169: stentor.v1.SearchHit.label_highlights:type_name -> stentor.v1.Highlight
+	302, // 170: stentor.v1.ChangeSearchRequest.languages:type_name -> stentor.v1.SearchLanguages
+	306, // 171: stentor.v1.ContentChecks.filters:type_name -> stentor.v1.WordFilter
+	308, // 172: stentor.v1.ContentChecks.hook:type_name -> stentor.v1.SendHook
+	16,  // 173: stentor.v1.WordFilter.action:type_name -> stentor.v1.FilterAction
+	306, // 174: stentor.v1.PutWordFilterRequest.filter:type_name -> stentor.v1.WordFilter
+	17,  // 175: stentor.v1.SendHook.on_failure:type_name -> stentor.v1.HookFailure
+	308, // 176: stentor.v1.SetSendHookRequest.hook:type_name -> stentor.v1.SendHook
+	18,  // 177: stentor.v1.ReportRequest.category:type_name -> stentor.v1.ReportCategory
+	18,  // 178: stentor.v1.Complaint.category:type_name -> stentor.v1.ReportCategory
+	19,  // 179: stentor.v1.Report.target:type_name -> stentor.v1.ReportTarget
+	313, // 180: stentor.v1.Report.complaints:type_name -> stentor.v1.Complaint
+	314, // 181: stentor.v1.Report.resolution:type_name -> stentor.v1.Resolution
+	20,  // 182: stentor.v1.Report.state:type_name -> stentor.v1.ReportedState
+	435, // 183: stentor.v1.Report.message:type_name -> stentor.v1.Event
+	19,  // 184: stentor.v1.ListReportsRequest.target:type_name -> stentor.v1.ReportTarget
+	18,  // 185: stentor.v1.ListReportsRequest.category:type_name -> stentor.v1.ReportCategory
+	315, // 186: stentor.v1.ListReportsResponse.reports:type_name -> stentor.v1.Report
+	315, // 187: stentor.v1.GetReportResponse.report:type_name -> stentor.v1.Report
+	435, // 188: stentor.v1.GetReportResponse.versions:type_name -> stentor.v1.Event
+	435, // 189: stentor.v1.GetReportResponse.context:type_name -> stentor.v1.Event
+	323, // 190: stentor.v1.ListAuditRecordsResponse.records:type_name -> stentor.v1.AuditRecord
+	21,  // 191: stentor.v1.CallState.mode:type_name -> stentor.v1.CallMode
+	329, // 192: stentor.v1.CallState.devices:type_name -> stentor.v1.CallDevice
+	328, // 193: stentor.v1.JoinCallResponse.call:type_name -> stentor.v1.CallState
+	333, // 194: stentor.v1.JoinCallResponse.ice_servers:type_name -> stentor.v1.IceServer
+	334, // 195: stentor.v1.JoinCallResponse.livekit:type_name -> stentor.v1.LiveKitAccess
+	328, // 196: stentor.v1.CallResponse.call:type_name -> stentor.v1.CallState
+	451, // 197: stentor.v1.CommitRequest.commit:type_name -> stentor.v1.CommitEvent
+	352, // 198: stentor.v1.ListGroupKeysResponse.users:type_name -> stentor.v1.UserKeys
+	353, // 199: stentor.v1.UserKeys.devices:type_name -> stentor.v1.DeviceKey
+	356, // 200: stentor.v1.ClaimKeyPackagesRequest.devices:type_name -> stentor.v1.DeviceKeyPackage
+	356, // 201: stentor.v1.ClaimKeyPackagesResponse.devices:type_name -> stentor.v1.DeviceKeyPackage
+	352, // 202: stentor.v1.GetKeysResponse.keys:type_name -> stentor.v1.UserKeys
+	353, // 203: stentor.v1.PublishKeysRequest.device:type_name -> stentor.v1.DeviceKey
+	367, // 204: stentor.v1.ListArchivePartsResponse.parts:type_name -> stentor.v1.ArchivePart
+	22,  // 205: stentor.v1.Bot.scopes:type_name -> stentor.v1.BotScope
+	22,  // 206: stentor.v1.CreateBotRequest.scopes:type_name -> stentor.v1.BotScope
+	370, // 207: stentor.v1.BotWithToken.bot:type_name -> stentor.v1.Bot
+	370, // 208: stentor.v1.ListBotsResponse.bots:type_name -> stentor.v1.Bot
+	430, // 209: stentor.v1.ListBotsResponse.inboxes:type_name -> stentor.v1.ListBotsResponse.InboxesEntry
+	22,  // 210: stentor.v1.UpdateBotRequest.scopes:type_name -> stentor.v1.BotScope
+	385, // 211: stentor.v1.ListConversationBotsResponse.bots:type_name -> stentor.v1.ConversationBot
+	382, // 212: stentor.v1.ConversationBot.commands:type_name -> stentor.v1.BotCommand
+	370, // 213: stentor.v1.GetMeResponse.bot:type_name -> stentor.v1.Bot
+	382, // 214: stentor.v1.GetMeResponse.commands:type_name -> stentor.v1.BotCommand
+	381, // 215: stentor.v1.GetMeResponse.inbox:type_name -> stentor.v1.BotInbox
+	396, // 216: stentor.v1.GetUpdatesResponse.updates:type_name -> stentor.v1.BotUpdate
+	23,  // 217: stentor.v1.BotUpdate.kind:type_name -> stentor.v1.BotUpdateKind
+	447, // 218: stentor.v1.BotUpdate.conversation_kind:type_name -> stentor.v1.ConversationKind
+	435, // 219: stentor.v1.BotUpdate.event:type_name -> stentor.v1.Event
+	435, // 220: stentor.v1.BotUpdate.about:type_name -> stentor.v1.Event
+	417, // 221: stentor.v1.BotUpdate.payment:type_name -> stentor.v1.Payment
+	219, // 222: stentor.v1.BotUpdate.files:type_name -> stentor.v1.File
+	431, // 223: stentor.v1.BotUpdate.names:type_name -> stentor.v1.BotUpdate.NamesEntry
+	382, // 224: stentor.v1.SetCommandsRequest.commands:type_name -> stentor.v1.BotCommand
+	400, // 225: stentor.v1.SetBotWebhookRequest.allowed_updates:type_name -> stentor.v1.AllowedUpdates
+	410, // 226: stentor.v1.GetCardsResponse.cards:type_name -> stentor.v1.CardState
+	411, // 227: stentor.v1.CardState.tasks:type_name -> stentor.v1.TaskState
+	412, // 228: stentor.v1.CardState.attendees:type_name -> stentor.v1.Attendee
+	452, // 229: stentor.v1.CardState.own:type_name -> stentor.v1.Attendance
+	452, // 230: stentor.v1.Attendee.attendance:type_name -> stentor.v1.Attendance
+	452, // 231: stentor.v1.RespondRequest.attendance:type_name -> stentor.v1.Attendance
+	453, // 232: stentor.v1.Payment.status:type_name -> stentor.v1.PaymentStatus
+	417, // 233: stentor.v1.CheckoutResponse.payment:type_name -> stentor.v1.Payment
+	417, // 234: stentor.v1.ListPaymentsResponse.payments:type_name -> stentor.v1.Payment
+	287, // 235: stentor.v1.SetPushProvidersRequest.TranslationsEntry.value:type_name -> stentor.v1.PushTexts
+	287, // 236: stentor.v1.PushProviders.TranslationsEntry.value:type_name -> stentor.v1.PushTexts
+	381, // 237: stentor.v1.ListBotsResponse.InboxesEntry.value:type_name -> stentor.v1.BotInbox
+	454, // 238: stentor.v1.retry:extendee -> google.protobuf.MethodOptions
+	454, // 239: stentor.v1.frame:extendee -> google.protobuf.MethodOptions
+	0,   // 240: stentor.v1.retry:type_name -> stentor.v1.Retry
+	455, // 241: stentor.v1.Conversations.Create:input_type -> stentor.v1.CreateRequest
+	456, // 242: stentor.v1.Conversations.AddParticipant:input_type -> stentor.v1.ParticipantRequest
+	456, // 243: stentor.v1.Conversations.RemoveParticipant:input_type -> stentor.v1.ParticipantRequest
+	456, // 244: stentor.v1.Conversations.ChangeRole:input_type -> stentor.v1.ParticipantRequest
+	195, // 245: stentor.v1.Conversations.ChangeParticipants:input_type -> stentor.v1.ChangeParticipantsRequest
+	199, // 246: stentor.v1.Conversations.ListPublic:input_type -> stentor.v1.ListPublicRequest
+	457, // 247: stentor.v1.Conversations.Show:input_type -> stentor.v1.ShowRequest
+	458, // 248: stentor.v1.Conversations.List:input_type -> stentor.v1.ListRequest
+	179, // 249: stentor.v1.Conversations.Inbox:input_type -> stentor.v1.InboxRequest
+	184, // 250: stentor.v1.Conversations.Delete:input_type -> stentor.v1.DeleteConversationRequest
+	186, // 251: stentor.v1.Conversations.Clear:input_type -> stentor.v1.ClearRequest
+	459, // 252: stentor.v1.Conversations.ListParticipants:input_type -> stentor.v1.ListParticipantsRequest
+	460, // 253: stentor.v1.Conversations.Update:input_type -> stentor.v1.UpdateRequest
+	208, // 254: stentor.v1.Conversations.SetAvatar:input_type -> stentor.v1.SetConversationAvatarRequest
+	211, // 255: stentor.v1.Conversations.GetAvatar:input_type -> stentor.v1.GetConversationAvatarRequest
+	461, // 256: stentor.v1.Conversations.SetPermissions:input_type -> stentor.v1.SetPermissionsRequest
+	462, // 257: stentor.v1.Conversations.Restrict:input_type -> stentor.v1.RestrictRequest
+	463, // 258: stentor.v1.Conversations.ListBans:input_type -> stentor.v1.ListBansRequest
+	464, // 259: stentor.v1.Conversations.CreateLink:input_type -> stentor.v1.CreateLinkRequest
+	465, // 260: stentor.v1.Conversations.ListLinks:input_type -> stentor.v1.ListLinksRequest
+	466, // 261: stentor.v1.Conversations.RevokeLink:input_type -> stentor.v1.RevokeLinkRequest
+	467, // 262: stentor.v1.Conversations.Join:input_type -> stentor.v1.JoinRequest
+	468, // 263: stentor.v1.Conversations.ListApplicants:input_type -> stentor.v1.ListApplicantsRequest
+	469, // 264: stentor.v1.Conversations.AnswerApplicant:input_type -> stentor.v1.AnswerApplicantRequest
+	167, // 265: stentor.v1.Conversations.AnswerInvitation:input_type -> stentor.v1.AnswerInvitationRequest
+	169, // 266: stentor.v1.Conversations.WithdrawInvitation:input_type -> stentor.v1.WithdrawInvitationRequest
+	171, // 267: stentor.v1.Conversations.ListInvited:input_type -> stentor.v1.ListInvitedRequest
+	174, // 268: stentor.v1.Conversations.AnswerMessageRequest:input_type -> stentor.v1.AnswerMessageRequestRequest
+	470, // 269: stentor.v1.Conversations.Explain:input_type -> stentor.v1.ExplainRequest
+	446, // 270: stentor.v1.Messages.Send:input_type -> stentor.v1.Send
+	446, // 271: stentor.v1.Messages.SendStream:input_type -> stentor.v1.Send
+	191, // 272: stentor.v1.Messages.SendBatch:input_type -> stentor.v1.SendBatchRequest
+	193, // 273: stentor.v1.Messages.DeleteBatch:input_type -> stentor.v1.DeleteBatchRequest
+	471, // 274: stentor.v1.Messages.React:input_type -> stentor.v1.ReactRequest
+	472, // 275: stentor.v1.Messages.Edit:input_type -> stentor.v1.EditRequest
+	473, // 276: stentor.v1.Messages.Delete:input_type -> stentor.v1.DeleteRequest
+	188, // 277: stentor.v1.Messages.DeleteForMe:input_type -> stentor.v1.DeleteForMeRequest
+	474, // 278: stentor.v1.Messages.Signal:input_type -> stentor.v1.Signal
+	475, // 279: stentor.v1.Messages.Pin:input_type -> stentor.v1.PinRequest
+	176, // 280: stentor.v1.Messages.ListPins:input_type -> stentor.v1.ListPinsRequest
+	476, // 281: stentor.v1.Messages.Vote:input_type -> stentor.v1.VoteRequest
+	477, // 282: stentor.v1.Messages.EndPoll:input_type -> stentor.v1.EndPollRequest
+	25,  // 283: stentor.v1.Messages.ListReactions:input_type -> stentor.v1.ListReactionsRequest
+	478, // 284: stentor.v1.Messages.Schedule:input_type -> stentor.v1.ScheduleRequest
+	479, // 285: stentor.v1.Messages.Unschedule:input_type -> stentor.v1.UnscheduleRequest
+	480, // 286: stentor.v1.Messages.ListScheduled:input_type -> stentor.v1.ListScheduledRequest
+	481, // 287: stentor.v1.Messages.History:input_type -> stentor.v1.HistoryRequest
+	482, // 288: stentor.v1.Messages.ReadThread:input_type -> stentor.v1.ReadThreadRequest
+	483, // 289: stentor.v1.Messages.CountReceipts:input_type -> stentor.v1.CountReceiptsRequest
+	484, // 290: stentor.v1.Messages.GetSendState:input_type -> stentor.v1.SendStateRequest
+	28,  // 291: stentor.v1.Messages.Subscribe:input_type -> stentor.v1.SubscribeRequest
+	485, // 292: stentor.v1.Users.MoveCursors:input_type -> stentor.v1.MoveCursors
+	182, // 293: stentor.v1.Users.CountUnread:input_type -> stentor.v1.CountUnreadRequest
+	30,  // 294: stentor.v1.Users.ListDevices:input_type -> stentor.v1.ListDevicesRequest
+	35,  // 295: stentor.v1.Users.RemoveDevice:input_type -> stentor.v1.RemoveDeviceRequest
+	213, // 296: stentor.v1.Users.SignOut:input_type -> stentor.v1.SignOutRequest
+	215, // 297: stentor.v1.Users.CreateSignInCode:input_type -> stentor.v1.CreateSignInCodeRequest
+	33,  // 298: stentor.v1.Users.CreateDevicePassword:input_type -> stentor.v1.CreateDevicePasswordRequest
+	486, // 299: stentor.v1.Users.UpdateProfile:input_type -> stentor.v1.UpdateProfileRequest
+	487, // 300: stentor.v1.Users.GetProfiles:input_type -> stentor.v1.GetProfilesRequest
+	205, // 301: stentor.v1.Users.WatchProfiles:input_type -> stentor.v1.WatchProfilesRequest
+	202, // 302: stentor.v1.Users.Search:input_type -> stentor.v1.SearchUsersRequest
+	207, // 303: stentor.v1.Users.SetAvatar:input_type -> stentor.v1.SetUserAvatarRequest
+	210, // 304: stentor.v1.Users.GetAvatar:input_type -> stentor.v1.GetUserAvatarRequest
+	488, // 305: stentor.v1.Users.SetView:input_type -> stentor.v1.SetViewRequest
+	157, // 306: stentor.v1.Users.RequestContact:input_type -> stentor.v1.RequestContactRequest
+	158, // 307: stentor.v1.Users.AnswerContact:input_type -> stentor.v1.AnswerContactRequest
+	159, // 308: stentor.v1.Users.RemoveContact:input_type -> stentor.v1.RemoveContactRequest
+	161, // 309: stentor.v1.Users.ListContacts:input_type -> stentor.v1.ListContactsRequest
+	164, // 310: stentor.v1.Users.ListInvitations:input_type -> stentor.v1.ListInvitationsRequest
+	489, // 311: stentor.v1.Users.Block:input_type -> stentor.v1.BlockRequest
+	490, // 312: stentor.v1.Users.ListBlocked:input_type -> stentor.v1.ListBlockedRequest
+	491, // 313: stentor.v1.Presence.Get:input_type -> stentor.v1.GetPresenceRequest
+	492, // 314: stentor.v1.Presence.Set:input_type -> stentor.v1.SetPresenceRequest
+	491, // 315: stentor.v1.Presence.Watch:input_type -> stentor.v1.GetPresenceRequest
+	37,  // 316: stentor.v1.Gateways.Locate:input_type -> stentor.v1.LocateRequest
+	217, // 317: stentor.v1.Gateways.RedeemSignInCode:input_type -> stentor.v1.RedeemSignInCodeRequest
+	112, // 318: stentor.v1.Admin.Status:input_type -> stentor.v1.StatusRequest
+	121, // 319: stentor.v1.Admin.Shards:input_type -> stentor.v1.ShardsRequest
+	119, // 320: stentor.v1.Admin.Cordon:input_type -> stentor.v1.CordonRequest
+	123, // 321: stentor.v1.Admin.TransferLeader:input_type -> stentor.v1.TransferLeaderRequest
+	125, // 322: stentor.v1.Admin.VerifyLocal:input_type -> stentor.v1.VerifyLocalRequest
+	126, // 323: stentor.v1.Admin.Scrub:input_type -> stentor.v1.ScrubRequest
+	97,  // 324: stentor.v1.Admin.Upgrade:input_type -> stentor.v1.UpgradeRequest
+	100, // 325: stentor.v1.Admin.ListApps:input_type -> stentor.v1.ListAppsRequest
+	102, // 326: stentor.v1.Admin.PutApp:input_type -> stentor.v1.PutAppRequest
+	106, // 327: stentor.v1.Admin.RemoveApp:input_type -> stentor.v1.RemoveAppRequest
+	104, // 328: stentor.v1.Admin.FreezeApp:input_type -> stentor.v1.FreezeAppRequest
+	108, // 329: stentor.v1.Admin.Revoke:input_type -> stentor.v1.RevokeRequest
+	95,  // 330: stentor.v1.Admin.RotateGossipKey:input_type -> stentor.v1.RotateGossipKeyRequest
+	79,  // 331: stentor.v1.Admin.Rebalance:input_type -> stentor.v1.RebalanceRequest
+	82,  // 332: stentor.v1.Admin.MoveReplica:input_type -> stentor.v1.MoveReplicaRequest
+	84,  // 333: stentor.v1.Admin.SplitShard:input_type -> stentor.v1.SplitShardRequest
+	88,  // 334: stentor.v1.Admin.GetAutoSplit:input_type -> stentor.v1.GetAutoSplitRequest
+	89,  // 335: stentor.v1.Admin.SetAutoSplit:input_type -> stentor.v1.SetAutoSplitRequest
+	90,  // 336: stentor.v1.Admin.ChangeBroker:input_type -> stentor.v1.ChangeBrokerRequest
+	92,  // 337: stentor.v1.Admin.Rescue:input_type -> stentor.v1.RescueRequest
+	58,  // 338: stentor.v1.Admin.ReadShard:input_type -> stentor.v1.ReadShardRequest
+	65,  // 339: stentor.v1.Admin.AppendImported:input_type -> stentor.v1.AppendImportedRequest
+	61,  // 340: stentor.v1.Admin.Restore:input_type -> stentor.v1.RestoreRequest
+	67,  // 341: stentor.v1.Admin.NoteBackup:input_type -> stentor.v1.NoteBackupRequest
+	70,  // 342: stentor.v1.Admin.GetBackupState:input_type -> stentor.v1.GetBackupStateRequest
+	75,  // 343: stentor.v1.Admin.SetRestoreState:input_type -> stentor.v1.SetRestoreStateRequest
+	77,  // 344: stentor.v1.Admin.RestoreSettings:input_type -> stentor.v1.RestoreSettingsRequest
+	52,  // 345: stentor.v1.Admin.Hold:input_type -> stentor.v1.HoldRequest
+	54,  // 346: stentor.v1.Admin.Retention:input_type -> stentor.v1.RetentionRequest
+	56,  // 347: stentor.v1.Admin.EraseUser:input_type -> stentor.v1.EraseUserRequest
+	40,  // 348: stentor.v1.Admin.Preview:input_type -> stentor.v1.PreviewRequest
+	42,  // 349: stentor.v1.Admin.FindConversations:input_type -> stentor.v1.FindConversationsRequest
+	44,  // 350: stentor.v1.Admin.InspectConversation:input_type -> stentor.v1.InspectConversationRequest
+	47,  // 351: stentor.v1.Admin.InspectUser:input_type -> stentor.v1.InspectUserRequest
+	141, // 352: stentor.v1.Admin.GetSafeguards:input_type -> stentor.v1.GetSafeguardsRequest
+	142, // 353: stentor.v1.Admin.SetSafeguards:input_type -> stentor.v1.SetSafeguardsRequest
+	143, // 354: stentor.v1.Admin.SuspendUser:input_type -> stentor.v1.SuspendUserRequest
+	146, // 355: stentor.v1.Admin.ListSuspensions:input_type -> stentor.v1.ListSuspensionsRequest
+	148, // 356: stentor.v1.Admin.ListUsers:input_type -> stentor.v1.ListUsersRequest
+	316, // 357: stentor.v1.Admin.ListReports:input_type -> stentor.v1.ListReportsRequest
+	318, // 358: stentor.v1.Admin.CountReports:input_type -> stentor.v1.CountReportsRequest
+	320, // 359: stentor.v1.Admin.GetReport:input_type -> stentor.v1.GetReportRequest
+	322, // 360: stentor.v1.Admin.ResolveReport:input_type -> stentor.v1.ResolveReportRequest
+	324, // 361: stentor.v1.Admin.ListAuditRecords:input_type -> stentor.v1.ListAuditRecordsRequest
+	326, // 362: stentor.v1.Admin.SetAuditRetention:input_type -> stentor.v1.SetAuditRetentionRequest
+	151, // 363: stentor.v1.Admin.GetHold:input_type -> stentor.v1.GetHoldRequest
+	133, // 364: stentor.v1.Admin.GetAppConfig:input_type -> stentor.v1.GetAppConfigRequest
+	134, // 365: stentor.v1.Admin.SetAppConfig:input_type -> stentor.v1.SetAppConfigRequest
+	285, // 366: stentor.v1.Admin.GetPushProviders:input_type -> stentor.v1.GetPushProvidersRequest
+	286, // 367: stentor.v1.Admin.SetPushProviders:input_type -> stentor.v1.SetPushProvidersRequest
+	282, // 368: stentor.v1.Admin.GetPushDelivery:input_type -> stentor.v1.GetPushDeliveryRequest
+	283, // 369: stentor.v1.Admin.SetPushDelivery:input_type -> stentor.v1.SetPushDeliveryRequest
+	304, // 370: stentor.v1.Admin.GetContentChecks:input_type -> stentor.v1.GetContentChecksRequest
+	307, // 371: stentor.v1.Admin.PutWordFilter:input_type -> stentor.v1.PutWordFilterRequest
+	309, // 372: stentor.v1.Admin.SetSendHook:input_type -> stentor.v1.SetSendHookRequest
+	244, // 373: stentor.v1.Admin.CreateWebhook:input_type -> stentor.v1.CreateWebhookRequest
+	246, // 374: stentor.v1.Admin.ListWebhooks:input_type -> stentor.v1.ListWebhooksRequest
+	248, // 375: stentor.v1.Admin.UpdateWebhook:input_type -> stentor.v1.UpdateWebhookRequest
+	249, // 376: stentor.v1.Admin.RemoveWebhook:input_type -> stentor.v1.RemoveWebhookRequest
+	251, // 377: stentor.v1.Admin.RotateWebhookSecret:input_type -> stentor.v1.RotateWebhookSecretRequest
+	252, // 378: stentor.v1.Admin.TestWebhook:input_type -> stentor.v1.TestWebhookRequest
+	255, // 379: stentor.v1.Admin.ListDeadLetters:input_type -> stentor.v1.ListDeadLettersRequest
+	257, // 380: stentor.v1.Admin.ResolveDeadLetters:input_type -> stentor.v1.ResolveDeadLettersRequest
+	260, // 381: stentor.v1.Admin.GetKafkaSink:input_type -> stentor.v1.GetKafkaSinkRequest
+	262, // 382: stentor.v1.Admin.SetKafkaSink:input_type -> stentor.v1.SetKafkaSinkRequest
+	155, // 383: stentor.v1.Admin.GetAppUsage:input_type -> stentor.v1.GetAppUsageRequest
+	50,  // 384: stentor.v1.Admin.ListConnected:input_type -> stentor.v1.ListConnectedRequest
+	299, // 385: stentor.v1.Admin.GetSearchStatus:input_type -> stentor.v1.GetSearchStatusRequest
+	301, // 386: stentor.v1.Admin.ChangeSearch:input_type -> stentor.v1.ChangeSearchRequest
+	371, // 387: stentor.v1.Admin.CreateBot:input_type -> stentor.v1.CreateBotRequest
+	373, // 388: stentor.v1.Admin.ListBots:input_type -> stentor.v1.ListBotsRequest
+	375, // 389: stentor.v1.Admin.UpdateBot:input_type -> stentor.v1.UpdateBotRequest
+	376, // 390: stentor.v1.Admin.ReplaceBotToken:input_type -> stentor.v1.ReplaceBotTokenRequest
+	377, // 391: stentor.v1.Admin.RemoveBot:input_type -> stentor.v1.RemoveBotRequest
+	379, // 392: stentor.v1.Admin.GetBotAddress:input_type -> stentor.v1.GetBotAddressRequest
+	423, // 393: stentor.v1.Admin.SetPaymentProvider:input_type -> stentor.v1.SetPaymentProviderRequest
+	424, // 394: stentor.v1.Admin.GetPaymentProvider:input_type -> stentor.v1.GetPaymentProviderRequest
+	221, // 395: stentor.v1.Files.Get:input_type -> stentor.v1.GetFilesRequest
+	223, // 396: stentor.v1.Files.List:input_type -> stentor.v1.ListFilesRequest
+	225, // 397: stentor.v1.Files.Copy:input_type -> stentor.v1.CopyFileRequest
+	227, // 398: stentor.v1.Feed.CreateGroup:input_type -> stentor.v1.GroupTokenRequest
+	227, // 399: stentor.v1.Feed.ReplaceToken:input_type -> stentor.v1.GroupTokenRequest
+	229, // 400: stentor.v1.Feed.ListGroups:input_type -> stentor.v1.ListGroupsRequest
+	232, // 401: stentor.v1.Feed.ResetGroup:input_type -> stentor.v1.ResetGroupRequest
+	234, // 402: stentor.v1.Feed.DeleteGroup:input_type -> stentor.v1.DeleteGroupRequest
+	236, // 403: stentor.v1.Feed.Pull:input_type -> stentor.v1.PullRequest
+	238, // 404: stentor.v1.Feed.Ack:input_type -> stentor.v1.AckRequest
+	269, // 405: stentor.v1.Push.GetKey:input_type -> stentor.v1.GetPushKeyRequest
+	271, // 406: stentor.v1.Push.Register:input_type -> stentor.v1.RegisterPushRequest
+	272, // 407: stentor.v1.Push.Unregister:input_type -> stentor.v1.UnregisterPushRequest
+	273, // 408: stentor.v1.Push.GetSettings:input_type -> stentor.v1.GetPushSettingsRequest
+	274, // 409: stentor.v1.Push.SetPreferences:input_type -> stentor.v1.SetPushPreferencesRequest
+	275, // 410: stentor.v1.Push.Explain:input_type -> stentor.v1.ExplainPushRequest
+	279, // 411: stentor.v1.Push.Test:input_type -> stentor.v1.TestPushRequest
+	295, // 412: stentor.v1.Search.Messages:input_type -> stentor.v1.SearchRequest
+	311, // 413: stentor.v1.Moderation.Report:input_type -> stentor.v1.ReportRequest
+	330, // 414: stentor.v1.Calls.Start:input_type -> stentor.v1.StartCallRequest
+	331, // 415: stentor.v1.Calls.Join:input_type -> stentor.v1.JoinCallRequest
+	335, // 416: stentor.v1.Calls.Decline:input_type -> stentor.v1.DeclineCallRequest
+	336, // 417: stentor.v1.Calls.Leave:input_type -> stentor.v1.LeaveCallRequest
+	337, // 418: stentor.v1.Calls.End:input_type -> stentor.v1.EndCallRequest
+	338, // 419: stentor.v1.Calls.Renew:input_type -> stentor.v1.RenewCallRequest
+	339, // 420: stentor.v1.Calls.Get:input_type -> stentor.v1.GetCallRequest
+	341, // 421: stentor.v1.Encryption.Enable:input_type -> stentor.v1.EnableEncryptionRequest
+	342, // 422: stentor.v1.Encryption.Commit:input_type -> stentor.v1.CommitRequest
+	344, // 423: stentor.v1.Encryption.Annotate:input_type -> stentor.v1.AnnotateRequest
+	345, // 424: stentor.v1.Encryption.GetGroup:input_type -> stentor.v1.GetGroupRequest
+	347, // 425: stentor.v1.Encryption.GetWelcome:input_type -> stentor.v1.WelcomeRequest
+	347, // 426: stentor.v1.Encryption.ConfirmWelcome:input_type -> stentor.v1.WelcomeRequest
+	350, // 427: stentor.v1.Encryption.ListGroupKeys:input_type -> stentor.v1.ListGroupKeysRequest
+	354, // 428: stentor.v1.Encryption.ClaimKeyPackages:input_type -> stentor.v1.ClaimKeyPackagesRequest
+	357, // 429: stentor.v1.Encryption.GetKeys:input_type -> stentor.v1.GetKeysRequest
+	359, // 430: stentor.v1.Encryption.PublishKeys:input_type -> stentor.v1.PublishKeysRequest
+	361, // 431: stentor.v1.Encryption.ShareSecrets:input_type -> stentor.v1.ShareSecretsRequest
+	363, // 432: stentor.v1.Encryption.PutArchivePart:input_type -> stentor.v1.PutArchivePartRequest
+	365, // 433: stentor.v1.Encryption.ListArchiveParts:input_type -> stentor.v1.ListArchivePartsRequest
+	368, // 434: stentor.v1.Encryption.GetArchivePart:input_type -> stentor.v1.GetArchivePartRequest
+	383, // 435: stentor.v1.Bots.ListInConversation:input_type -> stentor.v1.ListConversationBotsRequest
+	386, // 436: stentor.v1.Bots.PressButton:input_type -> stentor.v1.PressButtonRequest
+	387, // 437: stentor.v1.Bots.Invoke:input_type -> stentor.v1.InvokeRequest
+	389, // 438: stentor.v1.Bots.LaunchMiniApp:input_type -> stentor.v1.LaunchMiniAppRequest
+	391, // 439: stentor.v1.Bots.SendMiniAppResult:input_type -> stentor.v1.MiniAppResultRequest
+	392, // 440: stentor.v1.Bots.GetMe:input_type -> stentor.v1.GetMeRequest
+	394, // 441: stentor.v1.Bots.GetUpdates:input_type -> stentor.v1.GetUpdatesRequest
+	397, // 442: stentor.v1.Bots.SetCommands:input_type -> stentor.v1.SetCommandsRequest
+	399, // 443: stentor.v1.Bots.SetWebhook:input_type -> stentor.v1.SetBotWebhookRequest
+	402, // 444: stentor.v1.Bots.Answer:input_type -> stentor.v1.BotAnswerRequest
+	404, // 445: stentor.v1.Bots.StreamText:input_type -> stentor.v1.StreamTextRequest
+	406, // 446: stentor.v1.Bots.ResolveNumber:input_type -> stentor.v1.ResolveNumberRequest
+	408, // 447: stentor.v1.Cards.Get:input_type -> stentor.v1.GetCardsRequest
+	413, // 448: stentor.v1.Cards.ChangeTask:input_type -> stentor.v1.ChangeTaskRequest
+	414, // 449: stentor.v1.Cards.Respond:input_type -> stentor.v1.RespondRequest
+	415, // 450: stentor.v1.Cards.GetCalendarFile:input_type -> stentor.v1.GetCalendarFileRequest
+	418, // 451: stentor.v1.Payments.Checkout:input_type -> stentor.v1.CheckoutRequest
+	420, // 452: stentor.v1.Payments.Confirm:input_type -> stentor.v1.ConfirmCheckoutRequest
+	421, // 453: stentor.v1.Payments.List:input_type -> stentor.v1.ListPaymentsRequest
+	493, // 454: stentor.v1.Conversations.Create:output_type -> stentor.v1.CreateResponse
+	494, // 455: stentor.v1.Conversations.AddParticipant:output_type -> stentor.v1.ParticipantResponse
+	494, // 456: stentor.v1.Conversations.RemoveParticipant:output_type -> stentor.v1.ParticipantResponse
+	494, // 457: stentor.v1.Conversations.ChangeRole:output_type -> stentor.v1.ParticipantResponse
+	197, // 458: stentor.v1.Conversations.ChangeParticipants:output_type -> stentor.v1.BatchResponse
+	200, // 459: stentor.v1.Conversations.ListPublic:output_type -> stentor.v1.ListPublicResponse
+	442, // 460: stentor.v1.Conversations.Show:output_type -> stentor.v1.Conversation
+	495, // 461: stentor.v1.Conversations.List:output_type -> stentor.v1.ListResponse
+	180, // 462: stentor.v1.Conversations.Inbox:output_type -> stentor.v1.InboxResponse
+	185, // 463: stentor.v1.Conversations.Delete:output_type -> stentor.v1.DeleteConversationResponse
+	187, // 464: stentor.v1.Conversations.Clear:output_type -> stentor.v1.ClearResponse
+	496, // 465: stentor.v1.Conversations.ListParticipants:output_type -> stentor.v1.ListParticipantsResponse
+	497, // 466: stentor.v1.Conversations.Update:output_type -> stentor.v1.UpdateResponse
+	209, // 467: stentor.v1.Conversations.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
+	212, // 468: stentor.v1.Conversations.GetAvatar:output_type -> stentor.v1.Avatar
+	497, // 469: stentor.v1.Conversations.SetPermissions:output_type -> stentor.v1.UpdateResponse
+	497, // 470: stentor.v1.Conversations.Restrict:output_type -> stentor.v1.UpdateResponse
+	498, // 471: stentor.v1.Conversations.ListBans:output_type -> stentor.v1.ListBansResponse
+	499, // 472: stentor.v1.Conversations.CreateLink:output_type -> stentor.v1.CreateLinkResponse
+	500, // 473: stentor.v1.Conversations.ListLinks:output_type -> stentor.v1.ListLinksResponse
+	497, // 474: stentor.v1.Conversations.RevokeLink:output_type -> stentor.v1.UpdateResponse
+	501, // 475: stentor.v1.Conversations.Join:output_type -> stentor.v1.JoinResponse
+	502, // 476: stentor.v1.Conversations.ListApplicants:output_type -> stentor.v1.ListApplicantsResponse
+	497, // 477: stentor.v1.Conversations.AnswerApplicant:output_type -> stentor.v1.UpdateResponse
+	168, // 478: stentor.v1.Conversations.AnswerInvitation:output_type -> stentor.v1.AnswerInvitationResponse
+	170, // 479: stentor.v1.Conversations.WithdrawInvitation:output_type -> stentor.v1.WithdrawInvitationResponse
+	172, // 480: stentor.v1.Conversations.ListInvited:output_type -> stentor.v1.ListInvitedResponse
+	175, // 481: stentor.v1.Conversations.AnswerMessageRequest:output_type -> stentor.v1.AnswerMessageRequestResponse
+	503, // 482: stentor.v1.Conversations.Explain:output_type -> stentor.v1.ExplainResponse
+	432, // 483: stentor.v1.Messages.Send:output_type -> stentor.v1.Sent
+	24,  // 484: stentor.v1.Messages.SendStream:output_type -> stentor.v1.SendAnswer
+	197, // 485: stentor.v1.Messages.SendBatch:output_type -> stentor.v1.BatchResponse
+	197, // 486: stentor.v1.Messages.DeleteBatch:output_type -> stentor.v1.BatchResponse
+	504, // 487: stentor.v1.Messages.React:output_type -> stentor.v1.RelateResponse
+	504, // 488: stentor.v1.Messages.Edit:output_type -> stentor.v1.RelateResponse
+	504, // 489: stentor.v1.Messages.Delete:output_type -> stentor.v1.RelateResponse
+	189, // 490: stentor.v1.Messages.DeleteForMe:output_type -> stentor.v1.DeleteForMeResponse
+	190, // 491: stentor.v1.Messages.Signal:output_type -> stentor.v1.SignalResponse
+	504, // 492: stentor.v1.Messages.Pin:output_type -> stentor.v1.RelateResponse
+	177, // 493: stentor.v1.Messages.ListPins:output_type -> stentor.v1.ListPinsResponse
+	504, // 494: stentor.v1.Messages.Vote:output_type -> stentor.v1.RelateResponse
+	504, // 495: stentor.v1.Messages.EndPoll:output_type -> stentor.v1.RelateResponse
+	26,  // 496: stentor.v1.Messages.ListReactions:output_type -> stentor.v1.ListReactionsResponse
+	505, // 497: stentor.v1.Messages.Schedule:output_type -> stentor.v1.ScheduleResponse
+	506, // 498: stentor.v1.Messages.Unschedule:output_type -> stentor.v1.UnscheduleResponse
+	507, // 499: stentor.v1.Messages.ListScheduled:output_type -> stentor.v1.ListScheduledResponse
+	508, // 500: stentor.v1.Messages.History:output_type -> stentor.v1.HistoryResponse
+	509, // 501: stentor.v1.Messages.ReadThread:output_type -> stentor.v1.ReadThreadResponse
+	510, // 502: stentor.v1.Messages.CountReceipts:output_type -> stentor.v1.CountReceiptsResponse
+	511, // 503: stentor.v1.Messages.GetSendState:output_type -> stentor.v1.SendStateResponse
+	29,  // 504: stentor.v1.Messages.Subscribe:output_type -> stentor.v1.SubscribeResponse
+	512, // 505: stentor.v1.Users.MoveCursors:output_type -> stentor.v1.CursorsMoved
+	183, // 506: stentor.v1.Users.CountUnread:output_type -> stentor.v1.UnreadTotal
+	31,  // 507: stentor.v1.Users.ListDevices:output_type -> stentor.v1.ListDevicesResponse
+	36,  // 508: stentor.v1.Users.RemoveDevice:output_type -> stentor.v1.RemoveDeviceResponse
+	214, // 509: stentor.v1.Users.SignOut:output_type -> stentor.v1.SignOutResponse
+	216, // 510: stentor.v1.Users.CreateSignInCode:output_type -> stentor.v1.CreateSignInCodeResponse
+	34,  // 511: stentor.v1.Users.CreateDevicePassword:output_type -> stentor.v1.CreateDevicePasswordResponse
+	513, // 512: stentor.v1.Users.UpdateProfile:output_type -> stentor.v1.UpdateProfileResponse
+	514, // 513: stentor.v1.Users.GetProfiles:output_type -> stentor.v1.GetProfilesResponse
+	206, // 514: stentor.v1.Users.WatchProfiles:output_type -> stentor.v1.WatchProfilesResponse
+	203, // 515: stentor.v1.Users.Search:output_type -> stentor.v1.SearchUsersResponse
+	209, // 516: stentor.v1.Users.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
+	212, // 517: stentor.v1.Users.GetAvatar:output_type -> stentor.v1.Avatar
+	515, // 518: stentor.v1.Users.SetView:output_type -> stentor.v1.SetViewResponse
+	160, // 519: stentor.v1.Users.RequestContact:output_type -> stentor.v1.ContactResponse
+	160, // 520: stentor.v1.Users.AnswerContact:output_type -> stentor.v1.ContactResponse
+	160, // 521: stentor.v1.Users.RemoveContact:output_type -> stentor.v1.ContactResponse
+	162, // 522: stentor.v1.Users.ListContacts:output_type -> stentor.v1.ListContactsResponse
+	165, // 523: stentor.v1.Users.ListInvitations:output_type -> stentor.v1.ListInvitationsResponse
+	516, // 524: stentor.v1.Users.Block:output_type -> stentor.v1.BlockResponse
+	517, // 525: stentor.v1.Users.ListBlocked:output_type -> stentor.v1.ListBlockedResponse
+	518, // 526: stentor.v1.Presence.Get:output_type -> stentor.v1.GetPresenceResponse
+	519, // 527: stentor.v1.Presence.Set:output_type -> stentor.v1.SetPresenceResponse
+	518, // 528: stentor.v1.Presence.Watch:output_type -> stentor.v1.GetPresenceResponse
+	38,  // 529: stentor.v1.Gateways.Locate:output_type -> stentor.v1.LocateResponse
+	218, // 530: stentor.v1.Gateways.RedeemSignInCode:output_type -> stentor.v1.RedeemSignInCodeResponse
+	117, // 531: stentor.v1.Admin.Status:output_type -> stentor.v1.StatusResponse
+	122, // 532: stentor.v1.Admin.Shards:output_type -> stentor.v1.ShardsResponse
+	120, // 533: stentor.v1.Admin.Cordon:output_type -> stentor.v1.CordonResponse
+	124, // 534: stentor.v1.Admin.TransferLeader:output_type -> stentor.v1.TransferLeaderResponse
+	132, // 535: stentor.v1.Admin.VerifyLocal:output_type -> stentor.v1.VerifyLocalResponse
+	127, // 536: stentor.v1.Admin.Scrub:output_type -> stentor.v1.ScrubResponse
+	98,  // 537: stentor.v1.Admin.Upgrade:output_type -> stentor.v1.UpgradeResponse
+	101, // 538: stentor.v1.Admin.ListApps:output_type -> stentor.v1.ListAppsResponse
+	103, // 539: stentor.v1.Admin.PutApp:output_type -> stentor.v1.PutAppResponse
+	107, // 540: stentor.v1.Admin.RemoveApp:output_type -> stentor.v1.RemoveAppResponse
+	105, // 541: stentor.v1.Admin.FreezeApp:output_type -> stentor.v1.FreezeAppResponse
+	109, // 542: stentor.v1.Admin.Revoke:output_type -> stentor.v1.RevokeResponse
+	96,  // 543: stentor.v1.Admin.RotateGossipKey:output_type -> stentor.v1.RotateGossipKeyResponse
+	80,  // 544: stentor.v1.Admin.Rebalance:output_type -> stentor.v1.RebalanceResponse
+	83,  // 545: stentor.v1.Admin.MoveReplica:output_type -> stentor.v1.MoveReplicaResponse
+	85,  // 546: stentor.v1.Admin.SplitShard:output_type -> stentor.v1.SplitShardResponse
+	87,  // 547: stentor.v1.Admin.GetAutoSplit:output_type -> stentor.v1.AutoSplit
+	87,  // 548: stentor.v1.Admin.SetAutoSplit:output_type -> stentor.v1.AutoSplit
+	91,  // 549: stentor.v1.Admin.ChangeBroker:output_type -> stentor.v1.ChangeBrokerResponse
+	93,  // 550: stentor.v1.Admin.Rescue:output_type -> stentor.v1.RescueResponse
+	59,  // 551: stentor.v1.Admin.ReadShard:output_type -> stentor.v1.ReadShardResponse
+	66,  // 552: stentor.v1.Admin.AppendImported:output_type -> stentor.v1.AppendImportedResponse
+	64,  // 553: stentor.v1.Admin.Restore:output_type -> stentor.v1.RestoreResponse
+	68,  // 554: stentor.v1.Admin.NoteBackup:output_type -> stentor.v1.NoteBackupResponse
+	71,  // 555: stentor.v1.Admin.GetBackupState:output_type -> stentor.v1.GetBackupStateResponse
+	76,  // 556: stentor.v1.Admin.SetRestoreState:output_type -> stentor.v1.SetRestoreStateResponse
+	78,  // 557: stentor.v1.Admin.RestoreSettings:output_type -> stentor.v1.RestoreSettingsResponse
+	53,  // 558: stentor.v1.Admin.Hold:output_type -> stentor.v1.HoldResponse
+	55,  // 559: stentor.v1.Admin.Retention:output_type -> stentor.v1.RetentionResponse
+	57,  // 560: stentor.v1.Admin.EraseUser:output_type -> stentor.v1.EraseUserResponse
+	41,  // 561: stentor.v1.Admin.Preview:output_type -> stentor.v1.PreviewResponse
+	43,  // 562: stentor.v1.Admin.FindConversations:output_type -> stentor.v1.FindConversationsResponse
+	45,  // 563: stentor.v1.Admin.InspectConversation:output_type -> stentor.v1.InspectConversationResponse
+	48,  // 564: stentor.v1.Admin.InspectUser:output_type -> stentor.v1.InspectUserResponse
+	140, // 565: stentor.v1.Admin.GetSafeguards:output_type -> stentor.v1.Safeguards
+	140, // 566: stentor.v1.Admin.SetSafeguards:output_type -> stentor.v1.Safeguards
+	144, // 567: stentor.v1.Admin.SuspendUser:output_type -> stentor.v1.SuspendUserResponse
+	147, // 568: stentor.v1.Admin.ListSuspensions:output_type -> stentor.v1.ListSuspensionsResponse
+	149, // 569: stentor.v1.Admin.ListUsers:output_type -> stentor.v1.ListUsersResponse
+	317, // 570: stentor.v1.Admin.ListReports:output_type -> stentor.v1.ListReportsResponse
+	319, // 571: stentor.v1.Admin.CountReports:output_type -> stentor.v1.CountReportsResponse
+	321, // 572: stentor.v1.Admin.GetReport:output_type -> stentor.v1.GetReportResponse
+	315, // 573: stentor.v1.Admin.ResolveReport:output_type -> stentor.v1.Report
+	325, // 574: stentor.v1.Admin.ListAuditRecords:output_type -> stentor.v1.ListAuditRecordsResponse
+	327, // 575: stentor.v1.Admin.SetAuditRetention:output_type -> stentor.v1.SetAuditRetentionResponse
+	152, // 576: stentor.v1.Admin.GetHold:output_type -> stentor.v1.GetHoldResponse
+	135, // 577: stentor.v1.Admin.GetAppConfig:output_type -> stentor.v1.AppConfig
+	135, // 578: stentor.v1.Admin.SetAppConfig:output_type -> stentor.v1.AppConfig
+	291, // 579: stentor.v1.Admin.GetPushProviders:output_type -> stentor.v1.PushProviders
+	291, // 580: stentor.v1.Admin.SetPushProviders:output_type -> stentor.v1.PushProviders
+	284, // 581: stentor.v1.Admin.GetPushDelivery:output_type -> stentor.v1.PushDelivery
+	284, // 582: stentor.v1.Admin.SetPushDelivery:output_type -> stentor.v1.PushDelivery
+	305, // 583: stentor.v1.Admin.GetContentChecks:output_type -> stentor.v1.ContentChecks
+	305, // 584: stentor.v1.Admin.PutWordFilter:output_type -> stentor.v1.ContentChecks
+	310, // 585: stentor.v1.Admin.SetSendHook:output_type -> stentor.v1.SetSendHookResponse
+	245, // 586: stentor.v1.Admin.CreateWebhook:output_type -> stentor.v1.WebhookWithSecret
+	247, // 587: stentor.v1.Admin.ListWebhooks:output_type -> stentor.v1.ListWebhooksResponse
+	242, // 588: stentor.v1.Admin.UpdateWebhook:output_type -> stentor.v1.Webhook
+	250, // 589: stentor.v1.Admin.RemoveWebhook:output_type -> stentor.v1.RemoveWebhookResponse
+	245, // 590: stentor.v1.Admin.RotateWebhookSecret:output_type -> stentor.v1.WebhookWithSecret
+	253, // 591: stentor.v1.Admin.TestWebhook:output_type -> stentor.v1.TestWebhookResponse
+	256, // 592: stentor.v1.Admin.ListDeadLetters:output_type -> stentor.v1.ListDeadLettersResponse
+	258, // 593: stentor.v1.Admin.ResolveDeadLetters:output_type -> stentor.v1.ResolveDeadLettersResponse
+	261, // 594: stentor.v1.Admin.GetKafkaSink:output_type -> stentor.v1.GetKafkaSinkResponse
+	263, // 595: stentor.v1.Admin.SetKafkaSink:output_type -> stentor.v1.SetKafkaSinkResponse
+	156, // 596: stentor.v1.Admin.GetAppUsage:output_type -> stentor.v1.AppUsage
+	51,  // 597: stentor.v1.Admin.ListConnected:output_type -> stentor.v1.ListConnectedResponse
+	300, // 598: stentor.v1.Admin.GetSearchStatus:output_type -> stentor.v1.SearchStatus
+	303, // 599: stentor.v1.Admin.ChangeSearch:output_type -> stentor.v1.ChangeSearchResponse
+	372, // 600: stentor.v1.Admin.CreateBot:output_type -> stentor.v1.BotWithToken
+	374, // 601: stentor.v1.Admin.ListBots:output_type -> stentor.v1.ListBotsResponse
+	370, // 602: stentor.v1.Admin.UpdateBot:output_type -> stentor.v1.Bot
+	372, // 603: stentor.v1.Admin.ReplaceBotToken:output_type -> stentor.v1.BotWithToken
+	378, // 604: stentor.v1.Admin.RemoveBot:output_type -> stentor.v1.RemoveBotResponse
+	380, // 605: stentor.v1.Admin.GetBotAddress:output_type -> stentor.v1.BotAddress
+	425, // 606: stentor.v1.Admin.SetPaymentProvider:output_type -> stentor.v1.PaymentProvider
+	425, // 607: stentor.v1.Admin.GetPaymentProvider:output_type -> stentor.v1.PaymentProvider
+	222, // 608: stentor.v1.Files.Get:output_type -> stentor.v1.GetFilesResponse
+	224, // 609: stentor.v1.Files.List:output_type -> stentor.v1.ListFilesResponse
+	219, // 610: stentor.v1.Files.Copy:output_type -> stentor.v1.File
+	228, // 611: stentor.v1.Feed.CreateGroup:output_type -> stentor.v1.GroupTokenResponse
+	228, // 612: stentor.v1.Feed.ReplaceToken:output_type -> stentor.v1.GroupTokenResponse
+	230, // 613: stentor.v1.Feed.ListGroups:output_type -> stentor.v1.ListGroupsResponse
+	233, // 614: stentor.v1.Feed.ResetGroup:output_type -> stentor.v1.ResetGroupResponse
+	235, // 615: stentor.v1.Feed.DeleteGroup:output_type -> stentor.v1.DeleteGroupResponse
+	237, // 616: stentor.v1.Feed.Pull:output_type -> stentor.v1.PullResponse
+	239, // 617: stentor.v1.Feed.Ack:output_type -> stentor.v1.AckResponse
+	270, // 618: stentor.v1.Push.GetKey:output_type -> stentor.v1.GetPushKeyResponse
+	267, // 619: stentor.v1.Push.Register:output_type -> stentor.v1.PushSettings
+	267, // 620: stentor.v1.Push.Unregister:output_type -> stentor.v1.PushSettings
+	267, // 621: stentor.v1.Push.GetSettings:output_type -> stentor.v1.PushSettings
+	267, // 622: stentor.v1.Push.SetPreferences:output_type -> stentor.v1.PushSettings
+	276, // 623: stentor.v1.Push.Explain:output_type -> stentor.v1.ExplainPushResponse
+	280, // 624: stentor.v1.Push.Test:output_type -> stentor.v1.TestPushResponse
+	296, // 625: stentor.v1.Search.Messages:output_type -> stentor.v1.SearchResponse
+	312, // 626: stentor.v1.Moderation.Report:output_type -> stentor.v1.ReportResponse
+	332, // 627: stentor.v1.Calls.Start:output_type -> stentor.v1.JoinCallResponse
+	332, // 628: stentor.v1.Calls.Join:output_type -> stentor.v1.JoinCallResponse
+	340, // 629: stentor.v1.Calls.Decline:output_type -> stentor.v1.CallResponse
+	340, // 630: stentor.v1.Calls.Leave:output_type -> stentor.v1.CallResponse
+	340, // 631: stentor.v1.Calls.End:output_type -> stentor.v1.CallResponse
+	332, // 632: stentor.v1.Calls.Renew:output_type -> stentor.v1.JoinCallResponse
+	340, // 633: stentor.v1.Calls.Get:output_type -> stentor.v1.CallResponse
+	497, // 634: stentor.v1.Encryption.Enable:output_type -> stentor.v1.UpdateResponse
+	343, // 635: stentor.v1.Encryption.Commit:output_type -> stentor.v1.CommitResponse
+	504, // 636: stentor.v1.Encryption.Annotate:output_type -> stentor.v1.RelateResponse
+	346, // 637: stentor.v1.Encryption.GetGroup:output_type -> stentor.v1.GetGroupResponse
+	348, // 638: stentor.v1.Encryption.GetWelcome:output_type -> stentor.v1.GetWelcomeResponse
+	349, // 639: stentor.v1.Encryption.ConfirmWelcome:output_type -> stentor.v1.ConfirmWelcomeResponse
+	351, // 640: stentor.v1.Encryption.ListGroupKeys:output_type -> stentor.v1.ListGroupKeysResponse
+	355, // 641: stentor.v1.Encryption.ClaimKeyPackages:output_type -> stentor.v1.ClaimKeyPackagesResponse
+	358, // 642: stentor.v1.Encryption.GetKeys:output_type -> stentor.v1.GetKeysResponse
+	360, // 643: stentor.v1.Encryption.PublishKeys:output_type -> stentor.v1.PublishKeysResponse
+	362, // 644: stentor.v1.Encryption.ShareSecrets:output_type -> stentor.v1.ShareSecretsResponse
+	364, // 645: stentor.v1.Encryption.PutArchivePart:output_type -> stentor.v1.PutArchivePartResponse
+	366, // 646: stentor.v1.Encryption.ListArchiveParts:output_type -> stentor.v1.ListArchivePartsResponse
+	369, // 647: stentor.v1.Encryption.GetArchivePart:output_type -> stentor.v1.GetArchivePartResponse
+	384, // 648: stentor.v1.Bots.ListInConversation:output_type -> stentor.v1.ListConversationBotsResponse
+	388, // 649: stentor.v1.Bots.PressButton:output_type -> stentor.v1.QueuedUpdate
+	388, // 650: stentor.v1.Bots.Invoke:output_type -> stentor.v1.QueuedUpdate
+	390, // 651: stentor.v1.Bots.LaunchMiniApp:output_type -> stentor.v1.LaunchMiniAppResponse
+	388, // 652: stentor.v1.Bots.SendMiniAppResult:output_type -> stentor.v1.QueuedUpdate
+	393, // 653: stentor.v1.Bots.GetMe:output_type -> stentor.v1.GetMeResponse
+	395, // 654: stentor.v1.Bots.GetUpdates:output_type -> stentor.v1.GetUpdatesResponse
+	398, // 655: stentor.v1.Bots.SetCommands:output_type -> stentor.v1.SetCommandsResponse
+	401, // 656: stentor.v1.Bots.SetWebhook:output_type -> stentor.v1.SetBotWebhookResponse
+	403, // 657: stentor.v1.Bots.Answer:output_type -> stentor.v1.BotAnswerResponse
+	405, // 658: stentor.v1.Bots.StreamText:output_type -> stentor.v1.StreamTextResponse
+	407, // 659: stentor.v1.Bots.ResolveNumber:output_type -> stentor.v1.ResolveNumberResponse
+	409, // 660: stentor.v1.Cards.Get:output_type -> stentor.v1.GetCardsResponse
+	504, // 661: stentor.v1.Cards.ChangeTask:output_type -> stentor.v1.RelateResponse
+	504, // 662: stentor.v1.Cards.Respond:output_type -> stentor.v1.RelateResponse
+	416, // 663: stentor.v1.Cards.GetCalendarFile:output_type -> stentor.v1.CalendarFile
+	419, // 664: stentor.v1.Payments.Checkout:output_type -> stentor.v1.CheckoutResponse
+	417, // 665: stentor.v1.Payments.Confirm:output_type -> stentor.v1.Payment
+	422, // 666: stentor.v1.Payments.List:output_type -> stentor.v1.ListPaymentsResponse
+	454, // [454:667] is the sub-list for method output_type
+	241, // [241:454] is the sub-list for method input_type
+	240, // [240:241] is the sub-list for extension type_name
+	238, // [238:240] is the sub-list for extension extendee
+	0,   // [0:238] is the sub-list for field type_name
 }
 
 func init() { file_stentor_v1_api_proto_init() }
@@ -29459,17 +29926,18 @@ func file_stentor_v1_api_proto_init() {
 	file_stentor_v1_api_proto_msgTypes[241].OneofWrappers = []any{}
 	file_stentor_v1_api_proto_msgTypes[257].OneofWrappers = []any{}
 	file_stentor_v1_api_proto_msgTypes[259].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[276].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[316].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[349].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[387].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[266].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[277].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[318].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[351].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[389].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_stentor_v1_api_proto_rawDesc), len(file_stentor_v1_api_proto_rawDesc)),
-			NumEnums:      23,
-			NumMessages:   403,
+			NumEnums:      24,
+			NumMessages:   408,
 			NumExtensions: 2,
 			NumServices:   16,
 		},

@@ -107,6 +107,14 @@ class SaslMechanism(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     SASL_MECHANISM_SCRAM_SHA_256: _ClassVar[SaslMechanism]
     SASL_MECHANISM_SCRAM_SHA_512: _ClassVar[SaslMechanism]
 
+class KafkaCompression(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    KAFKA_COMPRESSION_UNSPECIFIED: _ClassVar[KafkaCompression]
+    KAFKA_COMPRESSION_GZIP: _ClassVar[KafkaCompression]
+    KAFKA_COMPRESSION_SNAPPY: _ClassVar[KafkaCompression]
+    KAFKA_COMPRESSION_LZ4: _ClassVar[KafkaCompression]
+    KAFKA_COMPRESSION_ZSTD: _ClassVar[KafkaCompression]
+
 class PushProvider(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
     PUSH_PROVIDER_UNSPECIFIED: _ClassVar[PushProvider]
@@ -233,6 +241,11 @@ SASL_MECHANISM_UNSPECIFIED: SaslMechanism
 SASL_MECHANISM_PLAIN: SaslMechanism
 SASL_MECHANISM_SCRAM_SHA_256: SaslMechanism
 SASL_MECHANISM_SCRAM_SHA_512: SaslMechanism
+KAFKA_COMPRESSION_UNSPECIFIED: KafkaCompression
+KAFKA_COMPRESSION_GZIP: KafkaCompression
+KAFKA_COMPRESSION_SNAPPY: KafkaCompression
+KAFKA_COMPRESSION_LZ4: KafkaCompression
+KAFKA_COMPRESSION_ZSTD: KafkaCompression
 PUSH_PROVIDER_UNSPECIFIED: PushProvider
 PUSH_PROVIDER_WEB: PushProvider
 PUSH_PROVIDER_APNS: PushProvider
@@ -1427,7 +1440,7 @@ class EncryptionPolicy(_message.Message):
     def __init__(self, mode: _Optional[_Union[_event_pb2.EncryptionMode, str]] = ...) -> None: ...
 
 class Policy(_message.Message):
-    __slots__ = ("backend_creates_groups", "backend_creates_channels", "backend_creates_direct", "backend_chooses_ids", "add_users", "direct_messages", "backend_written_fields", "backend_only_fields", "list_subscribers", "mention_everybody", "devices_per_kind", "directory", "user_rates", "people_rates", "max_file_bytes", "file_types", "guests", "device_password_days")
+    __slots__ = ("backend_creates_groups", "backend_creates_channels", "backend_creates_direct", "backend_chooses_ids", "add_users", "direct_messages", "backend_written_fields", "backend_only_fields", "list_subscribers", "mention_everybody", "devices_per_kind", "directory", "user_rates", "people_rates", "max_file_bytes", "file_types", "user_file_bytes", "guests", "device_password_days")
     class DevicesPerKindEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -1451,6 +1464,7 @@ class Policy(_message.Message):
     PEOPLE_RATES_FIELD_NUMBER: _ClassVar[int]
     MAX_FILE_BYTES_FIELD_NUMBER: _ClassVar[int]
     FILE_TYPES_FIELD_NUMBER: _ClassVar[int]
+    USER_FILE_BYTES_FIELD_NUMBER: _ClassVar[int]
     GUESTS_FIELD_NUMBER: _ClassVar[int]
     DEVICE_PASSWORD_DAYS_FIELD_NUMBER: _ClassVar[int]
     backend_creates_groups: bool
@@ -1469,9 +1483,10 @@ class Policy(_message.Message):
     people_rates: bool
     max_file_bytes: int
     file_types: _containers.RepeatedScalarFieldContainer[str]
+    user_file_bytes: int
     guests: bool
     device_password_days: int
-    def __init__(self, backend_creates_groups: bool = ..., backend_creates_channels: bool = ..., backend_creates_direct: bool = ..., backend_chooses_ids: bool = ..., add_users: _Optional[_Union[Reach, str]] = ..., direct_messages: _Optional[_Union[Reach, str]] = ..., backend_written_fields: _Optional[_Iterable[str]] = ..., backend_only_fields: _Optional[_Iterable[str]] = ..., list_subscribers: _Optional[_Union[_event_pb2.Role, str]] = ..., mention_everybody: _Optional[_Union[_event_pb2.Role, str]] = ..., devices_per_kind: _Optional[_Mapping[str, int]] = ..., directory: _Optional[_Union[Directory, str]] = ..., user_rates: _Optional[_Union[Rates, _Mapping]] = ..., people_rates: bool = ..., max_file_bytes: _Optional[int] = ..., file_types: _Optional[_Iterable[str]] = ..., guests: bool = ..., device_password_days: _Optional[int] = ...) -> None: ...
+    def __init__(self, backend_creates_groups: bool = ..., backend_creates_channels: bool = ..., backend_creates_direct: bool = ..., backend_chooses_ids: bool = ..., add_users: _Optional[_Union[Reach, str]] = ..., direct_messages: _Optional[_Union[Reach, str]] = ..., backend_written_fields: _Optional[_Iterable[str]] = ..., backend_only_fields: _Optional[_Iterable[str]] = ..., list_subscribers: _Optional[_Union[_event_pb2.Role, str]] = ..., mention_everybody: _Optional[_Union[_event_pb2.Role, str]] = ..., devices_per_kind: _Optional[_Mapping[str, int]] = ..., directory: _Optional[_Union[Directory, str]] = ..., user_rates: _Optional[_Union[Rates, _Mapping]] = ..., people_rates: bool = ..., max_file_bytes: _Optional[int] = ..., file_types: _Optional[_Iterable[str]] = ..., user_file_bytes: _Optional[int] = ..., guests: bool = ..., device_password_days: _Optional[int] = ...) -> None: ...
 
 class TokenRules(_message.Message):
     __slots__ = ("issuer", "audiences", "user_claim", "device_claim", "device_kind_claim", "admin_claim", "guest_claim", "admins", "max_lifetime_s", "configured", "keys_by_url")
@@ -2458,7 +2473,7 @@ class DeliveryFilter(_message.Message):
     def __init__(self, types: _Optional[_Iterable[str]] = ..., conversation_prefix: _Optional[str] = ..., conversation_kinds: _Optional[_Iterable[_Union[_event_pb2.ConversationKind, str]]] = ...) -> None: ...
 
 class WebhookSettings(_message.Message):
-    __slots__ = ("url", "description", "filter", "with_text", "retry_for_ms", "timeout_ms", "max_in_flight")
+    __slots__ = ("url", "description", "filter", "with_text", "retry_for_ms", "timeout_ms", "max_in_flight", "max_batch", "strict_order")
     URL_FIELD_NUMBER: _ClassVar[int]
     DESCRIPTION_FIELD_NUMBER: _ClassVar[int]
     FILTER_FIELD_NUMBER: _ClassVar[int]
@@ -2466,6 +2481,8 @@ class WebhookSettings(_message.Message):
     RETRY_FOR_MS_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     MAX_IN_FLIGHT_FIELD_NUMBER: _ClassVar[int]
+    MAX_BATCH_FIELD_NUMBER: _ClassVar[int]
+    STRICT_ORDER_FIELD_NUMBER: _ClassVar[int]
     url: str
     description: str
     filter: DeliveryFilter
@@ -2473,7 +2490,9 @@ class WebhookSettings(_message.Message):
     retry_for_ms: int
     timeout_ms: int
     max_in_flight: int
-    def __init__(self, url: _Optional[str] = ..., description: _Optional[str] = ..., filter: _Optional[_Union[DeliveryFilter, _Mapping]] = ..., with_text: bool = ..., retry_for_ms: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., max_in_flight: _Optional[int] = ...) -> None: ...
+    max_batch: int
+    strict_order: bool
+    def __init__(self, url: _Optional[str] = ..., description: _Optional[str] = ..., filter: _Optional[_Union[DeliveryFilter, _Mapping]] = ..., with_text: bool = ..., retry_for_ms: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., max_in_flight: _Optional[int] = ..., max_batch: _Optional[int] = ..., strict_order: bool = ...) -> None: ...
 
 class Webhook(_message.Message):
     __slots__ = ("id", "settings", "state", "created_ms", "old_secret_until_ms", "status")
@@ -2492,7 +2511,7 @@ class Webhook(_message.Message):
     def __init__(self, id: _Optional[str] = ..., settings: _Optional[_Union[WebhookSettings, _Mapping]] = ..., state: _Optional[_Union[WebhookState, str]] = ..., created_ms: _Optional[int] = ..., old_secret_until_ms: _Optional[int] = ..., status: _Optional[_Union[DeliveryStatus, _Mapping]] = ...) -> None: ...
 
 class DeliveryStatus(_message.Message):
-    __slots__ = ("unread_entries", "lag_ms", "pending_conversations", "failing_conversations", "dead_letters", "last_success_ms", "last_error", "last_error_ms", "expired_ms", "unreachable_shards")
+    __slots__ = ("unread_entries", "lag_ms", "pending_conversations", "failing_conversations", "dead_letters", "last_success_ms", "last_error", "last_error_ms", "expired_ms", "unreachable_shards", "deferred")
     UNREAD_ENTRIES_FIELD_NUMBER: _ClassVar[int]
     LAG_MS_FIELD_NUMBER: _ClassVar[int]
     PENDING_CONVERSATIONS_FIELD_NUMBER: _ClassVar[int]
@@ -2503,6 +2522,7 @@ class DeliveryStatus(_message.Message):
     LAST_ERROR_MS_FIELD_NUMBER: _ClassVar[int]
     EXPIRED_MS_FIELD_NUMBER: _ClassVar[int]
     UNREACHABLE_SHARDS_FIELD_NUMBER: _ClassVar[int]
+    DEFERRED_FIELD_NUMBER: _ClassVar[int]
     unread_entries: int
     lag_ms: int
     pending_conversations: int
@@ -2513,7 +2533,8 @@ class DeliveryStatus(_message.Message):
     last_error_ms: int
     expired_ms: int
     unreachable_shards: int
-    def __init__(self, unread_entries: _Optional[int] = ..., lag_ms: _Optional[int] = ..., pending_conversations: _Optional[int] = ..., failing_conversations: _Optional[int] = ..., dead_letters: _Optional[int] = ..., last_success_ms: _Optional[int] = ..., last_error: _Optional[str] = ..., last_error_ms: _Optional[int] = ..., expired_ms: _Optional[int] = ..., unreachable_shards: _Optional[int] = ...) -> None: ...
+    deferred: int
+    def __init__(self, unread_entries: _Optional[int] = ..., lag_ms: _Optional[int] = ..., pending_conversations: _Optional[int] = ..., failing_conversations: _Optional[int] = ..., dead_letters: _Optional[int] = ..., last_success_ms: _Optional[int] = ..., last_error: _Optional[str] = ..., last_error_ms: _Optional[int] = ..., expired_ms: _Optional[int] = ..., unreachable_shards: _Optional[int] = ..., deferred: _Optional[int] = ...) -> None: ...
 
 class CreateWebhookRequest(_message.Message):
     __slots__ = ("settings", "client_id")
@@ -2646,7 +2667,7 @@ class ResolveDeadLettersResponse(_message.Message):
     def __init__(self, resolved: _Optional[int] = ...) -> None: ...
 
 class KafkaSink(_message.Message):
-    __slots__ = ("brokers", "topic", "filter", "with_text", "tls", "sasl", "username", "password", "max_batch_bytes")
+    __slots__ = ("brokers", "topic", "filter", "with_text", "tls", "sasl", "username", "password", "max_batch_bytes", "compression", "client_certificate", "client_key")
     BROKERS_FIELD_NUMBER: _ClassVar[int]
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     FILTER_FIELD_NUMBER: _ClassVar[int]
@@ -2656,6 +2677,9 @@ class KafkaSink(_message.Message):
     USERNAME_FIELD_NUMBER: _ClassVar[int]
     PASSWORD_FIELD_NUMBER: _ClassVar[int]
     MAX_BATCH_BYTES_FIELD_NUMBER: _ClassVar[int]
+    COMPRESSION_FIELD_NUMBER: _ClassVar[int]
+    CLIENT_CERTIFICATE_FIELD_NUMBER: _ClassVar[int]
+    CLIENT_KEY_FIELD_NUMBER: _ClassVar[int]
     brokers: _containers.RepeatedScalarFieldContainer[str]
     topic: str
     filter: DeliveryFilter
@@ -2665,7 +2689,10 @@ class KafkaSink(_message.Message):
     username: str
     password: str
     max_batch_bytes: int
-    def __init__(self, brokers: _Optional[_Iterable[str]] = ..., topic: _Optional[str] = ..., filter: _Optional[_Union[DeliveryFilter, _Mapping]] = ..., with_text: bool = ..., tls: bool = ..., sasl: _Optional[_Union[SaslMechanism, str]] = ..., username: _Optional[str] = ..., password: _Optional[str] = ..., max_batch_bytes: _Optional[int] = ...) -> None: ...
+    compression: KafkaCompression
+    client_certificate: str
+    client_key: str
+    def __init__(self, brokers: _Optional[_Iterable[str]] = ..., topic: _Optional[str] = ..., filter: _Optional[_Union[DeliveryFilter, _Mapping]] = ..., with_text: bool = ..., tls: bool = ..., sasl: _Optional[_Union[SaslMechanism, str]] = ..., username: _Optional[str] = ..., password: _Optional[str] = ..., max_batch_bytes: _Optional[int] = ..., compression: _Optional[_Union[KafkaCompression, str]] = ..., client_certificate: _Optional[str] = ..., client_key: _Optional[str] = ...) -> None: ...
 
 class GetKafkaSinkRequest(_message.Message):
     __slots__ = ("with_status",)
@@ -2694,20 +2721,28 @@ class SetKafkaSinkResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class PushToken(_message.Message):
-    __slots__ = ("provider", "token", "p256dh", "auth", "sandbox", "voip_token")
+    __slots__ = ("provider", "token", "p256dh", "auth", "sandbox", "voip_token", "bundle_id", "project_id", "data_only", "language")
     PROVIDER_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     P256DH_FIELD_NUMBER: _ClassVar[int]
     AUTH_FIELD_NUMBER: _ClassVar[int]
     SANDBOX_FIELD_NUMBER: _ClassVar[int]
     VOIP_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    BUNDLE_ID_FIELD_NUMBER: _ClassVar[int]
+    PROJECT_ID_FIELD_NUMBER: _ClassVar[int]
+    DATA_ONLY_FIELD_NUMBER: _ClassVar[int]
+    LANGUAGE_FIELD_NUMBER: _ClassVar[int]
     provider: PushProvider
     token: str
     p256dh: str
     auth: str
     sandbox: bool
     voip_token: str
-    def __init__(self, provider: _Optional[_Union[PushProvider, str]] = ..., token: _Optional[str] = ..., p256dh: _Optional[str] = ..., auth: _Optional[str] = ..., sandbox: bool = ..., voip_token: _Optional[str] = ...) -> None: ...
+    bundle_id: str
+    project_id: str
+    data_only: bool
+    language: str
+    def __init__(self, provider: _Optional[_Union[PushProvider, str]] = ..., token: _Optional[str] = ..., p256dh: _Optional[str] = ..., auth: _Optional[str] = ..., sandbox: bool = ..., voip_token: _Optional[str] = ..., bundle_id: _Optional[str] = ..., project_id: _Optional[str] = ..., data_only: bool = ..., language: _Optional[str] = ...) -> None: ...
 
 class PushPreferences(_message.Message):
     __slots__ = ("level", "preview", "quiet_hours", "muted_until_ms")
@@ -2740,18 +2775,26 @@ class PushSettings(_message.Message):
     def __init__(self, preferences: _Optional[_Union[PushPreferences, _Mapping]] = ..., devices: _Optional[_Iterable[_Union[PushDevice, _Mapping]]] = ..., conversation: _Optional[_Union[PushPreferences, _Mapping]] = ...) -> None: ...
 
 class PushDevice(_message.Message):
-    __slots__ = ("device", "provider", "time_zone", "registered_ms", "preferences")
+    __slots__ = ("device", "provider", "time_zone", "registered_ms", "preferences", "bundle_id", "project_id", "data_only", "language")
     DEVICE_FIELD_NUMBER: _ClassVar[int]
     PROVIDER_FIELD_NUMBER: _ClassVar[int]
     TIME_ZONE_FIELD_NUMBER: _ClassVar[int]
     REGISTERED_MS_FIELD_NUMBER: _ClassVar[int]
     PREFERENCES_FIELD_NUMBER: _ClassVar[int]
+    BUNDLE_ID_FIELD_NUMBER: _ClassVar[int]
+    PROJECT_ID_FIELD_NUMBER: _ClassVar[int]
+    DATA_ONLY_FIELD_NUMBER: _ClassVar[int]
+    LANGUAGE_FIELD_NUMBER: _ClassVar[int]
     device: str
     provider: PushProvider
     time_zone: str
     registered_ms: int
     preferences: PushPreferences
-    def __init__(self, device: _Optional[str] = ..., provider: _Optional[_Union[PushProvider, str]] = ..., time_zone: _Optional[str] = ..., registered_ms: _Optional[int] = ..., preferences: _Optional[_Union[PushPreferences, _Mapping]] = ...) -> None: ...
+    bundle_id: str
+    project_id: str
+    data_only: bool
+    language: str
+    def __init__(self, device: _Optional[str] = ..., provider: _Optional[_Union[PushProvider, str]] = ..., time_zone: _Optional[str] = ..., registered_ms: _Optional[int] = ..., preferences: _Optional[_Union[PushPreferences, _Mapping]] = ..., bundle_id: _Optional[str] = ..., project_id: _Optional[str] = ..., data_only: bool = ..., language: _Optional[str] = ...) -> None: ...
 
 class GetPushKeyRequest(_message.Message):
     __slots__ = ()
@@ -2868,7 +2911,7 @@ class TestPushResponse(_message.Message):
     def __init__(self, attempts: _Optional[_Iterable[_Union[PushAttempt, _Mapping]]] = ...) -> None: ...
 
 class PushPayload(_message.Message):
-    __slots__ = ("app", "user", "conversation", "seq", "time_ms", "sender", "sender_name", "conversation_title", "kind", "text", "title", "body", "mention", "badge", "tag", "call", "video", "ring_until_ms", "stop_reason")
+    __slots__ = ("app", "user", "conversation", "seq", "time_ms", "sender", "sender_name", "conversation_title", "kind", "text", "title", "body", "mention", "badge", "tag", "call", "video", "ring_until_ms", "stop_reason", "update")
     APP_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
     CONVERSATION_FIELD_NUMBER: _ClassVar[int]
@@ -2888,6 +2931,7 @@ class PushPayload(_message.Message):
     VIDEO_FIELD_NUMBER: _ClassVar[int]
     RING_UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
     STOP_REASON_FIELD_NUMBER: _ClassVar[int]
+    UPDATE_FIELD_NUMBER: _ClassVar[int]
     app: str
     user: str
     conversation: str
@@ -2907,7 +2951,8 @@ class PushPayload(_message.Message):
     video: bool
     ring_until_ms: int
     stop_reason: str
-    def __init__(self, app: _Optional[str] = ..., user: _Optional[str] = ..., conversation: _Optional[str] = ..., seq: _Optional[int] = ..., time_ms: _Optional[int] = ..., sender: _Optional[str] = ..., sender_name: _Optional[str] = ..., conversation_title: _Optional[str] = ..., kind: _Optional[str] = ..., text: _Optional[str] = ..., title: _Optional[str] = ..., body: _Optional[str] = ..., mention: bool = ..., badge: _Optional[int] = ..., tag: _Optional[str] = ..., call: _Optional[int] = ..., video: bool = ..., ring_until_ms: _Optional[int] = ..., stop_reason: _Optional[str] = ...) -> None: ...
+    update: bool
+    def __init__(self, app: _Optional[str] = ..., user: _Optional[str] = ..., conversation: _Optional[str] = ..., seq: _Optional[int] = ..., time_ms: _Optional[int] = ..., sender: _Optional[str] = ..., sender_name: _Optional[str] = ..., conversation_title: _Optional[str] = ..., kind: _Optional[str] = ..., text: _Optional[str] = ..., title: _Optional[str] = ..., body: _Optional[str] = ..., mention: bool = ..., badge: _Optional[int] = ..., tag: _Optional[str] = ..., call: _Optional[int] = ..., video: bool = ..., ring_until_ms: _Optional[int] = ..., stop_reason: _Optional[str] = ..., update: bool = ...) -> None: ...
 
 class GetPushDeliveryRequest(_message.Message):
     __slots__ = ()
@@ -2942,18 +2987,44 @@ class GetPushProvidersRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class SetPushProvidersRequest(_message.Message):
-    __slots__ = ("vapid", "apns", "fcm", "remove_apns", "remove_fcm")
+    __slots__ = ("vapid", "apns", "fcm", "remove_apns", "remove_fcm", "remove_bundle_id", "remove_project_id", "translations")
+    class TranslationsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: PushTexts
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[PushTexts, _Mapping]] = ...) -> None: ...
     VAPID_FIELD_NUMBER: _ClassVar[int]
     APNS_FIELD_NUMBER: _ClassVar[int]
     FCM_FIELD_NUMBER: _ClassVar[int]
     REMOVE_APNS_FIELD_NUMBER: _ClassVar[int]
     REMOVE_FCM_FIELD_NUMBER: _ClassVar[int]
+    REMOVE_BUNDLE_ID_FIELD_NUMBER: _ClassVar[int]
+    REMOVE_PROJECT_ID_FIELD_NUMBER: _ClassVar[int]
+    TRANSLATIONS_FIELD_NUMBER: _ClassVar[int]
     vapid: SetVapid
     apns: SetApns
     fcm: SetFcm
     remove_apns: bool
     remove_fcm: bool
-    def __init__(self, vapid: _Optional[_Union[SetVapid, _Mapping]] = ..., apns: _Optional[_Union[SetApns, _Mapping]] = ..., fcm: _Optional[_Union[SetFcm, _Mapping]] = ..., remove_apns: bool = ..., remove_fcm: bool = ...) -> None: ...
+    remove_bundle_id: str
+    remove_project_id: str
+    translations: _containers.MessageMap[str, PushTexts]
+    def __init__(self, vapid: _Optional[_Union[SetVapid, _Mapping]] = ..., apns: _Optional[_Union[SetApns, _Mapping]] = ..., fcm: _Optional[_Union[SetFcm, _Mapping]] = ..., remove_apns: bool = ..., remove_fcm: bool = ..., remove_bundle_id: _Optional[str] = ..., remove_project_id: _Optional[str] = ..., translations: _Optional[_Mapping[str, PushTexts]] = ...) -> None: ...
+
+class PushTexts(_message.Message):
+    __slots__ = ("texts",)
+    class TextsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    TEXTS_FIELD_NUMBER: _ClassVar[int]
+    texts: _containers.ScalarMap[str, str]
+    def __init__(self, texts: _Optional[_Mapping[str, str]] = ...) -> None: ...
 
 class SetVapid(_message.Message):
     __slots__ = ("subject", "private_key", "replace_key")
@@ -2966,40 +3037,59 @@ class SetVapid(_message.Message):
     def __init__(self, subject: _Optional[str] = ..., private_key: _Optional[str] = ..., replace_key: bool = ...) -> None: ...
 
 class SetApns(_message.Message):
-    __slots__ = ("team_id", "key_id", "private_key", "topic", "sandbox", "url")
+    __slots__ = ("team_id", "key_id", "private_key", "topic", "sandbox", "url", "add")
     TEAM_ID_FIELD_NUMBER: _ClassVar[int]
     KEY_ID_FIELD_NUMBER: _ClassVar[int]
     PRIVATE_KEY_FIELD_NUMBER: _ClassVar[int]
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     SANDBOX_FIELD_NUMBER: _ClassVar[int]
     URL_FIELD_NUMBER: _ClassVar[int]
+    ADD_FIELD_NUMBER: _ClassVar[int]
     team_id: str
     key_id: str
     private_key: str
     topic: str
     sandbox: bool
     url: str
-    def __init__(self, team_id: _Optional[str] = ..., key_id: _Optional[str] = ..., private_key: _Optional[str] = ..., topic: _Optional[str] = ..., sandbox: bool = ..., url: _Optional[str] = ...) -> None: ...
+    add: bool
+    def __init__(self, team_id: _Optional[str] = ..., key_id: _Optional[str] = ..., private_key: _Optional[str] = ..., topic: _Optional[str] = ..., sandbox: bool = ..., url: _Optional[str] = ..., add: bool = ...) -> None: ...
 
 class SetFcm(_message.Message):
-    __slots__ = ("service_account", "project_id", "url")
+    __slots__ = ("service_account", "project_id", "url", "add", "data_only")
     SERVICE_ACCOUNT_FIELD_NUMBER: _ClassVar[int]
     PROJECT_ID_FIELD_NUMBER: _ClassVar[int]
     URL_FIELD_NUMBER: _ClassVar[int]
+    ADD_FIELD_NUMBER: _ClassVar[int]
+    DATA_ONLY_FIELD_NUMBER: _ClassVar[int]
     service_account: str
     project_id: str
     url: str
-    def __init__(self, service_account: _Optional[str] = ..., project_id: _Optional[str] = ..., url: _Optional[str] = ...) -> None: ...
+    add: bool
+    data_only: bool
+    def __init__(self, service_account: _Optional[str] = ..., project_id: _Optional[str] = ..., url: _Optional[str] = ..., add: bool = ..., data_only: bool = ...) -> None: ...
 
 class PushProviders(_message.Message):
-    __slots__ = ("web_push", "apns", "fcm")
+    __slots__ = ("web_push", "apns", "fcm", "additional_apns", "additional_fcm", "translations")
+    class TranslationsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: PushTexts
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[PushTexts, _Mapping]] = ...) -> None: ...
     WEB_PUSH_FIELD_NUMBER: _ClassVar[int]
     APNS_FIELD_NUMBER: _ClassVar[int]
     FCM_FIELD_NUMBER: _ClassVar[int]
+    ADDITIONAL_APNS_FIELD_NUMBER: _ClassVar[int]
+    ADDITIONAL_FCM_FIELD_NUMBER: _ClassVar[int]
+    TRANSLATIONS_FIELD_NUMBER: _ClassVar[int]
     web_push: WebPushProvider
     apns: ApnsProvider
     fcm: FcmProvider
-    def __init__(self, web_push: _Optional[_Union[WebPushProvider, _Mapping]] = ..., apns: _Optional[_Union[ApnsProvider, _Mapping]] = ..., fcm: _Optional[_Union[FcmProvider, _Mapping]] = ...) -> None: ...
+    additional_apns: _containers.RepeatedCompositeFieldContainer[ApnsProvider]
+    additional_fcm: _containers.RepeatedCompositeFieldContainer[FcmProvider]
+    translations: _containers.MessageMap[str, PushTexts]
+    def __init__(self, web_push: _Optional[_Union[WebPushProvider, _Mapping]] = ..., apns: _Optional[_Union[ApnsProvider, _Mapping]] = ..., fcm: _Optional[_Union[FcmProvider, _Mapping]] = ..., additional_apns: _Optional[_Iterable[_Union[ApnsProvider, _Mapping]]] = ..., additional_fcm: _Optional[_Iterable[_Union[FcmProvider, _Mapping]]] = ..., translations: _Optional[_Mapping[str, PushTexts]] = ...) -> None: ...
 
 class WebPushProvider(_message.Message):
     __slots__ = ("public_key", "subject")
@@ -3024,18 +3114,20 @@ class ApnsProvider(_message.Message):
     def __init__(self, team_id: _Optional[str] = ..., key_id: _Optional[str] = ..., topic: _Optional[str] = ..., sandbox: bool = ..., url: _Optional[str] = ...) -> None: ...
 
 class FcmProvider(_message.Message):
-    __slots__ = ("project_id", "client_email", "key_id", "token_url", "url")
+    __slots__ = ("project_id", "client_email", "key_id", "token_url", "url", "data_only")
     PROJECT_ID_FIELD_NUMBER: _ClassVar[int]
     CLIENT_EMAIL_FIELD_NUMBER: _ClassVar[int]
     KEY_ID_FIELD_NUMBER: _ClassVar[int]
     TOKEN_URL_FIELD_NUMBER: _ClassVar[int]
     URL_FIELD_NUMBER: _ClassVar[int]
+    DATA_ONLY_FIELD_NUMBER: _ClassVar[int]
     project_id: str
     client_email: str
     key_id: str
     token_url: str
     url: str
-    def __init__(self, project_id: _Optional[str] = ..., client_email: _Optional[str] = ..., key_id: _Optional[str] = ..., token_url: _Optional[str] = ..., url: _Optional[str] = ...) -> None: ...
+    data_only: bool
+    def __init__(self, project_id: _Optional[str] = ..., client_email: _Optional[str] = ..., key_id: _Optional[str] = ..., token_url: _Optional[str] = ..., url: _Optional[str] = ..., data_only: bool = ...) -> None: ...
 
 class SearchRequest(_message.Message):
     __slots__ = ("query", "conversation", "sender", "from_ms", "before_ms", "has_file", "newest_first", "after", "limit", "allow_partial")
@@ -3100,7 +3192,7 @@ class GetSearchStatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class SearchStatus(_message.Message):
-    __slots__ = ("state", "engine", "shards", "built_shards", "nodes", "documents", "bytes", "unpurged_documents", "problem")
+    __slots__ = ("state", "engine", "shards", "built_shards", "nodes", "documents", "bytes", "unpurged_documents", "problem", "languages")
     STATE_FIELD_NUMBER: _ClassVar[int]
     ENGINE_FIELD_NUMBER: _ClassVar[int]
     SHARDS_FIELD_NUMBER: _ClassVar[int]
@@ -3110,6 +3202,7 @@ class SearchStatus(_message.Message):
     BYTES_FIELD_NUMBER: _ClassVar[int]
     UNPURGED_DOCUMENTS_FIELD_NUMBER: _ClassVar[int]
     PROBLEM_FIELD_NUMBER: _ClassVar[int]
+    LANGUAGES_FIELD_NUMBER: _ClassVar[int]
     state: str
     engine: str
     shards: int
@@ -3119,17 +3212,26 @@ class SearchStatus(_message.Message):
     bytes: int
     unpurged_documents: int
     problem: str
-    def __init__(self, state: _Optional[str] = ..., engine: _Optional[str] = ..., shards: _Optional[int] = ..., built_shards: _Optional[int] = ..., nodes: _Optional[_Iterable[str]] = ..., documents: _Optional[int] = ..., bytes: _Optional[int] = ..., unpurged_documents: _Optional[int] = ..., problem: _Optional[str] = ...) -> None: ...
+    languages: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, state: _Optional[str] = ..., engine: _Optional[str] = ..., shards: _Optional[int] = ..., built_shards: _Optional[int] = ..., nodes: _Optional[_Iterable[str]] = ..., documents: _Optional[int] = ..., bytes: _Optional[int] = ..., unpurged_documents: _Optional[int] = ..., problem: _Optional[str] = ..., languages: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ChangeSearchRequest(_message.Message):
-    __slots__ = ("enabled", "rebuild", "client_id")
+    __slots__ = ("enabled", "rebuild", "client_id", "languages")
     ENABLED_FIELD_NUMBER: _ClassVar[int]
     REBUILD_FIELD_NUMBER: _ClassVar[int]
     CLIENT_ID_FIELD_NUMBER: _ClassVar[int]
+    LANGUAGES_FIELD_NUMBER: _ClassVar[int]
     enabled: bool
     rebuild: bool
     client_id: str
-    def __init__(self, enabled: bool = ..., rebuild: bool = ..., client_id: _Optional[str] = ...) -> None: ...
+    languages: SearchLanguages
+    def __init__(self, enabled: bool = ..., rebuild: bool = ..., client_id: _Optional[str] = ..., languages: _Optional[_Union[SearchLanguages, _Mapping]] = ...) -> None: ...
+
+class SearchLanguages(_message.Message):
+    __slots__ = ("codes",)
+    CODES_FIELD_NUMBER: _ClassVar[int]
+    codes: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, codes: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ChangeSearchResponse(_message.Message):
     __slots__ = ()
@@ -3148,14 +3250,18 @@ class ContentChecks(_message.Message):
     def __init__(self, filters: _Optional[_Iterable[_Union[WordFilter, _Mapping]]] = ..., hook: _Optional[_Union[SendHook, _Mapping]] = ...) -> None: ...
 
 class WordFilter(_message.Message):
-    __slots__ = ("name", "action", "words")
+    __slots__ = ("name", "action", "words", "exact", "allowed")
     NAME_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     WORDS_FIELD_NUMBER: _ClassVar[int]
+    EXACT_FIELD_NUMBER: _ClassVar[int]
+    ALLOWED_FIELD_NUMBER: _ClassVar[int]
     name: str
     action: FilterAction
     words: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, name: _Optional[str] = ..., action: _Optional[_Union[FilterAction, str]] = ..., words: _Optional[_Iterable[str]] = ...) -> None: ...
+    exact: bool
+    allowed: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, name: _Optional[str] = ..., action: _Optional[_Union[FilterAction, str]] = ..., words: _Optional[_Iterable[str]] = ..., exact: bool = ..., allowed: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class PutWordFilterRequest(_message.Message):
     __slots__ = ("filter",)
