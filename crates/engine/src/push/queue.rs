@@ -18,7 +18,7 @@ const WINDOW: (usize, usize) = (4, 128);
 const FAILURES_TO_PAUSE: u32 = 3;
 const FIRST_BACKOFF_MS: u64 = 1_000;
 /// The longest wait during an outage, so that its end is noticed soon.
-const MAX_BACKOFF_MS: u64 = 8_000;
+const MAX_BACKOFF_MS: u64 = 4_000;
 /// The longest waits that `Retry-After` causes, for a lane and for a notification.
 const MAX_PAUSE_MS: u64 = 60_000;
 const MAX_RETRY_MS: u64 = 900_000;

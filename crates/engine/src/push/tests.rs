@@ -296,7 +296,7 @@ fn one_device_backs_off_alone_and_several_pause_their_lane() {
         times.push(now_ms / 1_000);
         assert_eq!(queue.finish(ticket, Finish::Retry(item, 2_000), now_ms, 0), None);
     }
-    assert_eq!(times, [0, 2, 6, 14, 22]);
+    assert_eq!(times, [0, 2, 6, 10, 14]);
     for user in 1..=2 {
         queue.push("apns", key(user), false, user);
         let (ticket, item) = queue.pop(0).unwrap();
