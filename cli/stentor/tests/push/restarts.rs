@@ -51,10 +51,9 @@ async fn notes_outlast_removed_credentials_and_keep_no_erased_name() {
     set_webhook(&format!("{}/push", world.url)).await;
     until("the parked message and clear", async || world.screen("phone").shown.keys().eq(["milk"])).await;
 
-    // The follow-ups of this read and reply stay in notes. The block must not store the id of a direct conversation.
+    // The follow-ups of this read and reply stay in notes.
     world.received.lock().unwrap().outage = Some(StatusCode::SERVICE_UNAVAILABLE);
     read("milk", parked).await;
-    world.call(USER, "Users/Block", json!({ "user": "stranger" })).await;
     world.send("tea", json!({ "text": "waiting" })).await;
     world.attempted(USER, "tea", "RETRYING").await;
     world.call(USER, "Messages/Send", json!({ "conversation": "tea", "text": "reply" })).await;

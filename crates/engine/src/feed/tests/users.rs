@@ -14,7 +14,7 @@ use crate::{
     rules::LEVEL_5,
     samples::{app, tea_id, user},
     user::{
-        move_cursors::move_cursors, open_session::open_session, push::tokens_key, set_view::set_view,
+        block::block, move_cursors::move_cursors, open_session::open_session, push::tokens_key, set_view::set_view,
         user_conversation::user_conversation,
     },
 };
@@ -34,6 +34,8 @@ fn after_changes(level: ApplyLevel, consumer: &str, has_token: bool) -> Shard {
         read(4),
         read(4),
         read(9),
+        // Without a direct conversation, there is no entry with its id.
+        block(&app(), &ann, &user("stranger"), false),
         view(SetView { favourite: Some(1), ..SetView::default() }),
         view(SetView { deleted_seq: 11, ..SetView::default() }),
         view(SetView { archived: Some(true), ..SetView::default() }),
