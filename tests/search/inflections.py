@@ -20,6 +20,8 @@ from support.cluster import Cluster, Failure, Object, until
 
 CONTENT_WORDS = {"NOUN", "PROPN", "ADJ", "VERB"}
 BATCH = 100
+# The share of forms that stemming must add. The smallest measured gain is 29.5 %, in Arabic.
+MIN_GAIN = 0.25
 
 # The numbers of sentences by lemma.
 Hits = dict[str, set[int]]
@@ -127,7 +129,7 @@ def main() -> None:
         raise Failure(f"the engines have different hits in {different}")
     for treebank in treebanks:
         default, stemming = (treebank.score(runs[0][treebank.language, it])[1] for it in ("default", "stemming"))
-        if stemming <= max(0.5, default):
+        if stemming < default + MIN_GAIN:
             raise Failure(f"stemming finds too little in {treebank.language}")
 
 
