@@ -138,6 +138,12 @@ impl Handlers {
         handlers.total(claims, handlers.ranked(claims, false).await?).await
     }
 
+    /// Only the `conversations` of [`Self::count_unread`]. Lower bounds suffice, which saves a page of events for each.
+    pub async fn count_unread_conversations(&self, claims: &Claims) -> Result<u32, Refusal> {
+        let all = self.ranked(claims, false).await?;
+        Ok(all.iter().filter(|it| it.counts_in_total() && it.is_unread()).count() as u32)
+    }
+
     /// All pages of the caller's list.
     pub(super) async fn all_listed(&self, claims: &Claims) -> Result<Vec<InboxListed>, Refusal> {
         let (mut listed, mut request) = (Vec::new(), InboxListRequest::default());

@@ -19,7 +19,7 @@ use stentor_proto::{
     ids::{AppId, ShardId, UserId, id_hash},
     internal::Integrations,
     reason::Reason,
-    v1::{CountUnreadRequest, Refusal},
+    v1::Refusal,
 };
 use stentor_transport::token::Claims;
 use tokio::{sync::Semaphore, time::timeout};
@@ -139,7 +139,7 @@ impl App {
         let _permit = permits.acquire().await.ok()?;
         let claims =
             Claims { app: self.id.clone(), user: UserId::new(user).ok()?, device: None, admin: false, expires_s: 0 };
-        Some(Box::pin(self.handlers.count_unread(&claims, CountUnreadRequest::default())).await.ok()?.conversations)
+        Box::pin(self.handlers.count_unread_conversations(&claims)).await.ok()
     }
 
     /// Repeats a read while its shard is unavailable; `None` if it has failed. A conversation that is gone reads as empty.
