@@ -15,8 +15,8 @@ use super::words::{WordFilters, blocked};
 
 /// The start of Stentor's own content types.
 const OWN_TYPES: &[u8] = b"application/vnd.stentor.";
-/// The keys in those types and in buttons whose values are for programs. A contact's `user` and a pressed `button` are shown.
-const MACHINE_KEYS: &[&str] = &["currency", "data", "id", "payload", "picture", "token", "zone"];
+/// The keys in those types and in buttons whose values are for programs. Others, such as a sticker's `picture`, can be shown.
+const MACHINE_KEYS: &[&str] = &["currency", "data", "id", "payload", "zone"];
 /// The fields whose values are for programs.
 const MACHINE_FIELDS: &[&str] = &[fields::PUSH_SILENT, fields::SOURCE_ID, STREAM, "stentor.post", "stentor.thread"];
 /// The field with the author of a forwarded message, and its value for no author.

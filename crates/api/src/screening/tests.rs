@@ -100,7 +100,6 @@ fn masking_changes_no_other_byte_of_json_and_no_value_for_programs() {
     let content = |body: &str, buttons: &str| Content {
         content_type: "application/json".into(),
         fields: [("stentor.buttons".into(), buttons.into()), ("stentor.thread".into(), "darn".into())].into(),
-        entities: vec![entity(EntityKind::Mention, 0, 0, "ann")],
         ..text(body)
     };
     let expected = content(&body.replace("darn", "****"), &buttons.replace("Darn", "****"));
@@ -115,7 +114,12 @@ fn ids_that_clients_show_are_filtered() {
         let filters = WordFilters::new(&[filter(action, &["darn"])]);
         assert_eq!(forwarded("darn-you").filtered(&filters, 1_000), Ok(Some(forwarded("/"))));
         assert_eq!(forwarded("darnell").filtered(&filters, 1_000), Ok(None));
-        for (name, body) in [("contact", r#"{"name":"Al","user":"darn"}"#), ("press", r#"{"button":"darn"}"#)] {
+        for (name, body) in [
+            ("contact", r#"{"name":"Al","user":"darn"}"#),
+            ("press", r#"{"button":"darn"}"#),
+            ("sticker", r#"{"picture":"darn you"}"#),
+            ("invitation", r#"{"token":"darn you"}"#),
+        ] {
             let content = Content { content_type: format!("application/vnd.stentor.{name}+json").into(), ..text(body) };
             assert_ne!(content.filtered(&filters, 1_000), Ok(None), "{name}");
         }
