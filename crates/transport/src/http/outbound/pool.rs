@@ -185,11 +185,10 @@ impl Pools {
             };
             self.discard(&key, &pool);
             let second = self.checkout(&key, deadline).request(request).boxed();
-            tokio::select! {
-                biased;
-                Ok(response) = first, if is_hedged => Ok(response),
-                attempt = second => attempt,
+            if !is_hedged {
+                return second.await;
             }
+            futures_util::future::select_ok([first, second]).await.map(|(response, _)| response)
         };
         match timeout_at(deadline, attempts).await.map_err(|_| OutboundError::Timeout)? {
             Ok(response) => Ok(read(response, deadline, max_bytes).await),
