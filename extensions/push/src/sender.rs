@@ -218,8 +218,10 @@ impl Sender {
         let data = json!({ "device": device, "token": token, "notification": to_json(payload) });
         let kind = if payload.kind == CLEAR { "push.clear" } else { "push.notification" };
         let body = json!({ "type": kind, "timestamp": sent.map(|it| it.to_string()), "data": data }).to_string();
-        // A receiver drops a repeated id. A retry keeps its id even with a new badge, and each correction gets another.
-        let correction = if payload.update || payload.kind == CLEAR { body.as_str() } else { "" };
+        // A receiver drops a repeated id. A retry keeps its id even with a new badge, but a correction never does:
+        // the same correction can be needed twice, as after the edits B, C, B.
+        let correction =
+            if payload.update || payload.kind == CLEAR { format!("/{now_ms}{body}") } else { String::new() };
         let name = format!("{}/{device}/{}/{}{correction}", payload.tag, payload.seq, payload.time_ms);
         let id = format!("push_{}", URL_SAFE_NO_PAD.encode(&digest(&SHA256, name.as_bytes()).as_ref()[..18]));
         let mut secrets = vec![&delivery.webhook_secret[..]];

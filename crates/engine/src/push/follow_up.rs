@@ -56,9 +56,13 @@ impl<'a> Change<'a> {
         let is_due = |it: &&Message| it.time_ms.saturating_add(self.delay_ms) <= judge.now_ms;
         let latest = self.events.iter().filter(is_due).rfind(|it| judge.verdict(it, device) == Verdict::Notify);
         match kind {
-            // Android would play the sound again for a notification that it shows itself.
+            // Android, and a push webhook that does not know updates, would play the sound again.
             PushJobKind::Edited
-                if !can_clear && device.token.as_ref().is_some_and(|it| it.provider() == PushProvider::Fcm) =>
+                if !can_clear
+                    && device
+                        .token
+                        .as_ref()
+                        .is_some_and(|it| matches!(it.provider(), PushProvider::Fcm | PushProvider::Custom)) =>
             {
                 None
             }
@@ -87,7 +91,7 @@ impl<'a> Change<'a> {
     fn deleted(&self, device: &PushRegistration, latest: Option<&'a Message>, can_clear: bool) -> Option<FollowUp<'a>> {
         let (judge, upto_seq) = (self.judge, self.job.upto_seq);
         let after_seq = self.job.after_seq.max(judge.reader.read).max(judge.user.read).max(judge.user.joined_seq);
-        let deleted = self.between(after_seq).rfind(|it| self.was_due(it));
+        let deleted = self.between(after_seq).rfind(|it| !it.is_silent && self.was_due(it));
         if after_seq >= upto_seq || deleted.is_none() && !self.lacks_events(after_seq) {
             return None;
         }
@@ -155,17 +159,18 @@ mod tests {
 
     use super::*;
 
-    /// The events are a letter each, 100 s apart: a message, a deleted one, an own one, a reaction, or an expired one (`-`).
-    /// The job is about `seq`, and comes `late_ms` after the last event.
+    /// The events are a letter each, 100 s apart: a message, a deleted one, a silent deleted one, an own one, a reaction,
+    /// or an expired one (`-`). The job is about `seq`, and comes `late_ms` after the last event.
     fn decide(kind: PushJobKind, letters: &str, (seq, read): (u64, u64), late_ms: u64, can_clear: bool) -> String {
         let event = |(letter, seq): (char, u64)| Message {
             seq,
             time_ms: seq * 100_000,
             sender: if letter == 'o' { "ann" } else { "bob" }.into(),
-            excluded: [('d', Verdict::Deleted), ('r', Verdict::NotAMessage)]
+            excluded: [('d', Verdict::Deleted), ('s', Verdict::Deleted), ('r', Verdict::NotAMessage)]
                 .iter()
                 .find(|it| it.0 == letter)
                 .map(|it| it.1),
+            is_silent: letter == 's',
             kind: Kind::Text,
             ..Message::default()
         };
@@ -207,6 +212,7 @@ mod tests {
             (Deleted, "md", (2, 0), ["update 1", "update 1"]),
             (Deleted, "md", (2, 1), ["clear 2", "redact 2"]),
             (Deleted, "dd", (1, 0), ["clear 2", "redact 1"]),
+            (Deleted, "s", (1, 0), ["", ""]),
             (Deleted, "dm", (1, 0), ["", ""]),
             (Deleted, "d", (1, 1), ["", ""]),
             (Deleted, "-r", (1, 0), ["clear 1", ""]),

@@ -94,6 +94,8 @@ pub struct Message {
     pub mentions_all: bool,
     /// Why it notifies nobody.
     pub excluded: Option<Verdict>,
+    /// It was sent as silent, which is still known after its deletion.
+    pub is_silent: bool,
     /// The kind of its preview.
     pub kind: Kind,
     /// The text of its preview.
@@ -139,6 +141,7 @@ impl Message {
             mentioned: mentions.map(|it| it.value.clone()).collect(),
             mentions_all: event.entities.iter().any(|it| it.kind() == EntityKind::MentionAll),
             excluded: exclusion(event).or(suppressed.then_some(Verdict::Suppressed)),
+            is_silent: event.silent,
             kind: if kind == Kind::Text && text.is_empty() { Kind::Hidden } else { kind },
             text,
         }

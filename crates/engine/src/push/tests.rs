@@ -411,3 +411,12 @@ fn the_manual_has_every_verdict() {
     let manual = include_str!("../../../../docs/features/push.md");
     Verdict::ALL.iter().for_each(|verdict| assert!(manual.contains(&format!("`{}`", verdict.code())), "{verdict:?}"));
 }
+
+#[test]
+fn a_mention_of_everybody_counts_for_each_user() {
+    let all = TextEntity { kind: EntityKind::MentionAll.into(), ..TextEntity::default() };
+    for (entities, is_mentioned) in [(vec![all], true), (Vec::new(), false)] {
+        let message = Message::new(&Event { entities, ..Event::default() }, &BTreeMap::new(), None);
+        assert_eq!(message.mentions("ann"), is_mentioned);
+    }
+}
