@@ -49,6 +49,7 @@ def status_of_unsigned(url):
 @pytest.mark.parametrize("release", editions("receiver"))
 def test_receivers_verify_the_servers_webhooks_through_a_rotation(sdks, closing, release):
     sdk, receivers = sdks["go"], {}
+    refusal = 400 if release else 401
     conversation = sdk.group()
     for language in "go", "python", "node":
         with socket.create_server(("127.0.0.1", 0)) as free:
@@ -59,7 +60,7 @@ def test_receivers_verify_the_servers_webhooks_through_a_rotation(sdks, closing,
         variables = {"SECRET": made["secret"], "PORT": str(port)}
         receiver = closing(Process(program("receiver", language, release), variables))
         receivers[made["webhook"]["id"]] = receiver
-        assert until(lambda url=url: status_of_unsigned(url)) == 400
+        assert until(lambda url=url: status_of_unsigned(url)) == refusal
     text = 'grüße 👋 <&> "\\'
     sdk.say(conversation, text)
     for webhook, receiver in receivers.items():
@@ -67,7 +68,7 @@ def test_receivers_verify_the_servers_webhooks_through_a_rotation(sdks, closing,
         sdk.admin("Admin/RotateWebhookSecret", webhook=webhook)
         assert sdk.admin("Admin/TestWebhook", webhook=webhook)["delivered"]
         sdk.admin("Admin/RotateWebhookSecret", webhook=webhook, overlapMs=0)
-        until(lambda webhook=webhook: sdk.admin("Admin/TestWebhook", webhook=webhook)["status"] == 400)
+        until(lambda webhook=webhook: sdk.admin("Admin/TestWebhook", webhook=webhook)["status"] == refusal)
         sdk.admin("Admin/RemoveWebhook", webhook=webhook)
 
 
