@@ -101,7 +101,7 @@ async function measure(cluster: Cluster, store: string, direction: string): Prom
   writeFileSync(file, content);
   await ann.write(path, content);
   await cluster.call("Messages/Send", { conversation: "tea", files: [path.split(".").at(-1)] }, token);
-  const [alone] = await crowd.time(ann, file);
+  const [alone = []] = await crowd.time(ann, file);
   for (let at = 0; at < TRANSFERS; ) {
     const begin = (user: Tus) =>
       direction === "uploads" ? crowd.upload(user, at++) : crowd.download(user, at++, path);
@@ -115,7 +115,7 @@ async function measure(cluster: Cluster, store: string, direction: string): Prom
   );
   expect(crowd.ended, "slow transfers that have ended").toBe(0);
   expect(growth).toBeLessThanOrEqual(256);
-  for (const [at, seconds] of idle.entries()) expect(beside[at]).toBeLessThanOrEqual(2 * seconds);
+  for (const [at, seconds] of alone.entries()) expect(beside[at]).toBeLessThanOrEqual(2 * seconds);
 }
 
 for (const store of ["folder", "bucket"]) {
