@@ -974,7 +974,7 @@ internal object UniffiLib {
     ): Unit
     external fun uniffi_stentor_ffi_fn_method_nativeclient_unreact(`ptr`: Long,`conversation`: RustBuffer.ByValue,`seq`: Long,`reaction`: RustBuffer.ByValue,
     ): Long
-    external fun uniffi_stentor_ffi_fn_method_nativeclient_register_push(`ptr`: Long,`provider`: RustBuffer.ByValue,`token`: RustBuffer.ByValue,`voipToken`: RustBuffer.ByValue,`timeZone`: RustBuffer.ByValue,
+    external fun uniffi_stentor_ffi_fn_method_nativeclient_register_push(`ptr`: Long,`provider`: RustBuffer.ByValue,`token`: RustBuffer.ByValue,`voipToken`: RustBuffer.ByValue,`timeZone`: RustBuffer.ByValue,`language`: RustBuffer.ByValue,`credentials`: RustBuffer.ByValue,`dataOnly`: Byte,
     ): Long
     external fun uniffi_stentor_ffi_fn_method_nativeclient_set_presence(`ptr`: Long,`state`: RustBuffer.ByValue,`text`: RustBuffer.ByValue,
     ): Long
@@ -1258,7 +1258,7 @@ private fun uniffiCheckApiChecksums(lib: IntegrityCheckingUniffiLib) {
     if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_unreact() and 0xFFFF) != 57591) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
-    if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_register_push() and 0xFFFF) != 27648) {
+    if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_register_push() and 0xFFFF) != 35565) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
     if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_set_presence() and 0xFFFF) != 40071) {
@@ -1833,7 +1833,10 @@ public interface NativeClientInterface {
     
     suspend fun `unreact`(`conversation`: kotlin.String, `seq`: kotlin.Long, `reaction`: kotlin.String)
     
-    suspend fun `registerPush`(`provider`: PushProvider, `token`: kotlin.String, `voipToken`: kotlin.String, `timeZone`: kotlin.String)
+    /**
+     * `credentials` is the project of an FCM token, or the bundle id of an APNs token.
+     */
+    suspend fun `registerPush`(`provider`: PushProvider, `token`: kotlin.String, `voipToken`: kotlin.String, `timeZone`: kotlin.String, `language`: kotlin.String, `credentials`: kotlin.String, `dataOnly`: kotlin.Boolean)
     
     suspend fun `setPresence`(`state`: PresenceState, `text`: kotlin.String)
     
@@ -2744,9 +2747,12 @@ open class NativeClient: Disposable, AutoCloseable, NativeClientInterface
     }
 
     
+    /**
+     * `credentials` is the project of an FCM token, or the bundle id of an APNs token.
+     */
     @Throws(NativeException::class)
     @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
-    override suspend fun `registerPush`(`provider`: PushProvider, `token`: kotlin.String, `voipToken`: kotlin.String, `timeZone`: kotlin.String) {
+    override suspend fun `registerPush`(`provider`: PushProvider, `token`: kotlin.String, `voipToken`: kotlin.String, `timeZone`: kotlin.String, `language`: kotlin.String, `credentials`: kotlin.String, `dataOnly`: kotlin.Boolean) {
         return uniffiRustCallAsync(
         callWithHandle { uniffiHandle ->
             UniffiLib.uniffi_stentor_ffi_fn_method_nativeclient_register_push(
@@ -2756,6 +2762,9 @@ open class NativeClient: Disposable, AutoCloseable, NativeClientInterface
         FfiConverterString.lower(`token`),
         FfiConverterString.lower(`voipToken`),
         FfiConverterString.lower(`timeZone`),
+        FfiConverterString.lower(`language`),
+        FfiConverterString.lower(`credentials`),
+        FfiConverterBoolean.lower(`dataOnly`),
             )
         },
         { future, callback, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_poll_void(future, callback, continuation) },
@@ -5618,7 +5627,7 @@ data class Upload (
     val `contentType`: kotlin.String = "" 
     , 
     /**
-     * By default, the content decides.
+     * By default, the content decides. A picture is sent without its location, except as a plain file.
      */
     val `kind`: FileKind? = null 
     , 
@@ -5634,7 +5643,7 @@ data class Upload (
     val `waveform`: kotlin.ByteArray? = null 
     , 
     /**
-     * For an encrypted conversation: a picture of at most 1 MiB.
+     * For HEIC and AVIF, and for an encrypted conversation: a picture of at most 1 MiB.
      */
     val `thumbnail`: kotlin.ByteArray? = null 
     , 

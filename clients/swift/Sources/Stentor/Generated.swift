@@ -697,7 +697,10 @@ public protocol NativeClientProtocol: AnyObject, Sendable {
     
     func unreact(_ conversation: String, _ seq: Int64, _ reaction: String) async throws 
     
-    func registerPush(_ provider: PushProvider, _ token: String, _ voipToken: String, _ timeZone: String) async throws 
+    /**
+     * `credentials` is the project of an FCM token, or the bundle id of an APNs token.
+     */
+    func registerPush(_ provider: PushProvider, _ token: String, _ voipToken: String, _ timeZone: String, _ language: String, _ credentials: String, _ dataOnly: Bool) async throws 
     
     func setPresence(_ state: PresenceState, _ text: String) async throws 
     
@@ -1331,12 +1334,15 @@ open func unreact(_ conversation: String, _ seq: Int64, _ reaction: String)async
         )
 }
     
-open func registerPush(_ provider: PushProvider, _ token: String, _ voipToken: String, _ timeZone: String)async throws   {
+    /**
+     * `credentials` is the project of an FCM token, or the bundle id of an APNs token.
+     */
+open func registerPush(_ provider: PushProvider, _ token: String, _ voipToken: String, _ timeZone: String, _ language: String, _ credentials: String, _ dataOnly: Bool)async throws   {
     return
         try  await uniffiRustCallAsync(
             rustFutureFunc: {
                 uniffi_stentor_ffi_fn_method_nativeclient_register_push(
-                        self.uniffiCloneHandle(),FfiConverterTypePushProvider_lower(provider),FfiConverterString.lower(token),FfiConverterString.lower(voipToken),FfiConverterString.lower(timeZone)
+                        self.uniffiCloneHandle(),FfiConverterTypePushProvider_lower(provider),FfiConverterString.lower(token),FfiConverterString.lower(voipToken),FfiConverterString.lower(timeZone),FfiConverterString.lower(language),FfiConverterString.lower(credentials),FfiConverterBool.lower(dataOnly)
                 )
             },
             pollFunc: ffi_stentor_ffi_rust_future_poll_void,
@@ -3981,7 +3987,7 @@ public struct Upload: Equatable, Hashable {
     public var name: String
     public var contentType: String
     /**
-     * By default, the content decides.
+     * By default, the content decides. A picture is sent without its location, except as a plain file.
      */
     public var kind: FileKind?
     public var width: Int32
@@ -3992,7 +3998,7 @@ public struct Upload: Equatable, Hashable {
      */
     public var waveform: Data?
     /**
-     * For an encrypted conversation: a picture of at most 1 MiB.
+     * For HEIC and AVIF, and for an encrypted conversation: a picture of at most 1 MiB.
      */
     public var thumbnail: Data?
     /**
@@ -4004,13 +4010,13 @@ public struct Upload: Equatable, Hashable {
     // declare one manually.
     public init(name: String, contentType: String = "", 
         /**
-         * By default, the content decides.
+         * By default, the content decides. A picture is sent without its location, except as a plain file.
          */kind: FileKind? = nil, width: Int32 = 0, height: Int32 = 0, durationMs: Int64 = Int64(0), 
         /**
          * Of a voice message: up to 128 amplitudes.
          */waveform: Data? = nil, 
         /**
-         * For an encrypted conversation: a picture of at most 1 MiB.
+         * For HEIC and AVIF, and for an encrypted conversation: a picture of at most 1 MiB.
          */thumbnail: Data? = nil, 
         /**
          * A later upload with the same key continues this one, also after a restart.
@@ -6286,7 +6292,7 @@ private let initializationResult: InitializationResult = {
     if (uniffi_stentor_ffi_checksum_method_nativeclient_unreact() != 57591) {
         return InitializationResult.apiChecksumMismatch
     }
-    if (uniffi_stentor_ffi_checksum_method_nativeclient_register_push() != 27648) {
+    if (uniffi_stentor_ffi_checksum_method_nativeclient_register_push() != 35565) {
         return InitializationResult.apiChecksumMismatch
     }
     if (uniffi_stentor_ffi_checksum_method_nativeclient_set_presence() != 40071) {

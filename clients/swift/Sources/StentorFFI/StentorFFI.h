@@ -466,7 +466,7 @@ uint64_t uniffi_stentor_ffi_fn_method_nativeclient_unreact(uint64_t ptr, RustBuf
 #endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_REGISTER_PUSH
 #define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_REGISTER_PUSH
-uint64_t uniffi_stentor_ffi_fn_method_nativeclient_register_push(uint64_t ptr, RustBuffer provider, RustBuffer token, RustBuffer voip_token, RustBuffer time_zone
+uint64_t uniffi_stentor_ffi_fn_method_nativeclient_register_push(uint64_t ptr, RustBuffer provider, RustBuffer token, RustBuffer voip_token, RustBuffer time_zone, RustBuffer language, RustBuffer credentials, int8_t data_only
 );
 #endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_SET_PRESENCE
