@@ -142,10 +142,7 @@ impl<C: Connect> Workload<C> {
         for (at, actor) in self.actors.drain(..).enumerate() {
             running.spawn(async move { (at, actor.run().await) });
         }
-        let mut done = Vec::new();
-        while let Some(finished) = running.join_next().await {
-            done.extend(finished);
-        }
+        let mut done = running.join_all().await;
         done.sort_by_key(|(at, _)| *at);
         self.actors = done.into_iter().map(|(_, actor)| actor).collect();
     }
