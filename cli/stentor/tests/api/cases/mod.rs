@@ -195,7 +195,7 @@ async fn run(name: &str, way: &Way, others: &Others, groups: Vec<Vec<Case>>) -> 
             None => (way, call, request),
         };
         let (deadline, mut was_unavailable) = (Instant::now() + RETRY_TIMEOUT, false);
-        loop {
+        for attempt in 0..u32::MAX {
             let answer = caller.call(call, &request).await;
             let is_unavailable = answer.as_ref().is_err_and(|reason| reason == "UNAVAILABLE");
             was_unavailable |= is_unavailable;
@@ -205,7 +205,8 @@ async fn run(name: &str, way: &Way, others: &Others, groups: Vec<Vec<Case>>) -> 
                 all_wrong.extend(found);
                 break;
             }
-            tokio::time::sleep(Duration::from_millis(20)).await;
+            // Eight callers that poll without backoff take the CPU from the search index, whose priority is low.
+            tokio::time::sleep(Duration::from_millis(20 << attempt.min(6))).await;
         }
         unavailable.extend(was_unavailable.then_some(call));
     }
