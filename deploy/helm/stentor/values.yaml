@@ -124,7 +124,7 @@ gateway:
     cpuPercent: 60
   resources:
     requests: { cpu: 100m, memory: 384Mi } # includes 192Mi for file transfers (settings.files.buffer_bytes)
-    limits: { memory: 1Gi } # a gateway accepts one connection for each 48 KiB, and at least 20,000
+    limits: { memory: 1536Mi } # a gateway accepts one connection for each 48 KiB, and at least 20,000
   settings: {} # keys of the gateway's configuration file
   # Sign-in to chat and console at an OpenID Connect provider, whose issuer an entry of `apps` must have too:
   # settings: { pages: { oidc: { issuer: "https://login.example/realms/team", client_id: stentor-chat } } }
