@@ -213,6 +213,46 @@ async fn a_long_timeout_is_not_spent_on_a_dead_http1_connection() {
     }
 }
 
+/// Accepts a connection, and reads a request that has no body.
+async fn accept_request(listener: &TcpListener) -> TcpStream {
+    let (mut socket, _) = listener.accept().await.unwrap();
+    let mut head = String::new();
+    while !head.ends_with("\r\n\r\n") {
+        head.push(char::from(socket.read_u8().await.unwrap()));
+    }
+    socket
+}
+
+#[tokio::test]
+async fn a_request_outlives_its_failed_hedge() {
+    const RESPONSE: &[u8] = b"HTTP/1.1 204 No Content\r\nconnection: close\r\n\r\n";
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+    let client = Outbound::new(&OutboundConfig::default(), true);
+    let post = Request::post(format!("http://{}/", listener.local_addr().unwrap()), Vec::new(), "");
+    let request = Request { timeout: Duration::from_secs(60), ..post };
+    // A blocking task keeps the paused clock from advancing, so the two requests are a burst on any machine.
+    let (_guard, ended) = std::sync::mpsc::channel::<()>();
+    let _blocking = tokio::task::spawn_blocking(move || ended.recv_timeout(Duration::from_secs(30)));
+    tokio::time::pause();
+    let send = async {
+        client.send(request.clone()).await.unwrap();
+        assert_eq!(client.send(request.clone()).await.unwrap().status, 204);
+    };
+    let serve = async {
+        accept_request(&listener).await.write_all(RESPONSE).await.unwrap();
+        let mut slow = accept_request(&listener).await;
+        tokio::time::advance(pool::HEDGE_DELAY).await;
+        tokio::time::resume();
+        drop(accept_request(&listener).await);
+        // The client discards the hedge's pool when it sees the failure.
+        while client.own.origins() > 0 {
+            tokio::task::yield_now().await;
+        }
+        slow.write_all(RESPONSE).await.unwrap();
+    };
+    tokio::join!(send, serve);
+}
+
 #[tokio::test]
 async fn a_pool_outlives_one_slow_request_but_not_idleness() {
     let peer = Peer::start("h2").await;
