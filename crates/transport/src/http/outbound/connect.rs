@@ -37,7 +37,8 @@ use crate::{
 
 /// For TCP or the tunnel, shared by the addresses of a name, and again for TLS.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-const TCP_KEEPALIVE: Duration = Duration::from_secs(15);
+/// With three probes, a lost host is noticed after 20 s. The kernel of a slow peer still acknowledges them.
+const TCP_KEEPALIVE: Duration = Duration::from_secs(5);
 /// Addresses of a name that are tried through the proxy.
 const MAX_TUNNELS: usize = 3;
 /// Where the proxy resolves names, the node's own name server may never respond.
