@@ -218,12 +218,7 @@ impl Sender {
         let data = json!({ "device": device, "token": token, "notification": to_json(payload) });
         let kind = if payload.kind == CLEAR { "push.clear" } else { "push.notification" };
         let body = json!({ "type": kind, "timestamp": sent.map(|it| it.to_string()), "data": data }).to_string();
-        // A receiver drops a repeated id. A retry keeps its id even with a new badge, but a correction never does:
-        // the same correction can be needed twice, as after the edits B, C, B.
-        let correction =
-            if payload.update || payload.kind == CLEAR { format!("/{now_ms}{body}") } else { String::new() };
-        let name = format!("{}/{device}/{}/{}{correction}", payload.tag, payload.seq, payload.time_ms);
-        let id = format!("push_{}", URL_SAFE_NO_PAD.encode(&digest(&SHA256, name.as_bytes()).as_ref()[..18]));
+        let id = webhook_id(device, payload, &body, now_ms);
         let mut secrets = vec![&delivery.webhook_secret[..]];
         secrets.extend((now_ms < delivery.previous_until_ms).then_some(&delivery.previous_secret[..]));
         let headers = webhook::headers(&id, now_ms, body.as_bytes(), &secrets);
@@ -241,6 +236,40 @@ impl Sender {
             408 | 429 | 500.. => Outcome::retry(&response, now_ms, reason),
             401 | 403 => Outcome::BadCredentials(reason),
             _ => Outcome::Rejected(reason),
+        }
+    }
+}
+
+/// A receiver drops a repeated id. A retry keeps its id even with a new badge, but a correction never does: the same
+/// correction can be needed twice, as after the edits B, C, B.
+fn webhook_id(device: &str, payload: &PushPayload, body: &str, now_ms: u64) -> String {
+    let correction = if payload.update || payload.kind == CLEAR { format!("/{now_ms}{body}") } else { String::new() };
+    let name = format!("{}/{device}/{}/{}{correction}", payload.tag, payload.seq, payload.time_ms);
+    format!("push_{}", URL_SAFE_NO_PAD.encode(&digest(&SHA256, name.as_bytes()).as_ref()[..18]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_retry_keeps_its_webhook_id() {
+        let payload = |seq, badge| PushPayload { seq, badge: Some(badge), ..PushPayload::default() };
+        let id = webhook_id("phone", &payload(1, 1), "first", 1);
+        assert_eq!(id, webhook_id("phone", &payload(1, 2), "retry", 2));
+        assert_ne!(id, webhook_id("phone", &payload(2, 1), "first", 1));
+        assert_ne!(id, webhook_id("tablet", &payload(1, 1), "first", 1));
+    }
+
+    #[test]
+    fn each_correction_has_its_own_webhook_id() {
+        let update = PushPayload { update: true, ..PushPayload::default() };
+        let clear = PushPayload { kind: CLEAR.into(), ..PushPayload::default() };
+        for correction in [update, clear] {
+            let id = webhook_id("phone", &correction, "B", 1);
+            assert_ne!(id, webhook_id("phone", &PushPayload::default(), "B", 1));
+            assert_ne!(id, webhook_id("phone", &correction, "C", 1));
+            assert_ne!(id, webhook_id("phone", &correction, "B", 2));
         }
     }
 }

@@ -91,7 +91,9 @@ impl<'a> Change<'a> {
     fn deleted(&self, device: &PushRegistration, latest: Option<&'a Message>, can_clear: bool) -> Option<FollowUp<'a>> {
         let (judge, upto_seq) = (self.judge, self.job.upto_seq);
         let after_seq = self.job.after_seq.max(judge.reader.read).max(judge.user.read).max(judge.user.joined_seq);
-        let deleted = self.between(after_seq).rfind(|it| !it.is_silent && self.was_due(it));
+        // A suppressed message was never shown, but counts for the badge.
+        let matters = |it: &Message| !it.is_silent && (can_clear || !it.is_sent_suppressed);
+        let deleted = self.between(after_seq).rfind(|it| matters(it) && self.was_due(it));
         if after_seq >= upto_seq || deleted.is_none() && !self.lacks_events(after_seq) {
             return None;
         }
@@ -155,21 +157,39 @@ fn are_together(earlier: &Message, later: &Message) -> bool {
 #[cfg(test)]
 mod tests {
     use PushJobKind::{Deleted, Edited, Listed, Read, Replied};
-    use stentor_proto::internal::{PushReader, PushUser};
+    use stentor_proto::{
+        internal::{PushReader, PushUser},
+        v1::PushToken,
+    };
 
     use super::*;
 
+    fn decide(kind: PushJobKind, letters: &str, seqs: (u64, u64), late_ms: u64, can_clear: bool) -> String {
+        decide_for(PushProvider::Web, kind, letters, seqs, late_ms, can_clear)
+    }
+
     /// The events are a letter each, 100 s apart: a message, a deleted one, a silent deleted one, an own one, a reaction,
-    /// or an expired one (`-`). The job is about `seq`, and comes `late_ms` after the last event.
-    fn decide(kind: PushJobKind, letters: &str, (seq, read): (u64, u64), late_ms: u64, can_clear: bool) -> String {
+    /// a suppressed one (`p`), a suppressed deleted one (`x`), or an expired one (`-`). The job is about `seq`, and comes
+    /// `late_ms` after the last event.
+    fn decide_for(
+        provider: PushProvider,
+        kind: PushJobKind,
+        letters: &str,
+        (seq, read): (u64, u64),
+        late_ms: u64,
+        can_clear: bool,
+    ) -> String {
         let event = |(letter, seq): (char, u64)| Message {
             seq,
             time_ms: seq * 100_000,
             sender: if letter == 'o' { "ann" } else { "bob" }.into(),
-            excluded: [('d', Verdict::Deleted), ('s', Verdict::Deleted), ('r', Verdict::NotAMessage)]
-                .iter()
-                .find(|it| it.0 == letter)
-                .map(|it| it.1),
+            excluded: match letter {
+                'd' | 's' | 'x' => Some(Verdict::Deleted),
+                'p' => Some(Verdict::Suppressed),
+                'r' => Some(Verdict::NotAMessage),
+                _ => None,
+            },
+            is_sent_suppressed: matches!(letter, 'p' | 'x'),
             is_silent: letter == 's',
             kind: Kind::Text,
             ..Message::default()
@@ -186,7 +206,8 @@ mod tests {
         };
         let job = PushJob { kind: kind.into(), after_seq: seq - 1, upto_seq: seq, time_ms, ..PushJob::default() };
         let change = Change { judge: &judge, job: &job, events: &events, delay_ms: 3_000 };
-        match change.follow_up(&PushRegistration::default(), can_clear) {
+        let token = Some(PushToken { provider: provider.into(), ..PushToken::default() });
+        match change.follow_up(&PushRegistration { token, ..PushRegistration::default() }, can_clear) {
             Some(FollowUp::Update(message)) => format!("update {}", message.seq),
             Some(FollowUp::Redact(message)) => format!("redact {}", message.seq),
             Some(FollowUp::Clear(seq)) => format!("clear {seq}"),
@@ -213,6 +234,11 @@ mod tests {
             (Deleted, "md", (2, 1), ["clear 2", "redact 2"]),
             (Deleted, "dd", (1, 0), ["clear 2", "redact 1"]),
             (Deleted, "s", (1, 0), ["", ""]),
+            (Deleted, "x", (1, 0), ["clear 1", ""]),
+            (Deleted, "mx", (2, 0), ["update 1", ""]),
+            (Deleted, "dp", (1, 0), ["clear 1", "redact 1"]),
+            (Edited, "p", (1, 0), ["", ""]),
+            (Edited, "mp", (2, 0), ["", ""]),
             (Deleted, "dm", (1, 0), ["", ""]),
             (Deleted, "d", (1, 1), ["", ""]),
             (Deleted, "-r", (1, 0), ["clear 1", ""]),
@@ -222,6 +248,15 @@ mod tests {
         ] {
             let found = [true, false].map(|can_clear| decide(kind, events, seqs, 9_000, can_clear));
             assert_eq!(found, expected, "{kind:?} {events} {seqs:?}");
+        }
+    }
+
+    #[test]
+    fn fcm_and_custom_tokens_get_edits_only_if_they_are_data_only() {
+        for provider in [PushProvider::Fcm, PushProvider::Custom] {
+            let found = [true, false].map(|can_clear| decide_for(provider, Edited, "m", (1, 0), 9_000, can_clear));
+            assert_eq!(found, ["update 1", ""], "{provider:?}");
+            assert_eq!(decide_for(provider, Deleted, "d", (1, 0), 9_000, false), "redact 1", "{provider:?}");
         }
     }
 

@@ -96,6 +96,8 @@ pub struct Message {
     pub excluded: Option<Verdict>,
     /// It was sent as silent, which is still known after its deletion.
     pub is_silent: bool,
+    /// It was sent with `stentor.push_silent`, so no version of it has notified. A deleted event does not tell this.
+    pub is_sent_suppressed: bool,
     /// The kind of its preview.
     pub kind: Kind,
     /// The text of its preview.
@@ -142,6 +144,7 @@ impl Message {
             mentions_all: event.entities.iter().any(|it| it.kind() == EntityKind::MentionAll),
             excluded: exclusion(event).or(suppressed.then_some(Verdict::Suppressed)),
             is_silent: event.silent,
+            is_sent_suppressed: is_suppressed(sent_fields),
             kind: if kind == Kind::Text && text.is_empty() { Kind::Hidden } else { kind },
             text,
         }

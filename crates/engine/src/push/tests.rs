@@ -420,3 +420,12 @@ fn a_mention_of_everybody_counts_for_each_user() {
         assert_eq!(message.mentions("ann"), is_mentioned);
     }
 }
+
+#[test]
+fn a_message_tells_whether_it_never_notified() {
+    let (fields, none) = (field(PUSH_SILENT, "true"), BTreeMap::new());
+    assert!(Message::new(&Event::default(), &fields, None).is_sent_suppressed);
+    let suppressed_by_edit = Event { fields, ..Event::default() };
+    assert!(!Message::new(&suppressed_by_edit, &none, None).is_sent_suppressed);
+    assert!(Message::new(&Event { silent: true, deleted: true, ..Event::default() }, &none, None).is_silent);
+}

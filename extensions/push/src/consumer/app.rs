@@ -26,6 +26,8 @@ use tokio::{sync::Semaphore, time::timeout};
 
 use stentor_worker::retried;
 
+use super::suppressed::SuppressedCache;
+
 /// How long a count may take: before a notification, which otherwise goes without a badge, and in a recount.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(2);
 const RECOUNT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -83,6 +85,7 @@ pub(super) struct App {
     pub(super) handlers: Handlers,
     pub(super) sender: Arc<crate::Sender>,
     pub(super) metrics: Metrics,
+    pub(super) suppressed: Arc<SuppressedCache>,
     pub(super) counts: Counts,
     /// The shards in which a read of users has timed out.
     pub(super) failing_until_ms: Mutex<BTreeMap<Option<ShardId>, u64>>,

@@ -217,8 +217,10 @@ impl App {
     }
 
     async fn events(&self, job: &PushJob, seqs: (u64, u64), messages_only: bool) -> Option<Vec<Message>> {
-        self.read(CONVERSATION_TIMEOUT, || self.handlers.push_events(&self.id, &job.conversation, seqs, messages_only))
-            .await
+        let read = || self.handlers.push_events(&self.id, &job.conversation, seqs, messages_only);
+        let mut events = self.read(CONVERSATION_TIMEOUT, read).await?;
+        self.suppressed.sync(self.id.as_str(), &job.conversation, &mut events);
+        Some(events)
     }
 
     /// Those who have accepted the calendar event of a reminder.

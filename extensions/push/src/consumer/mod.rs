@@ -8,6 +8,7 @@ mod jobs;
 mod notice;
 mod rtc;
 mod shard;
+mod suppressed;
 
 use std::{
     collections::BTreeMap,
@@ -28,6 +29,7 @@ use stentor_worker::{Consumer, ShardFeed};
 use self::{
     app::{App, Counts, Metrics},
     dispatch::Dispatcher,
+    suppressed::SuppressedCache,
 };
 use crate::Sender;
 
@@ -35,6 +37,8 @@ use crate::Sender;
 pub(crate) struct Push {
     sender: Arc<Sender>,
     metrics: Metrics,
+    /// It outlives the dispatchers, which stop when their app is idle.
+    suppressed: Arc<SuppressedCache>,
     /// An app's dispatcher lives while this node consumes one of the app's shards.
     dispatchers: Mutex<BTreeMap<AppId, Weak<Dispatcher>>>,
 }
@@ -42,7 +46,7 @@ pub(crate) struct Push {
 impl Push {
     /// `registry` has the prefix `stentor_worker`.
     pub(crate) fn new(sender: Arc<Sender>, registry: &mut Registry) -> Self {
-        Self { sender, metrics: Metrics::new(registry), dispatchers: Mutex::default() }
+        Self { sender, metrics: Metrics::new(registry), suppressed: Arc::default(), dispatchers: Mutex::default() }
     }
 
     fn dispatcher(&self, feed: &ShardFeed) -> Arc<Dispatcher> {
@@ -58,6 +62,7 @@ impl Push {
             handlers,
             sender: self.sender.clone(),
             metrics: self.metrics.clone(),
+            suppressed: self.suppressed.clone(),
             counts: Counts::default(),
             failing_until_ms: Mutex::default(),
             user_ids: Mutex::default(),
