@@ -1,5 +1,5 @@
 // Measures a fast transfer and the gateway's memory beside 1,000 slow transfers, each on its own TLS connection.
-// The clients and the store share the machine, so each transfer is compared with one at an idle gateway right after it.
+// The clients and the store share the machine, so the time at an idle gateway is printed too.
 
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
