@@ -15,11 +15,11 @@ use hyper_util::{
 };
 use parking_lot::Mutex;
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional, duplex},
+    io::{AsyncReadExt, AsyncWriteExt, DuplexStream, copy_bidirectional, duplex},
     net::{TcpListener, TcpStream},
     sync::{Barrier, broadcast},
 };
-use tokio_rustls::TlsAcceptor;
+use tokio_rustls::{TlsAcceptor, server::TlsStream};
 
 use super::*;
 use crate::{pki::Pki, tls::ServerTls};
@@ -40,6 +40,8 @@ struct Peer {
     config: OutboundConfig,
     faults: broadcast::Sender<Fault>,
     connections: AtomicUsize,
+    /// This many of the first connections end with `GOAWAY`.
+    goaways: AtomicUsize,
     tunnels: Mutex<Vec<String>>,
     together: Barrier,
     _dir: tempfile::TempDir,
@@ -58,6 +60,7 @@ impl Peer {
             config: OutboundConfig { ca: Some(files.ca), ..OutboundConfig::default() },
             faults: broadcast::channel(1).0,
             connections: AtomicUsize::new(0),
+            goaways: AtomicUsize::new(0),
             tunnels: Mutex::default(),
             together: Barrier::new(PARALLEL),
             _dir: dir,
@@ -72,7 +75,7 @@ impl Peer {
     }
 
     async fn serve(self: Arc<Self>, mut socket: TcpStream, tls: TlsAcceptor) -> std::io::Result<()> {
-        self.connections.fetch_add(1, SeqCst);
+        let is_going_away = self.connections.fetch_add(1, SeqCst) < self.goaways.load(SeqCst);
         let (mut faults, mut first, mut head) = (self.faults.subscribe(), [0_u8], String::new());
         socket.peek(&mut first).await?;
         if first == *b"C" {
@@ -84,7 +87,11 @@ impl Peer {
         }
         let (mut near, far) = duplex(64 * 1024);
         tokio::spawn(async move {
-            let Ok(stream) = tls.accept(far).await else { return };
+            let Ok(mut stream) = tls.accept(far).await else { return };
+            if is_going_away {
+                let _ = go_away(&mut stream).await;
+                return;
+            }
             let service = service_fn(move |request| self.clone().respond(request));
             let _ = auto::Builder::new(TokioExecutor::new()).serve_connection(TokioIo::new(stream), service).await;
         });
@@ -127,6 +134,51 @@ impl Peer {
         let proxy = ProxyUrl::try_from(format!("http://egress:p%40ss@127.0.0.1:{}", self.port)).ok();
         OutboundConfig { proxy, ..self.config.clone() }
     }
+}
+
+/// Waits for an HTTP/2 request, and responds that no stream was processed.
+async fn go_away(stream: &mut TlsStream<DuplexStream>) -> std::io::Result<usize> {
+    const HEADERS_TYPE: u8 = 1;
+    const SETTINGS: [u8; 9] = [0, 0, 0, 4, 0, 0, 0, 0, 0];
+    const GOAWAY: [u8; 17] = [0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
+    let (mut preface, mut head, mut rest) = ([0_u8; 24], [0_u8; 9], Vec::new());
+    stream.write_all(&SETTINGS).await?;
+    stream.flush().await?;
+    stream.read_exact(&mut preface).await?;
+    while head[3] != HEADERS_TYPE {
+        stream.read_exact(&mut head).await?;
+        let mut payload = vec![0_u8; usize::from(u16::from_be_bytes([head[1], head[2]]))];
+        stream.read_exact(&mut payload).await?;
+    }
+    stream.write_all(&GOAWAY).await?;
+    stream.flush().await?;
+    stream.read_to_end(&mut rest).await
+}
+
+#[tokio::test]
+async fn a_request_outlasts_a_bounded_number_of_goaways() {
+    for (goaways, is_answered) in [(pool::MAX_GOAWAY_REPEATS, true), (usize::MAX, false)] {
+        let peer = Peer::start("h2").await;
+        peer.goaways.store(goaways, SeqCst);
+        let result = Outbound::new(&peer.config, true).send(peer.request("", 20_000)).await;
+        assert_eq!(result.is_ok(), is_answered, "{result:?}");
+        assert_eq!(peer.connections.load(SeqCst), pool::MAX_GOAWAY_REPEATS + 1);
+    }
+}
+
+#[tokio::test]
+async fn an_http1_repeat_takes_no_used_connection() {
+    let peer = Peer::start("http/1.1").await;
+    let client = Outbound::new(&peer.config, true);
+    peer.burst(&client).await;
+    peer.faults.send(Fault::CloseAtNextRequest).unwrap();
+    let mut late = Box::pin(client.send(peer.request("", 20_000)));
+    assert!(futures_util::poll!(&mut late).is_pending());
+    // Other requests replace the pool and fill the new one, whose connections then close too.
+    client.send(peer.request("", 20_000)).await.unwrap();
+    peer.burst(&client).await;
+    peer.faults.send(Fault::CloseAtNextRequest).unwrap();
+    assert_eq!(late.await.unwrap().status, 200);
 }
 
 #[tokio::test]

@@ -5,6 +5,7 @@
 
 use std::{
     collections::BTreeMap,
+    error::Error,
     sync::{Arc, Weak},
     time::Duration,
 };
@@ -41,6 +42,8 @@ const CANCELLED_AS_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) const HEDGE_DELAY: Duration = Duration::from_secs(20);
 /// Requests that begin within this time of each other are a burst.
 pub(super) const BURST_INTERVAL: Duration = Duration::from_millis(500);
+/// How often a request is repeated while `GOAWAY` leaves it unprocessed.
+pub(super) const MAX_GOAWAY_REPEATS: usize = 16;
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Key {
@@ -68,6 +71,14 @@ enum Failure {
     Connect(OutboundError),
     /// The connection has ended under the request.
     Closed(OutboundError),
+    /// The peer has retired its HTTP/2 connection without processing the request.
+    GoAway(OutboundError),
+}
+
+fn is_graceful_goaway(error: &(dyn Error + 'static)) -> bool {
+    std::iter::successors(Some(error), |&cause| cause.source())
+        .filter_map(|cause| cause.downcast_ref::<h2::Error>())
+        .any(|cause| cause.is_go_away() && cause.is_remote() && cause.reason() == Some(h2::Reason::NO_ERROR))
 }
 
 type Attempt = Result<http::Response<Incoming>, Failure>;
@@ -96,7 +107,13 @@ impl Pool {
         };
         result.map_err(|error| {
             let cause = OutboundError::caused_by(&error);
-            if error.is_connect() { Failure::Connect(cause) } else { Failure::Closed(cause) }
+            if error.is_connect() {
+                Failure::Connect(cause)
+            } else if is_graceful_goaway(&error) {
+                Failure::GoAway(cause)
+            } else {
+                Failure::Closed(cause)
+            }
         })
     }
 
@@ -142,7 +159,7 @@ impl Checkout {
         self.overdue_at = None;
         match &attempt {
             Ok(_) => *self.pool.last_answered.lock() = Some(began),
-            Err(Failure::Closed(_)) => self.pools.discard(&self.key, &self.pool),
+            Err(Failure::Closed(_) | Failure::GoAway(_)) => self.pools.discard(&self.key, &self.pool),
             Err(Failure::Connect(_)) => {}
         }
         attempt
@@ -180,20 +197,43 @@ impl Pools {
             };
             let is_hedged = match ended {
                 None => true,
-                Some(Err(Failure::Closed(_))) if may_repeat => false,
+                Some(Err(Failure::Closed(_) | Failure::GoAway(_))) if may_repeat => false,
                 Some(attempt) => return attempt,
             };
             self.discard(&key, &pool);
-            let second = self.checkout(&key, deadline).request(request).boxed();
             if !is_hedged {
-                return second.await;
+                return self.repeat(key, deadline, request, pool.is_http2()).boxed().await;
             }
+            let second = self.checkout(&key, deadline).request(request).boxed();
             futures_util::future::select_ok([first, second]).await.map(|(response, _)| response)
         };
         match timeout_at(deadline, attempts).await.map_err(|_| OutboundError::Timeout)? {
             Ok(response) => Ok(read(response, deadline, max_bytes).await),
-            Err(Failure::Connect(error) | Failure::Closed(error)) => Err(error),
+            Err(Failure::Connect(error) | Failure::Closed(error) | Failure::GoAway(error)) => Err(error),
         }
+    }
+
+    /// Sends a request again whose connection has ended.
+    async fn repeat(
+        self: Arc<Self>,
+        key: Key,
+        deadline: Instant,
+        request: http::Request<Full<Bytes>>,
+        is_http2: bool,
+    ) -> Attempt {
+        if !is_http2 {
+            // The shared pool could hand out another used connection that the peer is closing.
+            let unshared = self.create(&key);
+            return unshared.request(request).await;
+        }
+        // A peer that limits the requests per connection needs several connections for a burst.
+        for _ in 1..MAX_GOAWAY_REPEATS {
+            let attempt = self.checkout(&key, deadline).request(request.clone()).await;
+            if !matches!(attempt, Err(Failure::GoAway(_))) {
+                return attempt;
+            }
+        }
+        self.checkout(&key, deadline).request(request).await
     }
 
     fn checkout(self: &Arc<Self>, key: &Key, deadline: Instant) -> Checkout {
