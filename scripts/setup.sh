@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Makes sure that everything a build needs is there: cargo, a C++ compiler, libclang (for the bindings of RocksDB).
 # `setup.sh test` also looks for what the clients of the tests need: curl, Chromium, iproute2, Java, and Python with its virtual environments.
+# `setup.sh browsers` also looks for Firefox, and for WebKitGTK with its driver and a virtual display.
 # coturn is not installed, since its package starts a server: the tests unpack it with coturn.sh.
 # Installs what is missing on Debian and its kin when run as root; otherwise names the packages and fails.
 # Must never touch anything when nothing is missing.
@@ -36,6 +37,14 @@ if [ "${1:-}" = test ]; then
   if [ "$(id -u)" = 0 ] && grep -qsx ID=debian /etc/os-release; then
     command -v chromium-headless-shell >/dev/null || packages+=(chromium-headless-shell)
   fi
+fi
+if [ "${1:-}" = browsers ]; then
+  command -v firefox-esr >/dev/null || packages+=(firefox-esr fonts-dejavu-core)
+  command -v WebKitWebDriver >/dev/null || packages+=(webkit2gtk-driver)
+  command -v xvfb-run >/dev/null || packages+=(xvfb)
+  command -v xauth >/dev/null || packages+=(xauth)
+fi
+if [ "${1:-}" = test ] || [ "${1:-}" = browsers ]; then
   PATH=$PATH:/usr/sbin:/sbin command -v ip >/dev/null || packages+=(iproute2)
 fi
 if [ "${1:-}" = test ] || [ "${1:-}" = verify ]; then
