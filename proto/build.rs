@@ -48,6 +48,7 @@ fn builder() -> tonic_prost_build::Builder {
         .boxed(".stentor.internal.v1.SessionOpened.status")
         .boxed(".stentor.internal.v1.StatusSet.status")
         .boxed(".stentor.internal.v1.ParticipantRow.own")
+        .boxed(".stentor.internal.v1.OwnMarks.waiting")
         .boxed(".stentor.internal.v1.ViewRow.own")
         // And few conversations and events.
         .boxed(".stentor.v1.Conversation.permissions")

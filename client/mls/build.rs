@@ -5,7 +5,7 @@ use std::error::Error;
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo:rerun-if-changed=proto");
     println!("cargo:rerun-if-changed=../../proto/proto/stentor/device");
-    let files = ["stentor/device/v1/device.proto", "groups.proto", "identity.proto", "vault.proto"];
+    let files = ["stentor/device/v1/device.proto", "groups.proto", "identity.proto", "resend.proto", "vault.proto"];
     tonic_prost_build::configure()
         .bytes(".")
         .btree_map(".")

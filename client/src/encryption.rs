@@ -17,11 +17,12 @@ mod layer;
 mod meets;
 pub(crate) mod methods;
 
-use std::{sync::Arc, time::Duration};
+use std::{ops::RangeInclusive, sync::Arc, time::Duration};
 
 use stentor_mls::pb;
 pub use stentor_mls::pb::{
-    CallKey, ListMembersResponse as Members, Member, OwnDevice, SafetyNumber, Status, Warning, WarningKind,
+    CallKey, ListMembersResponse as Members, Member, OwnDevice, SafetyNumber, Status, WaitingCause, Warning,
+    WarningKind,
 };
 pub use stentor_mls::{MLS_TYPE, UNDECRYPTABLE_TYPE};
 use stentor_proto::{
@@ -48,6 +49,27 @@ pub enum Notice {
     Readable(Option<ConversationId>),
     /// The conversation has new keys, so [`Keys::call_key`] returns another one.
     NewEpoch(ConversationId),
+    /// [`Keys::waiting`] of this conversation may have changed.
+    Waiting(ConversationId),
+}
+
+/// A participant who cannot read some messages yet.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Waiting {
+    /// The participant.
+    pub user: String,
+    /// What the messages wait for.
+    pub cause: WaitingCause,
+    /// Their seqs, ascending. The ranges can include other events, and the last one can end with `u64::MAX`.
+    pub seqs: Vec<RangeInclusive<u64>>,
+}
+
+impl Waiting {
+    /// Whether this message waits.
+    pub fn contains(&self, seq: u64) -> bool {
+        self.seqs.iter().any(|range| range.contains(&seq))
+    }
 }
 
 impl Builder {
@@ -147,6 +169,31 @@ impl Keys<'_> {
         let mut request = pb::TrustRequest::default();
         (request.user, request.number, request.verified) = (user.to_string(), number.into(), verified);
         self.call::<methods::Trust>(request).await
+    }
+
+    /// As [`Self::trust`], and lets that key get this user's earlier messages. It answers [`WarningKind::ResendAsked`].
+    pub async fn allow_resend(self, user: &UserId, number: &str, verified: bool) -> Result<SafetyNumber> {
+        let mut request = pb::TrustRequest::default();
+        (request.user, request.number) = (user.to_string(), number.into());
+        (request.verified, request.resend) = (verified, true);
+        self.call::<methods::Trust>(request).await
+    }
+
+    /// Lists the participants who cannot read some of a conversation's messages yet.
+    pub async fn waiting(self, conversation: &ConversationId) -> Result<Vec<Waiting>> {
+        let users = self.call::<methods::ListWaiting>(methods::about(conversation.as_str())).await?.users;
+        let waiting = |it: pb::WaitingUser| Waiting {
+            cause: it.cause(),
+            seqs: it.seqs.iter().map(|range| range.from..=range.to).collect(),
+            user: it.user,
+        };
+        Ok(users.into_iter().map(waiting).collect())
+    }
+
+    /// Asks for the messages that this device lacks, fetches those that were sent again, and serves other devices. A client does
+    /// that in the background, so only a program that ends soon needs it.
+    pub async fn sync_resends(self) -> Result<()> {
+        self.call_patiently::<methods::SyncResends>(default()).await.map(drop)
     }
 
     /// Lists the devices that can decrypt a conversation, from its MLS tree.

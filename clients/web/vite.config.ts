@@ -9,12 +9,13 @@ import {
   FieldDescriptorProtoSchema,
   FileDescriptorProtoSchema,
 } from "@bufbuild/protobuf/wkt";
-import { defineConfig, minifySync, type Plugin } from "vite";
+import { build, defineConfig, minifySync, type Plugin, type Rolldown } from "vite";
 import { CREDIT, PAGES } from "../../web/shared/page.ts";
 
 /** The services that only one module exports, by the module's folder. */
 const OWN_SERVICES: Record<string, string[]> = { rtc: ["Calls"], bots: ["Bots", "Cards", "Payments"] };
 const WORKER = "stentor-livekit-worker.js";
+const MLS_WORKER = "stentor-mls-worker.js";
 
 /**
  * The descriptor of api.proto with only what the kept services need. Generated code finds types by index, so the others stay as
@@ -138,17 +139,44 @@ const importStores: Plugin = {
     id.endsWith("/src/offline/index.ts") ? `export * from "../stores/index.js";${code}` : undefined,
 };
 
-/** A library's assets would be inlined, or get addresses from the site's root. Gateways serve these two beside the modules. */
+/** The worker of the encryption as one file, which shares no chunk with the modules. */
+async function mlsWorker(): Promise<string> {
+  const lib = { entry: `${import.meta.dirname}/src/encryption/mls-worker.ts`, formats: ["es" as const] };
+  const built = await build({ configFile: false, logLevel: "warn", build: { lib, write: false } });
+  return minifySync(MLS_WORKER, (built as [Rolldown.RolldownOutput])[0].output[0].code).code;
+}
+
+/**
+ * A page of another origin can start the gateway's script only through one of its own. That must be a `blob:`, since a compiled
+ * module cannot be posted to the opaque origin of a `data:` URL.
+ */
+const mlsWorkerScript = (url: string): string => `let script;
+  function workerScript() {
+    if (script) return script;
+    const url = ${url};
+    const importer = new Blob(["import " + JSON.stringify(url)], { type: "text/javascript" });
+    const own = url.origin === location.origin ? url.href : URL.createObjectURL(importer);
+    script = own;
+    try {
+      script = trustedTypes.createPolicy("stentor-mls", { createScriptURL: () => own }).createScriptURL("");
+    } catch {}
+    return script;
+  }`;
+
+/** A library's assets would be inlined, or get addresses from the site's root. Gateways serve these beside the modules. */
 const beside: Plugin = {
   name: "beside",
   enforce: "pre",
-  buildStart() {
+  async buildStart() {
+    this.emitFile({ type: "asset", fileName: MLS_WORKER, source: await mlsWorker() });
     const worker = readFileSync(new URL(import.meta.resolve("livekit-client/e2ee-worker")), "utf8");
     this.emitFile({ type: "asset", fileName: WORKER, source: `${CREDIT.livekit}\n${minifySync(WORKER, worker).code}` });
   },
   transform(code, id) {
     const near = (name: string): string => `new URL(/* @vite-ignore */ "./${name}", import.meta.url)`;
     if (id.endsWith("/encryption/wasm.ts")) return code.replace(/new URL\("\.\.[^)]+\)/, near("stentor-mls.wasm"));
+    if (id.endsWith("/encryption/thread.ts"))
+      return code.replace(/new URL\([^)]+\)/, "workerScript()") + mlsWorkerScript(near(MLS_WORKER));
     if (!id.endsWith("/rtc/frame-keys.ts")) return undefined;
     // A page of another origin can start the gateway's script only through one of its own.
     const trusted = `const url = ${near(WORKER)};

@@ -32,6 +32,7 @@ use stentor_transport::{
     Address, Host,
     outbound::Outbound,
     rtc::MediaServers,
+    token::BadToken,
     token::{Caller, Keys, UnknownKeys},
     view::Settings,
 };
@@ -231,10 +232,19 @@ impl Core {
         let changed = keys.changed_apps(&before);
         let is_affected =
             |caller: &Caller| [caller, caller.owner()].iter().any(|it| changed.binary_search(&it.app).is_ok());
+        let has_policy = |keys: &Keys, app| keys.config(app).encryption.is_some();
+        let encrypting =
+            Vec::from_iter(changed.iter().filter(|app| has_policy(&keys, app) && !has_policy(&before, app)));
         self.keys.send_replace(Arc::new(keys));
         // Not under the lock: there may be very many.
         let sessions = self.places.read().everybody();
-        sessions.iter().filter(|it| it.caller().is_some_and(is_affected)).for_each(|session| self.judge(session));
+        for session in sessions.iter().filter(|it| it.caller().is_some_and(is_affected)) {
+            self.judge(session);
+            // A device learns the policy from its Welcome. Without one, it takes every conversation for plain.
+            if session.caller().is_some_and(|it| it.device.is_some() && encrypting.contains(&&it.app)) {
+                session.disown(BadToken::EncryptionPolicySet);
+            }
+        }
     }
 
     /// Other gateways that a device can go to, the best first.

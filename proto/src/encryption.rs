@@ -14,3 +14,16 @@ pub const SERVICE_PATH: &str = "/stentor.v1.Encryption/";
 pub const MAX_FRAME_BYTES: usize = (1024 + 4) * 1024;
 /// Bytes of the hashed id of a device.
 pub const MEMBER_ID_BYTES: usize = 16;
+/// Ranges of one `ReportMissingRequest`. This and the next three are frozen: another value needs a new apply level.
+pub const MISSING_RANGES: usize = 64;
+/// Senders of one `AskResendRequest`.
+pub const WANTED_SENDERS: usize = 1_000;
+/// Its ranges, over all senders.
+pub const WANTED_RANGES: usize = 2_000;
+/// Copies of one `PutCopiesRequest`.
+pub const BATCH_COPIES: usize = 256;
+
+/// What the user key signs of the secrets for the recovery key.
+pub fn recovery_statement(no: u64, sealed: &[u8]) -> Vec<u8> {
+    [&b"stentor recovery secrets\0"[..], &no.to_be_bytes(), sealed].concat()
+}

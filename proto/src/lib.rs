@@ -41,6 +41,7 @@ pub mod rtc_queries;
 pub mod search_queries;
 #[cfg(feature = "server")]
 pub mod send_queries;
+pub mod seq_ranges;
 pub mod text;
 
 /// The generated code, nested like its packages because it uses relative paths.

@@ -244,6 +244,60 @@ test("old calls do not ring; history has them, and a running call rings after a 
   await expectAccessible(flo.page);
 });
 
+test("a second call waits, and a missed one has a badge until it is seen", { tag: "@soak" }, async ({
+  visit,
+  connect,
+}) => {
+  const [kim, lee, max] = [await connect("kim"), await connect("lee"), await visit("max", { more: "with=kim" })];
+  await expect(max.box).toBeVisible();
+  const [first, conversation] = [await kim.direct("max"), await lee.direct("max")];
+  const start = async (): Promise<bigint | undefined> =>
+    (await lee.call(Calls.method.start, { conversation })).call?.call;
+  const running = async (): Promise<unknown> => (await kim.call(Calls.method.get, { conversation: first })).call;
+  const badge = max.room("lee").getByRole("img", { name: "Missed call" });
+  await kim.call(Calls.method.start, { conversation: first });
+  await max.button("Answer").click();
+  await expect.poll(running).toMatchObject({ devices: { length: 2 } });
+  await start();
+  await expect(incoming(max)).toContainText("lee Incoming voice call");
+  await expectAccessible(max.page);
+  await max.button("Decline").click();
+  await expect.poll(async () => (await lee.call(Calls.method.get, { conversation })).call).toBeUndefined();
+  await lee.call(Calls.method.leave, { conversation, call: await start() });
+  await expect(max.page).toHaveTitle("(1) max · Stentor");
+  expect(await running()).toMatchObject({ devices: { length: 2 } });
+
+  const call = await start();
+  await max.button("End and answer").click();
+  await expect.poll(running).toBeUndefined();
+  await expect
+    .poll(() => lee.call(Calls.method.get, { conversation }))
+    .toMatchObject({ call: { devices: { length: 2 } } });
+  await lee.call(Calls.method.leave, { conversation, call });
+  await max.room("kim").click();
+  await expect(badge).toHaveCount(0);
+
+  const address = max.page.url();
+  await max.page.goto("about:blank");
+  await lee.call(Calls.method.leave, { conversation, call: await start() });
+  await lee.send(conversation, "call me");
+  await max.page.goto(`${address}#open=${first}`);
+  await expect(max.room("lee")).toContainText("call me");
+  await expect(badge).toBeVisible();
+  await max.room("lee").click();
+  await expect(badge).toHaveCount(0);
+
+  await max.room("kim").click();
+  await lee.call(Calls.method.leave, { conversation, call: await start() });
+  await max.button("Unread").click();
+  await expect(max.page.locator(".rooms button")).toHaveText([/lee.*Missed voice call/]);
+  await max.room("lee").click();
+  await expect(max.page).toHaveTitle("max · Stentor");
+  await max.page.reload();
+  await expect(max.room("lee")).toContainText("Missed voice call");
+  await expect(badge).toHaveCount(0);
+});
+
 test("a group call has a banner, a limit, a speaker and a moderator", { tag: "@soak" }, async ({
   cluster,
   visit,

@@ -39,6 +39,20 @@ test("what was typed is sent unchanged, or its formatting is shown first", async
       "echo `date`",
       "now bold (https://example.test/Tea_(meal))",
     ]);
+
+  await mia.box.fill("> well :+1:\n- tea\n- milk ");
+  await mia.page.keyboard.type(":smil");
+  await expect(mia.page.getByRole("option").first()).toHaveText("😄 :smile:");
+  await mia.box.press("Enter");
+  await mia.box.press("Enter");
+  await expect(mia.message("milk").getByRole("blockquote")).toHaveText("well 👍");
+  await expect(mia.message("milk").getByRole("listitem")).toHaveText(["tea", "milk 😄"]);
+
+  await mia.box.fill("@ned שלום?");
+  await expect(mia.box).toHaveCSS("direction", "rtl");
+  await mia.box.press("Enter");
+  await expect(mia.message("שלום").locator(".text")).toHaveCSS("direction", "rtl");
+  await expect(mia.room("marks").locator("bdi", { hasText: "שלום" })).toHaveCSS("direction", "rtl");
 });
 
 test("a mention finds people by name at the caret, and reaches the chosen one of two", async ({ cluster, visit }) => {

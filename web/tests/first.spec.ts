@@ -34,7 +34,7 @@ test("the demo's addresses lead into its conversations", async ({ newBrowser }) 
     await bob.act("new laptops", "Reply");
     await bob.say("Yes, it took **20 minutes** and everything works.");
     await expect(ann.message("20 minutes")).toBeInViewport();
-    await expect(ann.page.locator(".rooms button")).toHaveCount(4);
+    await expect(ann.page.locator(".rooms button")).toHaveCount(5);
     await expect(ann.message("new laptops").getByRole("img", { name: "Read" })).toBeVisible();
     await expectAccessible(ann.page);
     await screenshot(ann.page, "chat-wide");
@@ -42,6 +42,12 @@ test("the demo's addresses lead into its conversations", async ({ newBrowser }) 
     await bob.page.emulateMedia({ colorScheme: "dark" });
     await expect(bob.message("20 minutes")).toBeInViewport();
     await screenshot(bob.page, "chat-phone");
+
+    await ann.page.locator(".rooms button", { hasText: "Saturday's hike" }).click();
+    const ridge = ann.message("This ridge, on Saturday?").first();
+    await expect(ridge.locator("img").last()).toHaveJSProperty("complete", true);
+    await expect(ridge).toContainText(/👍\s*2[\s\S]*2 replies/);
+    await expect(ann.message("When do we start?")).toContainText("8:30");
   });
 });
 

@@ -1,6 +1,7 @@
 // Encryption in the chat: the option, approval of devices, the recovery key, safety numbers and warnings.
 
 import { expect, type Locator, type Page } from "@playwright/test";
+import { kept, signOut } from "./support/account.js";
 import { Tab, test } from "./support/chat.js";
 import { expectAccessible, PHONE, screenshot } from "./support/pages.js";
 
@@ -25,7 +26,10 @@ const CUT = `{
   WebSocket.prototype.send = function () { this.close(); };
 }`;
 
+const COUNT_PERSIST = `if (navigator.storage) navigator.storage.persist = async () => (window.persists = (window.persists ?? 0) + 1);`;
+
 const dialog = ({ page }: Tab, name: string): Locator => page.getByRole("dialog", { name, exact: true });
+const offer = ({ page }: Tab): Locator => page.getByRole("region", { name: "Keep your messages" });
 const warnings = ({ page }: Tab): Locator => page.getByRole("status", { name: "Encryption warnings" });
 
 /** Opens the settings of encryption. */
@@ -71,6 +75,7 @@ test("new devices are approved by QR code and by the recovery key", async ({ clu
   };
   const ann = await visit("ann", { script: CAMERA, colorScheme: "light" });
   await awaitKeys(ann);
+  await expect(offer(ann)).toHaveCount(0);
   await ann.button("New conversation").click();
   await ann.button("Group").click();
   await ann.page.getByLabel("Title").fill("Diary");
@@ -79,6 +84,7 @@ test("new devices are approved by QR code and by the recovery key", async ({ clu
   await ann.button("Create").click();
   await expect(ann.room("Diary").getByRole("img", { name: "End-to-end encrypted" })).toBeVisible();
   await ann.say("Written before the phone");
+  await expect(offer(ann)).toBeVisible();
   await expect(ann.message("Written before the phone")).toHaveAttribute("data-seq", /\d/);
   await expect(ann.button("Make the next message vanish")).toBeVisible();
   await expect(ann.button("Send later or with a timer")).toHaveCount(0);
@@ -110,6 +116,7 @@ test("new devices are approved by QR code and by the recovery key", async ({ clu
 
   await ann.button("Create a recovery key").click();
   const key = await keys.getByLabel("Recovery key").innerText();
+  await expect(offer(ann)).toHaveCount(0);
   await expectAccessible(ann.page);
   await ann.page.keyboard.press("Escape");
   await ann.button("Sign out").click();
@@ -134,7 +141,7 @@ test("new devices are approved by QR code and by the recovery key", async ({ clu
 });
 
 test("a verified key that changes stops sends until it is accepted", async ({ visit }) => {
-  const bob = await visit("bob");
+  const bob = await visit("bob", { script: COUNT_PERSIST });
   await awaitKeys(bob);
   const cat = await visit("cat", { more: "with=bob", script: CAMERA, colorScheme: "light" });
   await cat.say("In the open");
@@ -147,6 +154,17 @@ test("a verified key that changes stops sends until it is accepted", async ({ vi
   await cat.say("In private");
   await bob.room("cat").click();
   await expect(bob.texts).toHaveText(["In the open", "In private"]);
+  await expect.poll(() => bob.page.evaluate("window.persists")).toBe(1);
+  await bob.button("No thanks").click();
+  await bob.page.reload();
+  await expect(bob.room("cat")).toContainText("In private");
+  await awaitKeys(bob);
+  await expect(offer(bob)).toHaveCount(0);
+  await cat.button("Set up recovery").click();
+  await cat.button("Create a recovery key").click();
+  await expect(offer(cat)).toHaveCount(0);
+  await expect(dialog(cat, "Keep your messages").getByLabel("Recovery key")).toHaveText(/^(\w{4}-){12}\w{4}$/);
+  await closeDialogs(cat);
 
   const [ofBob, ofCat] = [await openSafetyNumber(bob, "cat"), await openSafetyNumber(cat, "bob")];
   await expect(ofBob).toHaveText(/^(\d{5} ){11}\d{5}$/);
@@ -180,5 +198,105 @@ test("a verified key that changes stops sends until it is accepted", async ({ vi
 
   await bob.page.getByRole("button", { name: "Settings" }).click();
   await bob.button("Sign out").click();
-  await expect(dialog(bob, "Sign out")).toContainText("You have no recovery key");
+  await expect(dialog(bob, "Sign out")).toContainText("This erases your keys");
+});
+
+test("a removed device loses its published keys, and its own copy goes only after a question", async ({
+  cluster,
+  newBrowser,
+}) => {
+  const browser = await newBrowser();
+  const signIn = async (device: string): Promise<Tab> =>
+    Tab.open(browser, `${cluster.url()}/chat/#token=${await cluster.token("dee", device)}`);
+  const older = await signIn("web-1");
+  await awaitKeys(older);
+  const newer = await signIn("web-2");
+  await expect(await openKeys(newer)).toContainText("scan or enter this code");
+  await closeDialogs(newer);
+
+  await expect(await openKeys(older)).toContainText("web-2");
+  await older.page.keyboard.press("Escape");
+  await older.page.getByText("Devices", { exact: true }).click();
+  await older.page.getByRole("button", { name: /Sign out .web-2/ }).click();
+  await expect(older.page.getByRole("dialog").last()).toContainText("Replace my keys");
+  await older.button("Confirm").click();
+  await expect(newer.page.getByRole("alert")).toContainText(/revoked/i);
+  await older.button("Encryption").click();
+  await expect(dialog(older, "Encryption").getByRole("listitem")).toHaveText([/web-1/]);
+  await closeDialogs(older);
+
+  await newer.button("Remove my data from this browser").click();
+  await expect(newer.page.getByRole("dialog")).toContainText(/erases your keys.*your other sign-ins/);
+  await signOut(older.page);
+  await expect(dialog(older, "Sign out")).toContainText(/erases your keys.*your other sign-ins/);
+  const bystander = await Tab.open(browser, `${cluster.url()}/chat/#token=${await cluster.token("eli")}`);
+  await awaitKeys(bystander);
+  await older.button("Confirm").click();
+  await expect.poll(() => kept(older.page)).not.toMatch(/dee\W/);
+  await expect(older.page.getByRole("status")).toHaveText("You are signed out.");
+  await bystander.page.reload();
+  await awaitKeys(bystander);
+});
+
+test("a newcomer, a signed-out user and a user with a new key read what has waited", async ({
+  cluster,
+  newBrowser,
+}) => {
+  const [ofFay, ofGus] = [await newBrowser(), await newBrowser()];
+  const signIn = async (browser: typeof ofFay, user: string, device: string): Promise<Tab> =>
+    Tab.open(browser, `${cluster.url()}/chat/#token=${await cluster.token(user, device)}`);
+  const fay = await signIn(ofFay, "fay", "web");
+  await awaitKeys(fay);
+  const shift = { conversation: "shift", kind: "CONVERSATION_KIND_GROUP", participants: ["gus"], encrypted: true };
+  await cluster.call("Conversations/Create", shift, await cluster.token("fay", "web"));
+  await fay.room("shift").click();
+  const notes = fay.page.getByRole("status", { name: "Waiting messages" });
+  const mark = (text: string, name: string | RegExp): Locator => fay.message(text).getByRole("img", { name });
+
+  await fay.say("Before the first sign-in");
+  await expect(notes).toContainText(/waiting for .gus. to sign in/);
+  await expect(mark("Before the first sign-in", "Waiting for the recipient")).toBeVisible();
+  await expectAccessible(fay.page);
+  await fay.page.goto("about:blank");
+  let gus = await signIn(ofGus, "gus", "first");
+  await gus.room("shift").click();
+  await expect(gus.texts).toHaveText([/Waiting for this message/]);
+  await fay.page.goBack();
+  await expect(gus.texts).toHaveText(["Before the first sign-in"]);
+  await expect(mark("Before the first sign-in", /Delivered|Read/)).toBeVisible();
+  await expect(notes).toBeEmpty();
+
+  await gus.button("Set up recovery").click();
+  await gus.button("Create a recovery key").click();
+  const key = await dialog(gus, "Keep your messages").getByLabel("Recovery key").innerText();
+  await closeDialogs(gus);
+  await signOut(gus.page);
+  await expect(gus.page.getByText("You are signed out.")).toBeVisible();
+  await gus.page.close();
+  await fay.say("During the sign-out");
+  await expect(fay.message("During the sign-out")).toHaveAttribute("data-seq", /\d/);
+  gus = await signIn(ofGus, "gus", "second");
+  await gus.button("Approve this device to read encrypted messages").click();
+  await gus.page.getByText("Use the recovery key").click();
+  await gus.page.getByRole("textbox", { name: "Recovery key" }).fill(key);
+  await gus.button("Recover").click();
+  await expect(dialog(gus, "Encryption")).toContainText("This device is approved.");
+  await closeDialogs(gus);
+  await gus.room("shift").click();
+  await expect(gus.texts).toHaveText(["Before the first sign-in", "During the sign-out"]);
+  await gus.page.close();
+
+  gus = await signIn(await newBrowser(), "gus", "third");
+  await (await openKeys(gus)).getByText("No other device and no recovery key").click();
+  await gus.button("Replace my keys").click();
+  await gus.button("Confirm").click();
+  await expect(gus.page.getByText("Your keys are replaced.")).toBeVisible();
+  await closeDialogs(gus);
+  await gus.room("shift").click();
+  await expect(notes).toContainText(/gus. has a new key/);
+  await expect(gus.texts).toHaveText([/Waiting for this message/, /Waiting for this message/]);
+  await fay.button("Decide").click();
+  await fay.button("Send earlier messages again").click();
+  await expect(gus.texts).toHaveText(["Before the first sign-in", "During the sign-out"]);
+  await expect(notes).toBeEmpty();
 });

@@ -158,7 +158,7 @@ test("Kotlin and a browser exchange encrypted messages and files", async ({ newB
   await setPolicy(cluster, "allow");
   const token = await cluster.token("webb");
   const page = await openPage(await newBrowser(), cluster.url(), token);
-  const phone = await scenario("encrypted", ["kim_phone", "kim_tablet", "kim_spare"]);
+  const phone = await scenario("encrypted", ["kim_phone", "kim_tablet", "kim_spare", "nia_phone"]);
   const conversation = "direct/kim/webb";
   await expect.poll(() => textsIn(page, conversation).catch(String)).toEqual(["🔒 from Kotlin"]);
   const received = await page.evaluate(async (conversation) => {

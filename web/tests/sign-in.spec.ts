@@ -43,17 +43,23 @@ test("signing out revokes every token of the browser's history, and leaves nothi
   await group(cluster, "zebras", "yara", "xeno");
   await group(cluster, "zorros", "yara");
   const tokens = await Promise.all(
-    ["1h", "2h"].map((time) => cluster.run("token", "--user=yara", "--device=web", `--for=${time}`)),
+    ["older", "web", "web"].map((device, at) =>
+      cluster.run("token", "--user=yara", `--device=${device}`, `--for=${at + 1}h`),
+    ),
   );
   const [browser, elsewhere] = [await newBrowser(), await cluster.token("yara", "phone")];
   const tabs: Tab[] = [];
   for (const token of tokens) {
     const tab = await Tab.open(browser, `${cluster.url()}/chat/#token=${token}&open=zorros`);
     await tab.page.locator(".rooms button").filter({ hasText: "zebras" }).click();
-    await tab.box.fill("a draft about zebras");
+    // The server takes no draft as long as the first.
+    await tab.box.fill("a draft about zebras".repeat(tabs.length ? 1 : 250));
     tabs.push(tab);
   }
-  await signOut((tabs[1] as Tab).page);
+  const last = tabs[2] as Tab;
+  await signOut(last.page);
+  await expect(last.page.getByRole("dialog", { name: "Sign out" })).toContainText("drafts that were not sent");
+  await last.button("Confirm").click();
   for (const { page } of tabs) {
     await expect(page.getByRole("status")).toHaveText("You are signed out.");
     await expect.poll(() => kept(page)).not.toMatch(/eyJ|yara|zebras|zorros/);
@@ -63,6 +69,25 @@ test("signing out revokes every token of the browser's history, and leaves nothi
   }
   for (const token of tokens) await expect.poll(() => statusOf(cluster, token)).toBe(401);
   expect(await statusOf(cluster, elsewhere)).toBe(200);
+});
+
+test("a device that another one signs out loses its session and its token", async ({ cluster, newBrowser }) => {
+  const tokens = [await cluster.token("remy", "laptop"), await cluster.token("remy", "phone")];
+  const [laptop, phone] = (await Promise.all(
+    tokens.map(async (token) => Tab.open(await newBrowser(), `${cluster.url()}/chat/#token=${token}`)),
+  )) as [Tab, Tab];
+  expect(await phone.route()).toContain("gateway-1");
+  await laptop.page.getByRole("button", { name: "Settings" }).click();
+  await laptop.page.getByText("Devices", { exact: true }).click();
+  const devices = laptop.page.getByRole("list", { name: "Devices" }).getByRole("listitem");
+  await expect(devices).toHaveText([/laptop.*This device/, /phone.*Sign out/]);
+  await expectAccessible(laptop.page);
+  await devices.getByRole("button").click();
+  await laptop.button("Confirm").click();
+  await expect(devices).toHaveCount(1);
+  await expect(phone.page.getByRole("alert")).toContainText(/revoked/i);
+  await expect.poll(() => Promise.all(tokens.map((token) => statusOf(cluster, token)))).toEqual([200, 401]);
+  expect(await kept(phone.page)).not.toContain("eyJ");
 });
 
 test("signing out without a connection says so, and is finished later", async ({ cluster, newBrowser }) => {

@@ -1,28 +1,37 @@
-//! Reads the state of a conversation's MLS group, and the Welcomes that wait for the caller's device.
+//! Reads the state of a conversation's MLS group, the Welcomes that wait for the caller's device, and expired commits.
 
 use stentor_api::member_id;
 use stentor_engine::{
     access::View,
-    conversation::encryption::{is_encrypted, welcomes},
+    conversation::{
+        delete::is_tombstone,
+        encryption::{is_encrypted, waiting, welcomes},
+        receive,
+    },
+    key::Entity,
+    limits,
     rows::Row,
 };
 use stentor_proto::{
     Bytes,
-    ids::ConversationId,
+    ids::{ConversationId, Seq},
     internal::{GroupRow, PendingWelcome},
     reason::Reason,
-    v1::{GetGroupRequest, GetGroupResponse, GetWelcomeResponse, WelcomeRequest},
+    v1::{
+        ExpiredCommit, GetDeletionRequest, GetDeletionResponse, GetGroupRequest, GetGroupResponse, GetWelcomeResponse,
+        ListExpiredCommitsRequest, ListExpiredCommitsResponse, WelcomeRequest,
+    },
 };
 
 use super::{
     Context, Query,
-    access::{Access, Member},
+    access::{Access, Caller, Member},
     reader::{NotRead, Reader, bad_id, conversation_of},
 };
 
 /// As [`Member`], or a user who was removed after the switch. An open stream brings that user's events up to the removal, and
 /// the device may need a Welcome for them.
-pub(super) struct Recipient(Member);
+pub(super) struct Recipient(pub(super) Member);
 
 impl Access for Recipient {
     async fn check(Context { hosted, lookup, .. }: Context<'_>, target: &str) -> Result<Self, NotRead> {
@@ -35,9 +44,18 @@ impl Access for Recipient {
     }
 }
 
+fn group_of(row: Option<Row>) -> GroupRow {
+    if let Some(Row::Group(group)) = row { *group } else { GroupRow::default() }
+}
+
+/// The last seq that a device of the caller has received, readable or not.
+fn received_seq(view: &View) -> u64 {
+    view.participant().map_or(0, |row| waiting::reported(row).0.max(receive::position(row).0))
+}
+
 /// The Welcomes of the caller's device in a `Group` row, the earliest first. None is from after the caller's removal.
 fn pending(Context { lookup, .. }: Context<'_>, view: &View, row: Option<Row>) -> Vec<PendingWelcome> {
-    let group = if let Some(Row::Group(group)) = row { group } else { GroupRow::default() };
+    let group = group_of(row);
     let member = member_id(&lookup.app, &lookup.user, &lookup.device);
     let last = if view.may_read().is_ok() { u64::MAX } else { view.head().0 };
     welcomes::pending(&group, &member).filter(|welcome| welcome.seq <= last).cloned().collect()
@@ -90,6 +108,7 @@ impl Query for GetGroupRequest {
             },
             welcome_seq: welcome.seq,
             welcome_epoch: welcome.epoch,
+            received_seq: received_seq(&view),
         })
     }
 }
@@ -106,5 +125,45 @@ impl Query for WelcomeRequest {
             Some(Row::Welcome(row)) if is_for_caller => Ok(GetWelcomeResponse { welcome: row.welcome }),
             _ => Err(Reason::UnknownWelcome.into()),
         }
+    }
+}
+
+impl Query for ListExpiredCommitsRequest {
+    type Response = ListExpiredCommitsResponse;
+    type Access = Recipient;
+
+    async fn run(&self, cx: Context<'_>, caller: Recipient) -> Result<Self::Response, NotRead> {
+        let (Member { entity, view }, mut bytes) = (caller.0, 0);
+        let mut listed = group_of(cx.hosted.reader.row(&entity.group()).await?).expired;
+        listed.retain(|commit| {
+            let is_listed = commit.epoch > self.after_epoch && view.was_participant_at(Seq(commit.seq));
+            let has_room = bytes < limits::PAGE_BYTES as u64;
+            bytes += if is_listed { commit.bytes } else { 0 };
+            is_listed && has_room
+        });
+        let rows = cx.hosted.reader.rows(listed.iter().map(|it| entity.expired_commit(it.epoch)).collect()).await?;
+        let commits = listed.iter().zip(rows).filter_map(|(listed, row)| match row? {
+            Row::ExpiredCommit(row) => Some(ExpiredCommit { epoch: listed.epoch, seq: listed.seq, body: row.body }),
+            _ => None,
+        });
+        Ok(ListExpiredCommitsResponse { commits: commits.collect() })
+    }
+}
+
+/// A tombstone has no participants, so any user of the app can ask. The direct conversation of other users looks absent.
+impl Query for GetDeletionRequest {
+    type Response = GetDeletionResponse;
+    type Access = Caller;
+
+    fn is_linearizable(&self) -> bool {
+        true
+    }
+
+    async fn run(&self, cx: Context<'_>, _: Caller) -> Result<Self::Response, NotRead> {
+        let id = ConversationId::from_field("conversation", &self.conversation)?;
+        let is_foreign = id.direct_users().is_some_and(|(one, other)| ![one, other].contains(&cx.lookup.user.as_str()));
+        let head = cx.hosted.reader.row(&Entity::conversation(&cx.lookup.app, id.as_str()).head()).await?;
+        let deleted = matches!(head, Some(Row::Conversation(head)) if is_tombstone(&head) && is_encrypted(&head));
+        Ok(GetDeletionResponse { deleted: deleted && !is_foreign })
     }
 }

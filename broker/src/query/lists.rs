@@ -68,6 +68,7 @@ impl Query for ListRequest {
             seq: row.seq,
             adder: row.adder,
             user_seq: row.user_seq,
+            has_resend_notice: row.resend_seq > cx.lookup.changed_after,
             view: row.view.map(|view| set_view::shown(&view, draft(&view, &mut next_row), cx.now.0)),
         };
         let conversations = listed.into_iter().map(state).collect();

@@ -38,6 +38,7 @@ mod reactions;
 pub(crate) mod reader;
 mod receipts;
 mod related;
+mod resend;
 mod rtc;
 mod scheduled;
 pub(crate) mod screen;
@@ -136,6 +137,11 @@ public_queries! {
     stentor_proto::payment_queries::Find,
     stentor_proto::method::encryption::GetGroup,
     stentor_proto::method::encryption::GetWelcome,
+    stentor_proto::method::encryption::GetCopies,
+    stentor_proto::method::encryption::GetDeletion,
+    stentor_proto::method::encryption::ListExpiredCommits,
+    stentor_proto::method::encryption::ListResendNotices,
+    stentor_proto::method::encryption::ListResendRequests,
     messages::CountReceipts,
     messages::ListPins,
     messages::ListReactions,

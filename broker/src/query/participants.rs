@@ -1,7 +1,14 @@
 //! Lists a conversation's participants, for its participants and for admins.
 
-use stentor_engine::{access, conversation::receive, key::Kind, limits, rights, rows::Row};
+use stentor_engine::{
+    access,
+    conversation::{encryption::waiting, receive},
+    key::Kind,
+    limits, rights,
+    rows::Row,
+};
 use stentor_proto::{
+    internal::RequestSide,
     reason::Reason,
     v1::{ListParticipantsRequest, ListParticipantsResponse, Participant},
 };
@@ -39,7 +46,11 @@ impl Query for ListParticipantsRequest {
                     let (user, (delivered, read)) = (sub(&key)?, receive::position(&row));
                     let (role, since_seq) = (role.into(), stay.from);
                     let (muted, muted_until_ms) = rights::mute(row.muted_until_ms, cx.now);
+                    // These tell as much as a receipt.
+                    let is_hidden = caller.view.is_blocked() || row.request() == RequestSide::Recipient;
+                    let waiting = if is_hidden { Vec::new() } else { waiting::seqs(&row).to_vec() };
                     page.participants.push(Participant {
+                        waiting,
                         user,
                         role,
                         since_seq,

@@ -5,15 +5,19 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use futures_util::{StreamExt, stream};
 use stentor_engine::{
     command,
-    conversation::expire::{self, cutoff_ms, is_expired},
+    conversation::{
+        encryption::{expired, is_encrypted},
+        expire::{self, cutoff_ms, is_expired},
+    },
     effect::Outcome,
     key::{Entity, Parts, RowKey},
     limits,
     rows::Row,
+    rules::LEVEL_6,
 };
 use stentor_proto::{
     Bytes,
-    ids::{AppId, ConversationId, Seq, Slot},
+    ids::{AppId, ConversationId, Seq, Slot, key_crc},
     internal::RowName,
     reason::Reason,
     record,
@@ -99,15 +103,19 @@ async fn step(node: &Node, hosted: &HostedShard, head: &RowKey) -> Result<bool, 
     let (Some(cutoff_ms), Some((from, to))) = (cutoff_ms, view.visible(Seq(0)).next()) else { return Ok(false) };
     let old = async |max_bytes| {
         let events = hosted.reader.stored_events(&entity, from, to, max_bytes).await?;
-        let old = events.iter().take_while(|event| record::header(event).is_ok_and(|it| it.shown_ms() < cutoff_ms));
-        Ok::<_, NotRead>(old.count() as u64)
+        let is_old = |event: &Bytes| record::header(event).is_ok_and(|it| it.shown_ms() < cutoff_ms);
+        Ok::<_, NotRead>(Vec::from_iter(events.into_iter().take_while(is_old)))
     };
     // Mostly the first one is young enough.
-    if old(1).await? == 0 {
+    if old(1).await?.is_empty() {
         return Ok(false);
     }
-    let first = Seq(from.0 + old(limits::PAGE_BYTES).await?);
-    let expire = command::expire(&app, &id, first, rows_before(hosted, &entity, first).await?);
+    let (events, crc) = (old(limits::PAGE_BYTES).await?, key_crc(parts.app, parts.id));
+    let first = Seq(from.0 + events.len() as u64);
+    let keeps_commits = is_encrypted(view.row()) && node.levels.active() >= LEVEL_6;
+    let commits = events.iter().filter(|_| keeps_commits).filter_map(|it| expired::of(record::decode(it, crc).ok()?));
+    let commits = commits.collect();
+    let expire = expire::expire_encrypted(&app, &id, first, rows_before(hosted, &entity, first).await?, commits);
     // After a split, the rows that were read here may be incomplete.
     if !hosted.has(app.as_str(), id.as_str()) {
         return Ok(false);

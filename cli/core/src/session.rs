@@ -14,7 +14,7 @@ use stentor_client::{Builder, Client, ClientError, ConversationId, FileCursors, 
 use stentor_transport::{Address, probe};
 
 #[cfg(feature = "encryption")]
-pub use self::keys::{awaits_approval, load_history};
+pub use self::keys::{awaits_approval, load_history, sync_resends};
 use crate::{
     args::ContextArgs,
     context::{self, SessionContext, key_store},

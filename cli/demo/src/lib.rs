@@ -8,6 +8,7 @@ mod plan;
 mod play;
 mod proof;
 mod report;
+mod showcase;
 mod text;
 pub mod time;
 
@@ -87,7 +88,7 @@ pub fn load(path: Option<&Path>, output: Output) -> Result<Plan, Failure> {
             path.map_or_else(String::new, |path| path.to_string())
         )));
     }
-    let mut plan = plan::plan(transcripts);
+    let mut plan = Plan { is_sample: path.is_none(), ..plan::plan(transcripts) };
     for conversation in plan.conversations.iter_mut().filter(|_| path.is_none()) {
         let day = conversation.id.as_str().split('_').next().unwrap_or_default();
         conversation.title = format!("{SAMPLE_CHANNEL} {day}");
@@ -145,10 +146,15 @@ async fn execute(
     let (files, users, devices, skipped) =
         (plan.conversations.len(), plan.users.len(), plan.devices.len(), plan.skipped);
     guests::allow_encryption(cluster, output).await?;
+    let is_sample = plan.is_sample;
     let (mut played, last) = play::play(cluster, plan, output).await?;
     let report = Report::new(files, users, devices, skipped, &mut played, began.elapsed());
-    match guests::prepare(cluster, output).await {
-        // A folder of an earlier release may have no profiles yet, and a guest may have been erased.
+    let prepared = async {
+        guests::prepare(cluster, output).await?;
+        if is_sample { Box::pin(showcase::write(cluster)).await } else { Ok(()) }
+    };
+    match prepared.await {
+        // A folder can have the showcase already, or be of a release without profiles. A guest may have been erased.
         Ok(()) | Err(Failure::Refused(_)) => Ok((report, last)),
         Err(failure) => Err(failure),
     }

@@ -32,6 +32,8 @@ pub struct Plan {
     pub(crate) devices: Vec<Device>,
     /// What is not sent.
     pub(crate) skipped: Skipped,
+    /// Whether these are the bundled conversations.
+    pub(crate) is_sample: bool,
 }
 
 /// A file.

@@ -89,6 +89,17 @@ async fn programs_outlast_the_links(cluster: &Processes, file: &Value) {
     }
 }
 
+/// The lost device is offline, and has to sign in again.
+async fn a_device_signs_out_another(cluster: &Processes) {
+    let [lost, kept] = ["lost", "kept"].map(|device| cluster.token("cat", device));
+    greeted(cluster, "gateway-2", lost.clone()).await.1.unwrap();
+    let own = way(cluster, "gateway-1", &kept);
+    own.call("Users/RemoveDevice", &json!({ "device": "lost", "revokeTokens": true })).await.unwrap();
+    is_refused_everywhere(cluster, &lost).await;
+    assert!(own.call("Users/ListDevices", &json!({})).await.unwrap()["devices"].is_null());
+    greeted(cluster, "gateway-2", cluster.token("cat", "lost")).await.1.unwrap();
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_code_works_once_and_a_sign_out_holds_everywhere_and_after_a_restore() {
     let cluster = Processes::up(2, 2);
@@ -120,4 +131,5 @@ async fn a_code_works_once_and_a_sign_out_holds_everywhere_and_after_a_restore()
     let revocations = &state.unwrap()["apps"][0]["revocations"];
     let is_sign_out = |at: usize| revocations[at]["user"].as_str().unwrap().starts_with("/out:");
     assert!((0..3).all(is_sign_out) && revocations[3].is_null(), "{revocations}");
+    a_device_signs_out_another(&cluster).await;
 }

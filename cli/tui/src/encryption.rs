@@ -1,4 +1,4 @@
-//! What the chat shows of end-to-end encryption, and its commands `/encrypt`, `/approve`, `/accept` and `/dismiss`.
+//! What the chat shows of end-to-end encryption, and its commands `/encrypt`, `/approve`, `/accept`, `/resend` and `/dismiss`.
 
 use std::collections::HashSet;
 
@@ -16,11 +16,18 @@ use super::{
 /// Marks an encrypted conversation.
 pub(crate) const LOCK: &str = "🔒";
 
+/// How often the open conversation is asked for whom its messages wait.
+const WAITING_EVERY_MS: u64 = 15_000;
+
 /// The state of this device's encryption.
 #[derive(Debug, Default)]
 pub(crate) struct Encryption {
     pub(crate) conversations: HashSet<ConversationId>,
     pub(crate) keys: Keys,
+    /// For whom the messages of a conversation wait, ready for display.
+    pub(crate) waiting: Option<(ConversationId, Vec<String>)>,
+    /// The conversation that was last asked for that, and when.
+    asked: Option<(ConversationId, u64)>,
 }
 
 /// What the user must know about the keys.
@@ -39,6 +46,8 @@ pub(crate) enum Command {
     Approve(String),
     /// Accepts a user's changed key.
     Accept(UserId),
+    /// Also lets it get the earlier messages.
+    Resend(UserId),
     Dismiss,
 }
 
@@ -53,6 +62,7 @@ pub(crate) fn parse(line: &str) -> Option<Result<Command, String>> {
         ("approve", "") => Err("write /approve CODE, with the code that the other device shows".into()),
         ("approve", code) => Ok(Command::Approve(code.into())),
         ("accept", user) => UserId::new(user).map(Command::Accept).map_err(|_| "write /accept USER".into()),
+        ("resend", user) => UserId::new(user).map(Command::Resend).map_err(|_| "write /resend USER".into()),
         _ => return None,
     })
 }
@@ -68,6 +78,11 @@ impl Command {
                 let number = keys.safety_number(&user).await?.number;
                 keys.trust(&user, &number, false).await?;
                 Ok(format!("accepted the key of {user}"))
+            }
+            Self::Resend(user) => {
+                let present = keys.safety_number(&user).await?;
+                keys.allow_resend(&user, &present.number, present.verified).await?;
+                Ok(format!("{user} gets your earlier messages"))
             }
             Self::Dismiss => {
                 // Only the first one is shown.
@@ -92,9 +107,18 @@ pub(crate) async fn read_keys(client: &Client) -> Option<Input> {
     }))
 }
 
+/// `None` if the server cannot be reached.
+pub(crate) async fn read_waiting(client: &Client, conversation: ConversationId) -> Option<Input> {
+    let all = client.keys().waiting(&conversation).await.ok()?;
+    Some(Input::Waiting(conversation, all.iter().map(|it| text::one_line(&words::waiting(it))).collect()))
+}
+
 pub(crate) fn with_remedy(warning: &Warning, me: &str) -> String {
-    let is_of_peer = warning.kind() == WarningKind::KeyChanged && warning.user != me;
-    let remedy = if is_of_peer { format!("/accept {}", warning.user) } else { "/dismiss".into() };
+    let remedy = match warning.kind() {
+        WarningKind::KeyChanged if warning.user != me => format!("/accept {}", warning.user),
+        WarningKind::ResendAsked => format!("/resend {} or /dismiss", warning.user),
+        _ => "/dismiss".into(),
+    };
     text::one_line(&format!("{} · {remedy}", words::warning(warning)))
 }
 
@@ -123,7 +147,29 @@ impl Model {
                 let concerned = self.conversations.values_mut().filter(|c| only.as_ref().is_none_or(|id| *id == c.id));
                 concerned.for_each(|c| c.mark_unreadable_stale());
             }
+            Notice::Waiting(_) => self.encryption.asked = None,
             _ => {}
+        }
+    }
+
+    /// Asks for whom the open conversation's messages wait, if that is due.
+    pub(super) fn watch_waiting(&mut self, effects: &mut Vec<Effect>) {
+        let Some(open) = self.open.clone().filter(|id| self.is_encrypted(id)) else { return };
+        let is_fresh =
+            |(id, asked_ms): &(ConversationId, u64)| *id == open && self.now_ms < asked_ms + WAITING_EVERY_MS;
+        if !self.encryption.asked.as_ref().is_some_and(is_fresh) {
+            self.encryption.asked = Some((open.clone(), self.now_ms));
+            effects.push(Effect::ReadWaiting(open));
+        }
+    }
+
+    /// What the title says of the open conversation's waiting messages.
+    pub(crate) fn waiting_note(&self) -> String {
+        match self.encryption.waiting.as_ref().filter(|(id, _)| self.open.as_ref() == Some(id)).map(|(_, all)| &all[..])
+        {
+            Some([only]) => only.clone(),
+            Some(all @ [_, _, ..]) => format!("messages wait for {} participants", all.len()),
+            _ => String::new(),
         }
     }
 

@@ -23,7 +23,7 @@ pub(crate) const HELP: [(&str, &str); 16] = [
     ("/me waves", "an action"),
     ("/reply 7 yes", "also /edit, /react, /vote, /press"),
     ("/delete 7", "also /pin, /save, /read, /show"),
-    ("/encrypt", "also /approve, /accept, /dismiss"),
+    ("/encrypt", "also /approve, /accept, /resend"),
     ("Esc", "forget what was not sent"),
     ("Ctrl-L", "draw everything anew"),
     ("Ctrl-C", "leave"),

@@ -58,6 +58,8 @@ pub(crate) enum Input {
     Encrypted(Vec<ConversationId>),
     /// The state of this device's keys.
     Keys(encryption::Keys),
+    /// For whom the messages of a conversation wait.
+    Waiting(ConversationId, Vec<String>),
     /// A command was carried out.
     Done(String),
     /// The session is over.
@@ -85,6 +87,8 @@ pub(crate) enum Effect {
     Encryption { conversation: ConversationId, command: encryption::Command, line: String },
     /// Ask for the state of the keys.
     ReadKeys,
+    /// Ask for whom a conversation's messages wait.
+    ReadWaiting(ConversationId),
     /// Make a conversation.
     Create { id: Option<ConversationId>, with: Vec<UserId> },
     /// Add a user.

@@ -70,6 +70,7 @@ impl Model {
             Input::Added { user, result: Err(why) } => self.say(format!("{user} was not added: {why}")),
             Input::Encrypted(ids) => self.encrypted(ids, &mut effects),
             Input::Keys(keys) => self.encryption.keys = keys,
+            Input::Waiting(conversation, all) => self.encryption.waiting = Some((conversation, all)),
             Input::Done(what) => self.say(what),
             Input::Ended(refusal) => self.end(refusal, &mut effects),
         }
@@ -97,6 +98,7 @@ impl Model {
         {
             let stale = c.take_stale().into_iter();
             effects.extend(stale.map(|seq| Effect::Refresh { conversation: c.id.clone(), seq, uncovered: false }));
+            self.watch_waiting(effects);
         }
         let due = self.listed_ms.is_some_and(|at| at + LIST_EVERY_MS <= self.now_ms);
         if due && matches!(self.connection, Connection::Online { .. }) {

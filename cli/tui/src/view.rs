@@ -145,7 +145,7 @@ fn title(model: &Model, frame: &mut Frame<'_>, area: Rect) {
         ConversationKind::Channel => format!("channel, {} participants", c.participants),
         ConversationKind::Group | ConversationKind::Unspecified => format!("{} participants", c.participants),
     };
-    let parts = [lock, here, kind, super::text::one_line(c.id.as_str())];
+    let parts = [lock, model.waiting_note(), here, kind, super::text::one_line(c.id.as_str())];
     let kind: String = parts.iter().filter(|part| !part.is_empty()).map(|part| format!("  {part}")).collect();
     let width = usize::from(area.width);
     let name = clip(&c.title(model.me.user.as_str()), width);

@@ -96,6 +96,9 @@ impl Work {
                 encryption::read_keys(&work.client).await
             }),
             Effect::ReadKeys => self.later(false, async move |work| encryption::read_keys(&work.client).await),
+            Effect::ReadWaiting(id) => {
+                self.later(false, async move |work| encryption::read_waiting(&work.client, id).await)
+            }
             Effect::Meet(conversation) => self.later(false, async move |work| work.meet(conversation).await),
             Effect::Create { id, with } => self.later(true, async move |work| {
                 Some(Input::Created(create(&work.client, id, with).await.map_err(words)))

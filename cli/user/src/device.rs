@@ -33,6 +33,9 @@ pub enum DeviceVerb {
         /// Somebody else's device; needs an admin token
         #[arg(long, value_name = "USER")]
         of: Option<String>,
+        /// Also revoke its tokens, and the user's tokens that name no device
+        #[arg(long)]
+        revoke: bool,
         /// The device to remove
         #[arg(value_name = "DEVICE")]
         name: String,
@@ -63,9 +66,9 @@ pub(crate) async fn run(verb: DeviceVerb, output: Output) -> Result<(), Failure>
             let value = json!({ "device": name, "password": made.password, "expires_ms": made.expires_ms });
             output.result(&value, &made.password)
         }
-        DeviceVerb::Remove { context, of, name } => {
+        DeviceVerb::Remove { context, of, revoke, name } => {
             let (user, device) = (of.unwrap_or_default(), name.clone());
-            let request = v1::RemoveDeviceRequest { user, device, allow_missing: false };
+            let request = v1::RemoveDeviceRequest { user, device, allow_missing: false, revoke_tokens: revoke };
             connect(&context)?.call::<users::RemoveDevice>(request).await?;
             output.result(&json!({ "device": name, "result": "removed" }), "removed")
         }

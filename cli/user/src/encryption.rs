@@ -1,6 +1,6 @@
 //! `stentor encryption`: the keys of the acting device, approval, recovery, safety numbers and warnings.
 
-use std::{io::IsTerminal, time::Duration};
+use std::{io::IsTerminal, ops::RangeInclusive, time::Duration};
 
 use clap::Subcommand;
 use serde_json::{Value, json};
@@ -44,7 +44,7 @@ pub enum EncryptionVerb {
     RecoveryKey(ContextArgs),
     /// Approve this device with the recovery key from the standard input, and load the history
     Recover(ContextArgs),
-    /// Update the encrypted history archive, and load what other devices have added
+    /// Update the encrypted history archive, and exchange missing messages with other devices
     Sync(ContextArgs),
     /// Replace the user key after a theft or the loss of all devices
     ReplaceKey {
@@ -75,7 +75,12 @@ pub enum EncryptionVerb {
         /// Accept the user's present key without verifying it
         #[arg(long)]
         accept: bool,
+        /// Also let this key get your earlier messages to the user
+        #[arg(long)]
+        resend: bool,
     },
+    /// List the participants who cannot read some messages yet
+    Waiting(InArgs),
     /// List the devices that can decrypt a conversation
     Members(InArgs),
     /// Start a new group of keys in a conversation
@@ -102,7 +107,7 @@ impl EncryptionVerb {
             | Self::SafetyNumber { context, .. }
             | Self::Verify { context, .. }
             | Self::Warnings { context, .. } => context,
-            Self::Members(at) | Self::Reset(at) => &at.context,
+            Self::Members(at) | Self::Waiting(at) | Self::Reset(at) => &at.context,
         }
     }
 }
@@ -112,6 +117,9 @@ pub(crate) async fn run(verb: EncryptionVerb, output: Output) -> Result<(), Fail
     let recovery_key = if let EncryptionVerb::Recover(_) = verb { read_key(output)? } else { String::new() };
     let session = Box::pin(session::connect_with(verb.context(), 1, Need::Always(None))).await?;
     let done = Box::pin(call(&session.client, verb, &recovery_key, output)).await;
+    if done.is_ok() && session.client.keys().status().await.is_ok_and(|status| status.approved) {
+        session::sync_resends(&session.client, output).await;
+    }
     session.close().await;
     done.and(output.flush())
 }
@@ -144,6 +152,7 @@ async fn call(client: &Client, verb: EncryptionVerb, recovery_key: &str, output:
         EncryptionVerb::Sync(_) => {
             keys.catch_up().await.map_err(failure)?;
             keys.sync_archive().await.map_err(failure)?;
+            keys.sync_resends().await.map_err(failure)?;
             output.result(&json!({ "synced": true }), "the archive is up to date")
         }
         EncryptionVerb::ReplaceKey { .. } => {
@@ -152,14 +161,19 @@ async fn call(client: &Client, verb: EncryptionVerb, recovery_key: &str, output:
         EncryptionVerb::SafetyNumber { of, .. } => {
             print_number(&of, &keys.safety_number(&UserId::new(&of)?).await.map_err(failure)?, output)
         }
-        EncryptionVerb::Verify { of, number, accept, .. } => {
+        EncryptionVerb::Verify { of, number, accept, resend, .. } => {
             let user = UserId::new(&of)?;
             let number = match accept {
                 true => keys.safety_number(&user).await.map_err(failure)?.number,
                 false => grouped(&number.concat())?,
             };
-            print_number(&of, &keys.trust(&user, &number, !accept).await.map_err(failure)?, output)
+            let trusted = match resend {
+                true => keys.allow_resend(&user, &number, !accept).await,
+                false => keys.trust(&user, &number, !accept).await,
+            };
+            print_number(&of, &trusted.map_err(failure)?, output)
         }
+        EncryptionVerb::Waiting(at) => waiting(client, &ConversationId::new(&at.conversation)?, output).await,
         EncryptionVerb::Members(at) => members(client, &ConversationId::new(&at.conversation)?, output).await,
         EncryptionVerb::Reset(at) => {
             keys.reset_group(&ConversationId::new(&at.conversation)?).await.map_err(failure)?;
@@ -255,6 +269,24 @@ async fn members(client: &Client, conversation: &ConversationId, output: Output)
     };
     let left_out = listed.left_out.iter().map(|user| vec![user.clone(), String::new(), "cannot read".to_owned()]);
     output.table(&["user", "device", "state"], listed.members.iter().map(row).chain(left_out))
+}
+
+async fn waiting(client: &Client, conversation: &ConversationId, output: Output) -> Result<(), Failure> {
+    let all = client.keys().waiting(conversation).await.map_err(failure)?;
+    if all.is_empty() {
+        output.news("no message waits");
+    }
+    for waiting in all {
+        let range =
+            |it: &RangeInclusive<u64>| json!({ "from": it.start(), "to": (*it.end() < u64::MAX).then_some(it.end()) });
+        let (cause, seqs) =
+            (short(waiting.cause.as_str_name(), "WAITING_CAUSE_"), Vec::from_iter(waiting.seqs.iter().map(range)));
+        output.result(
+            &json!({ "user": waiting.user, "cause": cause, "seqs": seqs }),
+            &one_line(&words::waiting(&waiting)),
+        )?;
+    }
+    Ok(())
 }
 
 async fn warnings(client: &Client, dismiss: bool, output: Output) -> Result<(), Failure> {

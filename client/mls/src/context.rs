@@ -1,7 +1,8 @@
 //! Typed requests and rows on top of the host, and the batch in which an operation collects its writes.
 //!
 //! A key is a letter and further parts, each followed by `/`. Ids in keys are hex, so that they contain no `/` and all stores
-//! order them alike. `g` belongs to groups; `k`, `p`, `w` and `a` to the identity; the other letters to the vault.
+//! order them alike. `g` belongs to groups; `k`, `p`, `w` and `a` to the identity; `y` and `z` to resends; the other
+//! letters to the vault.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -11,7 +12,7 @@ use openmls_traits::random::OpenMlsRand;
 use prost::Message;
 use stentor_proto::{method::Method, reason::Reason};
 
-use crate::{Error, Host, Result, Scan, ids};
+use crate::{Error, Host, Result, Scan, ids, pb::notice::Notice};
 
 /// The rows of one read.
 const PAGE: usize = 512;
@@ -79,7 +80,10 @@ pub(crate) fn decode<M: Message + Default>(key: &str, value: Bytes) -> Result<M>
 
 /// Changes that are written together. Its reads see them.
 #[derive(Debug, Default)]
-pub(crate) struct Batch(BTreeMap<String, Option<Bytes>>);
+pub(crate) struct Batch {
+    changes: BTreeMap<String, Option<Bytes>>,
+    needs_maintain: bool,
+}
 
 impl Batch {
     pub(crate) fn put(&mut self, key: String, row: &impl Message) {
@@ -87,20 +91,25 @@ impl Batch {
     }
 
     pub(crate) fn put_bytes(&mut self, key: String, value: Bytes) {
-        self.0.insert(key, Some(value));
+        self.changes.insert(key, Some(value));
     }
 
     pub(crate) fn remove(&mut self, key: String) {
-        self.0.insert(key, None);
+        self.changes.insert(key, None);
+    }
+
+    /// Asks for `Maintain` once the changes can be read.
+    pub(crate) fn maintain_after_write(&mut self) {
+        self.needs_maintain = true;
     }
 
     /// Whether it changes a key that begins with `prefix`.
     pub(crate) fn has_any(&self, prefix: &str) -> bool {
-        self.0.range(prefix.to_owned()..end_of(prefix)).next().is_some()
+        self.changes.range(prefix.to_owned()..end_of(prefix)).next().is_some()
     }
 
     pub(crate) async fn get<M: Message + Default>(&self, context: &Context, key: &str) -> Result<Option<M>> {
-        match self.0.get(key) {
+        match self.changes.get(key) {
             Some(value) => value.clone().map(|value| decode(key, value)).transpose(),
             None => context.get(key).await,
         }
@@ -112,7 +121,7 @@ impl Batch {
             return Ok(Vec::new());
         }
         let mut rows = BTreeMap::from_iter(context.range(from.clone(), to.clone()).await?);
-        for (key, value) in self.0.range(from..to) {
+        for (key, value) in self.changes.range(from..to) {
             match value {
                 Some(value) => rows.insert(key.clone(), value.clone()),
                 None => rows.remove(key),
@@ -123,7 +132,13 @@ impl Batch {
 
     /// Writes the changes durably, and leaves the batch empty.
     pub(crate) async fn write(&mut self, context: &Context) -> Result<()> {
-        let changes = Vec::from_iter(std::mem::take(&mut self.0));
-        if changes.is_empty() { Ok(()) } else { context.host.write(changes).await }
+        let Self { changes, needs_maintain } = std::mem::take(self);
+        if !changes.is_empty() {
+            context.host.write(Vec::from_iter(changes)).await?;
+        }
+        if needs_maintain {
+            context.host.notify(Notice::MaintainMs(context.host.now_ms()));
+        }
+        Ok(())
     }
 }

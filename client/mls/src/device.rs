@@ -4,7 +4,7 @@ use std::{
     collections::{HashMap, HashSet},
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
 };
 
@@ -23,13 +23,14 @@ use crate::{
     groups::Group,
     identity::Identity,
     pb,
+    resend::Resends,
     rows::EncryptedConversation,
     vault::{self, Renderer, Stalled},
 };
 
 /// How long the answer stands that a conversation is plain. A device that follows its stream learns of a switch at once.
-const PLAIN_MS: u64 = 10_000;
-/// How often the device looks for conversations that were deleted while it did not follow them.
+pub(crate) const PLAIN_MS: u64 = 10_000;
+/// How often the device looks for conversations that were deleted or have gone on while it did not follow them.
 const CHECK_MS: u64 = 24 * 60 * 60 * 1_000;
 /// The groups that stay in memory while they are not in use.
 const GROUPS: usize = 64;
@@ -40,11 +41,14 @@ pub(crate) const REMEMBERED: usize = 10_000;
 pub struct Device {
     pub(crate) context: Context,
     pub(crate) identity: Identity,
+    pub(crate) resends: Resends,
     groups: Mutex<HashMap<String, Arc<AsyncMutex<Option<Group>>>>>,
     /// The conversations whose log could not be read up to what a reader was shown.
     stalled: Mutex<HashSet<String>>,
     /// When the server has reported a conversation as plain, on this connection.
     pub(crate) plain: Mutex<HashMap<String, u64>>,
+    /// When the user's list was last found to have only encrypted conversations.
+    pub(crate) only_encrypted_ms: AtomicU64,
     /// As of the last `Maintain`. Without a connection, a search asks the server nothing.
     pub(crate) is_online: AtomicBool,
     /// The latest views of encrypted conversations, for the notice of a changed draft.
@@ -79,7 +83,9 @@ impl Device {
         Ok(Self {
             context,
             identity,
+            resends: <_>::default(),
             groups: <_>::default(),
+            only_encrypted_ms: <_>::default(),
             stalled: <_>::default(),
             plain: <_>::default(),
             is_online: AtomicBool::new(true),
@@ -92,6 +98,7 @@ impl Device {
         let Some(row) = self.recognize(conversation, &items).await? else { return Ok(items) };
         let upto = items.iter().filter_map(last_seq).max().unwrap_or(0);
         let stalled = self.advance(conversation, &items, upto).await?;
+        self.report(conversation).await?;
         let (mut renderer, mut rendered) = (self.renderer(&row, stalled), Vec::with_capacity(items.len()));
         for item in items {
             rendered.push(renderer.item(item).await?);
@@ -102,6 +109,8 @@ impl Device {
     /// Adds the local draft to a view, and erases what the user has cleared or deleted for themselves.
     pub async fn view(&self, mut changed: v1::ViewChanged) -> Result<v1::ViewChanged> {
         if vault::find(&self.context, &changed.conversation).await?.is_some() {
+            // The frame also stands for a resend notice.
+            self.resends.poll_now(&self.context);
             self.complete_view(&changed.conversation, &mut changed.view).await?;
         }
         Ok(changed)
@@ -171,6 +180,13 @@ impl Device {
             stalled.insert(conversation.into());
         }
         locked.release(Ok(Some(Stalled { position, error })))
+    }
+
+    /// Call it before the application gets events, since its receipt would pass the missing ones.
+    pub(crate) async fn report(&self, conversation: &str) -> Result<()> {
+        let mut locked = self.lock(conversation).await?;
+        let result = Box::pin(locked.group.report(&self.context)).await;
+        unless_final(locked.release(result)).map(drop)
     }
 
     /// Decrypts the log up to its present head.
@@ -247,16 +263,23 @@ impl Device {
         let mut due_ms = vault::sweep(&self.context).await?.min(self.sweep_unsettled().await?);
         if request.online {
             // Before the archive is written. Its failure does not hold the keys up.
-            let forgotten = self.forget_deleted().await;
+            let checked = self.check_conversations().await;
             due_ms = due_ms.min(self.identity.maintain(&self.context, request.connected).await?);
-            for conversation in Group::unsettled(&self.context).await? {
-                let mut locked = self.lock(&conversation).await?;
-                let result = locked.group.settle(&self.context, &self.identity).await;
-                locked.release(result)?;
-            }
-            forgotten?;
+            self.settle().await?;
+            due_ms = due_ms.min(Box::pin(self.resend(request.connected)).await?);
+            checked?;
         }
         Ok(pb::MaintainResponse { due_ms: due_ms.min(self.context.host.now_ms().saturating_add(MAINTAIN_MS)) })
+    }
+
+    /// As [`Group::settle`], for all conversations.
+    pub(crate) async fn settle(&self) -> Result<()> {
+        for conversation in Group::unsettled(&self.context).await? {
+            let mut locked = self.lock(&conversation).await?;
+            let result = locked.group.settle(&self.context, &self.identity).await;
+            locked.release(result)?;
+        }
+        Ok(())
     }
 
     /// As [`Group::sweep`]. It does not wait for a group, whose holder may be waiting for a connection.
@@ -275,40 +298,86 @@ impl Device {
         Ok(due_ms)
     }
 
-    async fn forget_deleted(&self) -> Result<()> {
+    /// Reads the user's conversations and message requests, until `is_enough` accepts one. Returns whether it has.
+    pub(crate) async fn find_listed(&self, mut is_enough: impl FnMut(v1::Conversation) -> bool) -> Result<bool> {
+        for request in [None, Some(true)] {
+            let mut request = v1::ListRequest { request, ..<_>::default() };
+            for _ in 0..LIST_PAGES {
+                let page = self.context.call::<conversations::List>(request.clone()).await?;
+                if page.conversations.into_iter().any(&mut is_enough) {
+                    return Ok(true);
+                }
+                request.after = page.next;
+                if request.after.is_empty() {
+                    break;
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    /// Erases the deleted conversations, and marks those in which the device may lack events.
+    pub(crate) async fn check_conversations(&self) -> Result<()> {
         let (context, mut batch) = (&self.context, Batch::default());
         let (now_ms, checked_ms) = (context.host.now_ms(), context.get::<u64>(vault::CHECKED).await?);
         if checked_ms.is_some_and(|checked_ms| now_ms.abs_diff(checked_ms) < CHECK_MS) {
             return Ok(());
         }
-        let (mut unlisted, mut request) = (vault::with_entries(context).await?, v1::ListRequest::default());
-        for _ in 0..LIST_PAGES {
-            if unlisted.is_empty() {
-                break;
-            }
-            let page = unless_final(context.call::<conversations::List>(request.clone()).await)?.unwrap_or_default();
-            page.conversations.iter().for_each(|listed| _ = unlisted.remove(&listed.conversation));
-            request.after = page.next;
-            if request.after.is_empty() {
-                break;
-            }
+        let (mut unlisted, mut encrypted) = (vault::with_entries(context).await?, Vec::new());
+        if unlisted.is_empty() && !self.identity.is_approved() {
+            return Ok(());
+        }
+        let visit = |listed: v1::Conversation| {
+            unlisted.remove(&listed.conversation);
+            encrypted.extend(listed.encrypted.then_some((listed.conversation, listed.head)));
+            false
+        };
+        unless_final(self.find_listed(visit).await)?;
+        for (conversation, head) in encrypted {
+            self.check_resends(&mut batch, &conversation, head).await?;
         }
         for conversation in unlisted {
             let request = v1::ShowRequest { conversation: conversation.clone(), linearizable: true };
-            self.forget_if_unknown(&conversation, context.call::<conversations::Show>(request).await).await?;
+            self.forget_if_deleted(&conversation, context.call::<conversations::Show>(request).await).await?;
         }
         batch.put(vault::CHECKED.into(), &now_ms);
         batch.write(context).await
     }
 
-    /// Erases a conversation that a request has found to be deleted. Returns whether the request has succeeded.
-    pub(crate) async fn forget_if_unknown<T>(&self, conversation: &str, result: Result<T>) -> Result<bool> {
+    /// Erases a conversation that a request has not found, if it was deleted. Returns whether the request has succeeded.
+    pub(crate) async fn forget_if_deleted<T>(&self, conversation: &str, result: Result<T>) -> Result<bool> {
         if result.as_ref().is_err_and(|error| error.is(Reason::UnknownConversation)) {
-            let request =
-                pb::ForgetRequest { conversation: conversation.into(), before_seq: u64::MAX, seqs: Vec::new() };
-            vault::forget(&self.context, &request).await?;
+            self.forget(pb::ForgetRequest {
+                conversation: conversation.into(),
+                before_seq: u64::MAX,
+                seqs: Vec::new(),
+            })
+            .await?;
         }
         Ok(unless_final(result)?.is_some())
+    }
+
+    pub(crate) async fn forget(&self, request: pb::ForgetRequest) -> Result<pb::Done> {
+        let (context, conversation) = (&self.context, request.conversation.as_str());
+        if vault::find(context, conversation).await?.is_some()
+            && (request.before_seq < u64::MAX || is_deleted(context, conversation).await?)
+        {
+            vault::forget(context, &request).await?;
+        }
+        Ok(pb::Done {})
+    }
+}
+
+/// Whether a conversation that the server does not know was deleted. Otherwise a restore may bring it back.
+pub(crate) async fn is_deleted(context: &Context, conversation: &str) -> Result<bool> {
+    #[cfg(test)]
+    if crate::planted::is(crate::planted::Bug::ErasesUnknown) {
+        return Ok(true);
+    }
+    match context.call::<encryption::GetDeletion>(v1::GetDeletionRequest { conversation: conversation.into() }).await {
+        // An older cluster cannot tell.
+        Err(error) if error.is(Reason::NotBuilt) || error.is(Reason::Malformed) => Ok(true),
+        result => Ok(unless_final(result)?.is_some_and(|response| response.deleted)),
     }
 }
 

@@ -54,9 +54,9 @@ impl From<Refusal> for Error {
 pub enum Cause {
     /// This device awaits approval.
     NotApproved,
-    /// It was sent while this device was not in the group.
+    /// It was sent while this device was not in the group. The device asks its sender for it.
     NotAMember,
-    /// This device has missed a commit, or has lost its keys.
+    /// This device has missed a commit, or has lost its keys. It asks the sender for the message.
     MissedCommit,
     /// The ciphertext or its content is not valid.
     Invalid,
@@ -80,6 +80,11 @@ impl Cause {
             Self::Forged => "FORGED",
             Self::NotEncrypted => "NOT_ENCRYPTED",
         }
+    }
+
+    /// Whether the message becomes readable once this device is approved and a device of its sender has been online.
+    pub fn is_waiting(self) -> bool {
+        matches!(self, Self::NotApproved | Self::NotAMember | Self::MissedCommit)
     }
 
     /// The cause with this code.

@@ -14,7 +14,10 @@ mod groups;
 mod host;
 mod identity;
 mod ids;
+#[cfg(test)]
+mod planted;
 mod proxy;
+mod resend;
 #[cfg(test)]
 mod testing;
 mod vault;

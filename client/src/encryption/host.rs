@@ -122,6 +122,10 @@ impl stentor_mls::Host for Host {
                 Ok(conversation) => Notice::NewEpoch(conversation),
                 Err(_) => return,
             },
+            notice::Notice::Waiting(conversation) => match ConversationId::new(&conversation) {
+                Ok(conversation) => Notice::Waiting(conversation),
+                Err(_) => return,
+            },
             notice::Notice::MaintainMs(due_ms) => return self.alarm.set(due_ms),
             notice::Notice::View(changed) => return self.wire.view_changed(changed),
             _ => return,

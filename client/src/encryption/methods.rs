@@ -29,6 +29,8 @@ methods! {
     Keys/GetSafetyNumber(GetSafetyNumberRequest) -> SafetyNumber, Read;
     Keys/Trust(TrustRequest) -> SafetyNumber, Idempotent;
     Keys/ListMembers(ConversationRequest) -> ListMembersResponse, Read;
+    Keys/ListWaiting(ConversationRequest) -> ListWaitingResponse, Read;
+    Keys/SyncResends(SyncResendsRequest) -> Done, Idempotent;
     Keys/ResetGroup(ConversationRequest) -> Done, Idempotent;
     Keys/ListWarnings(ListWarningsRequest) -> ListWarningsResponse, Read;
     Keys/DismissWarning(Warning) -> Done, Idempotent;

@@ -45,6 +45,29 @@ pub struct KeyWarning {
     pub time_ms: i64,
 }
 
+/// A participant who cannot read some messages yet.
+#[derive(Debug, Clone, PartialEq, Eq, uniffi::Record)]
+pub struct WaitingUser {
+    pub user: String,
+    /// A stable code, such as `NO_DEVICE`.
+    pub cause: String,
+    /// The messages in these ranges wait.
+    pub seqs: Vec<SeqRange>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, uniffi::Record)]
+pub struct SeqRange {
+    pub first: i64,
+    pub last: i64,
+}
+
+impl From<sdk::Waiting> for WaitingUser {
+    fn from(sdk::Waiting { user, cause, seqs, .. }: sdk::Waiting) -> Self {
+        let seqs = seqs.iter().map(|it| SeqRange { first: signed(*it.start()), last: signed(*it.end()) }).collect();
+        Self { user, cause: cause.as_str_name().trim_start_matches("WAITING_CAUSE_").into(), seqs }
+    }
+}
+
 impl From<sdk::Status> for KeyStatus {
     fn from(sdk::Status { approved, approval_code, has_recovery_key, devices, .. }: sdk::Status) -> Self {
         let own = |it: sdk::OwnDevice| OwnDevice {
@@ -109,6 +132,21 @@ impl NativeClient {
     pub async fn trust(&self, user: String, number: String, verified: bool) -> Result<SafetyNumber> {
         let user = user_id(&user)?;
         self.run(|client| async move { Ok(client.keys().trust(&user, &number, verified).await?.into()) }).await
+    }
+
+    pub async fn allow_resend(&self, user: String, number: String, verified: bool) -> Result<SafetyNumber> {
+        let user = user_id(&user)?;
+        self.run(|client| async move { Ok(client.keys().allow_resend(&user, &number, verified).await?.into()) }).await
+    }
+
+    pub async fn waiting(&self, conversation: String) -> Result<Vec<WaitingUser>> {
+        let id = conversation_id(&conversation)?;
+        self.run(|client| async move { Ok(client.keys().waiting(&id).await?.into_iter().map(Into::into).collect()) })
+            .await
+    }
+
+    pub async fn sync_resends(&self) -> Result<()> {
+        self.run(|client| async move { Ok(client.keys().sync_resends().await?) }).await
     }
 
     pub async fn warnings(&self) -> Result<Vec<KeyWarning>> {

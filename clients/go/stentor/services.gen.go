@@ -1475,7 +1475,8 @@ func (s EncryptionService) PublishKeys(ctx context.Context, request *stentorv1.P
 
 // ShareSecrets calls Encryption/ShareSecrets. Leaves the user's secrets, encrypted, for another device of the caller or
 // for the recovery key. Refused with WRONG_USER_KEY, UNKNOWN_DEVICE (no such device awaits approval), or BODY_TOO_LARGE
-// above 1 KiB.
+// above 1 KiB. Secrets for the recovery key that the user key has signed can only be replaced by newer signed ones
+// (PERMISSION_DENIED).
 func (s EncryptionService) ShareSecrets(ctx context.Context, request *stentorv1.ShareSecretsRequest) (*stentorv1.ShareSecretsResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Encryption/ShareSecrets", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.ShareSecretsResponse))
 }
@@ -1504,6 +1505,79 @@ func (s EncryptionService) ListArchivePartsAll(ctx context.Context, request *ste
 // GetArchivePart calls Encryption/GetArchivePart. Returns one part of that archive.
 func (s EncryptionService) GetArchivePart(ctx context.Context, request *stentorv1.GetArchivePartRequest) (*stentorv1.GetArchivePartResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Encryption/GetArchivePart", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetArchivePartResponse))
+}
+
+// ListExpiredCommits calls Encryption/ListExpiredCommits. Returns commits that retention has removed from the history.
+func (s EncryptionService) ListExpiredCommits(ctx context.Context, request *stentorv1.ListExpiredCommitsRequest) (*stentorv1.ListExpiredCommitsResponse, error) {
+	return call(ctx, s.client, "/stentor.v1.Encryption/ListExpiredCommits", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListExpiredCommitsResponse))
+}
+
+// GetDeletion calls Encryption/GetDeletion. Tells an encrypted conversation that was deleted from one that the cluster
+// does not know. The read is linearizable.
+func (s EncryptionService) GetDeletion(ctx context.Context, request *stentorv1.GetDeletionRequest) (*stentorv1.GetDeletionResponse, error) {
+	return call(ctx, s.client, "/stentor.v1.Encryption/GetDeletion", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetDeletionResponse))
+}
+
+// ReportMissing calls Encryption/ReportMissing. Reports the messages that the caller's device cannot decrypt, so that
+// they count as neither delivered nor read. The device can read every message up to `upto_seq` that is not in
+// `missing`, so those no longer wait. A missing message above `after_seq` begins to wait, unless another device of the
+// user has received it. This and the next two writes need apply level 6 (NOT_BUILT). Refused with NOT_ENCRYPTED, or
+// MALFORMED above 64 ranges.
+func (s EncryptionService) ReportMissing(ctx context.Context, request *stentorv1.ReportMissingRequest) (*stentorv1.ReportMissingResponse, error) {
+	return call(ctx, s.client, "/stentor.v1.Encryption/ReportMissing", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.ReportMissingResponse))
+}
+
+// AskResend calls Encryption/AskResend. Replaces the resend request of the caller's device, and notifies its senders.
+// Needs a device (UNKNOWN_DEVICE). Refused with NOT_ENCRYPTED, or MALFORMED above 1,000 senders or 2,000 ranges. A user
+// has requests of up to 8 devices in a conversation; a further one replaces the oldest.
+func (s EncryptionService) AskResend(ctx context.Context, request *stentorv1.AskResendRequest) (*stentorv1.AskResendResponse, error) {
+	return call(ctx, s.client, "/stentor.v1.Encryption/AskResend", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.AskResendResponse))
+}
+
+// ListResendNotices calls Encryption/ListResendNotices. Lists the caller's conversations in which resend requests,
+// copies or waiting messages have changed. A device that follows its user's conversations gets ViewChanged with each
+// notice.
+func (s EncryptionService) ListResendNotices(ctx context.Context, request *stentorv1.ListResendNoticesRequest) (*stentorv1.ListResendNoticesResponse, error) {
+	return call(ctx, s.client, "/stentor.v1.Encryption/ListResendNotices", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListResendNoticesResponse))
+}
+
+// ListResendNoticesPages yields each response of ListResendNotices, up to the last page.
+func (s EncryptionService) ListResendNoticesPages(ctx context.Context, request *stentorv1.ListResendNoticesRequest) iter.Seq2[*stentorv1.ListResendNoticesResponse, error] {
+	return pages(ctx, s.ListResendNotices, request)
+}
+
+// ListResendNoticesAll yields the `conversations` of all pages of ListResendNotices.
+func (s EncryptionService) ListResendNoticesAll(ctx context.Context, request *stentorv1.ListResendNoticesRequest) iter.Seq2[string, error] {
+	return items(s.ListResendNoticesPages(ctx, request), (*stentorv1.ListResendNoticesResponse).GetConversations)
+}
+
+// ListResendRequests calls Encryption/ListResendRequests. Lists the resend requests for the caller's events, also for a
+// former participant.
+func (s EncryptionService) ListResendRequests(ctx context.Context, request *stentorv1.ListResendRequestsRequest) (*stentorv1.ListResendRequestsResponse, error) {
+	return call(ctx, s.client, "/stentor.v1.Encryption/ListResendRequests", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListResendRequestsResponse))
+}
+
+// ListResendRequestsPages yields each response of ListResendRequests, up to the last page.
+func (s EncryptionService) ListResendRequestsPages(ctx context.Context, request *stentorv1.ListResendRequestsRequest) iter.Seq2[*stentorv1.ListResendRequestsResponse, error] {
+	return pages(ctx, s.ListResendRequests, request)
+}
+
+// ListResendRequestsAll yields the `requests` of all pages of ListResendRequests.
+func (s EncryptionService) ListResendRequestsAll(ctx context.Context, request *stentorv1.ListResendRequestsRequest) iter.Seq2[*stentorv1.ResendRequest, error] {
+	return items(s.ListResendRequestsPages(ctx, request), (*stentorv1.ListResendRequestsResponse).GetRequests)
+}
+
+// PutCopies calls Encryption/PutCopies. Leaves copies of the caller's events for a device that has asked for them, and
+// notifies its user. Refused with UNKNOWN_DEVICE (that device has no request to the caller with this key), MALFORMED
+// (not 1 to 256 copies in ascending order), or BODY_TOO_LARGE (above 1 MiB, or 32 MiB or 512 batches of the caller wait
+// for the device).
+func (s EncryptionService) PutCopies(ctx context.Context, request *stentorv1.PutCopiesRequest) (*stentorv1.PutCopiesResponse, error) {
+	return call(ctx, s.client, "/stentor.v1.Encryption/PutCopies", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.PutCopiesResponse))
+}
+
+// GetCopies calls Encryption/GetCopies. Returns the copies for the caller's device, and the state of its request.
+func (s EncryptionService) GetCopies(ctx context.Context, request *stentorv1.GetCopiesRequest) (*stentorv1.GetCopiesResponse, error) {
+	return call(ctx, s.client, "/stentor.v1.Encryption/GetCopies", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetCopiesResponse))
 }
 
 // BotsService calls stentor.v1.Bots.

@@ -2140,10 +2140,13 @@ func (x *CreateDevicePasswordResponse) GetExpiresMs() uint64 {
 
 // Refused with UNKNOWN_DEVICE.
 type RemoveDeviceRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"` // as in ListDevicesRequest
-	Device        string                 `protobuf:"bytes,2,opt,name=device,proto3" json:"device,omitempty"`
-	AllowMissing  bool                   `protobuf:"varint,3,opt,name=allow_missing,json=allowMissing,proto3" json:"allow_missing,omitempty"` // succeed if the device is already gone, as it is for a repeat of this call
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	User         string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"` // as in ListDevicesRequest
+	Device       string                 `protobuf:"bytes,2,opt,name=device,proto3" json:"device,omitempty"`
+	AllowMissing bool                   `protobuf:"varint,3,opt,name=allow_missing,json=allowMissing,proto3" json:"allow_missing,omitempty"` // succeed if the device is already gone, as it is for a repeat of this call
+	// Also revoke the tokens that were issued for this device so far, and the user's tokens that name no device. The caller's own
+	// can be among them. Refused with NOT_BUILT before apply level 6.
+	RevokeTokens  bool `protobuf:"varint,4,opt,name=revoke_tokens,json=revokeTokens,proto3" json:"revoke_tokens,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2195,6 +2198,13 @@ func (x *RemoveDeviceRequest) GetDevice() string {
 func (x *RemoveDeviceRequest) GetAllowMissing() bool {
 	if x != nil {
 		return x.AllowMissing
+	}
+	return false
+}
+
+func (x *RemoveDeviceRequest) GetRevokeTokens() bool {
+	if x != nil {
+		return x.RevokeTokens
 	}
 	return false
 }
@@ -21677,6 +21687,7 @@ type GetGroupResponse struct {
 	GroupInfo     []byte                 `protobuf:"bytes,6,opt,name=group_info,json=groupInfo,proto3" json:"group_info,omitempty"`           // of `epoch`
 	WelcomeSeq    uint64                 `protobuf:"varint,7,opt,name=welcome_seq,json=welcomeSeq,proto3" json:"welcome_seq,omitempty"`       // the earliest commit with a Welcome that the caller's device has not confirmed; 0: none
 	WelcomeEpoch  uint64                 `protobuf:"varint,8,opt,name=welcome_epoch,json=welcomeEpoch,proto3" json:"welcome_epoch,omitempty"` // that this commit began; retention can remove the commit before its Welcome
+	ReceivedSeq   uint64                 `protobuf:"varint,9,opt,name=received_seq,json=receivedSeq,proto3" json:"received_seq,omitempty"`    // the caller's devices have received the events up to this seq, readable or not
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -21763,6 +21774,13 @@ func (x *GetGroupResponse) GetWelcomeSeq() uint64 {
 func (x *GetGroupResponse) GetWelcomeEpoch() uint64 {
 	if x != nil {
 		return x.WelcomeEpoch
+	}
+	return 0
+}
+
+func (x *GetGroupResponse) GetReceivedSeq() uint64 {
+	if x != nil {
+		return x.ReceivedSeq
 	}
 	return 0
 }
@@ -22536,7 +22554,8 @@ func (*PublishKeysResponse) Descriptor() ([]byte, []int) {
 	return file_stentor_v1_api_proto_rawDescGZIP(), []int{336}
 }
 
-// Refused with WRONG_USER_KEY, UNKNOWN_DEVICE (no such device awaits approval), or BODY_TOO_LARGE above 1 KiB.
+// Refused with WRONG_USER_KEY, UNKNOWN_DEVICE (no such device awaits approval), or BODY_TOO_LARGE above 1 KiB. Secrets for the
+// recovery key that the user key has signed can only be replaced by newer signed ones (PERMISSION_DENIED).
 type ShareSecretsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ExpectUserKey []byte                 `protobuf:"bytes,1,opt,name=expect_user_key,json=expectUserKey,proto3" json:"expect_user_key,omitempty"`
@@ -22966,6 +22985,1155 @@ func (x *GetArchivePartResponse) GetData() []byte {
 	return nil
 }
 
+type ListExpiredCommitsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
+	AfterEpoch    uint64                 `protobuf:"varint,2,opt,name=after_epoch,json=afterEpoch,proto3" json:"after_epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListExpiredCommitsRequest) Reset() {
+	*x = ListExpiredCommitsRequest{}
+	mi := &file_stentor_v1_api_proto_msgTypes[346]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListExpiredCommitsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListExpiredCommitsRequest) ProtoMessage() {}
+
+func (x *ListExpiredCommitsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[346]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListExpiredCommitsRequest.ProtoReflect.Descriptor instead.
+func (*ListExpiredCommitsRequest) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{346}
+}
+
+func (x *ListExpiredCommitsRequest) GetConversation() string {
+	if x != nil {
+		return x.Conversation
+	}
+	return ""
+}
+
+func (x *ListExpiredCommitsRequest) GetAfterEpoch() uint64 {
+	if x != nil {
+		return x.AfterEpoch
+	}
+	return 0
+}
+
+// One page, ascending. It has only commits from the time of the caller's participation.
+type ListExpiredCommitsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Commits       []*ExpiredCommit       `protobuf:"bytes,1,rep,name=commits,proto3" json:"commits,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListExpiredCommitsResponse) Reset() {
+	*x = ListExpiredCommitsResponse{}
+	mi := &file_stentor_v1_api_proto_msgTypes[347]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListExpiredCommitsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListExpiredCommitsResponse) ProtoMessage() {}
+
+func (x *ListExpiredCommitsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[347]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListExpiredCommitsResponse.ProtoReflect.Descriptor instead.
+func (*ListExpiredCommitsResponse) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{347}
+}
+
+func (x *ListExpiredCommitsResponse) GetCommits() []*ExpiredCommit {
+	if x != nil {
+		return x.Commits
+	}
+	return nil
+}
+
+type ExpiredCommit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"` // that it began
+	Seq           uint64                 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"`
+	Body          []byte                 `protobuf:"bytes,3,opt,name=body,proto3" json:"body,omitempty"` // an encoded CommitEvent
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExpiredCommit) Reset() {
+	*x = ExpiredCommit{}
+	mi := &file_stentor_v1_api_proto_msgTypes[348]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExpiredCommit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExpiredCommit) ProtoMessage() {}
+
+func (x *ExpiredCommit) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[348]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExpiredCommit.ProtoReflect.Descriptor instead.
+func (*ExpiredCommit) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{348}
+}
+
+func (x *ExpiredCommit) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *ExpiredCommit) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *ExpiredCommit) GetBody() []byte {
+	if x != nil {
+		return x.Body
+	}
+	return nil
+}
+
+type GetDeletionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetDeletionRequest) Reset() {
+	*x = GetDeletionRequest{}
+	mi := &file_stentor_v1_api_proto_msgTypes[349]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetDeletionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetDeletionRequest) ProtoMessage() {}
+
+func (x *GetDeletionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[349]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetDeletionRequest.ProtoReflect.Descriptor instead.
+func (*GetDeletionRequest) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{349}
+}
+
+func (x *GetDeletionRequest) GetConversation() string {
+	if x != nil {
+		return x.Conversation
+	}
+	return ""
+}
+
+type GetDeletionResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Deleted       bool                   `protobuf:"varint,1,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetDeletionResponse) Reset() {
+	*x = GetDeletionResponse{}
+	mi := &file_stentor_v1_api_proto_msgTypes[350]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetDeletionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetDeletionResponse) ProtoMessage() {}
+
+func (x *GetDeletionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[350]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetDeletionResponse.ProtoReflect.Descriptor instead.
+func (*GetDeletionResponse) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{350}
+}
+
+func (x *GetDeletionResponse) GetDeleted() bool {
+	if x != nil {
+		return x.Deleted
+	}
+	return false
+}
+
+// The device can read every message up to `upto_seq` that is not in `missing`, so those no longer wait. A missing message above
+// `after_seq` begins to wait, unless another device of the user has received it. This and the next two writes need apply level
+// 6 (NOT_BUILT). Refused with NOT_ENCRYPTED, or MALFORMED above 64 ranges.
+type ReportMissingRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
+	Missing       []*SeqRange            `protobuf:"bytes,2,rep,name=missing,proto3" json:"missing,omitempty"`
+	AfterSeq      uint64                 `protobuf:"varint,3,opt,name=after_seq,json=afterSeq,proto3" json:"after_seq,omitempty"`
+	UptoSeq       uint64                 `protobuf:"varint,4,opt,name=upto_seq,json=uptoSeq,proto3" json:"upto_seq,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportMissingRequest) Reset() {
+	*x = ReportMissingRequest{}
+	mi := &file_stentor_v1_api_proto_msgTypes[351]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportMissingRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportMissingRequest) ProtoMessage() {}
+
+func (x *ReportMissingRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[351]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportMissingRequest.ProtoReflect.Descriptor instead.
+func (*ReportMissingRequest) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{351}
+}
+
+func (x *ReportMissingRequest) GetConversation() string {
+	if x != nil {
+		return x.Conversation
+	}
+	return ""
+}
+
+func (x *ReportMissingRequest) GetMissing() []*SeqRange {
+	if x != nil {
+		return x.Missing
+	}
+	return nil
+}
+
+func (x *ReportMissingRequest) GetAfterSeq() uint64 {
+	if x != nil {
+		return x.AfterSeq
+	}
+	return 0
+}
+
+func (x *ReportMissingRequest) GetUptoSeq() uint64 {
+	if x != nil {
+		return x.UptoSeq
+	}
+	return 0
+}
+
+type ReportMissingResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportMissingResponse) Reset() {
+	*x = ReportMissingResponse{}
+	mi := &file_stentor_v1_api_proto_msgTypes[352]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportMissingResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportMissingResponse) ProtoMessage() {}
+
+func (x *ReportMissingResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[352]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportMissingResponse.ProtoReflect.Descriptor instead.
+func (*ReportMissingResponse) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{352}
+}
+
+// Needs a device (UNKNOWN_DEVICE). Refused with NOT_ENCRYPTED, or MALFORMED above 1,000 senders or 2,000 ranges. A user has
+// requests of up to 8 devices in a conversation; a further one replaces the oldest.
+type AskResendRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
+	Key           []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`              // X25519, for the copies. Another key removes those that wait
+	Signature     []byte                 `protobuf:"bytes,3,opt,name=signature,proto3" json:"signature,omitempty"`  // of `key`, by the device key
+	Wanted        []*WantedEvents        `protobuf:"bytes,4,rep,name=wanted,proto3" json:"wanted,omitempty"`        // empty: removes the request and its copies
+	Notify        []string               `protobuf:"bytes,5,rep,name=notify,proto3" json:"notify,omitempty"`        // the senders in `wanted` who get a notice
+	Taken         []uint64               `protobuf:"fixed64,6,rep,packed,name=taken,proto3" json:"taken,omitempty"` // the ids of the batches to remove
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AskResendRequest) Reset() {
+	*x = AskResendRequest{}
+	mi := &file_stentor_v1_api_proto_msgTypes[353]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AskResendRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AskResendRequest) ProtoMessage() {}
+
+func (x *AskResendRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[353]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AskResendRequest.ProtoReflect.Descriptor instead.
+func (*AskResendRequest) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{353}
+}
+
+func (x *AskResendRequest) GetConversation() string {
+	if x != nil {
+		return x.Conversation
+	}
+	return ""
+}
+
+func (x *AskResendRequest) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *AskResendRequest) GetSignature() []byte {
+	if x != nil {
+		return x.Signature
+	}
+	return nil
+}
+
+func (x *AskResendRequest) GetWanted() []*WantedEvents {
+	if x != nil {
+		return x.Wanted
+	}
+	return nil
+}
+
+func (x *AskResendRequest) GetNotify() []string {
+	if x != nil {
+		return x.Notify
+	}
+	return nil
+}
+
+func (x *AskResendRequest) GetTaken() []uint64 {
+	if x != nil {
+		return x.Taken
+	}
+	return nil
+}
+
+type WantedEvents struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Sender        string                 `protobuf:"bytes,1,opt,name=sender,proto3" json:"sender,omitempty"`
+	Seqs          []*SeqRange            `protobuf:"bytes,2,rep,name=seqs,proto3" json:"seqs,omitempty"` // can include other events
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WantedEvents) Reset() {
+	*x = WantedEvents{}
+	mi := &file_stentor_v1_api_proto_msgTypes[354]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WantedEvents) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WantedEvents) ProtoMessage() {}
+
+func (x *WantedEvents) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[354]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WantedEvents.ProtoReflect.Descriptor instead.
+func (*WantedEvents) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{354}
+}
+
+func (x *WantedEvents) GetSender() string {
+	if x != nil {
+		return x.Sender
+	}
+	return ""
+}
+
+func (x *WantedEvents) GetSeqs() []*SeqRange {
+	if x != nil {
+		return x.Seqs
+	}
+	return nil
+}
+
+type AskResendResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AskResendResponse) Reset() {
+	*x = AskResendResponse{}
+	mi := &file_stentor_v1_api_proto_msgTypes[355]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AskResendResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AskResendResponse) ProtoMessage() {}
+
+func (x *AskResendResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[355]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AskResendResponse.ProtoReflect.Descriptor instead.
+func (*AskResendResponse) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{355}
+}
+
+// A device that follows its user's conversations gets ViewChanged with each notice.
+type ListResendNoticesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	AfterSeq      uint64                 `protobuf:"varint,1,opt,name=after_seq,json=afterSeq,proto3" json:"after_seq,omitempty"` // `head` of the first page of the previous listing
+	After         string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`                        // `next` of the previous page; empty for the first page
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListResendNoticesRequest) Reset() {
+	*x = ListResendNoticesRequest{}
+	mi := &file_stentor_v1_api_proto_msgTypes[356]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListResendNoticesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListResendNoticesRequest) ProtoMessage() {}
+
+func (x *ListResendNoticesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[356]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListResendNoticesRequest.ProtoReflect.Descriptor instead.
+func (*ListResendNoticesRequest) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{356}
+}
+
+func (x *ListResendNoticesRequest) GetAfterSeq() uint64 {
+	if x != nil {
+		return x.AfterSeq
+	}
+	return 0
+}
+
+func (x *ListResendNoticesRequest) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+type ListResendNoticesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Conversations []string               `protobuf:"bytes,1,rep,name=conversations,proto3" json:"conversations,omitempty"`
+	Next          string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`  // empty on the last page
+	Head          uint64                 `protobuf:"varint,3,opt,name=head,proto3" json:"head,omitempty"` // of the user's own stream. Below `after_seq`: the cluster has another log
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListResendNoticesResponse) Reset() {
+	*x = ListResendNoticesResponse{}
+	mi := &file_stentor_v1_api_proto_msgTypes[357]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListResendNoticesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListResendNoticesResponse) ProtoMessage() {}
+
+func (x *ListResendNoticesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[357]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListResendNoticesResponse.ProtoReflect.Descriptor instead.
+func (*ListResendNoticesResponse) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{357}
+}
+
+func (x *ListResendNoticesResponse) GetConversations() []string {
+	if x != nil {
+		return x.Conversations
+	}
+	return nil
+}
+
+func (x *ListResendNoticesResponse) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
+}
+
+func (x *ListResendNoticesResponse) GetHead() uint64 {
+	if x != nil {
+		return x.Head
+	}
+	return 0
+}
+
+type ListResendRequestsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
+	After         string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"` // `next` of the previous page; empty for the first page
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListResendRequestsRequest) Reset() {
+	*x = ListResendRequestsRequest{}
+	mi := &file_stentor_v1_api_proto_msgTypes[358]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListResendRequestsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListResendRequestsRequest) ProtoMessage() {}
+
+func (x *ListResendRequestsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[358]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListResendRequestsRequest.ProtoReflect.Descriptor instead.
+func (*ListResendRequestsRequest) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{358}
+}
+
+func (x *ListResendRequestsRequest) GetConversation() string {
+	if x != nil {
+		return x.Conversation
+	}
+	return ""
+}
+
+func (x *ListResendRequestsRequest) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+type ListResendRequestsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Requests      []*ResendRequest       `protobuf:"bytes,1,rep,name=requests,proto3" json:"requests,omitempty"` // of present participants
+	Next          string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`         // empty on the last page
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListResendRequestsResponse) Reset() {
+	*x = ListResendRequestsResponse{}
+	mi := &file_stentor_v1_api_proto_msgTypes[359]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListResendRequestsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListResendRequestsResponse) ProtoMessage() {}
+
+func (x *ListResendRequestsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[359]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListResendRequestsResponse.ProtoReflect.Descriptor instead.
+func (*ListResendRequestsResponse) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{359}
+}
+
+func (x *ListResendRequestsResponse) GetRequests() []*ResendRequest {
+	if x != nil {
+		return x.Requests
+	}
+	return nil
+}
+
+func (x *ListResendRequestsResponse) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
+}
+
+type ResendRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Device        string                 `protobuf:"bytes,2,opt,name=device,proto3" json:"device,omitempty"`
+	Key           []byte                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"` // as in AskResendRequest
+	Signature     []byte                 `protobuf:"bytes,4,opt,name=signature,proto3" json:"signature,omitempty"`
+	Seqs          []*SeqRange            `protobuf:"bytes,5,rep,name=seqs,proto3" json:"seqs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResendRequest) Reset() {
+	*x = ResendRequest{}
+	mi := &file_stentor_v1_api_proto_msgTypes[360]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResendRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResendRequest) ProtoMessage() {}
+
+func (x *ResendRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[360]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResendRequest.ProtoReflect.Descriptor instead.
+func (*ResendRequest) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{360}
+}
+
+func (x *ResendRequest) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *ResendRequest) GetDevice() string {
+	if x != nil {
+		return x.Device
+	}
+	return ""
+}
+
+func (x *ResendRequest) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *ResendRequest) GetSignature() []byte {
+	if x != nil {
+		return x.Signature
+	}
+	return nil
+}
+
+func (x *ResendRequest) GetSeqs() []*SeqRange {
+	if x != nil {
+		return x.Seqs
+	}
+	return nil
+}
+
+// Refused with UNKNOWN_DEVICE (that device has no request to the caller with this key), MALFORMED (not 1 to 256 copies in
+// ascending order), or BODY_TOO_LARGE (above 1 MiB, or 32 MiB or 512 batches of the caller wait for the device).
+type PutCopiesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
+	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
+	Device        string                 `protobuf:"bytes,3,opt,name=device,proto3" json:"device,omitempty"`
+	Key           []byte                 `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"` // of the request
+	Copies        []*EventCopy           `protobuf:"bytes,5,rep,name=copies,proto3" json:"copies,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PutCopiesRequest) Reset() {
+	*x = PutCopiesRequest{}
+	mi := &file_stentor_v1_api_proto_msgTypes[361]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PutCopiesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PutCopiesRequest) ProtoMessage() {}
+
+func (x *PutCopiesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[361]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PutCopiesRequest.ProtoReflect.Descriptor instead.
+func (*PutCopiesRequest) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{361}
+}
+
+func (x *PutCopiesRequest) GetConversation() string {
+	if x != nil {
+		return x.Conversation
+	}
+	return ""
+}
+
+func (x *PutCopiesRequest) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *PutCopiesRequest) GetDevice() string {
+	if x != nil {
+		return x.Device
+	}
+	return ""
+}
+
+func (x *PutCopiesRequest) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *PutCopiesRequest) GetCopies() []*EventCopy {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
+}
+
+type EventCopy struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
+	Sealed        []byte                 `protobuf:"bytes,2,opt,name=sealed,proto3" json:"sealed,omitempty"` // encrypted to the request's key
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EventCopy) Reset() {
+	*x = EventCopy{}
+	mi := &file_stentor_v1_api_proto_msgTypes[362]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EventCopy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EventCopy) ProtoMessage() {}
+
+func (x *EventCopy) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[362]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EventCopy.ProtoReflect.Descriptor instead.
+func (*EventCopy) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{362}
+}
+
+func (x *EventCopy) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *EventCopy) GetSealed() []byte {
+	if x != nil {
+		return x.Sealed
+	}
+	return nil
+}
+
+type PutCopiesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PutCopiesResponse) Reset() {
+	*x = PutCopiesResponse{}
+	mi := &file_stentor_v1_api_proto_msgTypes[363]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PutCopiesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PutCopiesResponse) ProtoMessage() {}
+
+func (x *PutCopiesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[363]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PutCopiesResponse.ProtoReflect.Descriptor instead.
+func (*PutCopiesResponse) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{363}
+}
+
+type GetCopiesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetCopiesRequest) Reset() {
+	*x = GetCopiesRequest{}
+	mi := &file_stentor_v1_api_proto_msgTypes[364]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetCopiesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetCopiesRequest) ProtoMessage() {}
+
+func (x *GetCopiesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[364]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetCopiesRequest.ProtoReflect.Descriptor instead.
+func (*GetCopiesRequest) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{364}
+}
+
+func (x *GetCopiesRequest) GetConversation() string {
+	if x != nil {
+		return x.Conversation
+	}
+	return ""
+}
+
+type GetCopiesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Batches       []*CopyBatch           `protobuf:"bytes,1,rep,name=batches,proto3" json:"batches,omitempty"` // the oldest ones; AskResend removes them
+	Key           []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`         // of the device's request; empty: there is none
+	Wanted        []*WantedEvents        `protobuf:"bytes,3,rep,name=wanted,proto3" json:"wanted,omitempty"`   // of that request, unless there are batches
+	Waiting       []*SeqRange            `protobuf:"bytes,4,rep,name=waiting,proto3" json:"waiting,omitempty"` // of the caller, as in Participant
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetCopiesResponse) Reset() {
+	*x = GetCopiesResponse{}
+	mi := &file_stentor_v1_api_proto_msgTypes[365]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetCopiesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetCopiesResponse) ProtoMessage() {}
+
+func (x *GetCopiesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[365]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetCopiesResponse.ProtoReflect.Descriptor instead.
+func (*GetCopiesResponse) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{365}
+}
+
+func (x *GetCopiesResponse) GetBatches() []*CopyBatch {
+	if x != nil {
+		return x.Batches
+	}
+	return nil
+}
+
+func (x *GetCopiesResponse) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *GetCopiesResponse) GetWanted() []*WantedEvents {
+	if x != nil {
+		return x.Wanted
+	}
+	return nil
+}
+
+func (x *GetCopiesResponse) GetWaiting() []*SeqRange {
+	if x != nil {
+		return x.Waiting
+	}
+	return nil
+}
+
+type CopyBatch struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
+	Copies        []*EventCopy           `protobuf:"bytes,2,rep,name=copies,proto3" json:"copies,omitempty"` // without those of events that are deleted, or hidden from the caller
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopyBatch) Reset() {
+	*x = CopyBatch{}
+	mi := &file_stentor_v1_api_proto_msgTypes[366]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopyBatch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopyBatch) ProtoMessage() {}
+
+func (x *CopyBatch) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[366]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopyBatch.ProtoReflect.Descriptor instead.
+func (*CopyBatch) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{366}
+}
+
+func (x *CopyBatch) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *CopyBatch) GetCopies() []*EventCopy {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
+}
+
 type Bot struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
@@ -22981,7 +24149,7 @@ type Bot struct {
 
 func (x *Bot) Reset() {
 	*x = Bot{}
-	mi := &file_stentor_v1_api_proto_msgTypes[346]
+	mi := &file_stentor_v1_api_proto_msgTypes[367]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22993,7 +24161,7 @@ func (x *Bot) String() string {
 func (*Bot) ProtoMessage() {}
 
 func (x *Bot) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[346]
+	mi := &file_stentor_v1_api_proto_msgTypes[367]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23006,7 +24174,7 @@ func (x *Bot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bot.ProtoReflect.Descriptor instead.
 func (*Bot) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{346}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{367}
 }
 
 func (x *Bot) GetUser() string {
@@ -23072,7 +24240,7 @@ type CreateBotRequest struct {
 
 func (x *CreateBotRequest) Reset() {
 	*x = CreateBotRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[347]
+	mi := &file_stentor_v1_api_proto_msgTypes[368]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23084,7 +24252,7 @@ func (x *CreateBotRequest) String() string {
 func (*CreateBotRequest) ProtoMessage() {}
 
 func (x *CreateBotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[347]
+	mi := &file_stentor_v1_api_proto_msgTypes[368]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23097,7 +24265,7 @@ func (x *CreateBotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBotRequest.ProtoReflect.Descriptor instead.
 func (*CreateBotRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{347}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{368}
 }
 
 func (x *CreateBotRequest) GetUser() string {
@@ -23145,7 +24313,7 @@ type BotWithToken struct {
 
 func (x *BotWithToken) Reset() {
 	*x = BotWithToken{}
-	mi := &file_stentor_v1_api_proto_msgTypes[348]
+	mi := &file_stentor_v1_api_proto_msgTypes[369]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23157,7 +24325,7 @@ func (x *BotWithToken) String() string {
 func (*BotWithToken) ProtoMessage() {}
 
 func (x *BotWithToken) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[348]
+	mi := &file_stentor_v1_api_proto_msgTypes[369]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23170,7 +24338,7 @@ func (x *BotWithToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotWithToken.ProtoReflect.Descriptor instead.
 func (*BotWithToken) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{348}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{369}
 }
 
 func (x *BotWithToken) GetBot() *Bot {
@@ -23196,7 +24364,7 @@ type ListBotsRequest struct {
 
 func (x *ListBotsRequest) Reset() {
 	*x = ListBotsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[349]
+	mi := &file_stentor_v1_api_proto_msgTypes[370]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23208,7 +24376,7 @@ func (x *ListBotsRequest) String() string {
 func (*ListBotsRequest) ProtoMessage() {}
 
 func (x *ListBotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[349]
+	mi := &file_stentor_v1_api_proto_msgTypes[370]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23221,7 +24389,7 @@ func (x *ListBotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBotsRequest.ProtoReflect.Descriptor instead.
 func (*ListBotsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{349}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{370}
 }
 
 func (x *ListBotsRequest) GetWithInboxes() bool {
@@ -23241,7 +24409,7 @@ type ListBotsResponse struct {
 
 func (x *ListBotsResponse) Reset() {
 	*x = ListBotsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[350]
+	mi := &file_stentor_v1_api_proto_msgTypes[371]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23253,7 +24421,7 @@ func (x *ListBotsResponse) String() string {
 func (*ListBotsResponse) ProtoMessage() {}
 
 func (x *ListBotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[350]
+	mi := &file_stentor_v1_api_proto_msgTypes[371]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23266,7 +24434,7 @@ func (x *ListBotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBotsResponse.ProtoReflect.Descriptor instead.
 func (*ListBotsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{350}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{371}
 }
 
 func (x *ListBotsResponse) GetBots() []*Bot {
@@ -23297,7 +24465,7 @@ type UpdateBotRequest struct {
 
 func (x *UpdateBotRequest) Reset() {
 	*x = UpdateBotRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[351]
+	mi := &file_stentor_v1_api_proto_msgTypes[372]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23309,7 +24477,7 @@ func (x *UpdateBotRequest) String() string {
 func (*UpdateBotRequest) ProtoMessage() {}
 
 func (x *UpdateBotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[351]
+	mi := &file_stentor_v1_api_proto_msgTypes[372]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23322,7 +24490,7 @@ func (x *UpdateBotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateBotRequest.ProtoReflect.Descriptor instead.
 func (*UpdateBotRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{351}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{372}
 }
 
 func (x *UpdateBotRequest) GetUser() string {
@@ -23370,7 +24538,7 @@ type ReplaceBotTokenRequest struct {
 
 func (x *ReplaceBotTokenRequest) Reset() {
 	*x = ReplaceBotTokenRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[352]
+	mi := &file_stentor_v1_api_proto_msgTypes[373]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23382,7 +24550,7 @@ func (x *ReplaceBotTokenRequest) String() string {
 func (*ReplaceBotTokenRequest) ProtoMessage() {}
 
 func (x *ReplaceBotTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[352]
+	mi := &file_stentor_v1_api_proto_msgTypes[373]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23395,7 +24563,7 @@ func (x *ReplaceBotTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceBotTokenRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceBotTokenRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{352}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{373}
 }
 
 func (x *ReplaceBotTokenRequest) GetUser() string {
@@ -23421,7 +24589,7 @@ type RemoveBotRequest struct {
 
 func (x *RemoveBotRequest) Reset() {
 	*x = RemoveBotRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[353]
+	mi := &file_stentor_v1_api_proto_msgTypes[374]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23433,7 +24601,7 @@ func (x *RemoveBotRequest) String() string {
 func (*RemoveBotRequest) ProtoMessage() {}
 
 func (x *RemoveBotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[353]
+	mi := &file_stentor_v1_api_proto_msgTypes[374]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23446,7 +24614,7 @@ func (x *RemoveBotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveBotRequest.ProtoReflect.Descriptor instead.
 func (*RemoveBotRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{353}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{374}
 }
 
 func (x *RemoveBotRequest) GetUser() string {
@@ -23464,7 +24632,7 @@ type RemoveBotResponse struct {
 
 func (x *RemoveBotResponse) Reset() {
 	*x = RemoveBotResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[354]
+	mi := &file_stentor_v1_api_proto_msgTypes[375]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23476,7 +24644,7 @@ func (x *RemoveBotResponse) String() string {
 func (*RemoveBotResponse) ProtoMessage() {}
 
 func (x *RemoveBotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[354]
+	mi := &file_stentor_v1_api_proto_msgTypes[375]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23489,7 +24657,7 @@ func (x *RemoveBotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveBotResponse.ProtoReflect.Descriptor instead.
 func (*RemoveBotResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{354}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{375}
 }
 
 // Refused with UNKNOWN_BOT, or with NOT_A_PARTICIPANT unless the bot is in the conversation.
@@ -23503,7 +24671,7 @@ type GetBotAddressRequest struct {
 
 func (x *GetBotAddressRequest) Reset() {
 	*x = GetBotAddressRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[355]
+	mi := &file_stentor_v1_api_proto_msgTypes[376]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23515,7 +24683,7 @@ func (x *GetBotAddressRequest) String() string {
 func (*GetBotAddressRequest) ProtoMessage() {}
 
 func (x *GetBotAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[355]
+	mi := &file_stentor_v1_api_proto_msgTypes[376]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23528,7 +24696,7 @@ func (x *GetBotAddressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBotAddressRequest.ProtoReflect.Descriptor instead.
 func (*GetBotAddressRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{355}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{376}
 }
 
 func (x *GetBotAddressRequest) GetUser() string {
@@ -23555,7 +24723,7 @@ type BotAddress struct {
 
 func (x *BotAddress) Reset() {
 	*x = BotAddress{}
-	mi := &file_stentor_v1_api_proto_msgTypes[356]
+	mi := &file_stentor_v1_api_proto_msgTypes[377]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23567,7 +24735,7 @@ func (x *BotAddress) String() string {
 func (*BotAddress) ProtoMessage() {}
 
 func (x *BotAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[356]
+	mi := &file_stentor_v1_api_proto_msgTypes[377]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23580,7 +24748,7 @@ func (x *BotAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotAddress.ProtoReflect.Descriptor instead.
 func (*BotAddress) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{356}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{377}
 }
 
 func (x *BotAddress) GetSlackPath() string {
@@ -23609,7 +24777,7 @@ type BotInbox struct {
 
 func (x *BotInbox) Reset() {
 	*x = BotInbox{}
-	mi := &file_stentor_v1_api_proto_msgTypes[357]
+	mi := &file_stentor_v1_api_proto_msgTypes[378]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23621,7 +24789,7 @@ func (x *BotInbox) String() string {
 func (*BotInbox) ProtoMessage() {}
 
 func (x *BotInbox) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[357]
+	mi := &file_stentor_v1_api_proto_msgTypes[378]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23634,7 +24802,7 @@ func (x *BotInbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotInbox.ProtoReflect.Descriptor instead.
 func (*BotInbox) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{357}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{378}
 }
 
 func (x *BotInbox) GetPending() uint64 {
@@ -23676,7 +24844,7 @@ type BotCommand struct {
 
 func (x *BotCommand) Reset() {
 	*x = BotCommand{}
-	mi := &file_stentor_v1_api_proto_msgTypes[358]
+	mi := &file_stentor_v1_api_proto_msgTypes[379]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23688,7 +24856,7 @@ func (x *BotCommand) String() string {
 func (*BotCommand) ProtoMessage() {}
 
 func (x *BotCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[358]
+	mi := &file_stentor_v1_api_proto_msgTypes[379]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23701,7 +24869,7 @@ func (x *BotCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotCommand.ProtoReflect.Descriptor instead.
 func (*BotCommand) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{358}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{379}
 }
 
 func (x *BotCommand) GetName() string {
@@ -23734,7 +24902,7 @@ type ListConversationBotsRequest struct {
 
 func (x *ListConversationBotsRequest) Reset() {
 	*x = ListConversationBotsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[359]
+	mi := &file_stentor_v1_api_proto_msgTypes[380]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23746,7 +24914,7 @@ func (x *ListConversationBotsRequest) String() string {
 func (*ListConversationBotsRequest) ProtoMessage() {}
 
 func (x *ListConversationBotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[359]
+	mi := &file_stentor_v1_api_proto_msgTypes[380]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23759,7 +24927,7 @@ func (x *ListConversationBotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConversationBotsRequest.ProtoReflect.Descriptor instead.
 func (*ListConversationBotsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{359}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{380}
 }
 
 func (x *ListConversationBotsRequest) GetConversation() string {
@@ -23778,7 +24946,7 @@ type ListConversationBotsResponse struct {
 
 func (x *ListConversationBotsResponse) Reset() {
 	*x = ListConversationBotsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[360]
+	mi := &file_stentor_v1_api_proto_msgTypes[381]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23790,7 +24958,7 @@ func (x *ListConversationBotsResponse) String() string {
 func (*ListConversationBotsResponse) ProtoMessage() {}
 
 func (x *ListConversationBotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[360]
+	mi := &file_stentor_v1_api_proto_msgTypes[381]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23803,7 +24971,7 @@ func (x *ListConversationBotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConversationBotsResponse.ProtoReflect.Descriptor instead.
 func (*ListConversationBotsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{360}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{381}
 }
 
 func (x *ListConversationBotsResponse) GetBots() []*ConversationBot {
@@ -23824,7 +24992,7 @@ type ConversationBot struct {
 
 func (x *ConversationBot) Reset() {
 	*x = ConversationBot{}
-	mi := &file_stentor_v1_api_proto_msgTypes[361]
+	mi := &file_stentor_v1_api_proto_msgTypes[382]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23836,7 +25004,7 @@ func (x *ConversationBot) String() string {
 func (*ConversationBot) ProtoMessage() {}
 
 func (x *ConversationBot) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[361]
+	mi := &file_stentor_v1_api_proto_msgTypes[382]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23849,7 +25017,7 @@ func (x *ConversationBot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConversationBot.ProtoReflect.Descriptor instead.
 func (*ConversationBot) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{361}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{382}
 }
 
 func (x *ConversationBot) GetUser() string {
@@ -23887,7 +25055,7 @@ type PressButtonRequest struct {
 
 func (x *PressButtonRequest) Reset() {
 	*x = PressButtonRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[362]
+	mi := &file_stentor_v1_api_proto_msgTypes[383]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23899,7 +25067,7 @@ func (x *PressButtonRequest) String() string {
 func (*PressButtonRequest) ProtoMessage() {}
 
 func (x *PressButtonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[362]
+	mi := &file_stentor_v1_api_proto_msgTypes[383]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23912,7 +25080,7 @@ func (x *PressButtonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PressButtonRequest.ProtoReflect.Descriptor instead.
 func (*PressButtonRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{362}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{383}
 }
 
 func (x *PressButtonRequest) GetConversation() string {
@@ -23956,7 +25124,7 @@ type InvokeRequest struct {
 
 func (x *InvokeRequest) Reset() {
 	*x = InvokeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[363]
+	mi := &file_stentor_v1_api_proto_msgTypes[384]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23968,7 +25136,7 @@ func (x *InvokeRequest) String() string {
 func (*InvokeRequest) ProtoMessage() {}
 
 func (x *InvokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[363]
+	mi := &file_stentor_v1_api_proto_msgTypes[384]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23981,7 +25149,7 @@ func (x *InvokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvokeRequest.ProtoReflect.Descriptor instead.
 func (*InvokeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{363}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{384}
 }
 
 func (x *InvokeRequest) GetConversation() string {
@@ -24021,7 +25189,7 @@ type QueuedUpdate struct {
 
 func (x *QueuedUpdate) Reset() {
 	*x = QueuedUpdate{}
-	mi := &file_stentor_v1_api_proto_msgTypes[364]
+	mi := &file_stentor_v1_api_proto_msgTypes[385]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24033,7 +25201,7 @@ func (x *QueuedUpdate) String() string {
 func (*QueuedUpdate) ProtoMessage() {}
 
 func (x *QueuedUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[364]
+	mi := &file_stentor_v1_api_proto_msgTypes[385]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24046,7 +25214,7 @@ func (x *QueuedUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueuedUpdate.ProtoReflect.Descriptor instead.
 func (*QueuedUpdate) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{364}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{385}
 }
 
 func (x *QueuedUpdate) GetUpdate() uint64 {
@@ -24069,7 +25237,7 @@ type LaunchMiniAppRequest struct {
 
 func (x *LaunchMiniAppRequest) Reset() {
 	*x = LaunchMiniAppRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[365]
+	mi := &file_stentor_v1_api_proto_msgTypes[386]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24081,7 +25249,7 @@ func (x *LaunchMiniAppRequest) String() string {
 func (*LaunchMiniAppRequest) ProtoMessage() {}
 
 func (x *LaunchMiniAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[365]
+	mi := &file_stentor_v1_api_proto_msgTypes[386]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24094,7 +25262,7 @@ func (x *LaunchMiniAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchMiniAppRequest.ProtoReflect.Descriptor instead.
 func (*LaunchMiniAppRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{365}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{386}
 }
 
 func (x *LaunchMiniAppRequest) GetConversation() string {
@@ -24135,7 +25303,7 @@ type LaunchMiniAppResponse struct {
 
 func (x *LaunchMiniAppResponse) Reset() {
 	*x = LaunchMiniAppResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[366]
+	mi := &file_stentor_v1_api_proto_msgTypes[387]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24147,7 +25315,7 @@ func (x *LaunchMiniAppResponse) String() string {
 func (*LaunchMiniAppResponse) ProtoMessage() {}
 
 func (x *LaunchMiniAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[366]
+	mi := &file_stentor_v1_api_proto_msgTypes[387]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24160,7 +25328,7 @@ func (x *LaunchMiniAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchMiniAppResponse.ProtoReflect.Descriptor instead.
 func (*LaunchMiniAppResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{366}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{387}
 }
 
 func (x *LaunchMiniAppResponse) GetUrl() string {
@@ -24191,7 +25359,7 @@ type MiniAppResultRequest struct {
 
 func (x *MiniAppResultRequest) Reset() {
 	*x = MiniAppResultRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[367]
+	mi := &file_stentor_v1_api_proto_msgTypes[388]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24203,7 +25371,7 @@ func (x *MiniAppResultRequest) String() string {
 func (*MiniAppResultRequest) ProtoMessage() {}
 
 func (x *MiniAppResultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[367]
+	mi := &file_stentor_v1_api_proto_msgTypes[388]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24216,7 +25384,7 @@ func (x *MiniAppResultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MiniAppResultRequest.ProtoReflect.Descriptor instead.
 func (*MiniAppResultRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{367}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{388}
 }
 
 func (x *MiniAppResultRequest) GetConversation() string {
@@ -24262,7 +25430,7 @@ type GetMeRequest struct {
 
 func (x *GetMeRequest) Reset() {
 	*x = GetMeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[368]
+	mi := &file_stentor_v1_api_proto_msgTypes[389]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24274,7 +25442,7 @@ func (x *GetMeRequest) String() string {
 func (*GetMeRequest) ProtoMessage() {}
 
 func (x *GetMeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[368]
+	mi := &file_stentor_v1_api_proto_msgTypes[389]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24287,7 +25455,7 @@ func (x *GetMeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMeRequest.ProtoReflect.Descriptor instead.
 func (*GetMeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{368}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{389}
 }
 
 type GetMeResponse struct {
@@ -24302,7 +25470,7 @@ type GetMeResponse struct {
 
 func (x *GetMeResponse) Reset() {
 	*x = GetMeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[369]
+	mi := &file_stentor_v1_api_proto_msgTypes[390]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24314,7 +25482,7 @@ func (x *GetMeResponse) String() string {
 func (*GetMeResponse) ProtoMessage() {}
 
 func (x *GetMeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[369]
+	mi := &file_stentor_v1_api_proto_msgTypes[390]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24327,7 +25495,7 @@ func (x *GetMeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMeResponse.ProtoReflect.Descriptor instead.
 func (*GetMeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{369}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{390}
 }
 
 func (x *GetMeResponse) GetBot() *Bot {
@@ -24371,7 +25539,7 @@ type GetUpdatesRequest struct {
 
 func (x *GetUpdatesRequest) Reset() {
 	*x = GetUpdatesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[370]
+	mi := &file_stentor_v1_api_proto_msgTypes[391]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24383,7 +25551,7 @@ func (x *GetUpdatesRequest) String() string {
 func (*GetUpdatesRequest) ProtoMessage() {}
 
 func (x *GetUpdatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[370]
+	mi := &file_stentor_v1_api_proto_msgTypes[391]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24396,7 +25564,7 @@ func (x *GetUpdatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpdatesRequest.ProtoReflect.Descriptor instead.
 func (*GetUpdatesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{370}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{391}
 }
 
 func (x *GetUpdatesRequest) GetAfter() uint64 {
@@ -24436,7 +25604,7 @@ type GetUpdatesResponse struct {
 
 func (x *GetUpdatesResponse) Reset() {
 	*x = GetUpdatesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[371]
+	mi := &file_stentor_v1_api_proto_msgTypes[392]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24448,7 +25616,7 @@ func (x *GetUpdatesResponse) String() string {
 func (*GetUpdatesResponse) ProtoMessage() {}
 
 func (x *GetUpdatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[371]
+	mi := &file_stentor_v1_api_proto_msgTypes[392]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24461,7 +25629,7 @@ func (x *GetUpdatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpdatesResponse.ProtoReflect.Descriptor instead.
 func (*GetUpdatesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{371}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{392}
 }
 
 func (x *GetUpdatesResponse) GetUpdates() []*BotUpdate {
@@ -24494,7 +25662,7 @@ type BotUpdate struct {
 
 func (x *BotUpdate) Reset() {
 	*x = BotUpdate{}
-	mi := &file_stentor_v1_api_proto_msgTypes[372]
+	mi := &file_stentor_v1_api_proto_msgTypes[393]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24506,7 +25674,7 @@ func (x *BotUpdate) String() string {
 func (*BotUpdate) ProtoMessage() {}
 
 func (x *BotUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[372]
+	mi := &file_stentor_v1_api_proto_msgTypes[393]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24519,7 +25687,7 @@ func (x *BotUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotUpdate.ProtoReflect.Descriptor instead.
 func (*BotUpdate) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{372}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{393}
 }
 
 func (x *BotUpdate) GetNumber() uint64 {
@@ -24630,7 +25798,7 @@ type SetCommandsRequest struct {
 
 func (x *SetCommandsRequest) Reset() {
 	*x = SetCommandsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[373]
+	mi := &file_stentor_v1_api_proto_msgTypes[394]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24642,7 +25810,7 @@ func (x *SetCommandsRequest) String() string {
 func (*SetCommandsRequest) ProtoMessage() {}
 
 func (x *SetCommandsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[373]
+	mi := &file_stentor_v1_api_proto_msgTypes[394]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24655,7 +25823,7 @@ func (x *SetCommandsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetCommandsRequest.ProtoReflect.Descriptor instead.
 func (*SetCommandsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{373}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{394}
 }
 
 func (x *SetCommandsRequest) GetCommands() []*BotCommand {
@@ -24673,7 +25841,7 @@ type SetCommandsResponse struct {
 
 func (x *SetCommandsResponse) Reset() {
 	*x = SetCommandsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[374]
+	mi := &file_stentor_v1_api_proto_msgTypes[395]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24685,7 +25853,7 @@ func (x *SetCommandsResponse) String() string {
 func (*SetCommandsResponse) ProtoMessage() {}
 
 func (x *SetCommandsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[374]
+	mi := &file_stentor_v1_api_proto_msgTypes[395]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24698,7 +25866,7 @@ func (x *SetCommandsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetCommandsResponse.ProtoReflect.Descriptor instead.
 func (*SetCommandsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{374}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{395}
 }
 
 // Refused with ADDRESS_DENIED or MALFORMED.
@@ -24716,7 +25884,7 @@ type SetBotWebhookRequest struct {
 
 func (x *SetBotWebhookRequest) Reset() {
 	*x = SetBotWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[375]
+	mi := &file_stentor_v1_api_proto_msgTypes[396]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24728,7 +25896,7 @@ func (x *SetBotWebhookRequest) String() string {
 func (*SetBotWebhookRequest) ProtoMessage() {}
 
 func (x *SetBotWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[375]
+	mi := &file_stentor_v1_api_proto_msgTypes[396]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24741,7 +25909,7 @@ func (x *SetBotWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBotWebhookRequest.ProtoReflect.Descriptor instead.
 func (*SetBotWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{375}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{396}
 }
 
 func (x *SetBotWebhookRequest) GetUrl() string {
@@ -24789,7 +25957,7 @@ type AllowedUpdates struct {
 
 func (x *AllowedUpdates) Reset() {
 	*x = AllowedUpdates{}
-	mi := &file_stentor_v1_api_proto_msgTypes[376]
+	mi := &file_stentor_v1_api_proto_msgTypes[397]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24801,7 +25969,7 @@ func (x *AllowedUpdates) String() string {
 func (*AllowedUpdates) ProtoMessage() {}
 
 func (x *AllowedUpdates) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[376]
+	mi := &file_stentor_v1_api_proto_msgTypes[397]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24814,7 +25982,7 @@ func (x *AllowedUpdates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowedUpdates.ProtoReflect.Descriptor instead.
 func (*AllowedUpdates) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{376}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{397}
 }
 
 func (x *AllowedUpdates) GetTypes() []string {
@@ -24832,7 +26000,7 @@ type SetBotWebhookResponse struct {
 
 func (x *SetBotWebhookResponse) Reset() {
 	*x = SetBotWebhookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[377]
+	mi := &file_stentor_v1_api_proto_msgTypes[398]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24844,7 +26012,7 @@ func (x *SetBotWebhookResponse) String() string {
 func (*SetBotWebhookResponse) ProtoMessage() {}
 
 func (x *SetBotWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[377]
+	mi := &file_stentor_v1_api_proto_msgTypes[398]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24857,7 +26025,7 @@ func (x *SetBotWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBotWebhookResponse.ProtoReflect.Descriptor instead.
 func (*SetBotWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{377}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{398}
 }
 
 // The user's connected devices get a signal of type application/vnd.stentor.bot-answer+json with the body {"update":…,
@@ -24876,7 +26044,7 @@ type BotAnswerRequest struct {
 
 func (x *BotAnswerRequest) Reset() {
 	*x = BotAnswerRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[378]
+	mi := &file_stentor_v1_api_proto_msgTypes[399]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24888,7 +26056,7 @@ func (x *BotAnswerRequest) String() string {
 func (*BotAnswerRequest) ProtoMessage() {}
 
 func (x *BotAnswerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[378]
+	mi := &file_stentor_v1_api_proto_msgTypes[399]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24901,7 +26069,7 @@ func (x *BotAnswerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotAnswerRequest.ProtoReflect.Descriptor instead.
 func (*BotAnswerRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{378}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{399}
 }
 
 func (x *BotAnswerRequest) GetConversation() string {
@@ -24954,7 +26122,7 @@ type BotAnswerResponse struct {
 
 func (x *BotAnswerResponse) Reset() {
 	*x = BotAnswerResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[379]
+	mi := &file_stentor_v1_api_proto_msgTypes[400]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24966,7 +26134,7 @@ func (x *BotAnswerResponse) String() string {
 func (*BotAnswerResponse) ProtoMessage() {}
 
 func (x *BotAnswerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[379]
+	mi := &file_stentor_v1_api_proto_msgTypes[400]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24979,7 +26147,7 @@ func (x *BotAnswerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotAnswerResponse.ProtoReflect.Descriptor instead.
 func (*BotAnswerResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{379}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{400}
 }
 
 // Connected devices get a signal of type application/vnd.stentor.stream+json with the body {"stream":…, "text":…}.
@@ -24994,7 +26162,7 @@ type StreamTextRequest struct {
 
 func (x *StreamTextRequest) Reset() {
 	*x = StreamTextRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[380]
+	mi := &file_stentor_v1_api_proto_msgTypes[401]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25006,7 +26174,7 @@ func (x *StreamTextRequest) String() string {
 func (*StreamTextRequest) ProtoMessage() {}
 
 func (x *StreamTextRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[380]
+	mi := &file_stentor_v1_api_proto_msgTypes[401]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25019,7 +26187,7 @@ func (x *StreamTextRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamTextRequest.ProtoReflect.Descriptor instead.
 func (*StreamTextRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{380}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{401}
 }
 
 func (x *StreamTextRequest) GetConversation() string {
@@ -25051,7 +26219,7 @@ type StreamTextResponse struct {
 
 func (x *StreamTextResponse) Reset() {
 	*x = StreamTextResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[381]
+	mi := &file_stentor_v1_api_proto_msgTypes[402]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25063,7 +26231,7 @@ func (x *StreamTextResponse) String() string {
 func (*StreamTextResponse) ProtoMessage() {}
 
 func (x *StreamTextResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[381]
+	mi := &file_stentor_v1_api_proto_msgTypes[402]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25076,7 +26244,7 @@ func (x *StreamTextResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamTextResponse.ProtoReflect.Descriptor instead.
 func (*StreamTextResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{381}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{402}
 }
 
 // Telegram's Bot API names users and chats by numbers. Refused with UNKNOWN_CONVERSATION if the bot has not met this one.
@@ -25089,7 +26257,7 @@ type ResolveNumberRequest struct {
 
 func (x *ResolveNumberRequest) Reset() {
 	*x = ResolveNumberRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[382]
+	mi := &file_stentor_v1_api_proto_msgTypes[403]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25101,7 +26269,7 @@ func (x *ResolveNumberRequest) String() string {
 func (*ResolveNumberRequest) ProtoMessage() {}
 
 func (x *ResolveNumberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[382]
+	mi := &file_stentor_v1_api_proto_msgTypes[403]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25114,7 +26282,7 @@ func (x *ResolveNumberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNumberRequest.ProtoReflect.Descriptor instead.
 func (*ResolveNumberRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{382}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{403}
 }
 
 func (x *ResolveNumberRequest) GetNumber() int64 {
@@ -25134,7 +26302,7 @@ type ResolveNumberResponse struct {
 
 func (x *ResolveNumberResponse) Reset() {
 	*x = ResolveNumberResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[383]
+	mi := &file_stentor_v1_api_proto_msgTypes[404]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25146,7 +26314,7 @@ func (x *ResolveNumberResponse) String() string {
 func (*ResolveNumberResponse) ProtoMessage() {}
 
 func (x *ResolveNumberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[383]
+	mi := &file_stentor_v1_api_proto_msgTypes[404]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25159,7 +26327,7 @@ func (x *ResolveNumberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNumberResponse.ProtoReflect.Descriptor instead.
 func (*ResolveNumberResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{383}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{404}
 }
 
 func (x *ResolveNumberResponse) GetConversation() string {
@@ -25187,7 +26355,7 @@ type GetCardsRequest struct {
 
 func (x *GetCardsRequest) Reset() {
 	*x = GetCardsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[384]
+	mi := &file_stentor_v1_api_proto_msgTypes[405]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25199,7 +26367,7 @@ func (x *GetCardsRequest) String() string {
 func (*GetCardsRequest) ProtoMessage() {}
 
 func (x *GetCardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[384]
+	mi := &file_stentor_v1_api_proto_msgTypes[405]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25212,7 +26380,7 @@ func (x *GetCardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCardsRequest.ProtoReflect.Descriptor instead.
 func (*GetCardsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{384}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{405}
 }
 
 func (x *GetCardsRequest) GetConversation() string {
@@ -25246,7 +26414,7 @@ type GetCardsResponse struct {
 
 func (x *GetCardsResponse) Reset() {
 	*x = GetCardsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[385]
+	mi := &file_stentor_v1_api_proto_msgTypes[406]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25258,7 +26426,7 @@ func (x *GetCardsResponse) String() string {
 func (*GetCardsResponse) ProtoMessage() {}
 
 func (x *GetCardsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[385]
+	mi := &file_stentor_v1_api_proto_msgTypes[406]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25271,7 +26439,7 @@ func (x *GetCardsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCardsResponse.ProtoReflect.Descriptor instead.
 func (*GetCardsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{385}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{406}
 }
 
 func (x *GetCardsResponse) GetCards() []*CardState {
@@ -25304,7 +26472,7 @@ type CardState struct {
 
 func (x *CardState) Reset() {
 	*x = CardState{}
-	mi := &file_stentor_v1_api_proto_msgTypes[386]
+	mi := &file_stentor_v1_api_proto_msgTypes[407]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25316,7 +26484,7 @@ func (x *CardState) String() string {
 func (*CardState) ProtoMessage() {}
 
 func (x *CardState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[386]
+	mi := &file_stentor_v1_api_proto_msgTypes[407]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25329,7 +26497,7 @@ func (x *CardState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CardState.ProtoReflect.Descriptor instead.
 func (*CardState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{386}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{407}
 }
 
 func (x *CardState) GetSeq() uint64 {
@@ -25400,7 +26568,7 @@ type TaskState struct {
 
 func (x *TaskState) Reset() {
 	*x = TaskState{}
-	mi := &file_stentor_v1_api_proto_msgTypes[387]
+	mi := &file_stentor_v1_api_proto_msgTypes[408]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25412,7 +26580,7 @@ func (x *TaskState) String() string {
 func (*TaskState) ProtoMessage() {}
 
 func (x *TaskState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[387]
+	mi := &file_stentor_v1_api_proto_msgTypes[408]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25425,7 +26593,7 @@ func (x *TaskState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskState.ProtoReflect.Descriptor instead.
 func (*TaskState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{387}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{408}
 }
 
 func (x *TaskState) GetTask() string {
@@ -25466,7 +26634,7 @@ type Attendee struct {
 
 func (x *Attendee) Reset() {
 	*x = Attendee{}
-	mi := &file_stentor_v1_api_proto_msgTypes[388]
+	mi := &file_stentor_v1_api_proto_msgTypes[409]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25478,7 +26646,7 @@ func (x *Attendee) String() string {
 func (*Attendee) ProtoMessage() {}
 
 func (x *Attendee) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[388]
+	mi := &file_stentor_v1_api_proto_msgTypes[409]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25491,7 +26659,7 @@ func (x *Attendee) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attendee.ProtoReflect.Descriptor instead.
 func (*Attendee) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{388}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{409}
 }
 
 func (x *Attendee) GetUser() string {
@@ -25524,7 +26692,7 @@ type ChangeTaskRequest struct {
 
 func (x *ChangeTaskRequest) Reset() {
 	*x = ChangeTaskRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[389]
+	mi := &file_stentor_v1_api_proto_msgTypes[410]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25536,7 +26704,7 @@ func (x *ChangeTaskRequest) String() string {
 func (*ChangeTaskRequest) ProtoMessage() {}
 
 func (x *ChangeTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[389]
+	mi := &file_stentor_v1_api_proto_msgTypes[410]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25549,7 +26717,7 @@ func (x *ChangeTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTaskRequest.ProtoReflect.Descriptor instead.
 func (*ChangeTaskRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{389}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{410}
 }
 
 func (x *ChangeTaskRequest) GetConversation() string {
@@ -25607,7 +26775,7 @@ type RespondRequest struct {
 
 func (x *RespondRequest) Reset() {
 	*x = RespondRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[390]
+	mi := &file_stentor_v1_api_proto_msgTypes[411]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25619,7 +26787,7 @@ func (x *RespondRequest) String() string {
 func (*RespondRequest) ProtoMessage() {}
 
 func (x *RespondRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[390]
+	mi := &file_stentor_v1_api_proto_msgTypes[411]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25632,7 +26800,7 @@ func (x *RespondRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RespondRequest.ProtoReflect.Descriptor instead.
 func (*RespondRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{390}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{411}
 }
 
 func (x *RespondRequest) GetConversation() string {
@@ -25674,7 +26842,7 @@ type GetCalendarFileRequest struct {
 
 func (x *GetCalendarFileRequest) Reset() {
 	*x = GetCalendarFileRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[391]
+	mi := &file_stentor_v1_api_proto_msgTypes[412]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25686,7 +26854,7 @@ func (x *GetCalendarFileRequest) String() string {
 func (*GetCalendarFileRequest) ProtoMessage() {}
 
 func (x *GetCalendarFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[391]
+	mi := &file_stentor_v1_api_proto_msgTypes[412]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25699,7 +26867,7 @@ func (x *GetCalendarFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCalendarFileRequest.ProtoReflect.Descriptor instead.
 func (*GetCalendarFileRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{391}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{412}
 }
 
 func (x *GetCalendarFileRequest) GetConversation() string {
@@ -25726,7 +26894,7 @@ type CalendarFile struct {
 
 func (x *CalendarFile) Reset() {
 	*x = CalendarFile{}
-	mi := &file_stentor_v1_api_proto_msgTypes[392]
+	mi := &file_stentor_v1_api_proto_msgTypes[413]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25738,7 +26906,7 @@ func (x *CalendarFile) String() string {
 func (*CalendarFile) ProtoMessage() {}
 
 func (x *CalendarFile) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[392]
+	mi := &file_stentor_v1_api_proto_msgTypes[413]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25751,7 +26919,7 @@ func (x *CalendarFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CalendarFile.ProtoReflect.Descriptor instead.
 func (*CalendarFile) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{392}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{413}
 }
 
 func (x *CalendarFile) GetName() string {
@@ -25786,7 +26954,7 @@ type Payment struct {
 
 func (x *Payment) Reset() {
 	*x = Payment{}
-	mi := &file_stentor_v1_api_proto_msgTypes[393]
+	mi := &file_stentor_v1_api_proto_msgTypes[414]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25798,7 +26966,7 @@ func (x *Payment) String() string {
 func (*Payment) ProtoMessage() {}
 
 func (x *Payment) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[393]
+	mi := &file_stentor_v1_api_proto_msgTypes[414]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25811,7 +26979,7 @@ func (x *Payment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Payment.ProtoReflect.Descriptor instead.
 func (*Payment) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{393}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{414}
 }
 
 func (x *Payment) GetId() string {
@@ -25897,7 +27065,7 @@ type CheckoutRequest struct {
 
 func (x *CheckoutRequest) Reset() {
 	*x = CheckoutRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[394]
+	mi := &file_stentor_v1_api_proto_msgTypes[415]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25909,7 +27077,7 @@ func (x *CheckoutRequest) String() string {
 func (*CheckoutRequest) ProtoMessage() {}
 
 func (x *CheckoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[394]
+	mi := &file_stentor_v1_api_proto_msgTypes[415]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25922,7 +27090,7 @@ func (x *CheckoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckoutRequest.ProtoReflect.Descriptor instead.
 func (*CheckoutRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{394}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{415}
 }
 
 func (x *CheckoutRequest) GetConversation() string {
@@ -25956,7 +27124,7 @@ type CheckoutResponse struct {
 
 func (x *CheckoutResponse) Reset() {
 	*x = CheckoutResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[395]
+	mi := &file_stentor_v1_api_proto_msgTypes[416]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25968,7 +27136,7 @@ func (x *CheckoutResponse) String() string {
 func (*CheckoutResponse) ProtoMessage() {}
 
 func (x *CheckoutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[395]
+	mi := &file_stentor_v1_api_proto_msgTypes[416]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25981,7 +27149,7 @@ func (x *CheckoutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckoutResponse.ProtoReflect.Descriptor instead.
 func (*CheckoutResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{395}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{416}
 }
 
 func (x *CheckoutResponse) GetPayment() *Payment {
@@ -26010,7 +27178,7 @@ type ConfirmCheckoutRequest struct {
 
 func (x *ConfirmCheckoutRequest) Reset() {
 	*x = ConfirmCheckoutRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[396]
+	mi := &file_stentor_v1_api_proto_msgTypes[417]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26022,7 +27190,7 @@ func (x *ConfirmCheckoutRequest) String() string {
 func (*ConfirmCheckoutRequest) ProtoMessage() {}
 
 func (x *ConfirmCheckoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[396]
+	mi := &file_stentor_v1_api_proto_msgTypes[417]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26035,7 +27203,7 @@ func (x *ConfirmCheckoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmCheckoutRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmCheckoutRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{396}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{417}
 }
 
 func (x *ConfirmCheckoutRequest) GetConversation() string {
@@ -26070,7 +27238,7 @@ type ListPaymentsRequest struct {
 
 func (x *ListPaymentsRequest) Reset() {
 	*x = ListPaymentsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[397]
+	mi := &file_stentor_v1_api_proto_msgTypes[418]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26082,7 +27250,7 @@ func (x *ListPaymentsRequest) String() string {
 func (*ListPaymentsRequest) ProtoMessage() {}
 
 func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[397]
+	mi := &file_stentor_v1_api_proto_msgTypes[418]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26095,7 +27263,7 @@ func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsRequest.ProtoReflect.Descriptor instead.
 func (*ListPaymentsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{397}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{418}
 }
 
 func (x *ListPaymentsRequest) GetConversation() string {
@@ -26130,7 +27298,7 @@ type ListPaymentsResponse struct {
 
 func (x *ListPaymentsResponse) Reset() {
 	*x = ListPaymentsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[398]
+	mi := &file_stentor_v1_api_proto_msgTypes[419]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26142,7 +27310,7 @@ func (x *ListPaymentsResponse) String() string {
 func (*ListPaymentsResponse) ProtoMessage() {}
 
 func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[398]
+	mi := &file_stentor_v1_api_proto_msgTypes[419]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26155,7 +27323,7 @@ func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsResponse.ProtoReflect.Descriptor instead.
 func (*ListPaymentsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{398}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{419}
 }
 
 func (x *ListPaymentsResponse) GetPayments() []*Payment {
@@ -26192,7 +27360,7 @@ type SetPaymentProviderRequest struct {
 
 func (x *SetPaymentProviderRequest) Reset() {
 	*x = SetPaymentProviderRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[399]
+	mi := &file_stentor_v1_api_proto_msgTypes[420]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26204,7 +27372,7 @@ func (x *SetPaymentProviderRequest) String() string {
 func (*SetPaymentProviderRequest) ProtoMessage() {}
 
 func (x *SetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[399]
+	mi := &file_stentor_v1_api_proto_msgTypes[420]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26217,7 +27385,7 @@ func (x *SetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPaymentProviderRequest.ProtoReflect.Descriptor instead.
 func (*SetPaymentProviderRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{399}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{420}
 }
 
 func (x *SetPaymentProviderRequest) GetName() string {
@@ -26263,7 +27431,7 @@ type GetPaymentProviderRequest struct {
 
 func (x *GetPaymentProviderRequest) Reset() {
 	*x = GetPaymentProviderRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[400]
+	mi := &file_stentor_v1_api_proto_msgTypes[421]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26275,7 +27443,7 @@ func (x *GetPaymentProviderRequest) String() string {
 func (*GetPaymentProviderRequest) ProtoMessage() {}
 
 func (x *GetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[400]
+	mi := &file_stentor_v1_api_proto_msgTypes[421]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26288,7 +27456,7 @@ func (x *GetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPaymentProviderRequest.ProtoReflect.Descriptor instead.
 func (*GetPaymentProviderRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{400}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{421}
 }
 
 type PaymentProvider struct {
@@ -26303,7 +27471,7 @@ type PaymentProvider struct {
 
 func (x *PaymentProvider) Reset() {
 	*x = PaymentProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[401]
+	mi := &file_stentor_v1_api_proto_msgTypes[422]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26315,7 +27483,7 @@ func (x *PaymentProvider) String() string {
 func (*PaymentProvider) ProtoMessage() {}
 
 func (x *PaymentProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[401]
+	mi := &file_stentor_v1_api_proto_msgTypes[422]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26328,7 +27496,7 @@ func (x *PaymentProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PaymentProvider.ProtoReflect.Descriptor instead.
 func (*PaymentProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{401}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{422}
 }
 
 func (x *PaymentProvider) GetName() string {
@@ -26462,11 +27630,12 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x1cCreateDevicePasswordResponse\x12\x1a\n" +
 	"\bpassword\x18\x01 \x01(\tR\bpassword\x12\x1d\n" +
 	"\n" +
-	"expires_ms\x18\x02 \x01(\x04R\texpiresMs\"f\n" +
+	"expires_ms\x18\x02 \x01(\x04R\texpiresMs\"\x8b\x01\n" +
 	"\x13RemoveDeviceRequest\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x12#\n" +
-	"\rallow_missing\x18\x03 \x01(\bR\fallowMissing\"\x16\n" +
+	"\rallow_missing\x18\x03 \x01(\bR\fallowMissing\x12#\n" +
+	"\rrevoke_tokens\x18\x04 \x01(\bR\frevokeTokens\"\x16\n" +
 	"\x14RemoveDeviceResponse\"#\n" +
 	"\rLocateRequest\x12\x12\n" +
 	"\x04zone\x18\x01 \x01(\tR\x04zone\"A\n" +
@@ -27967,7 +29136,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x0fGetGroupRequest\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x12&\n" +
 	"\x0fwith_group_info\x18\x02 \x01(\bR\rwithGroupInfo\x12!\n" +
-	"\fupto_removal\x18\x03 \x01(\bR\vuptoRemoval\"\x8a\x02\n" +
+	"\fupto_removal\x18\x03 \x01(\bR\vuptoRemoval\"\xad\x02\n" +
 	"\x10GetGroupResponse\x12#\n" +
 	"\rencrypted_seq\x18\x01 \x01(\x04R\fencryptedSeq\x12\x12\n" +
 	"\x04head\x18\x02 \x01(\x04R\x04head\x12\x14\n" +
@@ -27979,7 +29148,8 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"group_info\x18\x06 \x01(\fR\tgroupInfo\x12\x1f\n" +
 	"\vwelcome_seq\x18\a \x01(\x04R\n" +
 	"welcomeSeq\x12#\n" +
-	"\rwelcome_epoch\x18\b \x01(\x04R\fwelcomeEpoch\"J\n" +
+	"\rwelcome_epoch\x18\b \x01(\x04R\fwelcomeEpoch\x12!\n" +
+	"\freceived_seq\x18\t \x01(\x04R\vreceivedSeq\"J\n" +
 	"\x0eWelcomeRequest\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\".\n" +
@@ -28050,7 +29220,77 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x15GetArchivePartRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\",\n" +
 	"\x16GetArchivePartResponse\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"\xd5\x01\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\"`\n" +
+	"\x19ListExpiredCommitsRequest\x12\"\n" +
+	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x1f\n" +
+	"\vafter_epoch\x18\x02 \x01(\x04R\n" +
+	"afterEpoch\"Q\n" +
+	"\x1aListExpiredCommitsResponse\x123\n" +
+	"\acommits\x18\x01 \x03(\v2\x19.stentor.v1.ExpiredCommitR\acommits\"K\n" +
+	"\rExpiredCommit\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x10\n" +
+	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x12\n" +
+	"\x04body\x18\x03 \x01(\fR\x04body\"8\n" +
+	"\x12GetDeletionRequest\x12\"\n" +
+	"\fconversation\x18\x01 \x01(\tR\fconversation\"/\n" +
+	"\x13GetDeletionResponse\x12\x18\n" +
+	"\adeleted\x18\x01 \x01(\bR\adeleted\"\xa2\x01\n" +
+	"\x14ReportMissingRequest\x12\"\n" +
+	"\fconversation\x18\x01 \x01(\tR\fconversation\x12.\n" +
+	"\amissing\x18\x02 \x03(\v2\x14.stentor.v1.SeqRangeR\amissing\x12\x1b\n" +
+	"\tafter_seq\x18\x03 \x01(\x04R\bafterSeq\x12\x19\n" +
+	"\bupto_seq\x18\x04 \x01(\x04R\auptoSeq\"\x17\n" +
+	"\x15ReportMissingResponse\"\xc6\x01\n" +
+	"\x10AskResendRequest\x12\"\n" +
+	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\fR\x03key\x12\x1c\n" +
+	"\tsignature\x18\x03 \x01(\fR\tsignature\x120\n" +
+	"\x06wanted\x18\x04 \x03(\v2\x18.stentor.v1.WantedEventsR\x06wanted\x12\x16\n" +
+	"\x06notify\x18\x05 \x03(\tR\x06notify\x12\x14\n" +
+	"\x05taken\x18\x06 \x03(\x06R\x05taken\"P\n" +
+	"\fWantedEvents\x12\x16\n" +
+	"\x06sender\x18\x01 \x01(\tR\x06sender\x12(\n" +
+	"\x04seqs\x18\x02 \x03(\v2\x14.stentor.v1.SeqRangeR\x04seqs\"\x13\n" +
+	"\x11AskResendResponse\"M\n" +
+	"\x18ListResendNoticesRequest\x12\x1b\n" +
+	"\tafter_seq\x18\x01 \x01(\x04R\bafterSeq\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\tR\x05after\"i\n" +
+	"\x19ListResendNoticesResponse\x12$\n" +
+	"\rconversations\x18\x01 \x03(\tR\rconversations\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\x12\x12\n" +
+	"\x04head\x18\x03 \x01(\x04R\x04head\"U\n" +
+	"\x19ListResendRequestsRequest\x12\"\n" +
+	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\tR\x05after\"g\n" +
+	"\x1aListResendRequestsResponse\x125\n" +
+	"\brequests\x18\x01 \x03(\v2\x19.stentor.v1.ResendRequestR\brequests\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\"\x95\x01\n" +
+	"\rResendRequest\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x16\n" +
+	"\x06device\x18\x02 \x01(\tR\x06device\x12\x10\n" +
+	"\x03key\x18\x03 \x01(\fR\x03key\x12\x1c\n" +
+	"\tsignature\x18\x04 \x01(\fR\tsignature\x12(\n" +
+	"\x04seqs\x18\x05 \x03(\v2\x14.stentor.v1.SeqRangeR\x04seqs\"\xa3\x01\n" +
+	"\x10PutCopiesRequest\x12\"\n" +
+	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x12\n" +
+	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
+	"\x06device\x18\x03 \x01(\tR\x06device\x12\x10\n" +
+	"\x03key\x18\x04 \x01(\fR\x03key\x12-\n" +
+	"\x06copies\x18\x05 \x03(\v2\x15.stentor.v1.EventCopyR\x06copies\"5\n" +
+	"\tEventCopy\x12\x10\n" +
+	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x16\n" +
+	"\x06sealed\x18\x02 \x01(\fR\x06sealed\"\x13\n" +
+	"\x11PutCopiesResponse\"6\n" +
+	"\x10GetCopiesRequest\x12\"\n" +
+	"\fconversation\x18\x01 \x01(\tR\fconversation\"\xb8\x01\n" +
+	"\x11GetCopiesResponse\x12/\n" +
+	"\abatches\x18\x01 \x03(\v2\x15.stentor.v1.CopyBatchR\abatches\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\fR\x03key\x120\n" +
+	"\x06wanted\x18\x03 \x03(\v2\x18.stentor.v1.WantedEventsR\x06wanted\x12.\n" +
+	"\awaiting\x18\x04 \x03(\v2\x14.stentor.v1.SeqRangeR\awaiting\"J\n" +
+	"\tCopyBatch\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x06R\x02id\x12-\n" +
+	"\x06copies\x18\x02 \x03(\v2\x15.stentor.v1.EventCopyR\x06copies\"\xd5\x01\n" +
 	"\x03Bot\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12,\n" +
@@ -28636,7 +29876,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x05Leave\x12\x1c.stentor.v1.LeaveCallRequest\x1a\x18.stentor.v1.CallResponse\"\x04\xc8\xf3\x18\x02\x12A\n" +
 	"\x03End\x12\x1a.stentor.v1.EndCallRequest\x1a\x18.stentor.v1.CallResponse\"\x04\xc8\xf3\x18\x02\x12I\n" +
 	"\x05Renew\x12\x1c.stentor.v1.RenewCallRequest\x1a\x1c.stentor.v1.JoinCallResponse\"\x04\xc8\xf3\x18\x02\x12A\n" +
-	"\x03Get\x12\x1a.stentor.v1.GetCallRequest\x1a\x18.stentor.v1.CallResponse\"\x04\xc8\xf3\x18\x012\xc1\t\n" +
+	"\x03Get\x12\x1a.stentor.v1.GetCallRequest\x1a\x18.stentor.v1.CallResponse\"\x04\xc8\xf3\x18\x012\xa1\x0f\n" +
 	"\n" +
 	"Encryption\x12O\n" +
 	"\x06Enable\x12#.stentor.v1.EnableEncryptionRequest\x1a\x1a.stentor.v1.UpdateResponse\"\x04\xc8\xf3\x18\x03\x12E\n" +
@@ -28653,7 +29893,15 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\fShareSecrets\x12\x1f.stentor.v1.ShareSecretsRequest\x1a .stentor.v1.ShareSecretsResponse\"\x04\xc8\xf3\x18\x02\x12]\n" +
 	"\x0ePutArchivePart\x12!.stentor.v1.PutArchivePartRequest\x1a\".stentor.v1.PutArchivePartResponse\"\x04\xc8\xf3\x18\x02\x12c\n" +
 	"\x10ListArchiveParts\x12#.stentor.v1.ListArchivePartsRequest\x1a$.stentor.v1.ListArchivePartsResponse\"\x04\xc8\xf3\x18\x01\x12]\n" +
-	"\x0eGetArchivePart\x12!.stentor.v1.GetArchivePartRequest\x1a\".stentor.v1.GetArchivePartResponse\"\x04\xc8\xf3\x18\x012\xfe\a\n" +
+	"\x0eGetArchivePart\x12!.stentor.v1.GetArchivePartRequest\x1a\".stentor.v1.GetArchivePartResponse\"\x04\xc8\xf3\x18\x01\x12i\n" +
+	"\x12ListExpiredCommits\x12%.stentor.v1.ListExpiredCommitsRequest\x1a&.stentor.v1.ListExpiredCommitsResponse\"\x04\xc8\xf3\x18\x01\x12T\n" +
+	"\vGetDeletion\x12\x1e.stentor.v1.GetDeletionRequest\x1a\x1f.stentor.v1.GetDeletionResponse\"\x04\xc8\xf3\x18\x01\x12Z\n" +
+	"\rReportMissing\x12 .stentor.v1.ReportMissingRequest\x1a!.stentor.v1.ReportMissingResponse\"\x04\xc8\xf3\x18\x02\x12N\n" +
+	"\tAskResend\x12\x1c.stentor.v1.AskResendRequest\x1a\x1d.stentor.v1.AskResendResponse\"\x04\xc8\xf3\x18\x02\x12f\n" +
+	"\x11ListResendNotices\x12$.stentor.v1.ListResendNoticesRequest\x1a%.stentor.v1.ListResendNoticesResponse\"\x04\xc8\xf3\x18\x01\x12i\n" +
+	"\x12ListResendRequests\x12%.stentor.v1.ListResendRequestsRequest\x1a&.stentor.v1.ListResendRequestsResponse\"\x04\xc8\xf3\x18\x01\x12N\n" +
+	"\tPutCopies\x12\x1c.stentor.v1.PutCopiesRequest\x1a\x1d.stentor.v1.PutCopiesResponse\"\x04\xc8\xf3\x18\x02\x12N\n" +
+	"\tGetCopies\x12\x1c.stentor.v1.GetCopiesRequest\x1a\x1d.stentor.v1.GetCopiesResponse\"\x04\xc8\xf3\x18\x012\xfe\a\n" +
 	"\x04Bots\x12m\n" +
 	"\x12ListInConversation\x12'.stentor.v1.ListConversationBotsRequest\x1a(.stentor.v1.ListConversationBotsResponse\"\x04\xc8\xf3\x18\x01\x12M\n" +
 	"\vPressButton\x12\x1e.stentor.v1.PressButtonRequest\x1a\x18.stentor.v1.QueuedUpdate\"\x04\xc8\xf3\x18\x03\x12C\n" +
@@ -28696,7 +29944,7 @@ func file_stentor_v1_api_proto_rawDescGZIP() []byte {
 }
 
 var file_stentor_v1_api_proto_enumTypes = make([]protoimpl.EnumInfo, 24)
-var file_stentor_v1_api_proto_msgTypes = make([]protoimpl.MessageInfo, 408)
+var file_stentor_v1_api_proto_msgTypes = make([]protoimpl.MessageInfo, 429)
 var file_stentor_v1_api_proto_goTypes = []any{
 	(Retry)(0),                           // 0: stentor.v1.Retry
 	(BackupStatePart)(0),                 // 1: stentor.v1.BackupStatePart
@@ -29068,176 +30316,198 @@ var file_stentor_v1_api_proto_goTypes = []any{
 	(*ArchivePart)(nil),                  // 367: stentor.v1.ArchivePart
 	(*GetArchivePartRequest)(nil),        // 368: stentor.v1.GetArchivePartRequest
 	(*GetArchivePartResponse)(nil),       // 369: stentor.v1.GetArchivePartResponse
-	(*Bot)(nil),                          // 370: stentor.v1.Bot
-	(*CreateBotRequest)(nil),             // 371: stentor.v1.CreateBotRequest
-	(*BotWithToken)(nil),                 // 372: stentor.v1.BotWithToken
-	(*ListBotsRequest)(nil),              // 373: stentor.v1.ListBotsRequest
-	(*ListBotsResponse)(nil),             // 374: stentor.v1.ListBotsResponse
-	(*UpdateBotRequest)(nil),             // 375: stentor.v1.UpdateBotRequest
-	(*ReplaceBotTokenRequest)(nil),       // 376: stentor.v1.ReplaceBotTokenRequest
-	(*RemoveBotRequest)(nil),             // 377: stentor.v1.RemoveBotRequest
-	(*RemoveBotResponse)(nil),            // 378: stentor.v1.RemoveBotResponse
-	(*GetBotAddressRequest)(nil),         // 379: stentor.v1.GetBotAddressRequest
-	(*BotAddress)(nil),                   // 380: stentor.v1.BotAddress
-	(*BotInbox)(nil),                     // 381: stentor.v1.BotInbox
-	(*BotCommand)(nil),                   // 382: stentor.v1.BotCommand
-	(*ListConversationBotsRequest)(nil),  // 383: stentor.v1.ListConversationBotsRequest
-	(*ListConversationBotsResponse)(nil), // 384: stentor.v1.ListConversationBotsResponse
-	(*ConversationBot)(nil),              // 385: stentor.v1.ConversationBot
-	(*PressButtonRequest)(nil),           // 386: stentor.v1.PressButtonRequest
-	(*InvokeRequest)(nil),                // 387: stentor.v1.InvokeRequest
-	(*QueuedUpdate)(nil),                 // 388: stentor.v1.QueuedUpdate
-	(*LaunchMiniAppRequest)(nil),         // 389: stentor.v1.LaunchMiniAppRequest
-	(*LaunchMiniAppResponse)(nil),        // 390: stentor.v1.LaunchMiniAppResponse
-	(*MiniAppResultRequest)(nil),         // 391: stentor.v1.MiniAppResultRequest
-	(*GetMeRequest)(nil),                 // 392: stentor.v1.GetMeRequest
-	(*GetMeResponse)(nil),                // 393: stentor.v1.GetMeResponse
-	(*GetUpdatesRequest)(nil),            // 394: stentor.v1.GetUpdatesRequest
-	(*GetUpdatesResponse)(nil),           // 395: stentor.v1.GetUpdatesResponse
-	(*BotUpdate)(nil),                    // 396: stentor.v1.BotUpdate
-	(*SetCommandsRequest)(nil),           // 397: stentor.v1.SetCommandsRequest
-	(*SetCommandsResponse)(nil),          // 398: stentor.v1.SetCommandsResponse
-	(*SetBotWebhookRequest)(nil),         // 399: stentor.v1.SetBotWebhookRequest
-	(*AllowedUpdates)(nil),               // 400: stentor.v1.AllowedUpdates
-	(*SetBotWebhookResponse)(nil),        // 401: stentor.v1.SetBotWebhookResponse
-	(*BotAnswerRequest)(nil),             // 402: stentor.v1.BotAnswerRequest
-	(*BotAnswerResponse)(nil),            // 403: stentor.v1.BotAnswerResponse
-	(*StreamTextRequest)(nil),            // 404: stentor.v1.StreamTextRequest
-	(*StreamTextResponse)(nil),           // 405: stentor.v1.StreamTextResponse
-	(*ResolveNumberRequest)(nil),         // 406: stentor.v1.ResolveNumberRequest
-	(*ResolveNumberResponse)(nil),        // 407: stentor.v1.ResolveNumberResponse
-	(*GetCardsRequest)(nil),              // 408: stentor.v1.GetCardsRequest
-	(*GetCardsResponse)(nil),             // 409: stentor.v1.GetCardsResponse
-	(*CardState)(nil),                    // 410: stentor.v1.CardState
-	(*TaskState)(nil),                    // 411: stentor.v1.TaskState
-	(*Attendee)(nil),                     // 412: stentor.v1.Attendee
-	(*ChangeTaskRequest)(nil),            // 413: stentor.v1.ChangeTaskRequest
-	(*RespondRequest)(nil),               // 414: stentor.v1.RespondRequest
-	(*GetCalendarFileRequest)(nil),       // 415: stentor.v1.GetCalendarFileRequest
-	(*CalendarFile)(nil),                 // 416: stentor.v1.CalendarFile
-	(*Payment)(nil),                      // 417: stentor.v1.Payment
-	(*CheckoutRequest)(nil),              // 418: stentor.v1.CheckoutRequest
-	(*CheckoutResponse)(nil),             // 419: stentor.v1.CheckoutResponse
-	(*ConfirmCheckoutRequest)(nil),       // 420: stentor.v1.ConfirmCheckoutRequest
-	(*ListPaymentsRequest)(nil),          // 421: stentor.v1.ListPaymentsRequest
-	(*ListPaymentsResponse)(nil),         // 422: stentor.v1.ListPaymentsResponse
-	(*SetPaymentProviderRequest)(nil),    // 423: stentor.v1.SetPaymentProviderRequest
-	(*GetPaymentProviderRequest)(nil),    // 424: stentor.v1.GetPaymentProviderRequest
-	(*PaymentProvider)(nil),              // 425: stentor.v1.PaymentProvider
-	nil,                                  // 426: stentor.v1.Policy.DevicesPerKindEntry
-	nil,                                  // 427: stentor.v1.SetPushProvidersRequest.TranslationsEntry
-	nil,                                  // 428: stentor.v1.PushTexts.TextsEntry
-	nil,                                  // 429: stentor.v1.PushProviders.TranslationsEntry
-	nil,                                  // 430: stentor.v1.ListBotsResponse.InboxesEntry
-	nil,                                  // 431: stentor.v1.BotUpdate.NamesEntry
-	(*Sent)(nil),                         // 432: stentor.v1.Sent
-	(*SendRefused)(nil),                  // 433: stentor.v1.SendRefused
-	(*Cursor)(nil),                       // 434: stentor.v1.Cursor
-	(*Event)(nil),                        // 435: stentor.v1.Event
-	(*Refusal)(nil),                      // 436: stentor.v1.Refusal
-	(*ContactsChanged)(nil),              // 437: stentor.v1.ContactsChanged
-	(*ConversationView)(nil),             // 438: stentor.v1.ConversationView
-	(*ReceivedPosition)(nil),             // 439: stentor.v1.ReceivedPosition
-	(*Signaled)(nil),                     // 440: stentor.v1.Signaled
-	(*StreamsDelayed)(nil),               // 441: stentor.v1.StreamsDelayed
-	(*Conversation)(nil),                 // 442: stentor.v1.Conversation
-	(EncryptionMode)(0),                  // 443: stentor.v1.EncryptionMode
-	(Role)(0),                            // 444: stentor.v1.Role
-	(*Profile)(nil),                      // 445: stentor.v1.Profile
-	(*Send)(nil),                         // 446: stentor.v1.Send
-	(ConversationKind)(0),                // 447: stentor.v1.ConversationKind
-	(*UserProfile)(nil),                  // 448: stentor.v1.UserProfile
-	(FileKind)(0),                        // 449: stentor.v1.FileKind
-	(PushLevel)(0),                       // 450: stentor.v1.PushLevel
-	(*CommitEvent)(nil),                  // 451: stentor.v1.CommitEvent
-	(Attendance)(0),                      // 452: stentor.v1.Attendance
-	(PaymentStatus)(0),                   // 453: stentor.v1.PaymentStatus
-	(*descriptorpb.MethodOptions)(nil),   // 454: google.protobuf.MethodOptions
-	(*CreateRequest)(nil),                // 455: stentor.v1.CreateRequest
-	(*ParticipantRequest)(nil),           // 456: stentor.v1.ParticipantRequest
-	(*ShowRequest)(nil),                  // 457: stentor.v1.ShowRequest
-	(*ListRequest)(nil),                  // 458: stentor.v1.ListRequest
-	(*ListParticipantsRequest)(nil),      // 459: stentor.v1.ListParticipantsRequest
-	(*UpdateRequest)(nil),                // 460: stentor.v1.UpdateRequest
-	(*SetPermissionsRequest)(nil),        // 461: stentor.v1.SetPermissionsRequest
-	(*RestrictRequest)(nil),              // 462: stentor.v1.RestrictRequest
-	(*ListBansRequest)(nil),              // 463: stentor.v1.ListBansRequest
-	(*CreateLinkRequest)(nil),            // 464: stentor.v1.CreateLinkRequest
-	(*ListLinksRequest)(nil),             // 465: stentor.v1.ListLinksRequest
-	(*RevokeLinkRequest)(nil),            // 466: stentor.v1.RevokeLinkRequest
-	(*JoinRequest)(nil),                  // 467: stentor.v1.JoinRequest
-	(*ListApplicantsRequest)(nil),        // 468: stentor.v1.ListApplicantsRequest
-	(*AnswerApplicantRequest)(nil),       // 469: stentor.v1.AnswerApplicantRequest
-	(*ExplainRequest)(nil),               // 470: stentor.v1.ExplainRequest
-	(*ReactRequest)(nil),                 // 471: stentor.v1.ReactRequest
-	(*EditRequest)(nil),                  // 472: stentor.v1.EditRequest
-	(*DeleteRequest)(nil),                // 473: stentor.v1.DeleteRequest
-	(*Signal)(nil),                       // 474: stentor.v1.Signal
-	(*PinRequest)(nil),                   // 475: stentor.v1.PinRequest
-	(*VoteRequest)(nil),                  // 476: stentor.v1.VoteRequest
-	(*EndPollRequest)(nil),               // 477: stentor.v1.EndPollRequest
-	(*ScheduleRequest)(nil),              // 478: stentor.v1.ScheduleRequest
-	(*UnscheduleRequest)(nil),            // 479: stentor.v1.UnscheduleRequest
-	(*ListScheduledRequest)(nil),         // 480: stentor.v1.ListScheduledRequest
-	(*HistoryRequest)(nil),               // 481: stentor.v1.HistoryRequest
-	(*ReadThreadRequest)(nil),            // 482: stentor.v1.ReadThreadRequest
-	(*CountReceiptsRequest)(nil),         // 483: stentor.v1.CountReceiptsRequest
-	(*SendStateRequest)(nil),             // 484: stentor.v1.SendStateRequest
-	(*MoveCursors)(nil),                  // 485: stentor.v1.MoveCursors
-	(*UpdateProfileRequest)(nil),         // 486: stentor.v1.UpdateProfileRequest
-	(*GetProfilesRequest)(nil),           // 487: stentor.v1.GetProfilesRequest
-	(*SetViewRequest)(nil),               // 488: stentor.v1.SetViewRequest
-	(*BlockRequest)(nil),                 // 489: stentor.v1.BlockRequest
-	(*ListBlockedRequest)(nil),           // 490: stentor.v1.ListBlockedRequest
-	(*GetPresenceRequest)(nil),           // 491: stentor.v1.GetPresenceRequest
-	(*SetPresenceRequest)(nil),           // 492: stentor.v1.SetPresenceRequest
-	(*CreateResponse)(nil),               // 493: stentor.v1.CreateResponse
-	(*ParticipantResponse)(nil),          // 494: stentor.v1.ParticipantResponse
-	(*ListResponse)(nil),                 // 495: stentor.v1.ListResponse
-	(*ListParticipantsResponse)(nil),     // 496: stentor.v1.ListParticipantsResponse
-	(*UpdateResponse)(nil),               // 497: stentor.v1.UpdateResponse
-	(*ListBansResponse)(nil),             // 498: stentor.v1.ListBansResponse
-	(*CreateLinkResponse)(nil),           // 499: stentor.v1.CreateLinkResponse
-	(*ListLinksResponse)(nil),            // 500: stentor.v1.ListLinksResponse
-	(*JoinResponse)(nil),                 // 501: stentor.v1.JoinResponse
-	(*ListApplicantsResponse)(nil),       // 502: stentor.v1.ListApplicantsResponse
-	(*ExplainResponse)(nil),              // 503: stentor.v1.ExplainResponse
-	(*RelateResponse)(nil),               // 504: stentor.v1.RelateResponse
-	(*ScheduleResponse)(nil),             // 505: stentor.v1.ScheduleResponse
-	(*UnscheduleResponse)(nil),           // 506: stentor.v1.UnscheduleResponse
-	(*ListScheduledResponse)(nil),        // 507: stentor.v1.ListScheduledResponse
-	(*HistoryResponse)(nil),              // 508: stentor.v1.HistoryResponse
-	(*ReadThreadResponse)(nil),           // 509: stentor.v1.ReadThreadResponse
-	(*CountReceiptsResponse)(nil),        // 510: stentor.v1.CountReceiptsResponse
-	(*SendStateResponse)(nil),            // 511: stentor.v1.SendStateResponse
-	(*CursorsMoved)(nil),                 // 512: stentor.v1.CursorsMoved
-	(*UpdateProfileResponse)(nil),        // 513: stentor.v1.UpdateProfileResponse
-	(*GetProfilesResponse)(nil),          // 514: stentor.v1.GetProfilesResponse
-	(*SetViewResponse)(nil),              // 515: stentor.v1.SetViewResponse
-	(*BlockResponse)(nil),                // 516: stentor.v1.BlockResponse
-	(*ListBlockedResponse)(nil),          // 517: stentor.v1.ListBlockedResponse
-	(*GetPresenceResponse)(nil),          // 518: stentor.v1.GetPresenceResponse
-	(*SetPresenceResponse)(nil),          // 519: stentor.v1.SetPresenceResponse
+	(*ListExpiredCommitsRequest)(nil),    // 370: stentor.v1.ListExpiredCommitsRequest
+	(*ListExpiredCommitsResponse)(nil),   // 371: stentor.v1.ListExpiredCommitsResponse
+	(*ExpiredCommit)(nil),                // 372: stentor.v1.ExpiredCommit
+	(*GetDeletionRequest)(nil),           // 373: stentor.v1.GetDeletionRequest
+	(*GetDeletionResponse)(nil),          // 374: stentor.v1.GetDeletionResponse
+	(*ReportMissingRequest)(nil),         // 375: stentor.v1.ReportMissingRequest
+	(*ReportMissingResponse)(nil),        // 376: stentor.v1.ReportMissingResponse
+	(*AskResendRequest)(nil),             // 377: stentor.v1.AskResendRequest
+	(*WantedEvents)(nil),                 // 378: stentor.v1.WantedEvents
+	(*AskResendResponse)(nil),            // 379: stentor.v1.AskResendResponse
+	(*ListResendNoticesRequest)(nil),     // 380: stentor.v1.ListResendNoticesRequest
+	(*ListResendNoticesResponse)(nil),    // 381: stentor.v1.ListResendNoticesResponse
+	(*ListResendRequestsRequest)(nil),    // 382: stentor.v1.ListResendRequestsRequest
+	(*ListResendRequestsResponse)(nil),   // 383: stentor.v1.ListResendRequestsResponse
+	(*ResendRequest)(nil),                // 384: stentor.v1.ResendRequest
+	(*PutCopiesRequest)(nil),             // 385: stentor.v1.PutCopiesRequest
+	(*EventCopy)(nil),                    // 386: stentor.v1.EventCopy
+	(*PutCopiesResponse)(nil),            // 387: stentor.v1.PutCopiesResponse
+	(*GetCopiesRequest)(nil),             // 388: stentor.v1.GetCopiesRequest
+	(*GetCopiesResponse)(nil),            // 389: stentor.v1.GetCopiesResponse
+	(*CopyBatch)(nil),                    // 390: stentor.v1.CopyBatch
+	(*Bot)(nil),                          // 391: stentor.v1.Bot
+	(*CreateBotRequest)(nil),             // 392: stentor.v1.CreateBotRequest
+	(*BotWithToken)(nil),                 // 393: stentor.v1.BotWithToken
+	(*ListBotsRequest)(nil),              // 394: stentor.v1.ListBotsRequest
+	(*ListBotsResponse)(nil),             // 395: stentor.v1.ListBotsResponse
+	(*UpdateBotRequest)(nil),             // 396: stentor.v1.UpdateBotRequest
+	(*ReplaceBotTokenRequest)(nil),       // 397: stentor.v1.ReplaceBotTokenRequest
+	(*RemoveBotRequest)(nil),             // 398: stentor.v1.RemoveBotRequest
+	(*RemoveBotResponse)(nil),            // 399: stentor.v1.RemoveBotResponse
+	(*GetBotAddressRequest)(nil),         // 400: stentor.v1.GetBotAddressRequest
+	(*BotAddress)(nil),                   // 401: stentor.v1.BotAddress
+	(*BotInbox)(nil),                     // 402: stentor.v1.BotInbox
+	(*BotCommand)(nil),                   // 403: stentor.v1.BotCommand
+	(*ListConversationBotsRequest)(nil),  // 404: stentor.v1.ListConversationBotsRequest
+	(*ListConversationBotsResponse)(nil), // 405: stentor.v1.ListConversationBotsResponse
+	(*ConversationBot)(nil),              // 406: stentor.v1.ConversationBot
+	(*PressButtonRequest)(nil),           // 407: stentor.v1.PressButtonRequest
+	(*InvokeRequest)(nil),                // 408: stentor.v1.InvokeRequest
+	(*QueuedUpdate)(nil),                 // 409: stentor.v1.QueuedUpdate
+	(*LaunchMiniAppRequest)(nil),         // 410: stentor.v1.LaunchMiniAppRequest
+	(*LaunchMiniAppResponse)(nil),        // 411: stentor.v1.LaunchMiniAppResponse
+	(*MiniAppResultRequest)(nil),         // 412: stentor.v1.MiniAppResultRequest
+	(*GetMeRequest)(nil),                 // 413: stentor.v1.GetMeRequest
+	(*GetMeResponse)(nil),                // 414: stentor.v1.GetMeResponse
+	(*GetUpdatesRequest)(nil),            // 415: stentor.v1.GetUpdatesRequest
+	(*GetUpdatesResponse)(nil),           // 416: stentor.v1.GetUpdatesResponse
+	(*BotUpdate)(nil),                    // 417: stentor.v1.BotUpdate
+	(*SetCommandsRequest)(nil),           // 418: stentor.v1.SetCommandsRequest
+	(*SetCommandsResponse)(nil),          // 419: stentor.v1.SetCommandsResponse
+	(*SetBotWebhookRequest)(nil),         // 420: stentor.v1.SetBotWebhookRequest
+	(*AllowedUpdates)(nil),               // 421: stentor.v1.AllowedUpdates
+	(*SetBotWebhookResponse)(nil),        // 422: stentor.v1.SetBotWebhookResponse
+	(*BotAnswerRequest)(nil),             // 423: stentor.v1.BotAnswerRequest
+	(*BotAnswerResponse)(nil),            // 424: stentor.v1.BotAnswerResponse
+	(*StreamTextRequest)(nil),            // 425: stentor.v1.StreamTextRequest
+	(*StreamTextResponse)(nil),           // 426: stentor.v1.StreamTextResponse
+	(*ResolveNumberRequest)(nil),         // 427: stentor.v1.ResolveNumberRequest
+	(*ResolveNumberResponse)(nil),        // 428: stentor.v1.ResolveNumberResponse
+	(*GetCardsRequest)(nil),              // 429: stentor.v1.GetCardsRequest
+	(*GetCardsResponse)(nil),             // 430: stentor.v1.GetCardsResponse
+	(*CardState)(nil),                    // 431: stentor.v1.CardState
+	(*TaskState)(nil),                    // 432: stentor.v1.TaskState
+	(*Attendee)(nil),                     // 433: stentor.v1.Attendee
+	(*ChangeTaskRequest)(nil),            // 434: stentor.v1.ChangeTaskRequest
+	(*RespondRequest)(nil),               // 435: stentor.v1.RespondRequest
+	(*GetCalendarFileRequest)(nil),       // 436: stentor.v1.GetCalendarFileRequest
+	(*CalendarFile)(nil),                 // 437: stentor.v1.CalendarFile
+	(*Payment)(nil),                      // 438: stentor.v1.Payment
+	(*CheckoutRequest)(nil),              // 439: stentor.v1.CheckoutRequest
+	(*CheckoutResponse)(nil),             // 440: stentor.v1.CheckoutResponse
+	(*ConfirmCheckoutRequest)(nil),       // 441: stentor.v1.ConfirmCheckoutRequest
+	(*ListPaymentsRequest)(nil),          // 442: stentor.v1.ListPaymentsRequest
+	(*ListPaymentsResponse)(nil),         // 443: stentor.v1.ListPaymentsResponse
+	(*SetPaymentProviderRequest)(nil),    // 444: stentor.v1.SetPaymentProviderRequest
+	(*GetPaymentProviderRequest)(nil),    // 445: stentor.v1.GetPaymentProviderRequest
+	(*PaymentProvider)(nil),              // 446: stentor.v1.PaymentProvider
+	nil,                                  // 447: stentor.v1.Policy.DevicesPerKindEntry
+	nil,                                  // 448: stentor.v1.SetPushProvidersRequest.TranslationsEntry
+	nil,                                  // 449: stentor.v1.PushTexts.TextsEntry
+	nil,                                  // 450: stentor.v1.PushProviders.TranslationsEntry
+	nil,                                  // 451: stentor.v1.ListBotsResponse.InboxesEntry
+	nil,                                  // 452: stentor.v1.BotUpdate.NamesEntry
+	(*Sent)(nil),                         // 453: stentor.v1.Sent
+	(*SendRefused)(nil),                  // 454: stentor.v1.SendRefused
+	(*Cursor)(nil),                       // 455: stentor.v1.Cursor
+	(*Event)(nil),                        // 456: stentor.v1.Event
+	(*Refusal)(nil),                      // 457: stentor.v1.Refusal
+	(*ContactsChanged)(nil),              // 458: stentor.v1.ContactsChanged
+	(*ConversationView)(nil),             // 459: stentor.v1.ConversationView
+	(*ReceivedPosition)(nil),             // 460: stentor.v1.ReceivedPosition
+	(*Signaled)(nil),                     // 461: stentor.v1.Signaled
+	(*StreamsDelayed)(nil),               // 462: stentor.v1.StreamsDelayed
+	(*Conversation)(nil),                 // 463: stentor.v1.Conversation
+	(EncryptionMode)(0),                  // 464: stentor.v1.EncryptionMode
+	(Role)(0),                            // 465: stentor.v1.Role
+	(*Profile)(nil),                      // 466: stentor.v1.Profile
+	(*Send)(nil),                         // 467: stentor.v1.Send
+	(ConversationKind)(0),                // 468: stentor.v1.ConversationKind
+	(*UserProfile)(nil),                  // 469: stentor.v1.UserProfile
+	(FileKind)(0),                        // 470: stentor.v1.FileKind
+	(PushLevel)(0),                       // 471: stentor.v1.PushLevel
+	(*CommitEvent)(nil),                  // 472: stentor.v1.CommitEvent
+	(*SeqRange)(nil),                     // 473: stentor.v1.SeqRange
+	(Attendance)(0),                      // 474: stentor.v1.Attendance
+	(PaymentStatus)(0),                   // 475: stentor.v1.PaymentStatus
+	(*descriptorpb.MethodOptions)(nil),   // 476: google.protobuf.MethodOptions
+	(*CreateRequest)(nil),                // 477: stentor.v1.CreateRequest
+	(*ParticipantRequest)(nil),           // 478: stentor.v1.ParticipantRequest
+	(*ShowRequest)(nil),                  // 479: stentor.v1.ShowRequest
+	(*ListRequest)(nil),                  // 480: stentor.v1.ListRequest
+	(*ListParticipantsRequest)(nil),      // 481: stentor.v1.ListParticipantsRequest
+	(*UpdateRequest)(nil),                // 482: stentor.v1.UpdateRequest
+	(*SetPermissionsRequest)(nil),        // 483: stentor.v1.SetPermissionsRequest
+	(*RestrictRequest)(nil),              // 484: stentor.v1.RestrictRequest
+	(*ListBansRequest)(nil),              // 485: stentor.v1.ListBansRequest
+	(*CreateLinkRequest)(nil),            // 486: stentor.v1.CreateLinkRequest
+	(*ListLinksRequest)(nil),             // 487: stentor.v1.ListLinksRequest
+	(*RevokeLinkRequest)(nil),            // 488: stentor.v1.RevokeLinkRequest
+	(*JoinRequest)(nil),                  // 489: stentor.v1.JoinRequest
+	(*ListApplicantsRequest)(nil),        // 490: stentor.v1.ListApplicantsRequest
+	(*AnswerApplicantRequest)(nil),       // 491: stentor.v1.AnswerApplicantRequest
+	(*ExplainRequest)(nil),               // 492: stentor.v1.ExplainRequest
+	(*ReactRequest)(nil),                 // 493: stentor.v1.ReactRequest
+	(*EditRequest)(nil),                  // 494: stentor.v1.EditRequest
+	(*DeleteRequest)(nil),                // 495: stentor.v1.DeleteRequest
+	(*Signal)(nil),                       // 496: stentor.v1.Signal
+	(*PinRequest)(nil),                   // 497: stentor.v1.PinRequest
+	(*VoteRequest)(nil),                  // 498: stentor.v1.VoteRequest
+	(*EndPollRequest)(nil),               // 499: stentor.v1.EndPollRequest
+	(*ScheduleRequest)(nil),              // 500: stentor.v1.ScheduleRequest
+	(*UnscheduleRequest)(nil),            // 501: stentor.v1.UnscheduleRequest
+	(*ListScheduledRequest)(nil),         // 502: stentor.v1.ListScheduledRequest
+	(*HistoryRequest)(nil),               // 503: stentor.v1.HistoryRequest
+	(*ReadThreadRequest)(nil),            // 504: stentor.v1.ReadThreadRequest
+	(*CountReceiptsRequest)(nil),         // 505: stentor.v1.CountReceiptsRequest
+	(*SendStateRequest)(nil),             // 506: stentor.v1.SendStateRequest
+	(*MoveCursors)(nil),                  // 507: stentor.v1.MoveCursors
+	(*UpdateProfileRequest)(nil),         // 508: stentor.v1.UpdateProfileRequest
+	(*GetProfilesRequest)(nil),           // 509: stentor.v1.GetProfilesRequest
+	(*SetViewRequest)(nil),               // 510: stentor.v1.SetViewRequest
+	(*BlockRequest)(nil),                 // 511: stentor.v1.BlockRequest
+	(*ListBlockedRequest)(nil),           // 512: stentor.v1.ListBlockedRequest
+	(*GetPresenceRequest)(nil),           // 513: stentor.v1.GetPresenceRequest
+	(*SetPresenceRequest)(nil),           // 514: stentor.v1.SetPresenceRequest
+	(*CreateResponse)(nil),               // 515: stentor.v1.CreateResponse
+	(*ParticipantResponse)(nil),          // 516: stentor.v1.ParticipantResponse
+	(*ListResponse)(nil),                 // 517: stentor.v1.ListResponse
+	(*ListParticipantsResponse)(nil),     // 518: stentor.v1.ListParticipantsResponse
+	(*UpdateResponse)(nil),               // 519: stentor.v1.UpdateResponse
+	(*ListBansResponse)(nil),             // 520: stentor.v1.ListBansResponse
+	(*CreateLinkResponse)(nil),           // 521: stentor.v1.CreateLinkResponse
+	(*ListLinksResponse)(nil),            // 522: stentor.v1.ListLinksResponse
+	(*JoinResponse)(nil),                 // 523: stentor.v1.JoinResponse
+	(*ListApplicantsResponse)(nil),       // 524: stentor.v1.ListApplicantsResponse
+	(*ExplainResponse)(nil),              // 525: stentor.v1.ExplainResponse
+	(*RelateResponse)(nil),               // 526: stentor.v1.RelateResponse
+	(*ScheduleResponse)(nil),             // 527: stentor.v1.ScheduleResponse
+	(*UnscheduleResponse)(nil),           // 528: stentor.v1.UnscheduleResponse
+	(*ListScheduledResponse)(nil),        // 529: stentor.v1.ListScheduledResponse
+	(*HistoryResponse)(nil),              // 530: stentor.v1.HistoryResponse
+	(*ReadThreadResponse)(nil),           // 531: stentor.v1.ReadThreadResponse
+	(*CountReceiptsResponse)(nil),        // 532: stentor.v1.CountReceiptsResponse
+	(*SendStateResponse)(nil),            // 533: stentor.v1.SendStateResponse
+	(*CursorsMoved)(nil),                 // 534: stentor.v1.CursorsMoved
+	(*UpdateProfileResponse)(nil),        // 535: stentor.v1.UpdateProfileResponse
+	(*GetProfilesResponse)(nil),          // 536: stentor.v1.GetProfilesResponse
+	(*SetViewResponse)(nil),              // 537: stentor.v1.SetViewResponse
+	(*BlockResponse)(nil),                // 538: stentor.v1.BlockResponse
+	(*ListBlockedResponse)(nil),          // 539: stentor.v1.ListBlockedResponse
+	(*GetPresenceResponse)(nil),          // 540: stentor.v1.GetPresenceResponse
+	(*SetPresenceResponse)(nil),          // 541: stentor.v1.SetPresenceResponse
 }
 var file_stentor_v1_api_proto_depIdxs = []int32{
-	432, // 0: stentor.v1.SendAnswer.sent:type_name -> stentor.v1.Sent
-	433, // 1: stentor.v1.SendAnswer.refused:type_name -> stentor.v1.SendRefused
+	453, // 0: stentor.v1.SendAnswer.sent:type_name -> stentor.v1.Sent
+	454, // 1: stentor.v1.SendAnswer.refused:type_name -> stentor.v1.SendRefused
 	27,  // 2: stentor.v1.ListReactionsResponse.reactions:type_name -> stentor.v1.UserReaction
-	434, // 3: stentor.v1.SubscribeRequest.cursors:type_name -> stentor.v1.Cursor
-	435, // 4: stentor.v1.SubscribeResponse.events:type_name -> stentor.v1.Event
-	436, // 5: stentor.v1.SubscribeResponse.refusal:type_name -> stentor.v1.Refusal
-	437, // 6: stentor.v1.SubscribeResponse.contacts:type_name -> stentor.v1.ContactsChanged
-	438, // 7: stentor.v1.SubscribeResponse.view:type_name -> stentor.v1.ConversationView
-	439, // 8: stentor.v1.SubscribeResponse.receipts:type_name -> stentor.v1.ReceivedPosition
-	440, // 9: stentor.v1.SubscribeResponse.signal:type_name -> stentor.v1.Signaled
-	441, // 10: stentor.v1.SubscribeResponse.delayed:type_name -> stentor.v1.StreamsDelayed
+	455, // 3: stentor.v1.SubscribeRequest.cursors:type_name -> stentor.v1.Cursor
+	456, // 4: stentor.v1.SubscribeResponse.events:type_name -> stentor.v1.Event
+	457, // 5: stentor.v1.SubscribeResponse.refusal:type_name -> stentor.v1.Refusal
+	458, // 6: stentor.v1.SubscribeResponse.contacts:type_name -> stentor.v1.ContactsChanged
+	459, // 7: stentor.v1.SubscribeResponse.view:type_name -> stentor.v1.ConversationView
+	460, // 8: stentor.v1.SubscribeResponse.receipts:type_name -> stentor.v1.ReceivedPosition
+	461, // 9: stentor.v1.SubscribeResponse.signal:type_name -> stentor.v1.Signaled
+	462, // 10: stentor.v1.SubscribeResponse.delayed:type_name -> stentor.v1.StreamsDelayed
 	32,  // 11: stentor.v1.ListDevicesResponse.devices:type_name -> stentor.v1.Device
 	39,  // 12: stentor.v1.LocateResponse.gateways:type_name -> stentor.v1.Gateway
 	90,  // 13: stentor.v1.PreviewRequest.change_broker:type_name -> stentor.v1.ChangeBrokerRequest
 	82,  // 14: stentor.v1.PreviewRequest.move_replica:type_name -> stentor.v1.MoveReplicaRequest
 	81,  // 15: stentor.v1.PreviewResponse.moves:type_name -> stentor.v1.Move
 	81,  // 16: stentor.v1.PreviewResponse.leaders:type_name -> stentor.v1.Move
-	442, // 17: stentor.v1.FindConversationsResponse.conversations:type_name -> stentor.v1.Conversation
+	463, // 17: stentor.v1.FindConversationsResponse.conversations:type_name -> stentor.v1.Conversation
 	46,  // 18: stentor.v1.InspectConversationResponse.replicas:type_name -> stentor.v1.ReplicaHead
 	49,  // 19: stentor.v1.InspectUserResponse.devices:type_name -> stentor.v1.DeviceSession
 	32,  // 20: stentor.v1.DeviceSession.device:type_name -> stentor.v1.Device
@@ -29283,12 +30553,12 @@ var file_stentor_v1_api_proto_depIdxs = []int32{
 	138, // 60: stentor.v1.AppConfig.tokens:type_name -> stentor.v1.TokenRules
 	139, // 61: stentor.v1.AppConfig.limits:type_name -> stentor.v1.AppLimits
 	136, // 62: stentor.v1.AppConfig.encryption:type_name -> stentor.v1.EncryptionPolicy
-	443, // 63: stentor.v1.EncryptionPolicy.mode:type_name -> stentor.v1.EncryptionMode
+	464, // 63: stentor.v1.EncryptionPolicy.mode:type_name -> stentor.v1.EncryptionMode
 	4,   // 64: stentor.v1.Policy.add_users:type_name -> stentor.v1.Reach
 	4,   // 65: stentor.v1.Policy.direct_messages:type_name -> stentor.v1.Reach
-	444, // 66: stentor.v1.Policy.list_subscribers:type_name -> stentor.v1.Role
-	444, // 67: stentor.v1.Policy.mention_everybody:type_name -> stentor.v1.Role
-	426, // 68: stentor.v1.Policy.devices_per_kind:type_name -> stentor.v1.Policy.DevicesPerKindEntry
+	465, // 66: stentor.v1.Policy.list_subscribers:type_name -> stentor.v1.Role
+	465, // 67: stentor.v1.Policy.mention_everybody:type_name -> stentor.v1.Role
+	447, // 68: stentor.v1.Policy.devices_per_kind:type_name -> stentor.v1.Policy.DevicesPerKindEntry
 	8,   // 69: stentor.v1.Policy.directory:type_name -> stentor.v1.Directory
 	153, // 70: stentor.v1.Policy.user_rates:type_name -> stentor.v1.Rates
 	5,   // 71: stentor.v1.AppLimits.preset:type_name -> stentor.v1.RatePreset
@@ -29298,7 +30568,7 @@ var file_stentor_v1_api_proto_depIdxs = []int32{
 	145, // 75: stentor.v1.SuspendUserResponse.suspension:type_name -> stentor.v1.Suspension
 	145, // 76: stentor.v1.ListSuspensionsResponse.suspensions:type_name -> stentor.v1.Suspension
 	150, // 77: stentor.v1.ListUsersResponse.users:type_name -> stentor.v1.ListedUser
-	445, // 78: stentor.v1.ListedUser.profile:type_name -> stentor.v1.Profile
+	466, // 78: stentor.v1.ListedUser.profile:type_name -> stentor.v1.Profile
 	145, // 79: stentor.v1.ListedUser.suspension:type_name -> stentor.v1.Suspension
 	154, // 80: stentor.v1.Rates.sends:type_name -> stentor.v1.RateLimit
 	154, // 81: stentor.v1.Rates.send_bytes:type_name -> stentor.v1.RateLimit
@@ -29312,38 +30582,38 @@ var file_stentor_v1_api_proto_depIdxs = []int32{
 	6,   // 89: stentor.v1.Contact.state:type_name -> stentor.v1.ContactState
 	166, // 90: stentor.v1.ListInvitationsResponse.invitations:type_name -> stentor.v1.ReceivedInvitation
 	173, // 91: stentor.v1.ListInvitedResponse.users:type_name -> stentor.v1.InvitedUser
-	444, // 92: stentor.v1.InvitedUser.role:type_name -> stentor.v1.Role
+	465, // 92: stentor.v1.InvitedUser.role:type_name -> stentor.v1.Role
 	178, // 93: stentor.v1.ListPinsResponse.pins:type_name -> stentor.v1.PinnedMessage
 	181, // 94: stentor.v1.InboxResponse.entries:type_name -> stentor.v1.InboxEntry
 	183, // 95: stentor.v1.InboxResponse.unread:type_name -> stentor.v1.UnreadTotal
-	442, // 96: stentor.v1.InboxEntry.conversation:type_name -> stentor.v1.Conversation
-	435, // 97: stentor.v1.InboxEntry.last_message:type_name -> stentor.v1.Event
-	435, // 98: stentor.v1.InboxEntry.last_call:type_name -> stentor.v1.Event
+	463, // 96: stentor.v1.InboxEntry.conversation:type_name -> stentor.v1.Conversation
+	456, // 97: stentor.v1.InboxEntry.last_message:type_name -> stentor.v1.Event
+	456, // 98: stentor.v1.InboxEntry.last_call:type_name -> stentor.v1.Event
 	192, // 99: stentor.v1.SendBatchRequest.sends:type_name -> stentor.v1.BatchSend
-	446, // 100: stentor.v1.BatchSend.message:type_name -> stentor.v1.Send
+	467, // 100: stentor.v1.BatchSend.message:type_name -> stentor.v1.Send
 	194, // 101: stentor.v1.DeleteBatchRequest.messages:type_name -> stentor.v1.BatchDelete
 	196, // 102: stentor.v1.ChangeParticipantsRequest.changes:type_name -> stentor.v1.ParticipantChange
 	7,   // 103: stentor.v1.ParticipantChange.action:type_name -> stentor.v1.ParticipantAction
-	444, // 104: stentor.v1.ParticipantChange.role:type_name -> stentor.v1.Role
+	465, // 104: stentor.v1.ParticipantChange.role:type_name -> stentor.v1.Role
 	198, // 105: stentor.v1.BatchResponse.results:type_name -> stentor.v1.BatchResult
-	436, // 106: stentor.v1.BatchResult.refusal:type_name -> stentor.v1.Refusal
+	457, // 106: stentor.v1.BatchResult.refusal:type_name -> stentor.v1.Refusal
 	201, // 107: stentor.v1.ListPublicResponse.conversations:type_name -> stentor.v1.PublicConversation
-	447, // 108: stentor.v1.PublicConversation.kind:type_name -> stentor.v1.ConversationKind
+	468, // 108: stentor.v1.PublicConversation.kind:type_name -> stentor.v1.ConversationKind
 	204, // 109: stentor.v1.SearchUsersResponse.users:type_name -> stentor.v1.FoundUser
-	448, // 110: stentor.v1.WatchProfilesResponse.profiles:type_name -> stentor.v1.UserProfile
-	449, // 111: stentor.v1.File.kind:type_name -> stentor.v1.FileKind
+	469, // 110: stentor.v1.WatchProfilesResponse.profiles:type_name -> stentor.v1.UserProfile
+	470, // 111: stentor.v1.File.kind:type_name -> stentor.v1.FileKind
 	220, // 112: stentor.v1.File.key:type_name -> stentor.v1.FileKey
 	219, // 113: stentor.v1.GetFilesResponse.files:type_name -> stentor.v1.File
-	449, // 114: stentor.v1.ListFilesRequest.kinds:type_name -> stentor.v1.FileKind
+	470, // 114: stentor.v1.ListFilesRequest.kinds:type_name -> stentor.v1.FileKind
 	219, // 115: stentor.v1.ListFilesResponse.files:type_name -> stentor.v1.File
 	9,   // 116: stentor.v1.FeedEntry.kind:type_name -> stentor.v1.FeedEntryKind
-	447, // 117: stentor.v1.FeedEntry.conversation_kind:type_name -> stentor.v1.ConversationKind
-	435, // 118: stentor.v1.FeedEntry.event:type_name -> stentor.v1.Event
+	468, // 117: stentor.v1.FeedEntry.conversation_kind:type_name -> stentor.v1.ConversationKind
+	456, // 118: stentor.v1.FeedEntry.event:type_name -> stentor.v1.Event
 	231, // 119: stentor.v1.ListGroupsResponse.groups:type_name -> stentor.v1.ConsumerStatus
 	231, // 120: stentor.v1.ListGroupsResponse.built_in:type_name -> stentor.v1.ConsumerStatus
 	10,  // 121: stentor.v1.ResetGroupRequest.to:type_name -> stentor.v1.FeedStart
 	226, // 122: stentor.v1.PullResponse.entries:type_name -> stentor.v1.FeedEntry
-	447, // 123: stentor.v1.DeliveryFilter.conversation_kinds:type_name -> stentor.v1.ConversationKind
+	468, // 123: stentor.v1.DeliveryFilter.conversation_kinds:type_name -> stentor.v1.ConversationKind
 	240, // 124: stentor.v1.WebhookSettings.filter:type_name -> stentor.v1.DeliveryFilter
 	241, // 125: stentor.v1.Webhook.settings:type_name -> stentor.v1.WebhookSettings
 	11,  // 126: stentor.v1.Webhook.state:type_name -> stentor.v1.WebhookState
@@ -29362,7 +30632,7 @@ var file_stentor_v1_api_proto_depIdxs = []int32{
 	243, // 139: stentor.v1.GetKafkaSinkResponse.status:type_name -> stentor.v1.DeliveryStatus
 	259, // 140: stentor.v1.SetKafkaSinkRequest.sink:type_name -> stentor.v1.KafkaSink
 	15,  // 141: stentor.v1.PushToken.provider:type_name -> stentor.v1.PushProvider
-	450, // 142: stentor.v1.PushPreferences.level:type_name -> stentor.v1.PushLevel
+	471, // 142: stentor.v1.PushPreferences.level:type_name -> stentor.v1.PushLevel
 	266, // 143: stentor.v1.PushPreferences.quiet_hours:type_name -> stentor.v1.QuietHours
 	265, // 144: stentor.v1.PushSettings.preferences:type_name -> stentor.v1.PushPreferences
 	268, // 145: stentor.v1.PushSettings.devices:type_name -> stentor.v1.PushDevice
@@ -29378,16 +30648,16 @@ var file_stentor_v1_api_proto_depIdxs = []int32{
 	288, // 155: stentor.v1.SetPushProvidersRequest.vapid:type_name -> stentor.v1.SetVapid
 	289, // 156: stentor.v1.SetPushProvidersRequest.apns:type_name -> stentor.v1.SetApns
 	290, // 157: stentor.v1.SetPushProvidersRequest.fcm:type_name -> stentor.v1.SetFcm
-	427, // 158: stentor.v1.SetPushProvidersRequest.translations:type_name -> stentor.v1.SetPushProvidersRequest.TranslationsEntry
-	428, // 159: stentor.v1.PushTexts.texts:type_name -> stentor.v1.PushTexts.TextsEntry
+	448, // 158: stentor.v1.SetPushProvidersRequest.translations:type_name -> stentor.v1.SetPushProvidersRequest.TranslationsEntry
+	449, // 159: stentor.v1.PushTexts.texts:type_name -> stentor.v1.PushTexts.TextsEntry
 	292, // 160: stentor.v1.PushProviders.web_push:type_name -> stentor.v1.WebPushProvider
 	293, // 161: stentor.v1.PushProviders.apns:type_name -> stentor.v1.ApnsProvider
 	294, // 162: stentor.v1.PushProviders.fcm:type_name -> stentor.v1.FcmProvider
 	293, // 163: stentor.v1.PushProviders.additional_apns:type_name -> stentor.v1.ApnsProvider
 	294, // 164: stentor.v1.PushProviders.additional_fcm:type_name -> stentor.v1.FcmProvider
-	429, // 165: stentor.v1.PushProviders.translations:type_name -> stentor.v1.PushProviders.TranslationsEntry
+	450, // 165: stentor.v1.PushProviders.translations:type_name -> stentor.v1.PushProviders.TranslationsEntry
 	297, // 166: stentor.v1.SearchResponse.hits:type_name -> stentor.v1.SearchHit
-	435, // 167: stentor.v1.SearchHit.event:type_name -> stentor.v1.Event
+	456, // 167: stentor.v1.SearchHit.event:type_name -> stentor.v1.Event
 	298, // 168: stentor.v1.SearchHit.highlights:type_name -> stentor.v1.Highlight
 	298, // 169: stentor.v1.SearchHit.label_highlights:type_name -> stentor.v1.Highlight
 	302, // 170: stentor.v1.ChangeSearchRequest.languages:type_name -> stentor.v1.SearchLanguages
@@ -29403,13 +30673,13 @@ var file_stentor_v1_api_proto_depIdxs = []int32{
 	313, // 180: stentor.v1.Report.complaints:type_name -> stentor.v1.Complaint
 	314, // 181: stentor.v1.Report.resolution:type_name -> stentor.v1.Resolution
 	20,  // 182: stentor.v1.Report.state:type_name -> stentor.v1.ReportedState
-	435, // 183: stentor.v1.Report.message:type_name -> stentor.v1.Event
+	456, // 183: stentor.v1.Report.message:type_name -> stentor.v1.Event
 	19,  // 184: stentor.v1.ListReportsRequest.target:type_name -> stentor.v1.ReportTarget
 	18,  // 185: stentor.v1.ListReportsRequest.category:type_name -> stentor.v1.ReportCategory
 	315, // 186: stentor.v1.ListReportsResponse.reports:type_name -> stentor.v1.Report
 	315, // 187: stentor.v1.GetReportResponse.report:type_name -> stentor.v1.Report
-	435, // 188: stentor.v1.GetReportResponse.versions:type_name -> stentor.v1.Event
-	435, // 189: stentor.v1.GetReportResponse.context:type_name -> stentor.v1.Event
+	456, // 188: stentor.v1.GetReportResponse.versions:type_name -> stentor.v1.Event
+	456, // 189: stentor.v1.GetReportResponse.context:type_name -> stentor.v1.Event
 	323, // 190: stentor.v1.ListAuditRecordsResponse.records:type_name -> stentor.v1.AuditRecord
 	21,  // 191: stentor.v1.CallState.mode:type_name -> stentor.v1.CallMode
 	329, // 192: stentor.v1.CallState.devices:type_name -> stentor.v1.CallDevice
@@ -29417,7 +30687,7 @@ var file_stentor_v1_api_proto_depIdxs = []int32{
 	333, // 194: stentor.v1.JoinCallResponse.ice_servers:type_name -> stentor.v1.IceServer
 	334, // 195: stentor.v1.JoinCallResponse.livekit:type_name -> stentor.v1.LiveKitAccess
 	328, // 196: stentor.v1.CallResponse.call:type_name -> stentor.v1.CallState
-	451, // 197: stentor.v1.CommitRequest.commit:type_name -> stentor.v1.CommitEvent
+	472, // 197: stentor.v1.CommitRequest.commit:type_name -> stentor.v1.CommitEvent
 	352, // 198: stentor.v1.ListGroupKeysResponse.users:type_name -> stentor.v1.UserKeys
 	353, // 199: stentor.v1.UserKeys.devices:type_name -> stentor.v1.DeviceKey
 	356, // 200: stentor.v1.ClaimKeyPackagesRequest.devices:type_name -> stentor.v1.DeviceKeyPackage
@@ -29425,473 +30695,500 @@ var file_stentor_v1_api_proto_depIdxs = []int32{
 	352, // 202: stentor.v1.GetKeysResponse.keys:type_name -> stentor.v1.UserKeys
 	353, // 203: stentor.v1.PublishKeysRequest.device:type_name -> stentor.v1.DeviceKey
 	367, // 204: stentor.v1.ListArchivePartsResponse.parts:type_name -> stentor.v1.ArchivePart
-	22,  // 205: stentor.v1.Bot.scopes:type_name -> stentor.v1.BotScope
-	22,  // 206: stentor.v1.CreateBotRequest.scopes:type_name -> stentor.v1.BotScope
-	370, // 207: stentor.v1.BotWithToken.bot:type_name -> stentor.v1.Bot
-	370, // 208: stentor.v1.ListBotsResponse.bots:type_name -> stentor.v1.Bot
-	430, // 209: stentor.v1.ListBotsResponse.inboxes:type_name -> stentor.v1.ListBotsResponse.InboxesEntry
-	22,  // 210: stentor.v1.UpdateBotRequest.scopes:type_name -> stentor.v1.BotScope
-	385, // 211: stentor.v1.ListConversationBotsResponse.bots:type_name -> stentor.v1.ConversationBot
-	382, // 212: stentor.v1.ConversationBot.commands:type_name -> stentor.v1.BotCommand
-	370, // 213: stentor.v1.GetMeResponse.bot:type_name -> stentor.v1.Bot
-	382, // 214: stentor.v1.GetMeResponse.commands:type_name -> stentor.v1.BotCommand
-	381, // 215: stentor.v1.GetMeResponse.inbox:type_name -> stentor.v1.BotInbox
-	396, // 216: stentor.v1.GetUpdatesResponse.updates:type_name -> stentor.v1.BotUpdate
-	23,  // 217: stentor.v1.BotUpdate.kind:type_name -> stentor.v1.BotUpdateKind
-	447, // 218: stentor.v1.BotUpdate.conversation_kind:type_name -> stentor.v1.ConversationKind
-	435, // 219: stentor.v1.BotUpdate.event:type_name -> stentor.v1.Event
-	435, // 220: stentor.v1.BotUpdate.about:type_name -> stentor.v1.Event
-	417, // 221: stentor.v1.BotUpdate.payment:type_name -> stentor.v1.Payment
-	219, // 222: stentor.v1.BotUpdate.files:type_name -> stentor.v1.File
-	431, // 223: stentor.v1.BotUpdate.names:type_name -> stentor.v1.BotUpdate.NamesEntry
-	382, // 224: stentor.v1.SetCommandsRequest.commands:type_name -> stentor.v1.BotCommand
-	400, // 225: stentor.v1.SetBotWebhookRequest.allowed_updates:type_name -> stentor.v1.AllowedUpdates
-	410, // 226: stentor.v1.GetCardsResponse.cards:type_name -> stentor.v1.CardState
-	411, // 227: stentor.v1.CardState.tasks:type_name -> stentor.v1.TaskState
-	412, // 228: stentor.v1.CardState.attendees:type_name -> stentor.v1.Attendee
-	452, // 229: stentor.v1.CardState.own:type_name -> stentor.v1.Attendance
-	452, // 230: stentor.v1.Attendee.attendance:type_name -> stentor.v1.Attendance
-	452, // 231: stentor.v1.RespondRequest.attendance:type_name -> stentor.v1.Attendance
-	453, // 232: stentor.v1.Payment.status:type_name -> stentor.v1.PaymentStatus
-	417, // 233: stentor.v1.CheckoutResponse.payment:type_name -> stentor.v1.Payment
-	417, // 234: stentor.v1.ListPaymentsResponse.payments:type_name -> stentor.v1.Payment
-	287, // 235: stentor.v1.SetPushProvidersRequest.TranslationsEntry.value:type_name -> stentor.v1.PushTexts
-	287, // 236: stentor.v1.PushProviders.TranslationsEntry.value:type_name -> stentor.v1.PushTexts
-	381, // 237: stentor.v1.ListBotsResponse.InboxesEntry.value:type_name -> stentor.v1.BotInbox
-	454, // 238: stentor.v1.retry:extendee -> google.protobuf.MethodOptions
-	454, // 239: stentor.v1.frame:extendee -> google.protobuf.MethodOptions
-	0,   // 240: stentor.v1.retry:type_name -> stentor.v1.Retry
-	455, // 241: stentor.v1.Conversations.Create:input_type -> stentor.v1.CreateRequest
-	456, // 242: stentor.v1.Conversations.AddParticipant:input_type -> stentor.v1.ParticipantRequest
-	456, // 243: stentor.v1.Conversations.RemoveParticipant:input_type -> stentor.v1.ParticipantRequest
-	456, // 244: stentor.v1.Conversations.ChangeRole:input_type -> stentor.v1.ParticipantRequest
-	195, // 245: stentor.v1.Conversations.ChangeParticipants:input_type -> stentor.v1.ChangeParticipantsRequest
-	199, // 246: stentor.v1.Conversations.ListPublic:input_type -> stentor.v1.ListPublicRequest
-	457, // 247: stentor.v1.Conversations.Show:input_type -> stentor.v1.ShowRequest
-	458, // 248: stentor.v1.Conversations.List:input_type -> stentor.v1.ListRequest
-	179, // 249: stentor.v1.Conversations.Inbox:input_type -> stentor.v1.InboxRequest
-	184, // 250: stentor.v1.Conversations.Delete:input_type -> stentor.v1.DeleteConversationRequest
-	186, // 251: stentor.v1.Conversations.Clear:input_type -> stentor.v1.ClearRequest
-	459, // 252: stentor.v1.Conversations.ListParticipants:input_type -> stentor.v1.ListParticipantsRequest
-	460, // 253: stentor.v1.Conversations.Update:input_type -> stentor.v1.UpdateRequest
-	208, // 254: stentor.v1.Conversations.SetAvatar:input_type -> stentor.v1.SetConversationAvatarRequest
-	211, // 255: stentor.v1.Conversations.GetAvatar:input_type -> stentor.v1.GetConversationAvatarRequest
-	461, // 256: stentor.v1.Conversations.SetPermissions:input_type -> stentor.v1.SetPermissionsRequest
-	462, // 257: stentor.v1.Conversations.Restrict:input_type -> stentor.v1.RestrictRequest
-	463, // 258: stentor.v1.Conversations.ListBans:input_type -> stentor.v1.ListBansRequest
-	464, // 259: stentor.v1.Conversations.CreateLink:input_type -> stentor.v1.CreateLinkRequest
-	465, // 260: stentor.v1.Conversations.ListLinks:input_type -> stentor.v1.ListLinksRequest
-	466, // 261: stentor.v1.Conversations.RevokeLink:input_type -> stentor.v1.RevokeLinkRequest
-	467, // 262: stentor.v1.Conversations.Join:input_type -> stentor.v1.JoinRequest
-	468, // 263: stentor.v1.Conversations.ListApplicants:input_type -> stentor.v1.ListApplicantsRequest
-	469, // 264: stentor.v1.Conversations.AnswerApplicant:input_type -> stentor.v1.AnswerApplicantRequest
-	167, // 265: stentor.v1.Conversations.AnswerInvitation:input_type -> stentor.v1.AnswerInvitationRequest
-	169, // 266: stentor.v1.Conversations.WithdrawInvitation:input_type -> stentor.v1.WithdrawInvitationRequest
-	171, // 267: stentor.v1.Conversations.ListInvited:input_type -> stentor.v1.ListInvitedRequest
-	174, // 268: stentor.v1.Conversations.AnswerMessageRequest:input_type -> stentor.v1.AnswerMessageRequestRequest
-	470, // 269: stentor.v1.Conversations.Explain:input_type -> stentor.v1.ExplainRequest
-	446, // 270: stentor.v1.Messages.Send:input_type -> stentor.v1.Send
-	446, // 271: stentor.v1.Messages.SendStream:input_type -> stentor.v1.Send
-	191, // 272: stentor.v1.Messages.SendBatch:input_type -> stentor.v1.SendBatchRequest
-	193, // 273: stentor.v1.Messages.DeleteBatch:input_type -> stentor.v1.DeleteBatchRequest
-	471, // 274: stentor.v1.Messages.React:input_type -> stentor.v1.ReactRequest
-	472, // 275: stentor.v1.Messages.Edit:input_type -> stentor.v1.EditRequest
-	473, // 276: stentor.v1.Messages.Delete:input_type -> stentor.v1.DeleteRequest
-	188, // 277: stentor.v1.Messages.DeleteForMe:input_type -> stentor.v1.DeleteForMeRequest
-	474, // 278: stentor.v1.Messages.Signal:input_type -> stentor.v1.Signal
-	475, // 279: stentor.v1.Messages.Pin:input_type -> stentor.v1.PinRequest
-	176, // 280: stentor.v1.Messages.ListPins:input_type -> stentor.v1.ListPinsRequest
-	476, // 281: stentor.v1.Messages.Vote:input_type -> stentor.v1.VoteRequest
-	477, // 282: stentor.v1.Messages.EndPoll:input_type -> stentor.v1.EndPollRequest
-	25,  // 283: stentor.v1.Messages.ListReactions:input_type -> stentor.v1.ListReactionsRequest
-	478, // 284: stentor.v1.Messages.Schedule:input_type -> stentor.v1.ScheduleRequest
-	479, // 285: stentor.v1.Messages.Unschedule:input_type -> stentor.v1.UnscheduleRequest
-	480, // 286: stentor.v1.Messages.ListScheduled:input_type -> stentor.v1.ListScheduledRequest
-	481, // 287: stentor.v1.Messages.History:input_type -> stentor.v1.HistoryRequest
-	482, // 288: stentor.v1.Messages.ReadThread:input_type -> stentor.v1.ReadThreadRequest
-	483, // 289: stentor.v1.Messages.CountReceipts:input_type -> stentor.v1.CountReceiptsRequest
-	484, // 290: stentor.v1.Messages.GetSendState:input_type -> stentor.v1.SendStateRequest
-	28,  // 291: stentor.v1.Messages.Subscribe:input_type -> stentor.v1.SubscribeRequest
-	485, // 292: stentor.v1.Users.MoveCursors:input_type -> stentor.v1.MoveCursors
-	182, // 293: stentor.v1.Users.CountUnread:input_type -> stentor.v1.CountUnreadRequest
-	30,  // 294: stentor.v1.Users.ListDevices:input_type -> stentor.v1.ListDevicesRequest
-	35,  // 295: stentor.v1.Users.RemoveDevice:input_type -> stentor.v1.RemoveDeviceRequest
-	213, // 296: stentor.v1.Users.SignOut:input_type -> stentor.v1.SignOutRequest
-	215, // 297: stentor.v1.Users.CreateSignInCode:input_type -> stentor.v1.CreateSignInCodeRequest
-	33,  // 298: stentor.v1.Users.CreateDevicePassword:input_type -> stentor.v1.CreateDevicePasswordRequest
-	486, // 299: stentor.v1.Users.UpdateProfile:input_type -> stentor.v1.UpdateProfileRequest
-	487, // 300: stentor.v1.Users.GetProfiles:input_type -> stentor.v1.GetProfilesRequest
-	205, // 301: stentor.v1.Users.WatchProfiles:input_type -> stentor.v1.WatchProfilesRequest
-	202, // 302: stentor.v1.Users.Search:input_type -> stentor.v1.SearchUsersRequest
-	207, // 303: stentor.v1.Users.SetAvatar:input_type -> stentor.v1.SetUserAvatarRequest
-	210, // 304: stentor.v1.Users.GetAvatar:input_type -> stentor.v1.GetUserAvatarRequest
-	488, // 305: stentor.v1.Users.SetView:input_type -> stentor.v1.SetViewRequest
-	157, // 306: stentor.v1.Users.RequestContact:input_type -> stentor.v1.RequestContactRequest
-	158, // 307: stentor.v1.Users.AnswerContact:input_type -> stentor.v1.AnswerContactRequest
-	159, // 308: stentor.v1.Users.RemoveContact:input_type -> stentor.v1.RemoveContactRequest
-	161, // 309: stentor.v1.Users.ListContacts:input_type -> stentor.v1.ListContactsRequest
-	164, // 310: stentor.v1.Users.ListInvitations:input_type -> stentor.v1.ListInvitationsRequest
-	489, // 311: stentor.v1.Users.Block:input_type -> stentor.v1.BlockRequest
-	490, // 312: stentor.v1.Users.ListBlocked:input_type -> stentor.v1.ListBlockedRequest
-	491, // 313: stentor.v1.Presence.Get:input_type -> stentor.v1.GetPresenceRequest
-	492, // 314: stentor.v1.Presence.Set:input_type -> stentor.v1.SetPresenceRequest
-	491, // 315: stentor.v1.Presence.Watch:input_type -> stentor.v1.GetPresenceRequest
-	37,  // 316: stentor.v1.Gateways.Locate:input_type -> stentor.v1.LocateRequest
-	217, // 317: stentor.v1.Gateways.RedeemSignInCode:input_type -> stentor.v1.RedeemSignInCodeRequest
-	112, // 318: stentor.v1.Admin.Status:input_type -> stentor.v1.StatusRequest
-	121, // 319: stentor.v1.Admin.Shards:input_type -> stentor.v1.ShardsRequest
-	119, // 320: stentor.v1.Admin.Cordon:input_type -> stentor.v1.CordonRequest
-	123, // 321: stentor.v1.Admin.TransferLeader:input_type -> stentor.v1.TransferLeaderRequest
-	125, // 322: stentor.v1.Admin.VerifyLocal:input_type -> stentor.v1.VerifyLocalRequest
-	126, // 323: stentor.v1.Admin.Scrub:input_type -> stentor.v1.ScrubRequest
-	97,  // 324: stentor.v1.Admin.Upgrade:input_type -> stentor.v1.UpgradeRequest
-	100, // 325: stentor.v1.Admin.ListApps:input_type -> stentor.v1.ListAppsRequest
-	102, // 326: stentor.v1.Admin.PutApp:input_type -> stentor.v1.PutAppRequest
-	106, // 327: stentor.v1.Admin.RemoveApp:input_type -> stentor.v1.RemoveAppRequest
-	104, // 328: stentor.v1.Admin.FreezeApp:input_type -> stentor.v1.FreezeAppRequest
-	108, // 329: stentor.v1.Admin.Revoke:input_type -> stentor.v1.RevokeRequest
-	95,  // 330: stentor.v1.Admin.RotateGossipKey:input_type -> stentor.v1.RotateGossipKeyRequest
-	79,  // 331: stentor.v1.Admin.Rebalance:input_type -> stentor.v1.RebalanceRequest
-	82,  // 332: stentor.v1.Admin.MoveReplica:input_type -> stentor.v1.MoveReplicaRequest
-	84,  // 333: stentor.v1.Admin.SplitShard:input_type -> stentor.v1.SplitShardRequest
-	88,  // 334: stentor.v1.Admin.GetAutoSplit:input_type -> stentor.v1.GetAutoSplitRequest
-	89,  // 335: stentor.v1.Admin.SetAutoSplit:input_type -> stentor.v1.SetAutoSplitRequest
-	90,  // 336: stentor.v1.Admin.ChangeBroker:input_type -> stentor.v1.ChangeBrokerRequest
-	92,  // 337: stentor.v1.Admin.Rescue:input_type -> stentor.v1.RescueRequest
-	58,  // 338: stentor.v1.Admin.ReadShard:input_type -> stentor.v1.ReadShardRequest
-	65,  // 339: stentor.v1.Admin.AppendImported:input_type -> stentor.v1.AppendImportedRequest
-	61,  // 340: stentor.v1.Admin.Restore:input_type -> stentor.v1.RestoreRequest
-	67,  // 341: stentor.v1.Admin.NoteBackup:input_type -> stentor.v1.NoteBackupRequest
-	70,  // 342: stentor.v1.Admin.GetBackupState:input_type -> stentor.v1.GetBackupStateRequest
-	75,  // 343: stentor.v1.Admin.SetRestoreState:input_type -> stentor.v1.SetRestoreStateRequest
-	77,  // 344: stentor.v1.Admin.RestoreSettings:input_type -> stentor.v1.RestoreSettingsRequest
-	52,  // 345: stentor.v1.Admin.Hold:input_type -> stentor.v1.HoldRequest
-	54,  // 346: stentor.v1.Admin.Retention:input_type -> stentor.v1.RetentionRequest
-	56,  // 347: stentor.v1.Admin.EraseUser:input_type -> stentor.v1.EraseUserRequest
-	40,  // 348: stentor.v1.Admin.Preview:input_type -> stentor.v1.PreviewRequest
-	42,  // 349: stentor.v1.Admin.FindConversations:input_type -> stentor.v1.FindConversationsRequest
-	44,  // 350: stentor.v1.Admin.InspectConversation:input_type -> stentor.v1.InspectConversationRequest
-	47,  // 351: stentor.v1.Admin.InspectUser:input_type -> stentor.v1.InspectUserRequest
-	141, // 352: stentor.v1.Admin.GetSafeguards:input_type -> stentor.v1.GetSafeguardsRequest
-	142, // 353: stentor.v1.Admin.SetSafeguards:input_type -> stentor.v1.SetSafeguardsRequest
-	143, // 354: stentor.v1.Admin.SuspendUser:input_type -> stentor.v1.SuspendUserRequest
-	146, // 355: stentor.v1.Admin.ListSuspensions:input_type -> stentor.v1.ListSuspensionsRequest
-	148, // 356: stentor.v1.Admin.ListUsers:input_type -> stentor.v1.ListUsersRequest
-	316, // 357: stentor.v1.Admin.ListReports:input_type -> stentor.v1.ListReportsRequest
-	318, // 358: stentor.v1.Admin.CountReports:input_type -> stentor.v1.CountReportsRequest
-	320, // 359: stentor.v1.Admin.GetReport:input_type -> stentor.v1.GetReportRequest
-	322, // 360: stentor.v1.Admin.ResolveReport:input_type -> stentor.v1.ResolveReportRequest
-	324, // 361: stentor.v1.Admin.ListAuditRecords:input_type -> stentor.v1.ListAuditRecordsRequest
-	326, // 362: stentor.v1.Admin.SetAuditRetention:input_type -> stentor.v1.SetAuditRetentionRequest
-	151, // 363: stentor.v1.Admin.GetHold:input_type -> stentor.v1.GetHoldRequest
-	133, // 364: stentor.v1.Admin.GetAppConfig:input_type -> stentor.v1.GetAppConfigRequest
-	134, // 365: stentor.v1.Admin.SetAppConfig:input_type -> stentor.v1.SetAppConfigRequest
-	285, // 366: stentor.v1.Admin.GetPushProviders:input_type -> stentor.v1.GetPushProvidersRequest
-	286, // 367: stentor.v1.Admin.SetPushProviders:input_type -> stentor.v1.SetPushProvidersRequest
-	282, // 368: stentor.v1.Admin.GetPushDelivery:input_type -> stentor.v1.GetPushDeliveryRequest
-	283, // 369: stentor.v1.Admin.SetPushDelivery:input_type -> stentor.v1.SetPushDeliveryRequest
-	304, // 370: stentor.v1.Admin.GetContentChecks:input_type -> stentor.v1.GetContentChecksRequest
-	307, // 371: stentor.v1.Admin.PutWordFilter:input_type -> stentor.v1.PutWordFilterRequest
-	309, // 372: stentor.v1.Admin.SetSendHook:input_type -> stentor.v1.SetSendHookRequest
-	244, // 373: stentor.v1.Admin.CreateWebhook:input_type -> stentor.v1.CreateWebhookRequest
-	246, // 374: stentor.v1.Admin.ListWebhooks:input_type -> stentor.v1.ListWebhooksRequest
-	248, // 375: stentor.v1.Admin.UpdateWebhook:input_type -> stentor.v1.UpdateWebhookRequest
-	249, // 376: stentor.v1.Admin.RemoveWebhook:input_type -> stentor.v1.RemoveWebhookRequest
-	251, // 377: stentor.v1.Admin.RotateWebhookSecret:input_type -> stentor.v1.RotateWebhookSecretRequest
-	252, // 378: stentor.v1.Admin.TestWebhook:input_type -> stentor.v1.TestWebhookRequest
-	255, // 379: stentor.v1.Admin.ListDeadLetters:input_type -> stentor.v1.ListDeadLettersRequest
-	257, // 380: stentor.v1.Admin.ResolveDeadLetters:input_type -> stentor.v1.ResolveDeadLettersRequest
-	260, // 381: stentor.v1.Admin.GetKafkaSink:input_type -> stentor.v1.GetKafkaSinkRequest
-	262, // 382: stentor.v1.Admin.SetKafkaSink:input_type -> stentor.v1.SetKafkaSinkRequest
-	155, // 383: stentor.v1.Admin.GetAppUsage:input_type -> stentor.v1.GetAppUsageRequest
-	50,  // 384: stentor.v1.Admin.ListConnected:input_type -> stentor.v1.ListConnectedRequest
-	299, // 385: stentor.v1.Admin.GetSearchStatus:input_type -> stentor.v1.GetSearchStatusRequest
-	301, // 386: stentor.v1.Admin.ChangeSearch:input_type -> stentor.v1.ChangeSearchRequest
-	371, // 387: stentor.v1.Admin.CreateBot:input_type -> stentor.v1.CreateBotRequest
-	373, // 388: stentor.v1.Admin.ListBots:input_type -> stentor.v1.ListBotsRequest
-	375, // 389: stentor.v1.Admin.UpdateBot:input_type -> stentor.v1.UpdateBotRequest
-	376, // 390: stentor.v1.Admin.ReplaceBotToken:input_type -> stentor.v1.ReplaceBotTokenRequest
-	377, // 391: stentor.v1.Admin.RemoveBot:input_type -> stentor.v1.RemoveBotRequest
-	379, // 392: stentor.v1.Admin.GetBotAddress:input_type -> stentor.v1.GetBotAddressRequest
-	423, // 393: stentor.v1.Admin.SetPaymentProvider:input_type -> stentor.v1.SetPaymentProviderRequest
-	424, // 394: stentor.v1.Admin.GetPaymentProvider:input_type -> stentor.v1.GetPaymentProviderRequest
-	221, // 395: stentor.v1.Files.Get:input_type -> stentor.v1.GetFilesRequest
-	223, // 396: stentor.v1.Files.List:input_type -> stentor.v1.ListFilesRequest
-	225, // 397: stentor.v1.Files.Copy:input_type -> stentor.v1.CopyFileRequest
-	227, // 398: stentor.v1.Feed.CreateGroup:input_type -> stentor.v1.GroupTokenRequest
-	227, // 399: stentor.v1.Feed.ReplaceToken:input_type -> stentor.v1.GroupTokenRequest
-	229, // 400: stentor.v1.Feed.ListGroups:input_type -> stentor.v1.ListGroupsRequest
-	232, // 401: stentor.v1.Feed.ResetGroup:input_type -> stentor.v1.ResetGroupRequest
-	234, // 402: stentor.v1.Feed.DeleteGroup:input_type -> stentor.v1.DeleteGroupRequest
-	236, // 403: stentor.v1.Feed.Pull:input_type -> stentor.v1.PullRequest
-	238, // 404: stentor.v1.Feed.Ack:input_type -> stentor.v1.AckRequest
-	269, // 405: stentor.v1.Push.GetKey:input_type -> stentor.v1.GetPushKeyRequest
-	271, // 406: stentor.v1.Push.Register:input_type -> stentor.v1.RegisterPushRequest
-	272, // 407: stentor.v1.Push.Unregister:input_type -> stentor.v1.UnregisterPushRequest
-	273, // 408: stentor.v1.Push.GetSettings:input_type -> stentor.v1.GetPushSettingsRequest
-	274, // 409: stentor.v1.Push.SetPreferences:input_type -> stentor.v1.SetPushPreferencesRequest
-	275, // 410: stentor.v1.Push.Explain:input_type -> stentor.v1.ExplainPushRequest
-	279, // 411: stentor.v1.Push.Test:input_type -> stentor.v1.TestPushRequest
-	295, // 412: stentor.v1.Search.Messages:input_type -> stentor.v1.SearchRequest
-	311, // 413: stentor.v1.Moderation.Report:input_type -> stentor.v1.ReportRequest
-	330, // 414: stentor.v1.Calls.Start:input_type -> stentor.v1.StartCallRequest
-	331, // 415: stentor.v1.Calls.Join:input_type -> stentor.v1.JoinCallRequest
-	335, // 416: stentor.v1.Calls.Decline:input_type -> stentor.v1.DeclineCallRequest
-	336, // 417: stentor.v1.Calls.Leave:input_type -> stentor.v1.LeaveCallRequest
-	337, // 418: stentor.v1.Calls.End:input_type -> stentor.v1.EndCallRequest
-	338, // 419: stentor.v1.Calls.Renew:input_type -> stentor.v1.RenewCallRequest
-	339, // 420: stentor.v1.Calls.Get:input_type -> stentor.v1.GetCallRequest
-	341, // 421: stentor.v1.Encryption.Enable:input_type -> stentor.v1.EnableEncryptionRequest
-	342, // 422: stentor.v1.Encryption.Commit:input_type -> stentor.v1.CommitRequest
-	344, // 423: stentor.v1.Encryption.Annotate:input_type -> stentor.v1.AnnotateRequest
-	345, // 424: stentor.v1.Encryption.GetGroup:input_type -> stentor.v1.GetGroupRequest
-	347, // 425: stentor.v1.Encryption.GetWelcome:input_type -> stentor.v1.WelcomeRequest
-	347, // 426: stentor.v1.Encryption.ConfirmWelcome:input_type -> stentor.v1.WelcomeRequest
-	350, // 427: stentor.v1.Encryption.ListGroupKeys:input_type -> stentor.v1.ListGroupKeysRequest
-	354, // 428: stentor.v1.Encryption.ClaimKeyPackages:input_type -> stentor.v1.ClaimKeyPackagesRequest
-	357, // 429: stentor.v1.Encryption.GetKeys:input_type -> stentor.v1.GetKeysRequest
-	359, // 430: stentor.v1.Encryption.PublishKeys:input_type -> stentor.v1.PublishKeysRequest
-	361, // 431: stentor.v1.Encryption.ShareSecrets:input_type -> stentor.v1.ShareSecretsRequest
-	363, // 432: stentor.v1.Encryption.PutArchivePart:input_type -> stentor.v1.PutArchivePartRequest
-	365, // 433: stentor.v1.Encryption.ListArchiveParts:input_type -> stentor.v1.ListArchivePartsRequest
-	368, // 434: stentor.v1.Encryption.GetArchivePart:input_type -> stentor.v1.GetArchivePartRequest
-	383, // 435: stentor.v1.Bots.ListInConversation:input_type -> stentor.v1.ListConversationBotsRequest
-	386, // 436: stentor.v1.Bots.PressButton:input_type -> stentor.v1.PressButtonRequest
-	387, // 437: stentor.v1.Bots.Invoke:input_type -> stentor.v1.InvokeRequest
-	389, // 438: stentor.v1.Bots.LaunchMiniApp:input_type -> stentor.v1.LaunchMiniAppRequest
-	391, // 439: stentor.v1.Bots.SendMiniAppResult:input_type -> stentor.v1.MiniAppResultRequest
-	392, // 440: stentor.v1.Bots.GetMe:input_type -> stentor.v1.GetMeRequest
-	394, // 441: stentor.v1.Bots.GetUpdates:input_type -> stentor.v1.GetUpdatesRequest
-	397, // 442: stentor.v1.Bots.SetCommands:input_type -> stentor.v1.SetCommandsRequest
-	399, // 443: stentor.v1.Bots.SetWebhook:input_type -> stentor.v1.SetBotWebhookRequest
-	402, // 444: stentor.v1.Bots.Answer:input_type -> stentor.v1.BotAnswerRequest
-	404, // 445: stentor.v1.Bots.StreamText:input_type -> stentor.v1.StreamTextRequest
-	406, // 446: stentor.v1.Bots.ResolveNumber:input_type -> stentor.v1.ResolveNumberRequest
-	408, // 447: stentor.v1.Cards.Get:input_type -> stentor.v1.GetCardsRequest
-	413, // 448: stentor.v1.Cards.ChangeTask:input_type -> stentor.v1.ChangeTaskRequest
-	414, // 449: stentor.v1.Cards.Respond:input_type -> stentor.v1.RespondRequest
-	415, // 450: stentor.v1.Cards.GetCalendarFile:input_type -> stentor.v1.GetCalendarFileRequest
-	418, // 451: stentor.v1.Payments.Checkout:input_type -> stentor.v1.CheckoutRequest
-	420, // 452: stentor.v1.Payments.Confirm:input_type -> stentor.v1.ConfirmCheckoutRequest
-	421, // 453: stentor.v1.Payments.List:input_type -> stentor.v1.ListPaymentsRequest
-	493, // 454: stentor.v1.Conversations.Create:output_type -> stentor.v1.CreateResponse
-	494, // 455: stentor.v1.Conversations.AddParticipant:output_type -> stentor.v1.ParticipantResponse
-	494, // 456: stentor.v1.Conversations.RemoveParticipant:output_type -> stentor.v1.ParticipantResponse
-	494, // 457: stentor.v1.Conversations.ChangeRole:output_type -> stentor.v1.ParticipantResponse
-	197, // 458: stentor.v1.Conversations.ChangeParticipants:output_type -> stentor.v1.BatchResponse
-	200, // 459: stentor.v1.Conversations.ListPublic:output_type -> stentor.v1.ListPublicResponse
-	442, // 460: stentor.v1.Conversations.Show:output_type -> stentor.v1.Conversation
-	495, // 461: stentor.v1.Conversations.List:output_type -> stentor.v1.ListResponse
-	180, // 462: stentor.v1.Conversations.Inbox:output_type -> stentor.v1.InboxResponse
-	185, // 463: stentor.v1.Conversations.Delete:output_type -> stentor.v1.DeleteConversationResponse
-	187, // 464: stentor.v1.Conversations.Clear:output_type -> stentor.v1.ClearResponse
-	496, // 465: stentor.v1.Conversations.ListParticipants:output_type -> stentor.v1.ListParticipantsResponse
-	497, // 466: stentor.v1.Conversations.Update:output_type -> stentor.v1.UpdateResponse
-	209, // 467: stentor.v1.Conversations.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
-	212, // 468: stentor.v1.Conversations.GetAvatar:output_type -> stentor.v1.Avatar
-	497, // 469: stentor.v1.Conversations.SetPermissions:output_type -> stentor.v1.UpdateResponse
-	497, // 470: stentor.v1.Conversations.Restrict:output_type -> stentor.v1.UpdateResponse
-	498, // 471: stentor.v1.Conversations.ListBans:output_type -> stentor.v1.ListBansResponse
-	499, // 472: stentor.v1.Conversations.CreateLink:output_type -> stentor.v1.CreateLinkResponse
-	500, // 473: stentor.v1.Conversations.ListLinks:output_type -> stentor.v1.ListLinksResponse
-	497, // 474: stentor.v1.Conversations.RevokeLink:output_type -> stentor.v1.UpdateResponse
-	501, // 475: stentor.v1.Conversations.Join:output_type -> stentor.v1.JoinResponse
-	502, // 476: stentor.v1.Conversations.ListApplicants:output_type -> stentor.v1.ListApplicantsResponse
-	497, // 477: stentor.v1.Conversations.AnswerApplicant:output_type -> stentor.v1.UpdateResponse
-	168, // 478: stentor.v1.Conversations.AnswerInvitation:output_type -> stentor.v1.AnswerInvitationResponse
-	170, // 479: stentor.v1.Conversations.WithdrawInvitation:output_type -> stentor.v1.WithdrawInvitationResponse
-	172, // 480: stentor.v1.Conversations.ListInvited:output_type -> stentor.v1.ListInvitedResponse
-	175, // 481: stentor.v1.Conversations.AnswerMessageRequest:output_type -> stentor.v1.AnswerMessageRequestResponse
-	503, // 482: stentor.v1.Conversations.Explain:output_type -> stentor.v1.ExplainResponse
-	432, // 483: stentor.v1.Messages.Send:output_type -> stentor.v1.Sent
-	24,  // 484: stentor.v1.Messages.SendStream:output_type -> stentor.v1.SendAnswer
-	197, // 485: stentor.v1.Messages.SendBatch:output_type -> stentor.v1.BatchResponse
-	197, // 486: stentor.v1.Messages.DeleteBatch:output_type -> stentor.v1.BatchResponse
-	504, // 487: stentor.v1.Messages.React:output_type -> stentor.v1.RelateResponse
-	504, // 488: stentor.v1.Messages.Edit:output_type -> stentor.v1.RelateResponse
-	504, // 489: stentor.v1.Messages.Delete:output_type -> stentor.v1.RelateResponse
-	189, // 490: stentor.v1.Messages.DeleteForMe:output_type -> stentor.v1.DeleteForMeResponse
-	190, // 491: stentor.v1.Messages.Signal:output_type -> stentor.v1.SignalResponse
-	504, // 492: stentor.v1.Messages.Pin:output_type -> stentor.v1.RelateResponse
-	177, // 493: stentor.v1.Messages.ListPins:output_type -> stentor.v1.ListPinsResponse
-	504, // 494: stentor.v1.Messages.Vote:output_type -> stentor.v1.RelateResponse
-	504, // 495: stentor.v1.Messages.EndPoll:output_type -> stentor.v1.RelateResponse
-	26,  // 496: stentor.v1.Messages.ListReactions:output_type -> stentor.v1.ListReactionsResponse
-	505, // 497: stentor.v1.Messages.Schedule:output_type -> stentor.v1.ScheduleResponse
-	506, // 498: stentor.v1.Messages.Unschedule:output_type -> stentor.v1.UnscheduleResponse
-	507, // 499: stentor.v1.Messages.ListScheduled:output_type -> stentor.v1.ListScheduledResponse
-	508, // 500: stentor.v1.Messages.History:output_type -> stentor.v1.HistoryResponse
-	509, // 501: stentor.v1.Messages.ReadThread:output_type -> stentor.v1.ReadThreadResponse
-	510, // 502: stentor.v1.Messages.CountReceipts:output_type -> stentor.v1.CountReceiptsResponse
-	511, // 503: stentor.v1.Messages.GetSendState:output_type -> stentor.v1.SendStateResponse
-	29,  // 504: stentor.v1.Messages.Subscribe:output_type -> stentor.v1.SubscribeResponse
-	512, // 505: stentor.v1.Users.MoveCursors:output_type -> stentor.v1.CursorsMoved
-	183, // 506: stentor.v1.Users.CountUnread:output_type -> stentor.v1.UnreadTotal
-	31,  // 507: stentor.v1.Users.ListDevices:output_type -> stentor.v1.ListDevicesResponse
-	36,  // 508: stentor.v1.Users.RemoveDevice:output_type -> stentor.v1.RemoveDeviceResponse
-	214, // 509: stentor.v1.Users.SignOut:output_type -> stentor.v1.SignOutResponse
-	216, // 510: stentor.v1.Users.CreateSignInCode:output_type -> stentor.v1.CreateSignInCodeResponse
-	34,  // 511: stentor.v1.Users.CreateDevicePassword:output_type -> stentor.v1.CreateDevicePasswordResponse
-	513, // 512: stentor.v1.Users.UpdateProfile:output_type -> stentor.v1.UpdateProfileResponse
-	514, // 513: stentor.v1.Users.GetProfiles:output_type -> stentor.v1.GetProfilesResponse
-	206, // 514: stentor.v1.Users.WatchProfiles:output_type -> stentor.v1.WatchProfilesResponse
-	203, // 515: stentor.v1.Users.Search:output_type -> stentor.v1.SearchUsersResponse
-	209, // 516: stentor.v1.Users.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
-	212, // 517: stentor.v1.Users.GetAvatar:output_type -> stentor.v1.Avatar
-	515, // 518: stentor.v1.Users.SetView:output_type -> stentor.v1.SetViewResponse
-	160, // 519: stentor.v1.Users.RequestContact:output_type -> stentor.v1.ContactResponse
-	160, // 520: stentor.v1.Users.AnswerContact:output_type -> stentor.v1.ContactResponse
-	160, // 521: stentor.v1.Users.RemoveContact:output_type -> stentor.v1.ContactResponse
-	162, // 522: stentor.v1.Users.ListContacts:output_type -> stentor.v1.ListContactsResponse
-	165, // 523: stentor.v1.Users.ListInvitations:output_type -> stentor.v1.ListInvitationsResponse
-	516, // 524: stentor.v1.Users.Block:output_type -> stentor.v1.BlockResponse
-	517, // 525: stentor.v1.Users.ListBlocked:output_type -> stentor.v1.ListBlockedResponse
-	518, // 526: stentor.v1.Presence.Get:output_type -> stentor.v1.GetPresenceResponse
-	519, // 527: stentor.v1.Presence.Set:output_type -> stentor.v1.SetPresenceResponse
-	518, // 528: stentor.v1.Presence.Watch:output_type -> stentor.v1.GetPresenceResponse
-	38,  // 529: stentor.v1.Gateways.Locate:output_type -> stentor.v1.LocateResponse
-	218, // 530: stentor.v1.Gateways.RedeemSignInCode:output_type -> stentor.v1.RedeemSignInCodeResponse
-	117, // 531: stentor.v1.Admin.Status:output_type -> stentor.v1.StatusResponse
-	122, // 532: stentor.v1.Admin.Shards:output_type -> stentor.v1.ShardsResponse
-	120, // 533: stentor.v1.Admin.Cordon:output_type -> stentor.v1.CordonResponse
-	124, // 534: stentor.v1.Admin.TransferLeader:output_type -> stentor.v1.TransferLeaderResponse
-	132, // 535: stentor.v1.Admin.VerifyLocal:output_type -> stentor.v1.VerifyLocalResponse
-	127, // 536: stentor.v1.Admin.Scrub:output_type -> stentor.v1.ScrubResponse
-	98,  // 537: stentor.v1.Admin.Upgrade:output_type -> stentor.v1.UpgradeResponse
-	101, // 538: stentor.v1.Admin.ListApps:output_type -> stentor.v1.ListAppsResponse
-	103, // 539: stentor.v1.Admin.PutApp:output_type -> stentor.v1.PutAppResponse
-	107, // 540: stentor.v1.Admin.RemoveApp:output_type -> stentor.v1.RemoveAppResponse
-	105, // 541: stentor.v1.Admin.FreezeApp:output_type -> stentor.v1.FreezeAppResponse
-	109, // 542: stentor.v1.Admin.Revoke:output_type -> stentor.v1.RevokeResponse
-	96,  // 543: stentor.v1.Admin.RotateGossipKey:output_type -> stentor.v1.RotateGossipKeyResponse
-	80,  // 544: stentor.v1.Admin.Rebalance:output_type -> stentor.v1.RebalanceResponse
-	83,  // 545: stentor.v1.Admin.MoveReplica:output_type -> stentor.v1.MoveReplicaResponse
-	85,  // 546: stentor.v1.Admin.SplitShard:output_type -> stentor.v1.SplitShardResponse
-	87,  // 547: stentor.v1.Admin.GetAutoSplit:output_type -> stentor.v1.AutoSplit
-	87,  // 548: stentor.v1.Admin.SetAutoSplit:output_type -> stentor.v1.AutoSplit
-	91,  // 549: stentor.v1.Admin.ChangeBroker:output_type -> stentor.v1.ChangeBrokerResponse
-	93,  // 550: stentor.v1.Admin.Rescue:output_type -> stentor.v1.RescueResponse
-	59,  // 551: stentor.v1.Admin.ReadShard:output_type -> stentor.v1.ReadShardResponse
-	66,  // 552: stentor.v1.Admin.AppendImported:output_type -> stentor.v1.AppendImportedResponse
-	64,  // 553: stentor.v1.Admin.Restore:output_type -> stentor.v1.RestoreResponse
-	68,  // 554: stentor.v1.Admin.NoteBackup:output_type -> stentor.v1.NoteBackupResponse
-	71,  // 555: stentor.v1.Admin.GetBackupState:output_type -> stentor.v1.GetBackupStateResponse
-	76,  // 556: stentor.v1.Admin.SetRestoreState:output_type -> stentor.v1.SetRestoreStateResponse
-	78,  // 557: stentor.v1.Admin.RestoreSettings:output_type -> stentor.v1.RestoreSettingsResponse
-	53,  // 558: stentor.v1.Admin.Hold:output_type -> stentor.v1.HoldResponse
-	55,  // 559: stentor.v1.Admin.Retention:output_type -> stentor.v1.RetentionResponse
-	57,  // 560: stentor.v1.Admin.EraseUser:output_type -> stentor.v1.EraseUserResponse
-	41,  // 561: stentor.v1.Admin.Preview:output_type -> stentor.v1.PreviewResponse
-	43,  // 562: stentor.v1.Admin.FindConversations:output_type -> stentor.v1.FindConversationsResponse
-	45,  // 563: stentor.v1.Admin.InspectConversation:output_type -> stentor.v1.InspectConversationResponse
-	48,  // 564: stentor.v1.Admin.InspectUser:output_type -> stentor.v1.InspectUserResponse
-	140, // 565: stentor.v1.Admin.GetSafeguards:output_type -> stentor.v1.Safeguards
-	140, // 566: stentor.v1.Admin.SetSafeguards:output_type -> stentor.v1.Safeguards
-	144, // 567: stentor.v1.Admin.SuspendUser:output_type -> stentor.v1.SuspendUserResponse
-	147, // 568: stentor.v1.Admin.ListSuspensions:output_type -> stentor.v1.ListSuspensionsResponse
-	149, // 569: stentor.v1.Admin.ListUsers:output_type -> stentor.v1.ListUsersResponse
-	317, // 570: stentor.v1.Admin.ListReports:output_type -> stentor.v1.ListReportsResponse
-	319, // 571: stentor.v1.Admin.CountReports:output_type -> stentor.v1.CountReportsResponse
-	321, // 572: stentor.v1.Admin.GetReport:output_type -> stentor.v1.GetReportResponse
-	315, // 573: stentor.v1.Admin.ResolveReport:output_type -> stentor.v1.Report
-	325, // 574: stentor.v1.Admin.ListAuditRecords:output_type -> stentor.v1.ListAuditRecordsResponse
-	327, // 575: stentor.v1.Admin.SetAuditRetention:output_type -> stentor.v1.SetAuditRetentionResponse
-	152, // 576: stentor.v1.Admin.GetHold:output_type -> stentor.v1.GetHoldResponse
-	135, // 577: stentor.v1.Admin.GetAppConfig:output_type -> stentor.v1.AppConfig
-	135, // 578: stentor.v1.Admin.SetAppConfig:output_type -> stentor.v1.AppConfig
-	291, // 579: stentor.v1.Admin.GetPushProviders:output_type -> stentor.v1.PushProviders
-	291, // 580: stentor.v1.Admin.SetPushProviders:output_type -> stentor.v1.PushProviders
-	284, // 581: stentor.v1.Admin.GetPushDelivery:output_type -> stentor.v1.PushDelivery
-	284, // 582: stentor.v1.Admin.SetPushDelivery:output_type -> stentor.v1.PushDelivery
-	305, // 583: stentor.v1.Admin.GetContentChecks:output_type -> stentor.v1.ContentChecks
-	305, // 584: stentor.v1.Admin.PutWordFilter:output_type -> stentor.v1.ContentChecks
-	310, // 585: stentor.v1.Admin.SetSendHook:output_type -> stentor.v1.SetSendHookResponse
-	245, // 586: stentor.v1.Admin.CreateWebhook:output_type -> stentor.v1.WebhookWithSecret
-	247, // 587: stentor.v1.Admin.ListWebhooks:output_type -> stentor.v1.ListWebhooksResponse
-	242, // 588: stentor.v1.Admin.UpdateWebhook:output_type -> stentor.v1.Webhook
-	250, // 589: stentor.v1.Admin.RemoveWebhook:output_type -> stentor.v1.RemoveWebhookResponse
-	245, // 590: stentor.v1.Admin.RotateWebhookSecret:output_type -> stentor.v1.WebhookWithSecret
-	253, // 591: stentor.v1.Admin.TestWebhook:output_type -> stentor.v1.TestWebhookResponse
-	256, // 592: stentor.v1.Admin.ListDeadLetters:output_type -> stentor.v1.ListDeadLettersResponse
-	258, // 593: stentor.v1.Admin.ResolveDeadLetters:output_type -> stentor.v1.ResolveDeadLettersResponse
-	261, // 594: stentor.v1.Admin.GetKafkaSink:output_type -> stentor.v1.GetKafkaSinkResponse
-	263, // 595: stentor.v1.Admin.SetKafkaSink:output_type -> stentor.v1.SetKafkaSinkResponse
-	156, // 596: stentor.v1.Admin.GetAppUsage:output_type -> stentor.v1.AppUsage
-	51,  // 597: stentor.v1.Admin.ListConnected:output_type -> stentor.v1.ListConnectedResponse
-	300, // 598: stentor.v1.Admin.GetSearchStatus:output_type -> stentor.v1.SearchStatus
-	303, // 599: stentor.v1.Admin.ChangeSearch:output_type -> stentor.v1.ChangeSearchResponse
-	372, // 600: stentor.v1.Admin.CreateBot:output_type -> stentor.v1.BotWithToken
-	374, // 601: stentor.v1.Admin.ListBots:output_type -> stentor.v1.ListBotsResponse
-	370, // 602: stentor.v1.Admin.UpdateBot:output_type -> stentor.v1.Bot
-	372, // 603: stentor.v1.Admin.ReplaceBotToken:output_type -> stentor.v1.BotWithToken
-	378, // 604: stentor.v1.Admin.RemoveBot:output_type -> stentor.v1.RemoveBotResponse
-	380, // 605: stentor.v1.Admin.GetBotAddress:output_type -> stentor.v1.BotAddress
-	425, // 606: stentor.v1.Admin.SetPaymentProvider:output_type -> stentor.v1.PaymentProvider
-	425, // 607: stentor.v1.Admin.GetPaymentProvider:output_type -> stentor.v1.PaymentProvider
-	222, // 608: stentor.v1.Files.Get:output_type -> stentor.v1.GetFilesResponse
-	224, // 609: stentor.v1.Files.List:output_type -> stentor.v1.ListFilesResponse
-	219, // 610: stentor.v1.Files.Copy:output_type -> stentor.v1.File
-	228, // 611: stentor.v1.Feed.CreateGroup:output_type -> stentor.v1.GroupTokenResponse
-	228, // 612: stentor.v1.Feed.ReplaceToken:output_type -> stentor.v1.GroupTokenResponse
-	230, // 613: stentor.v1.Feed.ListGroups:output_type -> stentor.v1.ListGroupsResponse
-	233, // 614: stentor.v1.Feed.ResetGroup:output_type -> stentor.v1.ResetGroupResponse
-	235, // 615: stentor.v1.Feed.DeleteGroup:output_type -> stentor.v1.DeleteGroupResponse
-	237, // 616: stentor.v1.Feed.Pull:output_type -> stentor.v1.PullResponse
-	239, // 617: stentor.v1.Feed.Ack:output_type -> stentor.v1.AckResponse
-	270, // 618: stentor.v1.Push.GetKey:output_type -> stentor.v1.GetPushKeyResponse
-	267, // 619: stentor.v1.Push.Register:output_type -> stentor.v1.PushSettings
-	267, // 620: stentor.v1.Push.Unregister:output_type -> stentor.v1.PushSettings
-	267, // 621: stentor.v1.Push.GetSettings:output_type -> stentor.v1.PushSettings
-	267, // 622: stentor.v1.Push.SetPreferences:output_type -> stentor.v1.PushSettings
-	276, // 623: stentor.v1.Push.Explain:output_type -> stentor.v1.ExplainPushResponse
-	280, // 624: stentor.v1.Push.Test:output_type -> stentor.v1.TestPushResponse
-	296, // 625: stentor.v1.Search.Messages:output_type -> stentor.v1.SearchResponse
-	312, // 626: stentor.v1.Moderation.Report:output_type -> stentor.v1.ReportResponse
-	332, // 627: stentor.v1.Calls.Start:output_type -> stentor.v1.JoinCallResponse
-	332, // 628: stentor.v1.Calls.Join:output_type -> stentor.v1.JoinCallResponse
-	340, // 629: stentor.v1.Calls.Decline:output_type -> stentor.v1.CallResponse
-	340, // 630: stentor.v1.Calls.Leave:output_type -> stentor.v1.CallResponse
-	340, // 631: stentor.v1.Calls.End:output_type -> stentor.v1.CallResponse
-	332, // 632: stentor.v1.Calls.Renew:output_type -> stentor.v1.JoinCallResponse
-	340, // 633: stentor.v1.Calls.Get:output_type -> stentor.v1.CallResponse
-	497, // 634: stentor.v1.Encryption.Enable:output_type -> stentor.v1.UpdateResponse
-	343, // 635: stentor.v1.Encryption.Commit:output_type -> stentor.v1.CommitResponse
-	504, // 636: stentor.v1.Encryption.Annotate:output_type -> stentor.v1.RelateResponse
-	346, // 637: stentor.v1.Encryption.GetGroup:output_type -> stentor.v1.GetGroupResponse
-	348, // 638: stentor.v1.Encryption.GetWelcome:output_type -> stentor.v1.GetWelcomeResponse
-	349, // 639: stentor.v1.Encryption.ConfirmWelcome:output_type -> stentor.v1.ConfirmWelcomeResponse
-	351, // 640: stentor.v1.Encryption.ListGroupKeys:output_type -> stentor.v1.ListGroupKeysResponse
-	355, // 641: stentor.v1.Encryption.ClaimKeyPackages:output_type -> stentor.v1.ClaimKeyPackagesResponse
-	358, // 642: stentor.v1.Encryption.GetKeys:output_type -> stentor.v1.GetKeysResponse
-	360, // 643: stentor.v1.Encryption.PublishKeys:output_type -> stentor.v1.PublishKeysResponse
-	362, // 644: stentor.v1.Encryption.ShareSecrets:output_type -> stentor.v1.ShareSecretsResponse
-	364, // 645: stentor.v1.Encryption.PutArchivePart:output_type -> stentor.v1.PutArchivePartResponse
-	366, // 646: stentor.v1.Encryption.ListArchiveParts:output_type -> stentor.v1.ListArchivePartsResponse
-	369, // 647: stentor.v1.Encryption.GetArchivePart:output_type -> stentor.v1.GetArchivePartResponse
-	384, // 648: stentor.v1.Bots.ListInConversation:output_type -> stentor.v1.ListConversationBotsResponse
-	388, // 649: stentor.v1.Bots.PressButton:output_type -> stentor.v1.QueuedUpdate
-	388, // 650: stentor.v1.Bots.Invoke:output_type -> stentor.v1.QueuedUpdate
-	390, // 651: stentor.v1.Bots.LaunchMiniApp:output_type -> stentor.v1.LaunchMiniAppResponse
-	388, // 652: stentor.v1.Bots.SendMiniAppResult:output_type -> stentor.v1.QueuedUpdate
-	393, // 653: stentor.v1.Bots.GetMe:output_type -> stentor.v1.GetMeResponse
-	395, // 654: stentor.v1.Bots.GetUpdates:output_type -> stentor.v1.GetUpdatesResponse
-	398, // 655: stentor.v1.Bots.SetCommands:output_type -> stentor.v1.SetCommandsResponse
-	401, // 656: stentor.v1.Bots.SetWebhook:output_type -> stentor.v1.SetBotWebhookResponse
-	403, // 657: stentor.v1.Bots.Answer:output_type -> stentor.v1.BotAnswerResponse
-	405, // 658: stentor.v1.Bots.StreamText:output_type -> stentor.v1.StreamTextResponse
-	407, // 659: stentor.v1.Bots.ResolveNumber:output_type -> stentor.v1.ResolveNumberResponse
-	409, // 660: stentor.v1.Cards.Get:output_type -> stentor.v1.GetCardsResponse
-	504, // 661: stentor.v1.Cards.ChangeTask:output_type -> stentor.v1.RelateResponse
-	504, // 662: stentor.v1.Cards.Respond:output_type -> stentor.v1.RelateResponse
-	416, // 663: stentor.v1.Cards.GetCalendarFile:output_type -> stentor.v1.CalendarFile
-	419, // 664: stentor.v1.Payments.Checkout:output_type -> stentor.v1.CheckoutResponse
-	417, // 665: stentor.v1.Payments.Confirm:output_type -> stentor.v1.Payment
-	422, // 666: stentor.v1.Payments.List:output_type -> stentor.v1.ListPaymentsResponse
-	454, // [454:667] is the sub-list for method output_type
-	241, // [241:454] is the sub-list for method input_type
-	240, // [240:241] is the sub-list for extension type_name
-	238, // [238:240] is the sub-list for extension extendee
-	0,   // [0:238] is the sub-list for field type_name
+	372, // 205: stentor.v1.ListExpiredCommitsResponse.commits:type_name -> stentor.v1.ExpiredCommit
+	473, // 206: stentor.v1.ReportMissingRequest.missing:type_name -> stentor.v1.SeqRange
+	378, // 207: stentor.v1.AskResendRequest.wanted:type_name -> stentor.v1.WantedEvents
+	473, // 208: stentor.v1.WantedEvents.seqs:type_name -> stentor.v1.SeqRange
+	384, // 209: stentor.v1.ListResendRequestsResponse.requests:type_name -> stentor.v1.ResendRequest
+	473, // 210: stentor.v1.ResendRequest.seqs:type_name -> stentor.v1.SeqRange
+	386, // 211: stentor.v1.PutCopiesRequest.copies:type_name -> stentor.v1.EventCopy
+	390, // 212: stentor.v1.GetCopiesResponse.batches:type_name -> stentor.v1.CopyBatch
+	378, // 213: stentor.v1.GetCopiesResponse.wanted:type_name -> stentor.v1.WantedEvents
+	473, // 214: stentor.v1.GetCopiesResponse.waiting:type_name -> stentor.v1.SeqRange
+	386, // 215: stentor.v1.CopyBatch.copies:type_name -> stentor.v1.EventCopy
+	22,  // 216: stentor.v1.Bot.scopes:type_name -> stentor.v1.BotScope
+	22,  // 217: stentor.v1.CreateBotRequest.scopes:type_name -> stentor.v1.BotScope
+	391, // 218: stentor.v1.BotWithToken.bot:type_name -> stentor.v1.Bot
+	391, // 219: stentor.v1.ListBotsResponse.bots:type_name -> stentor.v1.Bot
+	451, // 220: stentor.v1.ListBotsResponse.inboxes:type_name -> stentor.v1.ListBotsResponse.InboxesEntry
+	22,  // 221: stentor.v1.UpdateBotRequest.scopes:type_name -> stentor.v1.BotScope
+	406, // 222: stentor.v1.ListConversationBotsResponse.bots:type_name -> stentor.v1.ConversationBot
+	403, // 223: stentor.v1.ConversationBot.commands:type_name -> stentor.v1.BotCommand
+	391, // 224: stentor.v1.GetMeResponse.bot:type_name -> stentor.v1.Bot
+	403, // 225: stentor.v1.GetMeResponse.commands:type_name -> stentor.v1.BotCommand
+	402, // 226: stentor.v1.GetMeResponse.inbox:type_name -> stentor.v1.BotInbox
+	417, // 227: stentor.v1.GetUpdatesResponse.updates:type_name -> stentor.v1.BotUpdate
+	23,  // 228: stentor.v1.BotUpdate.kind:type_name -> stentor.v1.BotUpdateKind
+	468, // 229: stentor.v1.BotUpdate.conversation_kind:type_name -> stentor.v1.ConversationKind
+	456, // 230: stentor.v1.BotUpdate.event:type_name -> stentor.v1.Event
+	456, // 231: stentor.v1.BotUpdate.about:type_name -> stentor.v1.Event
+	438, // 232: stentor.v1.BotUpdate.payment:type_name -> stentor.v1.Payment
+	219, // 233: stentor.v1.BotUpdate.files:type_name -> stentor.v1.File
+	452, // 234: stentor.v1.BotUpdate.names:type_name -> stentor.v1.BotUpdate.NamesEntry
+	403, // 235: stentor.v1.SetCommandsRequest.commands:type_name -> stentor.v1.BotCommand
+	421, // 236: stentor.v1.SetBotWebhookRequest.allowed_updates:type_name -> stentor.v1.AllowedUpdates
+	431, // 237: stentor.v1.GetCardsResponse.cards:type_name -> stentor.v1.CardState
+	432, // 238: stentor.v1.CardState.tasks:type_name -> stentor.v1.TaskState
+	433, // 239: stentor.v1.CardState.attendees:type_name -> stentor.v1.Attendee
+	474, // 240: stentor.v1.CardState.own:type_name -> stentor.v1.Attendance
+	474, // 241: stentor.v1.Attendee.attendance:type_name -> stentor.v1.Attendance
+	474, // 242: stentor.v1.RespondRequest.attendance:type_name -> stentor.v1.Attendance
+	475, // 243: stentor.v1.Payment.status:type_name -> stentor.v1.PaymentStatus
+	438, // 244: stentor.v1.CheckoutResponse.payment:type_name -> stentor.v1.Payment
+	438, // 245: stentor.v1.ListPaymentsResponse.payments:type_name -> stentor.v1.Payment
+	287, // 246: stentor.v1.SetPushProvidersRequest.TranslationsEntry.value:type_name -> stentor.v1.PushTexts
+	287, // 247: stentor.v1.PushProviders.TranslationsEntry.value:type_name -> stentor.v1.PushTexts
+	402, // 248: stentor.v1.ListBotsResponse.InboxesEntry.value:type_name -> stentor.v1.BotInbox
+	476, // 249: stentor.v1.retry:extendee -> google.protobuf.MethodOptions
+	476, // 250: stentor.v1.frame:extendee -> google.protobuf.MethodOptions
+	0,   // 251: stentor.v1.retry:type_name -> stentor.v1.Retry
+	477, // 252: stentor.v1.Conversations.Create:input_type -> stentor.v1.CreateRequest
+	478, // 253: stentor.v1.Conversations.AddParticipant:input_type -> stentor.v1.ParticipantRequest
+	478, // 254: stentor.v1.Conversations.RemoveParticipant:input_type -> stentor.v1.ParticipantRequest
+	478, // 255: stentor.v1.Conversations.ChangeRole:input_type -> stentor.v1.ParticipantRequest
+	195, // 256: stentor.v1.Conversations.ChangeParticipants:input_type -> stentor.v1.ChangeParticipantsRequest
+	199, // 257: stentor.v1.Conversations.ListPublic:input_type -> stentor.v1.ListPublicRequest
+	479, // 258: stentor.v1.Conversations.Show:input_type -> stentor.v1.ShowRequest
+	480, // 259: stentor.v1.Conversations.List:input_type -> stentor.v1.ListRequest
+	179, // 260: stentor.v1.Conversations.Inbox:input_type -> stentor.v1.InboxRequest
+	184, // 261: stentor.v1.Conversations.Delete:input_type -> stentor.v1.DeleteConversationRequest
+	186, // 262: stentor.v1.Conversations.Clear:input_type -> stentor.v1.ClearRequest
+	481, // 263: stentor.v1.Conversations.ListParticipants:input_type -> stentor.v1.ListParticipantsRequest
+	482, // 264: stentor.v1.Conversations.Update:input_type -> stentor.v1.UpdateRequest
+	208, // 265: stentor.v1.Conversations.SetAvatar:input_type -> stentor.v1.SetConversationAvatarRequest
+	211, // 266: stentor.v1.Conversations.GetAvatar:input_type -> stentor.v1.GetConversationAvatarRequest
+	483, // 267: stentor.v1.Conversations.SetPermissions:input_type -> stentor.v1.SetPermissionsRequest
+	484, // 268: stentor.v1.Conversations.Restrict:input_type -> stentor.v1.RestrictRequest
+	485, // 269: stentor.v1.Conversations.ListBans:input_type -> stentor.v1.ListBansRequest
+	486, // 270: stentor.v1.Conversations.CreateLink:input_type -> stentor.v1.CreateLinkRequest
+	487, // 271: stentor.v1.Conversations.ListLinks:input_type -> stentor.v1.ListLinksRequest
+	488, // 272: stentor.v1.Conversations.RevokeLink:input_type -> stentor.v1.RevokeLinkRequest
+	489, // 273: stentor.v1.Conversations.Join:input_type -> stentor.v1.JoinRequest
+	490, // 274: stentor.v1.Conversations.ListApplicants:input_type -> stentor.v1.ListApplicantsRequest
+	491, // 275: stentor.v1.Conversations.AnswerApplicant:input_type -> stentor.v1.AnswerApplicantRequest
+	167, // 276: stentor.v1.Conversations.AnswerInvitation:input_type -> stentor.v1.AnswerInvitationRequest
+	169, // 277: stentor.v1.Conversations.WithdrawInvitation:input_type -> stentor.v1.WithdrawInvitationRequest
+	171, // 278: stentor.v1.Conversations.ListInvited:input_type -> stentor.v1.ListInvitedRequest
+	174, // 279: stentor.v1.Conversations.AnswerMessageRequest:input_type -> stentor.v1.AnswerMessageRequestRequest
+	492, // 280: stentor.v1.Conversations.Explain:input_type -> stentor.v1.ExplainRequest
+	467, // 281: stentor.v1.Messages.Send:input_type -> stentor.v1.Send
+	467, // 282: stentor.v1.Messages.SendStream:input_type -> stentor.v1.Send
+	191, // 283: stentor.v1.Messages.SendBatch:input_type -> stentor.v1.SendBatchRequest
+	193, // 284: stentor.v1.Messages.DeleteBatch:input_type -> stentor.v1.DeleteBatchRequest
+	493, // 285: stentor.v1.Messages.React:input_type -> stentor.v1.ReactRequest
+	494, // 286: stentor.v1.Messages.Edit:input_type -> stentor.v1.EditRequest
+	495, // 287: stentor.v1.Messages.Delete:input_type -> stentor.v1.DeleteRequest
+	188, // 288: stentor.v1.Messages.DeleteForMe:input_type -> stentor.v1.DeleteForMeRequest
+	496, // 289: stentor.v1.Messages.Signal:input_type -> stentor.v1.Signal
+	497, // 290: stentor.v1.Messages.Pin:input_type -> stentor.v1.PinRequest
+	176, // 291: stentor.v1.Messages.ListPins:input_type -> stentor.v1.ListPinsRequest
+	498, // 292: stentor.v1.Messages.Vote:input_type -> stentor.v1.VoteRequest
+	499, // 293: stentor.v1.Messages.EndPoll:input_type -> stentor.v1.EndPollRequest
+	25,  // 294: stentor.v1.Messages.ListReactions:input_type -> stentor.v1.ListReactionsRequest
+	500, // 295: stentor.v1.Messages.Schedule:input_type -> stentor.v1.ScheduleRequest
+	501, // 296: stentor.v1.Messages.Unschedule:input_type -> stentor.v1.UnscheduleRequest
+	502, // 297: stentor.v1.Messages.ListScheduled:input_type -> stentor.v1.ListScheduledRequest
+	503, // 298: stentor.v1.Messages.History:input_type -> stentor.v1.HistoryRequest
+	504, // 299: stentor.v1.Messages.ReadThread:input_type -> stentor.v1.ReadThreadRequest
+	505, // 300: stentor.v1.Messages.CountReceipts:input_type -> stentor.v1.CountReceiptsRequest
+	506, // 301: stentor.v1.Messages.GetSendState:input_type -> stentor.v1.SendStateRequest
+	28,  // 302: stentor.v1.Messages.Subscribe:input_type -> stentor.v1.SubscribeRequest
+	507, // 303: stentor.v1.Users.MoveCursors:input_type -> stentor.v1.MoveCursors
+	182, // 304: stentor.v1.Users.CountUnread:input_type -> stentor.v1.CountUnreadRequest
+	30,  // 305: stentor.v1.Users.ListDevices:input_type -> stentor.v1.ListDevicesRequest
+	35,  // 306: stentor.v1.Users.RemoveDevice:input_type -> stentor.v1.RemoveDeviceRequest
+	213, // 307: stentor.v1.Users.SignOut:input_type -> stentor.v1.SignOutRequest
+	215, // 308: stentor.v1.Users.CreateSignInCode:input_type -> stentor.v1.CreateSignInCodeRequest
+	33,  // 309: stentor.v1.Users.CreateDevicePassword:input_type -> stentor.v1.CreateDevicePasswordRequest
+	508, // 310: stentor.v1.Users.UpdateProfile:input_type -> stentor.v1.UpdateProfileRequest
+	509, // 311: stentor.v1.Users.GetProfiles:input_type -> stentor.v1.GetProfilesRequest
+	205, // 312: stentor.v1.Users.WatchProfiles:input_type -> stentor.v1.WatchProfilesRequest
+	202, // 313: stentor.v1.Users.Search:input_type -> stentor.v1.SearchUsersRequest
+	207, // 314: stentor.v1.Users.SetAvatar:input_type -> stentor.v1.SetUserAvatarRequest
+	210, // 315: stentor.v1.Users.GetAvatar:input_type -> stentor.v1.GetUserAvatarRequest
+	510, // 316: stentor.v1.Users.SetView:input_type -> stentor.v1.SetViewRequest
+	157, // 317: stentor.v1.Users.RequestContact:input_type -> stentor.v1.RequestContactRequest
+	158, // 318: stentor.v1.Users.AnswerContact:input_type -> stentor.v1.AnswerContactRequest
+	159, // 319: stentor.v1.Users.RemoveContact:input_type -> stentor.v1.RemoveContactRequest
+	161, // 320: stentor.v1.Users.ListContacts:input_type -> stentor.v1.ListContactsRequest
+	164, // 321: stentor.v1.Users.ListInvitations:input_type -> stentor.v1.ListInvitationsRequest
+	511, // 322: stentor.v1.Users.Block:input_type -> stentor.v1.BlockRequest
+	512, // 323: stentor.v1.Users.ListBlocked:input_type -> stentor.v1.ListBlockedRequest
+	513, // 324: stentor.v1.Presence.Get:input_type -> stentor.v1.GetPresenceRequest
+	514, // 325: stentor.v1.Presence.Set:input_type -> stentor.v1.SetPresenceRequest
+	513, // 326: stentor.v1.Presence.Watch:input_type -> stentor.v1.GetPresenceRequest
+	37,  // 327: stentor.v1.Gateways.Locate:input_type -> stentor.v1.LocateRequest
+	217, // 328: stentor.v1.Gateways.RedeemSignInCode:input_type -> stentor.v1.RedeemSignInCodeRequest
+	112, // 329: stentor.v1.Admin.Status:input_type -> stentor.v1.StatusRequest
+	121, // 330: stentor.v1.Admin.Shards:input_type -> stentor.v1.ShardsRequest
+	119, // 331: stentor.v1.Admin.Cordon:input_type -> stentor.v1.CordonRequest
+	123, // 332: stentor.v1.Admin.TransferLeader:input_type -> stentor.v1.TransferLeaderRequest
+	125, // 333: stentor.v1.Admin.VerifyLocal:input_type -> stentor.v1.VerifyLocalRequest
+	126, // 334: stentor.v1.Admin.Scrub:input_type -> stentor.v1.ScrubRequest
+	97,  // 335: stentor.v1.Admin.Upgrade:input_type -> stentor.v1.UpgradeRequest
+	100, // 336: stentor.v1.Admin.ListApps:input_type -> stentor.v1.ListAppsRequest
+	102, // 337: stentor.v1.Admin.PutApp:input_type -> stentor.v1.PutAppRequest
+	106, // 338: stentor.v1.Admin.RemoveApp:input_type -> stentor.v1.RemoveAppRequest
+	104, // 339: stentor.v1.Admin.FreezeApp:input_type -> stentor.v1.FreezeAppRequest
+	108, // 340: stentor.v1.Admin.Revoke:input_type -> stentor.v1.RevokeRequest
+	95,  // 341: stentor.v1.Admin.RotateGossipKey:input_type -> stentor.v1.RotateGossipKeyRequest
+	79,  // 342: stentor.v1.Admin.Rebalance:input_type -> stentor.v1.RebalanceRequest
+	82,  // 343: stentor.v1.Admin.MoveReplica:input_type -> stentor.v1.MoveReplicaRequest
+	84,  // 344: stentor.v1.Admin.SplitShard:input_type -> stentor.v1.SplitShardRequest
+	88,  // 345: stentor.v1.Admin.GetAutoSplit:input_type -> stentor.v1.GetAutoSplitRequest
+	89,  // 346: stentor.v1.Admin.SetAutoSplit:input_type -> stentor.v1.SetAutoSplitRequest
+	90,  // 347: stentor.v1.Admin.ChangeBroker:input_type -> stentor.v1.ChangeBrokerRequest
+	92,  // 348: stentor.v1.Admin.Rescue:input_type -> stentor.v1.RescueRequest
+	58,  // 349: stentor.v1.Admin.ReadShard:input_type -> stentor.v1.ReadShardRequest
+	65,  // 350: stentor.v1.Admin.AppendImported:input_type -> stentor.v1.AppendImportedRequest
+	61,  // 351: stentor.v1.Admin.Restore:input_type -> stentor.v1.RestoreRequest
+	67,  // 352: stentor.v1.Admin.NoteBackup:input_type -> stentor.v1.NoteBackupRequest
+	70,  // 353: stentor.v1.Admin.GetBackupState:input_type -> stentor.v1.GetBackupStateRequest
+	75,  // 354: stentor.v1.Admin.SetRestoreState:input_type -> stentor.v1.SetRestoreStateRequest
+	77,  // 355: stentor.v1.Admin.RestoreSettings:input_type -> stentor.v1.RestoreSettingsRequest
+	52,  // 356: stentor.v1.Admin.Hold:input_type -> stentor.v1.HoldRequest
+	54,  // 357: stentor.v1.Admin.Retention:input_type -> stentor.v1.RetentionRequest
+	56,  // 358: stentor.v1.Admin.EraseUser:input_type -> stentor.v1.EraseUserRequest
+	40,  // 359: stentor.v1.Admin.Preview:input_type -> stentor.v1.PreviewRequest
+	42,  // 360: stentor.v1.Admin.FindConversations:input_type -> stentor.v1.FindConversationsRequest
+	44,  // 361: stentor.v1.Admin.InspectConversation:input_type -> stentor.v1.InspectConversationRequest
+	47,  // 362: stentor.v1.Admin.InspectUser:input_type -> stentor.v1.InspectUserRequest
+	141, // 363: stentor.v1.Admin.GetSafeguards:input_type -> stentor.v1.GetSafeguardsRequest
+	142, // 364: stentor.v1.Admin.SetSafeguards:input_type -> stentor.v1.SetSafeguardsRequest
+	143, // 365: stentor.v1.Admin.SuspendUser:input_type -> stentor.v1.SuspendUserRequest
+	146, // 366: stentor.v1.Admin.ListSuspensions:input_type -> stentor.v1.ListSuspensionsRequest
+	148, // 367: stentor.v1.Admin.ListUsers:input_type -> stentor.v1.ListUsersRequest
+	316, // 368: stentor.v1.Admin.ListReports:input_type -> stentor.v1.ListReportsRequest
+	318, // 369: stentor.v1.Admin.CountReports:input_type -> stentor.v1.CountReportsRequest
+	320, // 370: stentor.v1.Admin.GetReport:input_type -> stentor.v1.GetReportRequest
+	322, // 371: stentor.v1.Admin.ResolveReport:input_type -> stentor.v1.ResolveReportRequest
+	324, // 372: stentor.v1.Admin.ListAuditRecords:input_type -> stentor.v1.ListAuditRecordsRequest
+	326, // 373: stentor.v1.Admin.SetAuditRetention:input_type -> stentor.v1.SetAuditRetentionRequest
+	151, // 374: stentor.v1.Admin.GetHold:input_type -> stentor.v1.GetHoldRequest
+	133, // 375: stentor.v1.Admin.GetAppConfig:input_type -> stentor.v1.GetAppConfigRequest
+	134, // 376: stentor.v1.Admin.SetAppConfig:input_type -> stentor.v1.SetAppConfigRequest
+	285, // 377: stentor.v1.Admin.GetPushProviders:input_type -> stentor.v1.GetPushProvidersRequest
+	286, // 378: stentor.v1.Admin.SetPushProviders:input_type -> stentor.v1.SetPushProvidersRequest
+	282, // 379: stentor.v1.Admin.GetPushDelivery:input_type -> stentor.v1.GetPushDeliveryRequest
+	283, // 380: stentor.v1.Admin.SetPushDelivery:input_type -> stentor.v1.SetPushDeliveryRequest
+	304, // 381: stentor.v1.Admin.GetContentChecks:input_type -> stentor.v1.GetContentChecksRequest
+	307, // 382: stentor.v1.Admin.PutWordFilter:input_type -> stentor.v1.PutWordFilterRequest
+	309, // 383: stentor.v1.Admin.SetSendHook:input_type -> stentor.v1.SetSendHookRequest
+	244, // 384: stentor.v1.Admin.CreateWebhook:input_type -> stentor.v1.CreateWebhookRequest
+	246, // 385: stentor.v1.Admin.ListWebhooks:input_type -> stentor.v1.ListWebhooksRequest
+	248, // 386: stentor.v1.Admin.UpdateWebhook:input_type -> stentor.v1.UpdateWebhookRequest
+	249, // 387: stentor.v1.Admin.RemoveWebhook:input_type -> stentor.v1.RemoveWebhookRequest
+	251, // 388: stentor.v1.Admin.RotateWebhookSecret:input_type -> stentor.v1.RotateWebhookSecretRequest
+	252, // 389: stentor.v1.Admin.TestWebhook:input_type -> stentor.v1.TestWebhookRequest
+	255, // 390: stentor.v1.Admin.ListDeadLetters:input_type -> stentor.v1.ListDeadLettersRequest
+	257, // 391: stentor.v1.Admin.ResolveDeadLetters:input_type -> stentor.v1.ResolveDeadLettersRequest
+	260, // 392: stentor.v1.Admin.GetKafkaSink:input_type -> stentor.v1.GetKafkaSinkRequest
+	262, // 393: stentor.v1.Admin.SetKafkaSink:input_type -> stentor.v1.SetKafkaSinkRequest
+	155, // 394: stentor.v1.Admin.GetAppUsage:input_type -> stentor.v1.GetAppUsageRequest
+	50,  // 395: stentor.v1.Admin.ListConnected:input_type -> stentor.v1.ListConnectedRequest
+	299, // 396: stentor.v1.Admin.GetSearchStatus:input_type -> stentor.v1.GetSearchStatusRequest
+	301, // 397: stentor.v1.Admin.ChangeSearch:input_type -> stentor.v1.ChangeSearchRequest
+	392, // 398: stentor.v1.Admin.CreateBot:input_type -> stentor.v1.CreateBotRequest
+	394, // 399: stentor.v1.Admin.ListBots:input_type -> stentor.v1.ListBotsRequest
+	396, // 400: stentor.v1.Admin.UpdateBot:input_type -> stentor.v1.UpdateBotRequest
+	397, // 401: stentor.v1.Admin.ReplaceBotToken:input_type -> stentor.v1.ReplaceBotTokenRequest
+	398, // 402: stentor.v1.Admin.RemoveBot:input_type -> stentor.v1.RemoveBotRequest
+	400, // 403: stentor.v1.Admin.GetBotAddress:input_type -> stentor.v1.GetBotAddressRequest
+	444, // 404: stentor.v1.Admin.SetPaymentProvider:input_type -> stentor.v1.SetPaymentProviderRequest
+	445, // 405: stentor.v1.Admin.GetPaymentProvider:input_type -> stentor.v1.GetPaymentProviderRequest
+	221, // 406: stentor.v1.Files.Get:input_type -> stentor.v1.GetFilesRequest
+	223, // 407: stentor.v1.Files.List:input_type -> stentor.v1.ListFilesRequest
+	225, // 408: stentor.v1.Files.Copy:input_type -> stentor.v1.CopyFileRequest
+	227, // 409: stentor.v1.Feed.CreateGroup:input_type -> stentor.v1.GroupTokenRequest
+	227, // 410: stentor.v1.Feed.ReplaceToken:input_type -> stentor.v1.GroupTokenRequest
+	229, // 411: stentor.v1.Feed.ListGroups:input_type -> stentor.v1.ListGroupsRequest
+	232, // 412: stentor.v1.Feed.ResetGroup:input_type -> stentor.v1.ResetGroupRequest
+	234, // 413: stentor.v1.Feed.DeleteGroup:input_type -> stentor.v1.DeleteGroupRequest
+	236, // 414: stentor.v1.Feed.Pull:input_type -> stentor.v1.PullRequest
+	238, // 415: stentor.v1.Feed.Ack:input_type -> stentor.v1.AckRequest
+	269, // 416: stentor.v1.Push.GetKey:input_type -> stentor.v1.GetPushKeyRequest
+	271, // 417: stentor.v1.Push.Register:input_type -> stentor.v1.RegisterPushRequest
+	272, // 418: stentor.v1.Push.Unregister:input_type -> stentor.v1.UnregisterPushRequest
+	273, // 419: stentor.v1.Push.GetSettings:input_type -> stentor.v1.GetPushSettingsRequest
+	274, // 420: stentor.v1.Push.SetPreferences:input_type -> stentor.v1.SetPushPreferencesRequest
+	275, // 421: stentor.v1.Push.Explain:input_type -> stentor.v1.ExplainPushRequest
+	279, // 422: stentor.v1.Push.Test:input_type -> stentor.v1.TestPushRequest
+	295, // 423: stentor.v1.Search.Messages:input_type -> stentor.v1.SearchRequest
+	311, // 424: stentor.v1.Moderation.Report:input_type -> stentor.v1.ReportRequest
+	330, // 425: stentor.v1.Calls.Start:input_type -> stentor.v1.StartCallRequest
+	331, // 426: stentor.v1.Calls.Join:input_type -> stentor.v1.JoinCallRequest
+	335, // 427: stentor.v1.Calls.Decline:input_type -> stentor.v1.DeclineCallRequest
+	336, // 428: stentor.v1.Calls.Leave:input_type -> stentor.v1.LeaveCallRequest
+	337, // 429: stentor.v1.Calls.End:input_type -> stentor.v1.EndCallRequest
+	338, // 430: stentor.v1.Calls.Renew:input_type -> stentor.v1.RenewCallRequest
+	339, // 431: stentor.v1.Calls.Get:input_type -> stentor.v1.GetCallRequest
+	341, // 432: stentor.v1.Encryption.Enable:input_type -> stentor.v1.EnableEncryptionRequest
+	342, // 433: stentor.v1.Encryption.Commit:input_type -> stentor.v1.CommitRequest
+	344, // 434: stentor.v1.Encryption.Annotate:input_type -> stentor.v1.AnnotateRequest
+	345, // 435: stentor.v1.Encryption.GetGroup:input_type -> stentor.v1.GetGroupRequest
+	347, // 436: stentor.v1.Encryption.GetWelcome:input_type -> stentor.v1.WelcomeRequest
+	347, // 437: stentor.v1.Encryption.ConfirmWelcome:input_type -> stentor.v1.WelcomeRequest
+	350, // 438: stentor.v1.Encryption.ListGroupKeys:input_type -> stentor.v1.ListGroupKeysRequest
+	354, // 439: stentor.v1.Encryption.ClaimKeyPackages:input_type -> stentor.v1.ClaimKeyPackagesRequest
+	357, // 440: stentor.v1.Encryption.GetKeys:input_type -> stentor.v1.GetKeysRequest
+	359, // 441: stentor.v1.Encryption.PublishKeys:input_type -> stentor.v1.PublishKeysRequest
+	361, // 442: stentor.v1.Encryption.ShareSecrets:input_type -> stentor.v1.ShareSecretsRequest
+	363, // 443: stentor.v1.Encryption.PutArchivePart:input_type -> stentor.v1.PutArchivePartRequest
+	365, // 444: stentor.v1.Encryption.ListArchiveParts:input_type -> stentor.v1.ListArchivePartsRequest
+	368, // 445: stentor.v1.Encryption.GetArchivePart:input_type -> stentor.v1.GetArchivePartRequest
+	370, // 446: stentor.v1.Encryption.ListExpiredCommits:input_type -> stentor.v1.ListExpiredCommitsRequest
+	373, // 447: stentor.v1.Encryption.GetDeletion:input_type -> stentor.v1.GetDeletionRequest
+	375, // 448: stentor.v1.Encryption.ReportMissing:input_type -> stentor.v1.ReportMissingRequest
+	377, // 449: stentor.v1.Encryption.AskResend:input_type -> stentor.v1.AskResendRequest
+	380, // 450: stentor.v1.Encryption.ListResendNotices:input_type -> stentor.v1.ListResendNoticesRequest
+	382, // 451: stentor.v1.Encryption.ListResendRequests:input_type -> stentor.v1.ListResendRequestsRequest
+	385, // 452: stentor.v1.Encryption.PutCopies:input_type -> stentor.v1.PutCopiesRequest
+	388, // 453: stentor.v1.Encryption.GetCopies:input_type -> stentor.v1.GetCopiesRequest
+	404, // 454: stentor.v1.Bots.ListInConversation:input_type -> stentor.v1.ListConversationBotsRequest
+	407, // 455: stentor.v1.Bots.PressButton:input_type -> stentor.v1.PressButtonRequest
+	408, // 456: stentor.v1.Bots.Invoke:input_type -> stentor.v1.InvokeRequest
+	410, // 457: stentor.v1.Bots.LaunchMiniApp:input_type -> stentor.v1.LaunchMiniAppRequest
+	412, // 458: stentor.v1.Bots.SendMiniAppResult:input_type -> stentor.v1.MiniAppResultRequest
+	413, // 459: stentor.v1.Bots.GetMe:input_type -> stentor.v1.GetMeRequest
+	415, // 460: stentor.v1.Bots.GetUpdates:input_type -> stentor.v1.GetUpdatesRequest
+	418, // 461: stentor.v1.Bots.SetCommands:input_type -> stentor.v1.SetCommandsRequest
+	420, // 462: stentor.v1.Bots.SetWebhook:input_type -> stentor.v1.SetBotWebhookRequest
+	423, // 463: stentor.v1.Bots.Answer:input_type -> stentor.v1.BotAnswerRequest
+	425, // 464: stentor.v1.Bots.StreamText:input_type -> stentor.v1.StreamTextRequest
+	427, // 465: stentor.v1.Bots.ResolveNumber:input_type -> stentor.v1.ResolveNumberRequest
+	429, // 466: stentor.v1.Cards.Get:input_type -> stentor.v1.GetCardsRequest
+	434, // 467: stentor.v1.Cards.ChangeTask:input_type -> stentor.v1.ChangeTaskRequest
+	435, // 468: stentor.v1.Cards.Respond:input_type -> stentor.v1.RespondRequest
+	436, // 469: stentor.v1.Cards.GetCalendarFile:input_type -> stentor.v1.GetCalendarFileRequest
+	439, // 470: stentor.v1.Payments.Checkout:input_type -> stentor.v1.CheckoutRequest
+	441, // 471: stentor.v1.Payments.Confirm:input_type -> stentor.v1.ConfirmCheckoutRequest
+	442, // 472: stentor.v1.Payments.List:input_type -> stentor.v1.ListPaymentsRequest
+	515, // 473: stentor.v1.Conversations.Create:output_type -> stentor.v1.CreateResponse
+	516, // 474: stentor.v1.Conversations.AddParticipant:output_type -> stentor.v1.ParticipantResponse
+	516, // 475: stentor.v1.Conversations.RemoveParticipant:output_type -> stentor.v1.ParticipantResponse
+	516, // 476: stentor.v1.Conversations.ChangeRole:output_type -> stentor.v1.ParticipantResponse
+	197, // 477: stentor.v1.Conversations.ChangeParticipants:output_type -> stentor.v1.BatchResponse
+	200, // 478: stentor.v1.Conversations.ListPublic:output_type -> stentor.v1.ListPublicResponse
+	463, // 479: stentor.v1.Conversations.Show:output_type -> stentor.v1.Conversation
+	517, // 480: stentor.v1.Conversations.List:output_type -> stentor.v1.ListResponse
+	180, // 481: stentor.v1.Conversations.Inbox:output_type -> stentor.v1.InboxResponse
+	185, // 482: stentor.v1.Conversations.Delete:output_type -> stentor.v1.DeleteConversationResponse
+	187, // 483: stentor.v1.Conversations.Clear:output_type -> stentor.v1.ClearResponse
+	518, // 484: stentor.v1.Conversations.ListParticipants:output_type -> stentor.v1.ListParticipantsResponse
+	519, // 485: stentor.v1.Conversations.Update:output_type -> stentor.v1.UpdateResponse
+	209, // 486: stentor.v1.Conversations.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
+	212, // 487: stentor.v1.Conversations.GetAvatar:output_type -> stentor.v1.Avatar
+	519, // 488: stentor.v1.Conversations.SetPermissions:output_type -> stentor.v1.UpdateResponse
+	519, // 489: stentor.v1.Conversations.Restrict:output_type -> stentor.v1.UpdateResponse
+	520, // 490: stentor.v1.Conversations.ListBans:output_type -> stentor.v1.ListBansResponse
+	521, // 491: stentor.v1.Conversations.CreateLink:output_type -> stentor.v1.CreateLinkResponse
+	522, // 492: stentor.v1.Conversations.ListLinks:output_type -> stentor.v1.ListLinksResponse
+	519, // 493: stentor.v1.Conversations.RevokeLink:output_type -> stentor.v1.UpdateResponse
+	523, // 494: stentor.v1.Conversations.Join:output_type -> stentor.v1.JoinResponse
+	524, // 495: stentor.v1.Conversations.ListApplicants:output_type -> stentor.v1.ListApplicantsResponse
+	519, // 496: stentor.v1.Conversations.AnswerApplicant:output_type -> stentor.v1.UpdateResponse
+	168, // 497: stentor.v1.Conversations.AnswerInvitation:output_type -> stentor.v1.AnswerInvitationResponse
+	170, // 498: stentor.v1.Conversations.WithdrawInvitation:output_type -> stentor.v1.WithdrawInvitationResponse
+	172, // 499: stentor.v1.Conversations.ListInvited:output_type -> stentor.v1.ListInvitedResponse
+	175, // 500: stentor.v1.Conversations.AnswerMessageRequest:output_type -> stentor.v1.AnswerMessageRequestResponse
+	525, // 501: stentor.v1.Conversations.Explain:output_type -> stentor.v1.ExplainResponse
+	453, // 502: stentor.v1.Messages.Send:output_type -> stentor.v1.Sent
+	24,  // 503: stentor.v1.Messages.SendStream:output_type -> stentor.v1.SendAnswer
+	197, // 504: stentor.v1.Messages.SendBatch:output_type -> stentor.v1.BatchResponse
+	197, // 505: stentor.v1.Messages.DeleteBatch:output_type -> stentor.v1.BatchResponse
+	526, // 506: stentor.v1.Messages.React:output_type -> stentor.v1.RelateResponse
+	526, // 507: stentor.v1.Messages.Edit:output_type -> stentor.v1.RelateResponse
+	526, // 508: stentor.v1.Messages.Delete:output_type -> stentor.v1.RelateResponse
+	189, // 509: stentor.v1.Messages.DeleteForMe:output_type -> stentor.v1.DeleteForMeResponse
+	190, // 510: stentor.v1.Messages.Signal:output_type -> stentor.v1.SignalResponse
+	526, // 511: stentor.v1.Messages.Pin:output_type -> stentor.v1.RelateResponse
+	177, // 512: stentor.v1.Messages.ListPins:output_type -> stentor.v1.ListPinsResponse
+	526, // 513: stentor.v1.Messages.Vote:output_type -> stentor.v1.RelateResponse
+	526, // 514: stentor.v1.Messages.EndPoll:output_type -> stentor.v1.RelateResponse
+	26,  // 515: stentor.v1.Messages.ListReactions:output_type -> stentor.v1.ListReactionsResponse
+	527, // 516: stentor.v1.Messages.Schedule:output_type -> stentor.v1.ScheduleResponse
+	528, // 517: stentor.v1.Messages.Unschedule:output_type -> stentor.v1.UnscheduleResponse
+	529, // 518: stentor.v1.Messages.ListScheduled:output_type -> stentor.v1.ListScheduledResponse
+	530, // 519: stentor.v1.Messages.History:output_type -> stentor.v1.HistoryResponse
+	531, // 520: stentor.v1.Messages.ReadThread:output_type -> stentor.v1.ReadThreadResponse
+	532, // 521: stentor.v1.Messages.CountReceipts:output_type -> stentor.v1.CountReceiptsResponse
+	533, // 522: stentor.v1.Messages.GetSendState:output_type -> stentor.v1.SendStateResponse
+	29,  // 523: stentor.v1.Messages.Subscribe:output_type -> stentor.v1.SubscribeResponse
+	534, // 524: stentor.v1.Users.MoveCursors:output_type -> stentor.v1.CursorsMoved
+	183, // 525: stentor.v1.Users.CountUnread:output_type -> stentor.v1.UnreadTotal
+	31,  // 526: stentor.v1.Users.ListDevices:output_type -> stentor.v1.ListDevicesResponse
+	36,  // 527: stentor.v1.Users.RemoveDevice:output_type -> stentor.v1.RemoveDeviceResponse
+	214, // 528: stentor.v1.Users.SignOut:output_type -> stentor.v1.SignOutResponse
+	216, // 529: stentor.v1.Users.CreateSignInCode:output_type -> stentor.v1.CreateSignInCodeResponse
+	34,  // 530: stentor.v1.Users.CreateDevicePassword:output_type -> stentor.v1.CreateDevicePasswordResponse
+	535, // 531: stentor.v1.Users.UpdateProfile:output_type -> stentor.v1.UpdateProfileResponse
+	536, // 532: stentor.v1.Users.GetProfiles:output_type -> stentor.v1.GetProfilesResponse
+	206, // 533: stentor.v1.Users.WatchProfiles:output_type -> stentor.v1.WatchProfilesResponse
+	203, // 534: stentor.v1.Users.Search:output_type -> stentor.v1.SearchUsersResponse
+	209, // 535: stentor.v1.Users.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
+	212, // 536: stentor.v1.Users.GetAvatar:output_type -> stentor.v1.Avatar
+	537, // 537: stentor.v1.Users.SetView:output_type -> stentor.v1.SetViewResponse
+	160, // 538: stentor.v1.Users.RequestContact:output_type -> stentor.v1.ContactResponse
+	160, // 539: stentor.v1.Users.AnswerContact:output_type -> stentor.v1.ContactResponse
+	160, // 540: stentor.v1.Users.RemoveContact:output_type -> stentor.v1.ContactResponse
+	162, // 541: stentor.v1.Users.ListContacts:output_type -> stentor.v1.ListContactsResponse
+	165, // 542: stentor.v1.Users.ListInvitations:output_type -> stentor.v1.ListInvitationsResponse
+	538, // 543: stentor.v1.Users.Block:output_type -> stentor.v1.BlockResponse
+	539, // 544: stentor.v1.Users.ListBlocked:output_type -> stentor.v1.ListBlockedResponse
+	540, // 545: stentor.v1.Presence.Get:output_type -> stentor.v1.GetPresenceResponse
+	541, // 546: stentor.v1.Presence.Set:output_type -> stentor.v1.SetPresenceResponse
+	540, // 547: stentor.v1.Presence.Watch:output_type -> stentor.v1.GetPresenceResponse
+	38,  // 548: stentor.v1.Gateways.Locate:output_type -> stentor.v1.LocateResponse
+	218, // 549: stentor.v1.Gateways.RedeemSignInCode:output_type -> stentor.v1.RedeemSignInCodeResponse
+	117, // 550: stentor.v1.Admin.Status:output_type -> stentor.v1.StatusResponse
+	122, // 551: stentor.v1.Admin.Shards:output_type -> stentor.v1.ShardsResponse
+	120, // 552: stentor.v1.Admin.Cordon:output_type -> stentor.v1.CordonResponse
+	124, // 553: stentor.v1.Admin.TransferLeader:output_type -> stentor.v1.TransferLeaderResponse
+	132, // 554: stentor.v1.Admin.VerifyLocal:output_type -> stentor.v1.VerifyLocalResponse
+	127, // 555: stentor.v1.Admin.Scrub:output_type -> stentor.v1.ScrubResponse
+	98,  // 556: stentor.v1.Admin.Upgrade:output_type -> stentor.v1.UpgradeResponse
+	101, // 557: stentor.v1.Admin.ListApps:output_type -> stentor.v1.ListAppsResponse
+	103, // 558: stentor.v1.Admin.PutApp:output_type -> stentor.v1.PutAppResponse
+	107, // 559: stentor.v1.Admin.RemoveApp:output_type -> stentor.v1.RemoveAppResponse
+	105, // 560: stentor.v1.Admin.FreezeApp:output_type -> stentor.v1.FreezeAppResponse
+	109, // 561: stentor.v1.Admin.Revoke:output_type -> stentor.v1.RevokeResponse
+	96,  // 562: stentor.v1.Admin.RotateGossipKey:output_type -> stentor.v1.RotateGossipKeyResponse
+	80,  // 563: stentor.v1.Admin.Rebalance:output_type -> stentor.v1.RebalanceResponse
+	83,  // 564: stentor.v1.Admin.MoveReplica:output_type -> stentor.v1.MoveReplicaResponse
+	85,  // 565: stentor.v1.Admin.SplitShard:output_type -> stentor.v1.SplitShardResponse
+	87,  // 566: stentor.v1.Admin.GetAutoSplit:output_type -> stentor.v1.AutoSplit
+	87,  // 567: stentor.v1.Admin.SetAutoSplit:output_type -> stentor.v1.AutoSplit
+	91,  // 568: stentor.v1.Admin.ChangeBroker:output_type -> stentor.v1.ChangeBrokerResponse
+	93,  // 569: stentor.v1.Admin.Rescue:output_type -> stentor.v1.RescueResponse
+	59,  // 570: stentor.v1.Admin.ReadShard:output_type -> stentor.v1.ReadShardResponse
+	66,  // 571: stentor.v1.Admin.AppendImported:output_type -> stentor.v1.AppendImportedResponse
+	64,  // 572: stentor.v1.Admin.Restore:output_type -> stentor.v1.RestoreResponse
+	68,  // 573: stentor.v1.Admin.NoteBackup:output_type -> stentor.v1.NoteBackupResponse
+	71,  // 574: stentor.v1.Admin.GetBackupState:output_type -> stentor.v1.GetBackupStateResponse
+	76,  // 575: stentor.v1.Admin.SetRestoreState:output_type -> stentor.v1.SetRestoreStateResponse
+	78,  // 576: stentor.v1.Admin.RestoreSettings:output_type -> stentor.v1.RestoreSettingsResponse
+	53,  // 577: stentor.v1.Admin.Hold:output_type -> stentor.v1.HoldResponse
+	55,  // 578: stentor.v1.Admin.Retention:output_type -> stentor.v1.RetentionResponse
+	57,  // 579: stentor.v1.Admin.EraseUser:output_type -> stentor.v1.EraseUserResponse
+	41,  // 580: stentor.v1.Admin.Preview:output_type -> stentor.v1.PreviewResponse
+	43,  // 581: stentor.v1.Admin.FindConversations:output_type -> stentor.v1.FindConversationsResponse
+	45,  // 582: stentor.v1.Admin.InspectConversation:output_type -> stentor.v1.InspectConversationResponse
+	48,  // 583: stentor.v1.Admin.InspectUser:output_type -> stentor.v1.InspectUserResponse
+	140, // 584: stentor.v1.Admin.GetSafeguards:output_type -> stentor.v1.Safeguards
+	140, // 585: stentor.v1.Admin.SetSafeguards:output_type -> stentor.v1.Safeguards
+	144, // 586: stentor.v1.Admin.SuspendUser:output_type -> stentor.v1.SuspendUserResponse
+	147, // 587: stentor.v1.Admin.ListSuspensions:output_type -> stentor.v1.ListSuspensionsResponse
+	149, // 588: stentor.v1.Admin.ListUsers:output_type -> stentor.v1.ListUsersResponse
+	317, // 589: stentor.v1.Admin.ListReports:output_type -> stentor.v1.ListReportsResponse
+	319, // 590: stentor.v1.Admin.CountReports:output_type -> stentor.v1.CountReportsResponse
+	321, // 591: stentor.v1.Admin.GetReport:output_type -> stentor.v1.GetReportResponse
+	315, // 592: stentor.v1.Admin.ResolveReport:output_type -> stentor.v1.Report
+	325, // 593: stentor.v1.Admin.ListAuditRecords:output_type -> stentor.v1.ListAuditRecordsResponse
+	327, // 594: stentor.v1.Admin.SetAuditRetention:output_type -> stentor.v1.SetAuditRetentionResponse
+	152, // 595: stentor.v1.Admin.GetHold:output_type -> stentor.v1.GetHoldResponse
+	135, // 596: stentor.v1.Admin.GetAppConfig:output_type -> stentor.v1.AppConfig
+	135, // 597: stentor.v1.Admin.SetAppConfig:output_type -> stentor.v1.AppConfig
+	291, // 598: stentor.v1.Admin.GetPushProviders:output_type -> stentor.v1.PushProviders
+	291, // 599: stentor.v1.Admin.SetPushProviders:output_type -> stentor.v1.PushProviders
+	284, // 600: stentor.v1.Admin.GetPushDelivery:output_type -> stentor.v1.PushDelivery
+	284, // 601: stentor.v1.Admin.SetPushDelivery:output_type -> stentor.v1.PushDelivery
+	305, // 602: stentor.v1.Admin.GetContentChecks:output_type -> stentor.v1.ContentChecks
+	305, // 603: stentor.v1.Admin.PutWordFilter:output_type -> stentor.v1.ContentChecks
+	310, // 604: stentor.v1.Admin.SetSendHook:output_type -> stentor.v1.SetSendHookResponse
+	245, // 605: stentor.v1.Admin.CreateWebhook:output_type -> stentor.v1.WebhookWithSecret
+	247, // 606: stentor.v1.Admin.ListWebhooks:output_type -> stentor.v1.ListWebhooksResponse
+	242, // 607: stentor.v1.Admin.UpdateWebhook:output_type -> stentor.v1.Webhook
+	250, // 608: stentor.v1.Admin.RemoveWebhook:output_type -> stentor.v1.RemoveWebhookResponse
+	245, // 609: stentor.v1.Admin.RotateWebhookSecret:output_type -> stentor.v1.WebhookWithSecret
+	253, // 610: stentor.v1.Admin.TestWebhook:output_type -> stentor.v1.TestWebhookResponse
+	256, // 611: stentor.v1.Admin.ListDeadLetters:output_type -> stentor.v1.ListDeadLettersResponse
+	258, // 612: stentor.v1.Admin.ResolveDeadLetters:output_type -> stentor.v1.ResolveDeadLettersResponse
+	261, // 613: stentor.v1.Admin.GetKafkaSink:output_type -> stentor.v1.GetKafkaSinkResponse
+	263, // 614: stentor.v1.Admin.SetKafkaSink:output_type -> stentor.v1.SetKafkaSinkResponse
+	156, // 615: stentor.v1.Admin.GetAppUsage:output_type -> stentor.v1.AppUsage
+	51,  // 616: stentor.v1.Admin.ListConnected:output_type -> stentor.v1.ListConnectedResponse
+	300, // 617: stentor.v1.Admin.GetSearchStatus:output_type -> stentor.v1.SearchStatus
+	303, // 618: stentor.v1.Admin.ChangeSearch:output_type -> stentor.v1.ChangeSearchResponse
+	393, // 619: stentor.v1.Admin.CreateBot:output_type -> stentor.v1.BotWithToken
+	395, // 620: stentor.v1.Admin.ListBots:output_type -> stentor.v1.ListBotsResponse
+	391, // 621: stentor.v1.Admin.UpdateBot:output_type -> stentor.v1.Bot
+	393, // 622: stentor.v1.Admin.ReplaceBotToken:output_type -> stentor.v1.BotWithToken
+	399, // 623: stentor.v1.Admin.RemoveBot:output_type -> stentor.v1.RemoveBotResponse
+	401, // 624: stentor.v1.Admin.GetBotAddress:output_type -> stentor.v1.BotAddress
+	446, // 625: stentor.v1.Admin.SetPaymentProvider:output_type -> stentor.v1.PaymentProvider
+	446, // 626: stentor.v1.Admin.GetPaymentProvider:output_type -> stentor.v1.PaymentProvider
+	222, // 627: stentor.v1.Files.Get:output_type -> stentor.v1.GetFilesResponse
+	224, // 628: stentor.v1.Files.List:output_type -> stentor.v1.ListFilesResponse
+	219, // 629: stentor.v1.Files.Copy:output_type -> stentor.v1.File
+	228, // 630: stentor.v1.Feed.CreateGroup:output_type -> stentor.v1.GroupTokenResponse
+	228, // 631: stentor.v1.Feed.ReplaceToken:output_type -> stentor.v1.GroupTokenResponse
+	230, // 632: stentor.v1.Feed.ListGroups:output_type -> stentor.v1.ListGroupsResponse
+	233, // 633: stentor.v1.Feed.ResetGroup:output_type -> stentor.v1.ResetGroupResponse
+	235, // 634: stentor.v1.Feed.DeleteGroup:output_type -> stentor.v1.DeleteGroupResponse
+	237, // 635: stentor.v1.Feed.Pull:output_type -> stentor.v1.PullResponse
+	239, // 636: stentor.v1.Feed.Ack:output_type -> stentor.v1.AckResponse
+	270, // 637: stentor.v1.Push.GetKey:output_type -> stentor.v1.GetPushKeyResponse
+	267, // 638: stentor.v1.Push.Register:output_type -> stentor.v1.PushSettings
+	267, // 639: stentor.v1.Push.Unregister:output_type -> stentor.v1.PushSettings
+	267, // 640: stentor.v1.Push.GetSettings:output_type -> stentor.v1.PushSettings
+	267, // 641: stentor.v1.Push.SetPreferences:output_type -> stentor.v1.PushSettings
+	276, // 642: stentor.v1.Push.Explain:output_type -> stentor.v1.ExplainPushResponse
+	280, // 643: stentor.v1.Push.Test:output_type -> stentor.v1.TestPushResponse
+	296, // 644: stentor.v1.Search.Messages:output_type -> stentor.v1.SearchResponse
+	312, // 645: stentor.v1.Moderation.Report:output_type -> stentor.v1.ReportResponse
+	332, // 646: stentor.v1.Calls.Start:output_type -> stentor.v1.JoinCallResponse
+	332, // 647: stentor.v1.Calls.Join:output_type -> stentor.v1.JoinCallResponse
+	340, // 648: stentor.v1.Calls.Decline:output_type -> stentor.v1.CallResponse
+	340, // 649: stentor.v1.Calls.Leave:output_type -> stentor.v1.CallResponse
+	340, // 650: stentor.v1.Calls.End:output_type -> stentor.v1.CallResponse
+	332, // 651: stentor.v1.Calls.Renew:output_type -> stentor.v1.JoinCallResponse
+	340, // 652: stentor.v1.Calls.Get:output_type -> stentor.v1.CallResponse
+	519, // 653: stentor.v1.Encryption.Enable:output_type -> stentor.v1.UpdateResponse
+	343, // 654: stentor.v1.Encryption.Commit:output_type -> stentor.v1.CommitResponse
+	526, // 655: stentor.v1.Encryption.Annotate:output_type -> stentor.v1.RelateResponse
+	346, // 656: stentor.v1.Encryption.GetGroup:output_type -> stentor.v1.GetGroupResponse
+	348, // 657: stentor.v1.Encryption.GetWelcome:output_type -> stentor.v1.GetWelcomeResponse
+	349, // 658: stentor.v1.Encryption.ConfirmWelcome:output_type -> stentor.v1.ConfirmWelcomeResponse
+	351, // 659: stentor.v1.Encryption.ListGroupKeys:output_type -> stentor.v1.ListGroupKeysResponse
+	355, // 660: stentor.v1.Encryption.ClaimKeyPackages:output_type -> stentor.v1.ClaimKeyPackagesResponse
+	358, // 661: stentor.v1.Encryption.GetKeys:output_type -> stentor.v1.GetKeysResponse
+	360, // 662: stentor.v1.Encryption.PublishKeys:output_type -> stentor.v1.PublishKeysResponse
+	362, // 663: stentor.v1.Encryption.ShareSecrets:output_type -> stentor.v1.ShareSecretsResponse
+	364, // 664: stentor.v1.Encryption.PutArchivePart:output_type -> stentor.v1.PutArchivePartResponse
+	366, // 665: stentor.v1.Encryption.ListArchiveParts:output_type -> stentor.v1.ListArchivePartsResponse
+	369, // 666: stentor.v1.Encryption.GetArchivePart:output_type -> stentor.v1.GetArchivePartResponse
+	371, // 667: stentor.v1.Encryption.ListExpiredCommits:output_type -> stentor.v1.ListExpiredCommitsResponse
+	374, // 668: stentor.v1.Encryption.GetDeletion:output_type -> stentor.v1.GetDeletionResponse
+	376, // 669: stentor.v1.Encryption.ReportMissing:output_type -> stentor.v1.ReportMissingResponse
+	379, // 670: stentor.v1.Encryption.AskResend:output_type -> stentor.v1.AskResendResponse
+	381, // 671: stentor.v1.Encryption.ListResendNotices:output_type -> stentor.v1.ListResendNoticesResponse
+	383, // 672: stentor.v1.Encryption.ListResendRequests:output_type -> stentor.v1.ListResendRequestsResponse
+	387, // 673: stentor.v1.Encryption.PutCopies:output_type -> stentor.v1.PutCopiesResponse
+	389, // 674: stentor.v1.Encryption.GetCopies:output_type -> stentor.v1.GetCopiesResponse
+	405, // 675: stentor.v1.Bots.ListInConversation:output_type -> stentor.v1.ListConversationBotsResponse
+	409, // 676: stentor.v1.Bots.PressButton:output_type -> stentor.v1.QueuedUpdate
+	409, // 677: stentor.v1.Bots.Invoke:output_type -> stentor.v1.QueuedUpdate
+	411, // 678: stentor.v1.Bots.LaunchMiniApp:output_type -> stentor.v1.LaunchMiniAppResponse
+	409, // 679: stentor.v1.Bots.SendMiniAppResult:output_type -> stentor.v1.QueuedUpdate
+	414, // 680: stentor.v1.Bots.GetMe:output_type -> stentor.v1.GetMeResponse
+	416, // 681: stentor.v1.Bots.GetUpdates:output_type -> stentor.v1.GetUpdatesResponse
+	419, // 682: stentor.v1.Bots.SetCommands:output_type -> stentor.v1.SetCommandsResponse
+	422, // 683: stentor.v1.Bots.SetWebhook:output_type -> stentor.v1.SetBotWebhookResponse
+	424, // 684: stentor.v1.Bots.Answer:output_type -> stentor.v1.BotAnswerResponse
+	426, // 685: stentor.v1.Bots.StreamText:output_type -> stentor.v1.StreamTextResponse
+	428, // 686: stentor.v1.Bots.ResolveNumber:output_type -> stentor.v1.ResolveNumberResponse
+	430, // 687: stentor.v1.Cards.Get:output_type -> stentor.v1.GetCardsResponse
+	526, // 688: stentor.v1.Cards.ChangeTask:output_type -> stentor.v1.RelateResponse
+	526, // 689: stentor.v1.Cards.Respond:output_type -> stentor.v1.RelateResponse
+	437, // 690: stentor.v1.Cards.GetCalendarFile:output_type -> stentor.v1.CalendarFile
+	440, // 691: stentor.v1.Payments.Checkout:output_type -> stentor.v1.CheckoutResponse
+	438, // 692: stentor.v1.Payments.Confirm:output_type -> stentor.v1.Payment
+	443, // 693: stentor.v1.Payments.List:output_type -> stentor.v1.ListPaymentsResponse
+	473, // [473:694] is the sub-list for method output_type
+	252, // [252:473] is the sub-list for method input_type
+	251, // [251:252] is the sub-list for extension type_name
+	249, // [249:251] is the sub-list for extension extendee
+	0,   // [0:249] is the sub-list for field type_name
 }
 
 func init() { file_stentor_v1_api_proto_init() }
@@ -29929,15 +31226,15 @@ func file_stentor_v1_api_proto_init() {
 	file_stentor_v1_api_proto_msgTypes[266].OneofWrappers = []any{}
 	file_stentor_v1_api_proto_msgTypes[277].OneofWrappers = []any{}
 	file_stentor_v1_api_proto_msgTypes[318].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[351].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[389].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[372].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[410].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_stentor_v1_api_proto_rawDesc), len(file_stentor_v1_api_proto_rawDesc)),
 			NumEnums:      24,
-			NumMessages:   408,
+			NumMessages:   429,
 			NumExtensions: 2,
 			NumServices:   16,
 		},

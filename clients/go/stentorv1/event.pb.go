@@ -2776,14 +2776,16 @@ func (*Item_Record) isItem_Item() {}
 func (*Item_Hidden) isItem_Item() {}
 
 type Participant struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
-	Role          Role                   `protobuf:"varint,2,opt,name=role,proto3,enum=stentor.v1.Role" json:"role,omitempty"`
-	SinceSeq      uint64                 `protobuf:"varint,3,opt,name=since_seq,json=sinceSeq,proto3" json:"since_seq,omitempty"`
-	Delivered     uint64                 `protobuf:"varint,4,opt,name=delivered,proto3" json:"delivered,omitempty"` // at least one of the user's devices has received everything up to this seq
-	Read          uint64                 `protobuf:"varint,5,opt,name=read,proto3" json:"read,omitempty"`           // the user has read everything up to this seq
-	Muted         bool                   `protobuf:"varint,10,opt,name=muted,proto3" json:"muted,omitempty"`
-	MutedUntilMs  uint64                 `protobuf:"varint,11,opt,name=muted_until_ms,json=mutedUntilMs,proto3" json:"muted_until_ms,omitempty"` // 0: until lifted
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	User         string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Role         Role                   `protobuf:"varint,2,opt,name=role,proto3,enum=stentor.v1.Role" json:"role,omitempty"`
+	SinceSeq     uint64                 `protobuf:"varint,3,opt,name=since_seq,json=sinceSeq,proto3" json:"since_seq,omitempty"`
+	Delivered    uint64                 `protobuf:"varint,4,opt,name=delivered,proto3" json:"delivered,omitempty"` // at least one of the user's devices has received everything up to this seq
+	Read         uint64                 `protobuf:"varint,5,opt,name=read,proto3" json:"read,omitempty"`           // the user has read everything up to this seq
+	Muted        bool                   `protobuf:"varint,10,opt,name=muted,proto3" json:"muted,omitempty"`
+	MutedUntilMs uint64                 `protobuf:"varint,11,opt,name=muted_until_ms,json=mutedUntilMs,proto3" json:"muted_until_ms,omitempty"` // 0: until lifted
+	// Encrypted messages that no device of the user can read yet. `delivered` and `read` stop before them for up to 7 days.
+	Waiting       []*SeqRange `protobuf:"bytes,520,rep,name=waiting,proto3" json:"waiting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2867,6 +2869,66 @@ func (x *Participant) GetMutedUntilMs() uint64 {
 	return 0
 }
 
+func (x *Participant) GetWaiting() []*SeqRange {
+	if x != nil {
+		return x.Waiting
+	}
+	return nil
+}
+
+// An inclusive range of seqs. Lists of ranges are ascending and do not overlap.
+type SeqRange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
+	To            uint64                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SeqRange) Reset() {
+	*x = SeqRange{}
+	mi := &file_stentor_v1_event_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SeqRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SeqRange) ProtoMessage() {}
+
+func (x *SeqRange) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_event_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SeqRange.ProtoReflect.Descriptor instead.
+func (*SeqRange) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_event_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *SeqRange) GetFrom() uint64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *SeqRange) GetTo() uint64 {
+	if x != nil {
+		return x.To
+	}
+	return 0
+}
+
 type Conversation struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	Conversation       string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -2902,7 +2964,7 @@ type Conversation struct {
 
 func (x *Conversation) Reset() {
 	*x = Conversation{}
-	mi := &file_stentor_v1_event_proto_msgTypes[17]
+	mi := &file_stentor_v1_event_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2914,7 +2976,7 @@ func (x *Conversation) String() string {
 func (*Conversation) ProtoMessage() {}
 
 func (x *Conversation) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_event_proto_msgTypes[17]
+	mi := &file_stentor_v1_event_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2927,7 +2989,7 @@ func (x *Conversation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conversation.ProtoReflect.Descriptor instead.
 func (*Conversation) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_event_proto_rawDescGZIP(), []int{17}
+	return file_stentor_v1_event_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Conversation) GetConversation() string {
@@ -3141,7 +3203,7 @@ type ConversationView struct {
 
 func (x *ConversationView) Reset() {
 	*x = ConversationView{}
-	mi := &file_stentor_v1_event_proto_msgTypes[18]
+	mi := &file_stentor_v1_event_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3153,7 +3215,7 @@ func (x *ConversationView) String() string {
 func (*ConversationView) ProtoMessage() {}
 
 func (x *ConversationView) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_event_proto_msgTypes[18]
+	mi := &file_stentor_v1_event_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3166,7 +3228,7 @@ func (x *ConversationView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConversationView.ProtoReflect.Descriptor instead.
 func (*ConversationView) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_event_proto_rawDescGZIP(), []int{18}
+	return file_stentor_v1_event_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ConversationView) GetArchived() bool {
@@ -3274,7 +3336,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_stentor_v1_event_proto_msgTypes[19]
+	mi := &file_stentor_v1_event_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3286,7 +3348,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_event_proto_msgTypes[19]
+	mi := &file_stentor_v1_event_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3299,7 +3361,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_event_proto_rawDescGZIP(), []int{19}
+	return file_stentor_v1_event_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Refusal) GetReason() string {
@@ -3556,7 +3618,7 @@ const file_stentor_v1_event_proto_rawDesc = "" +
 	"\x04Item\x12\x18\n" +
 	"\x06record\x18\x01 \x01(\fH\x00R\x06record\x12,\n" +
 	"\x06hidden\x18\x02 \x01(\v2\x12.stentor.v1.HiddenH\x00R\x06hiddenB\x06\n" +
-	"\x04item\"\xd2\x01\n" +
+	"\x04item\"\x83\x02\n" +
 	"\vParticipant\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12$\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x10.stentor.v1.RoleR\x04role\x12\x1b\n" +
@@ -3565,7 +3627,11 @@ const file_stentor_v1_event_proto_rawDesc = "" +
 	"\x04read\x18\x05 \x01(\x04R\x04read\x12\x14\n" +
 	"\x05muted\x18\n" +
 	" \x01(\bR\x05muted\x12$\n" +
-	"\x0emuted_until_ms\x18\v \x01(\x04R\fmutedUntilMs\"\x9f\a\n" +
+	"\x0emuted_until_ms\x18\v \x01(\x04R\fmutedUntilMs\x12/\n" +
+	"\awaiting\x18\x88\x04 \x03(\v2\x14.stentor.v1.SeqRangeR\awaiting\".\n" +
+	"\bSeqRange\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
+	"\x02to\x18\x02 \x01(\x04R\x02to\"\x9f\a\n" +
 	"\fConversation\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x120\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1c.stentor.v1.ConversationKindR\x04kind\x12\x12\n" +
@@ -3759,7 +3825,7 @@ func file_stentor_v1_event_proto_rawDescGZIP() []byte {
 }
 
 var file_stentor_v1_event_proto_enumTypes = make([]protoimpl.EnumInfo, 15)
-var file_stentor_v1_event_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_stentor_v1_event_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_stentor_v1_event_proto_goTypes = []any{
 	(ConversationKind)(0),    // 0: stentor.v1.ConversationKind
 	(Role)(0),                // 1: stentor.v1.Role
@@ -3793,13 +3859,14 @@ var file_stentor_v1_event_proto_goTypes = []any{
 	(*Hidden)(nil),           // 29: stentor.v1.Hidden
 	(*Item)(nil),             // 30: stentor.v1.Item
 	(*Participant)(nil),      // 31: stentor.v1.Participant
-	(*Conversation)(nil),     // 32: stentor.v1.Conversation
-	(*ConversationView)(nil), // 33: stentor.v1.ConversationView
-	(*Refusal)(nil),          // 34: stentor.v1.Refusal
-	nil,                      // 35: stentor.v1.EventHeader.FieldsEntry
-	nil,                      // 36: stentor.v1.Event.FieldsEntry
-	nil,                      // 37: stentor.v1.Details.FieldsEntry
-	nil,                      // 38: stentor.v1.Details.ConversationsEntry
+	(*SeqRange)(nil),         // 32: stentor.v1.SeqRange
+	(*Conversation)(nil),     // 33: stentor.v1.Conversation
+	(*ConversationView)(nil), // 34: stentor.v1.ConversationView
+	(*Refusal)(nil),          // 35: stentor.v1.Refusal
+	nil,                      // 36: stentor.v1.EventHeader.FieldsEntry
+	nil,                      // 37: stentor.v1.Event.FieldsEntry
+	nil,                      // 38: stentor.v1.Details.FieldsEntry
+	nil,                      // 39: stentor.v1.Details.ConversationsEntry
 }
 var file_stentor_v1_event_proto_depIdxs = []int32{
 	2,  // 0: stentor.v1.EventHeader.kind:type_name -> stentor.v1.EventKind
@@ -3807,7 +3874,7 @@ var file_stentor_v1_event_proto_depIdxs = []int32{
 	0,  // 2: stentor.v1.EventHeader.conversation_kind:type_name -> stentor.v1.ConversationKind
 	3,  // 3: stentor.v1.EventHeader.relation:type_name -> stentor.v1.Relation
 	22, // 4: stentor.v1.EventHeader.entities:type_name -> stentor.v1.TextEntity
-	35, // 5: stentor.v1.EventHeader.fields:type_name -> stentor.v1.EventHeader.FieldsEntry
+	36, // 5: stentor.v1.EventHeader.fields:type_name -> stentor.v1.EventHeader.FieldsEntry
 	20, // 6: stentor.v1.EventHeader.files:type_name -> stentor.v1.Attachment
 	2,  // 7: stentor.v1.Event.kind:type_name -> stentor.v1.EventKind
 	1,  // 8: stentor.v1.Event.role:type_name -> stentor.v1.Role
@@ -3820,7 +3887,7 @@ var file_stentor_v1_event_proto_depIdxs = []int32{
 	26, // 15: stentor.v1.Event.access:type_name -> stentor.v1.AccessChange
 	22, // 16: stentor.v1.Event.entities:type_name -> stentor.v1.TextEntity
 	21, // 17: stentor.v1.Event.erasure:type_name -> stentor.v1.Erasure
-	36, // 18: stentor.v1.Event.fields:type_name -> stentor.v1.Event.FieldsEntry
+	37, // 18: stentor.v1.Event.fields:type_name -> stentor.v1.Event.FieldsEntry
 	20, // 19: stentor.v1.Event.files:type_name -> stentor.v1.Attachment
 	18, // 20: stentor.v1.Event.call:type_name -> stentor.v1.CallChange
 	17, // 21: stentor.v1.Event.card:type_name -> stentor.v1.CardChange
@@ -3830,8 +3897,8 @@ var file_stentor_v1_event_proto_depIdxs = []int32{
 	8,  // 25: stentor.v1.CallChange.reason:type_name -> stentor.v1.CallReason
 	9,  // 26: stentor.v1.Attachment.kind:type_name -> stentor.v1.FileKind
 	10, // 27: stentor.v1.TextEntity.kind:type_name -> stentor.v1.EntityKind
-	37, // 28: stentor.v1.Details.fields:type_name -> stentor.v1.Details.FieldsEntry
-	38, // 29: stentor.v1.Details.conversations:type_name -> stentor.v1.Details.ConversationsEntry
+	38, // 28: stentor.v1.Details.fields:type_name -> stentor.v1.Details.FieldsEntry
+	39, // 29: stentor.v1.Details.conversations:type_name -> stentor.v1.Details.ConversationsEntry
 	1,  // 30: stentor.v1.Permissions.send:type_name -> stentor.v1.Role
 	1,  // 31: stentor.v1.Permissions.react:type_name -> stentor.v1.Role
 	1,  // 32: stentor.v1.Permissions.pin:type_name -> stentor.v1.Role
@@ -3844,17 +3911,18 @@ var file_stentor_v1_event_proto_depIdxs = []int32{
 	4,  // 39: stentor.v1.Hidden.reason:type_name -> stentor.v1.HiddenReason
 	29, // 40: stentor.v1.Item.hidden:type_name -> stentor.v1.Hidden
 	1,  // 41: stentor.v1.Participant.role:type_name -> stentor.v1.Role
-	0,  // 42: stentor.v1.Conversation.kind:type_name -> stentor.v1.ConversationKind
-	1,  // 43: stentor.v1.Conversation.role:type_name -> stentor.v1.Role
-	23, // 44: stentor.v1.Conversation.details:type_name -> stentor.v1.Details
-	33, // 45: stentor.v1.Conversation.view:type_name -> stentor.v1.ConversationView
-	25, // 46: stentor.v1.Conversation.permissions:type_name -> stentor.v1.Permissions
-	14, // 47: stentor.v1.ConversationView.push_level:type_name -> stentor.v1.PushLevel
-	48, // [48:48] is the sub-list for method output_type
-	48, // [48:48] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	32, // 42: stentor.v1.Participant.waiting:type_name -> stentor.v1.SeqRange
+	0,  // 43: stentor.v1.Conversation.kind:type_name -> stentor.v1.ConversationKind
+	1,  // 44: stentor.v1.Conversation.role:type_name -> stentor.v1.Role
+	23, // 45: stentor.v1.Conversation.details:type_name -> stentor.v1.Details
+	34, // 46: stentor.v1.Conversation.view:type_name -> stentor.v1.ConversationView
+	25, // 47: stentor.v1.Conversation.permissions:type_name -> stentor.v1.Permissions
+	14, // 48: stentor.v1.ConversationView.push_level:type_name -> stentor.v1.PushLevel
+	49, // [49:49] is the sub-list for method output_type
+	49, // [49:49] is the sub-list for method input_type
+	49, // [49:49] is the sub-list for extension type_name
+	49, // [49:49] is the sub-list for extension extendee
+	0,  // [0:49] is the sub-list for field type_name
 }
 
 func init() { file_stentor_v1_event_proto_init() }
@@ -3879,7 +3947,7 @@ func file_stentor_v1_event_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_stentor_v1_event_proto_rawDesc), len(file_stentor_v1_event_proto_rawDesc)),
 			NumEnums:      15,
-			NumMessages:   24,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

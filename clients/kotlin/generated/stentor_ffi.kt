@@ -792,6 +792,8 @@ internal object IntegrityCheckingUniffiLib {
     ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativeclient_inbox(
     ): Int
+    external fun uniffi_stentor_ffi_checksum_method_nativeclient_allow_resend(
+    ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativeclient_approve(
     ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativeclient_create_recovery_key(
@@ -810,7 +812,11 @@ internal object IntegrityCheckingUniffiLib {
     ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativeclient_sync_archive(
     ): Int
+    external fun uniffi_stentor_ffi_checksum_method_nativeclient_sync_resends(
+    ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativeclient_trust(
+    ): Int
+    external fun uniffi_stentor_ffi_checksum_method_nativeclient_waiting(
     ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativeclient_warnings(
     ): Int
@@ -926,6 +932,8 @@ internal object UniffiLib {
     ): Long
     external fun uniffi_stentor_ffi_fn_method_nativeclient_inbox(`ptr`: Long,`filter`: RustBuffer.ByValue,`limit`: Int,uniffi_out_err: Pointer, 
     ): Long
+    external fun uniffi_stentor_ffi_fn_method_nativeclient_allow_resend(`ptr`: Long,`user`: RustBuffer.ByValue,`number`: RustBuffer.ByValue,`verified`: Byte,
+    ): Long
     external fun uniffi_stentor_ffi_fn_method_nativeclient_approve(`ptr`: Long,`code`: RustBuffer.ByValue,
     ): Long
     external fun uniffi_stentor_ffi_fn_method_nativeclient_create_recovery_key(`ptr`: Long,
@@ -944,7 +952,11 @@ internal object UniffiLib {
     ): Long
     external fun uniffi_stentor_ffi_fn_method_nativeclient_sync_archive(`ptr`: Long,
     ): Long
+    external fun uniffi_stentor_ffi_fn_method_nativeclient_sync_resends(`ptr`: Long,
+    ): Long
     external fun uniffi_stentor_ffi_fn_method_nativeclient_trust(`ptr`: Long,`user`: RustBuffer.ByValue,`number`: RustBuffer.ByValue,`verified`: Byte,
+    ): Long
+    external fun uniffi_stentor_ffi_fn_method_nativeclient_waiting(`ptr`: Long,`conversation`: RustBuffer.ByValue,
     ): Long
     external fun uniffi_stentor_ffi_fn_method_nativeclient_warnings(`ptr`: Long,
     ): Long
@@ -1186,6 +1198,9 @@ private fun uniffiCheckApiChecksums(lib: IntegrityCheckingUniffiLib) {
     if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_inbox() and 0xFFFF) != 59898) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
+    if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_allow_resend() and 0xFFFF) != 4816) {
+        throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
+    }
     if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_approve() and 0xFFFF) != 5006) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
@@ -1213,7 +1228,13 @@ private fun uniffiCheckApiChecksums(lib: IntegrityCheckingUniffiLib) {
     if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_sync_archive() and 0xFFFF) != 59841) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
+    if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_sync_resends() and 0xFFFF) != 16864) {
+        throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
+    }
     if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_trust() and 0xFFFF) != 20805) {
+        throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
+    }
+    if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_waiting() and 0xFFFF) != 24158) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
     if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_warnings() and 0xFFFF) != 42437) {
@@ -1782,6 +1803,8 @@ public interface NativeClientInterface {
     
     fun `inbox`(`filter`: InboxFilter, `limit`: kotlin.Int): NativeStream
     
+    suspend fun `allowResend`(`user`: kotlin.String, `number`: kotlin.String, `verified`: kotlin.Boolean): SafetyNumber
+    
     suspend fun `approve`(`code`: kotlin.String): kotlin.String
     
     suspend fun `createRecoveryKey`(): kotlin.String
@@ -1800,7 +1823,11 @@ public interface NativeClientInterface {
     
     suspend fun `syncArchive`()
     
+    suspend fun `syncResends`()
+    
     suspend fun `trust`(`user`: kotlin.String, `number`: kotlin.String, `verified`: kotlin.Boolean): SafetyNumber
+    
+    suspend fun `waiting`(`conversation`: kotlin.String): List<WaitingUser>
     
     suspend fun `warnings`(): List<KeyWarning>
     
@@ -2218,6 +2245,30 @@ open class NativeClient: Disposable, AutoCloseable, NativeClientInterface
     
     @Throws(NativeException::class)
     @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
+    override suspend fun `allowResend`(`user`: kotlin.String, `number`: kotlin.String, `verified`: kotlin.Boolean) : SafetyNumber {
+        return uniffiRustCallAsync(
+        callWithHandle { uniffiHandle ->
+            UniffiLib.uniffi_stentor_ffi_fn_method_nativeclient_allow_resend(
+                uniffiHandle,
+                
+        FfiConverterString.lower(`user`),
+        FfiConverterString.lower(`number`),
+        FfiConverterBoolean.lower(`verified`),
+            )
+        },
+        { future, callback, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_poll_rust_buffer(future, callback, continuation) },
+        { future, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_complete_rust_buffer(future, continuation) },
+        { future -> UniffiLib.ffi_stentor_ffi_rust_future_free_rust_buffer(future) },
+        // lift function
+        { FfiConverterTypeSafetyNumber.lift(it) },
+        // Error FFI converter
+        NativeException.ErrorHandler,
+    )
+    }
+
+    
+    @Throws(NativeException::class)
+    @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
     override suspend fun `approve`(`code`: kotlin.String) : kotlin.String {
         return uniffiRustCallAsync(
         callWithHandle { uniffiHandle ->
@@ -2415,6 +2466,28 @@ open class NativeClient: Disposable, AutoCloseable, NativeClientInterface
     
     @Throws(NativeException::class)
     @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
+    override suspend fun `syncResends`() {
+        return uniffiRustCallAsync(
+        callWithHandle { uniffiHandle ->
+            UniffiLib.uniffi_stentor_ffi_fn_method_nativeclient_sync_resends(
+                uniffiHandle,
+                
+            )
+        },
+        { future, callback, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_poll_void(future, callback, continuation) },
+        { future, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_complete_void(future, continuation) },
+        { future -> UniffiLib.ffi_stentor_ffi_rust_future_free_void(future) },
+        // lift function
+        { },
+        
+        // Error FFI converter
+        NativeException.ErrorHandler,
+    )
+    }
+
+    
+    @Throws(NativeException::class)
+    @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
     override suspend fun `trust`(`user`: kotlin.String, `number`: kotlin.String, `verified`: kotlin.Boolean) : SafetyNumber {
         return uniffiRustCallAsync(
         callWithHandle { uniffiHandle ->
@@ -2431,6 +2504,28 @@ open class NativeClient: Disposable, AutoCloseable, NativeClientInterface
         { future -> UniffiLib.ffi_stentor_ffi_rust_future_free_rust_buffer(future) },
         // lift function
         { FfiConverterTypeSafetyNumber.lift(it) },
+        // Error FFI converter
+        NativeException.ErrorHandler,
+    )
+    }
+
+    
+    @Throws(NativeException::class)
+    @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
+    override suspend fun `waiting`(`conversation`: kotlin.String) : List<WaitingUser> {
+        return uniffiRustCallAsync(
+        callWithHandle { uniffiHandle ->
+            UniffiLib.uniffi_stentor_ffi_fn_method_nativeclient_waiting(
+                uniffiHandle,
+                
+        FfiConverterString.lower(`conversation`),
+            )
+        },
+        { future, callback, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_poll_rust_buffer(future, callback, continuation) },
+        { future, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_complete_rust_buffer(future, continuation) },
+        { future -> UniffiLib.ffi_stentor_ffi_rust_future_free_rust_buffer(future) },
+        // lift function
+        { FfiConverterSequenceTypeWaitingUser.lift(it) },
         // Error FFI converter
         NativeException.ErrorHandler,
     )
@@ -5442,6 +5537,44 @@ public object FfiConverterTypeSent: FfiConverterRustBuffer<Sent> {
 
 
 
+data class SeqRange (
+    val `first`: kotlin.Long
+    , 
+    val `last`: kotlin.Long
+    
+){
+    
+
+    
+
+    
+    companion object
+}
+
+/**
+ * @suppress
+ */
+public object FfiConverterTypeSeqRange: FfiConverterRustBuffer<SeqRange> {
+    override fun read(buf: ByteBuffer): SeqRange {
+        return SeqRange(
+            FfiConverterLong.read(buf),
+            FfiConverterLong.read(buf),
+        )
+    }
+
+    override fun allocationSize(value: SeqRange) = (
+            FfiConverterLong.allocationSize(value.`first`) +
+            FfiConverterLong.allocationSize(value.`last`)
+    )
+
+    override fun write(value: SeqRange, buf: ByteBuffer) {
+            FfiConverterLong.write(value.`first`, buf)
+            FfiConverterLong.write(value.`last`, buf)
+    }
+}
+
+
+
 /**
  * A marked range of a text. The offsets count UTF-16 units, and `end` is exclusive.
  */
@@ -5701,6 +5834,58 @@ public object FfiConverterTypeUpload: FfiConverterRustBuffer<Upload> {
             FfiConverterOptionalByteArray.write(value.`waveform`, buf)
             FfiConverterOptionalByteArray.write(value.`thumbnail`, buf)
             FfiConverterOptionalString.write(value.`clientId`, buf)
+    }
+}
+
+
+
+/**
+ * A participant who cannot read some messages yet.
+ */
+data class WaitingUser (
+    val `user`: kotlin.String
+    , 
+    /**
+     * A stable code, such as `NO_DEVICE`.
+     */
+    val `cause`: kotlin.String
+    , 
+    /**
+     * The messages in these ranges wait.
+     */
+    val `seqs`: List<SeqRange>
+    
+){
+    
+
+    
+
+    
+    companion object
+}
+
+/**
+ * @suppress
+ */
+public object FfiConverterTypeWaitingUser: FfiConverterRustBuffer<WaitingUser> {
+    override fun read(buf: ByteBuffer): WaitingUser {
+        return WaitingUser(
+            FfiConverterString.read(buf),
+            FfiConverterString.read(buf),
+            FfiConverterSequenceTypeSeqRange.read(buf),
+        )
+    }
+
+    override fun allocationSize(value: WaitingUser) = (
+            FfiConverterString.allocationSize(value.`user`) +
+            FfiConverterString.allocationSize(value.`cause`) +
+            FfiConverterSequenceTypeSeqRange.allocationSize(value.`seqs`)
+    )
+
+    override fun write(value: WaitingUser, buf: ByteBuffer) {
+            FfiConverterString.write(value.`user`, buf)
+            FfiConverterString.write(value.`cause`, buf)
+            FfiConverterSequenceTypeSeqRange.write(value.`seqs`, buf)
     }
 }
 
@@ -7664,6 +7849,34 @@ public object FfiConverterSequenceTypeReaction: FfiConverterRustBuffer<List<Reac
 /**
  * @suppress
  */
+public object FfiConverterSequenceTypeSeqRange: FfiConverterRustBuffer<List<SeqRange>> {
+    override fun read(buf: ByteBuffer): List<SeqRange> {
+        val len = buf.getInt()
+        return List<SeqRange>(len) {
+            FfiConverterTypeSeqRange.read(buf)
+        }
+    }
+
+    override fun allocationSize(value: List<SeqRange>): ULong {
+        val sizeForLength = 4UL
+        val sizeForItems = value.map { FfiConverterTypeSeqRange.allocationSize(it) }.sum()
+        return sizeForLength + sizeForItems
+    }
+
+    override fun write(value: List<SeqRange>, buf: ByteBuffer) {
+        buf.putInt(value.size)
+        value.iterator().forEach {
+            FfiConverterTypeSeqRange.write(it, buf)
+        }
+    }
+}
+
+
+
+
+/**
+ * @suppress
+ */
 public object FfiConverterSequenceTypeTextEntity: FfiConverterRustBuffer<List<TextEntity>> {
     override fun read(buf: ByteBuffer): List<TextEntity> {
         val len = buf.getInt()
@@ -7682,6 +7895,34 @@ public object FfiConverterSequenceTypeTextEntity: FfiConverterRustBuffer<List<Te
         buf.putInt(value.size)
         value.iterator().forEach {
             FfiConverterTypeTextEntity.write(it, buf)
+        }
+    }
+}
+
+
+
+
+/**
+ * @suppress
+ */
+public object FfiConverterSequenceTypeWaitingUser: FfiConverterRustBuffer<List<WaitingUser>> {
+    override fun read(buf: ByteBuffer): List<WaitingUser> {
+        val len = buf.getInt()
+        return List<WaitingUser>(len) {
+            FfiConverterTypeWaitingUser.read(buf)
+        }
+    }
+
+    override fun allocationSize(value: List<WaitingUser>): ULong {
+        val sizeForLength = 4UL
+        val sizeForItems = value.map { FfiConverterTypeWaitingUser.allocationSize(it) }.sum()
+        return sizeForLength + sizeForItems
+    }
+
+    override fun write(value: List<WaitingUser>, buf: ByteBuffer) {
+        buf.putInt(value.size)
+        value.iterator().forEach {
+            FfiConverterTypeWaitingUser.write(it, buf)
         }
     }
 }

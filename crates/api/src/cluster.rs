@@ -33,7 +33,7 @@ pub type Subscription = Pin<Box<dyn Stream<Item = Result<SubscribeResponse, Refu
 /// A change of the meta shard that a caller without admin rights there can cause. The handler has checked the caller.
 #[derive(Debug, Clone)]
 pub enum MetaChange {
-    /// Revokes the token of a device that signs out.
+    /// Revokes the token of a device that signs out, or the tokens of a device that its user signs out.
     SignOut(Revoke),
     /// Switches an app's push notifications on, or creates its VAPID key.
     EnablePush(EnablePushRequest),

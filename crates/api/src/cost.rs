@@ -8,7 +8,7 @@ use stentor_engine::{
 };
 use stentor_proto::{
     Message,
-    method::{self, Method, Retry, Visitor, conversations, messages},
+    method::{self, Method, Retry, Visitor, conversations, encryption, messages, users},
     v1::{ParticipantAction, Rpc, request::Call},
 };
 
@@ -61,12 +61,18 @@ pub(crate) fn of(path: &str, call: &Call) -> Cost {
         "Push/Explain" => Cost::of(Meter::Calls, WIDE_READ),
         // A sign-out is sent to every node.
         "Users/SignOut" | "Users/CreateSignInCode" | "Users/CreateDevicePassword" => writes(1).and(Meter::Creations, 1),
+        "Users/RemoveDevice" => {
+            writes(1).and(Meter::Creations, count::<users::RemoveDevice>(call, |it| it.revoke_tokens.into()))
+        }
         "Conversations/AddParticipant"
         | "Conversations/Join"
         | "Conversations/AnswerInvitation"
         | "Conversations/AnswerApplicant" => writes(1).and(Meter::Additions, 1),
         // Reading causes these. They must not use up the sends.
-        "Users/MoveCursors" | "Messages/ReadThread" | "Encryption/ConfirmWelcome" => read,
+        "Users/MoveCursors" | "Messages/ReadThread" | "Encryption/ConfirmWelcome" | "Encryption/ReportMissing" => read,
+        "Encryption/AskResend" => {
+            Cost::of(Meter::Calls, 1 + count::<encryption::AskResend>(call, |it| it.notify.len()))
+        }
         "Encryption/ClaimKeyPackages" => writes(1).and(Meter::Calls, WIDE_READ),
         "Encryption/ListGroupKeys" => Cost::of(Meter::Calls, WIDE_READ),
         // A user without sends left can still stay in a call, and hang up.
@@ -74,8 +80,8 @@ pub(crate) fn of(path: &str, call: &Call) -> Cost {
         // A bot polls however much it sends. A webhook that changes is charged as a creation by its handler.
         "Bots/GetUpdates" | "Bots/SetWebhook" => read,
         "Bots/Answer" | "Bots/StreamText" => Cost::signal(bytes).and(Meter::Calls, 1),
-        // Drafts are saved while the user types.
-        "Users/SetView" => read.and(Meter::SendBytes, bytes),
+        // Drafts are saved while the user types, and other users cause the copies.
+        "Users/SetView" | "Encryption/PutCopies" => read.and(Meter::SendBytes, bytes),
         "Conversations/Inbox" => match count::<conversations::Inbox>(call, |request| request.conversations.len()) {
             0 => Cost::of(Meter::Calls, WIDE_READ),
             named => Cost::of(Meter::Calls, named.min(WIDE_READ)),
@@ -135,8 +141,12 @@ mod tests {
         let mut check = Check(Vec::new());
         method::visit_all(&mut check);
         check.0.sort_unstable();
-        let calls = ["Calls/Decline", "Calls/End", "Calls/Leave", "Calls/Renew", "Encryption/ConfirmWelcome"];
+        let calls = ["Calls/Decline", "Calls/End", "Calls/Leave", "Calls/Renew"];
         let listed = ["Bots/GetUpdates", "Bots/SetWebhook"].into_iter().chain(calls).chain([
+            "Encryption/AskResend",
+            "Encryption/ConfirmWelcome",
+            "Encryption/PutCopies",
+            "Encryption/ReportMissing",
             "Messages/ReadThread",
             "Users/MoveCursors",
             "Users/SetView",

@@ -180,9 +180,9 @@ fn integration_handler(path: &str) -> Result<Handler, Refusal> {
     Ok(handler)
 }
 
-/// The handlers of users' keys and archives.
+/// The handlers of users' keys, archives and resends.
 fn keys_handler(path: &str) -> Result<Handler, Refusal> {
-    use method::encryption::{GetArchivePart, ListArchiveParts};
+    use method::encryption::{GetArchivePart, ListArchiveParts, ListResendNotices};
     let handler: Handler = table! { path or bots_handler, |h, claims, request, via|
         method::encryption::GetKeys => h.get_keys(claims, request),
         method::encryption::PublishKeys => h.publish_keys(claims, request, via),
@@ -190,8 +190,12 @@ fn keys_handler(path: &str) -> Result<Handler, Refusal> {
         method::encryption::ListGroupKeys => h.list_group_keys(claims, request),
         method::encryption::ClaimKeyPackages => h.claim_key_packages(claims, request),
         method::encryption::PutArchivePart => h.put_archive_part(claims, request),
-        ListArchiveParts => h.read_archive::<ListArchiveParts>(claims, request),
-        GetArchivePart => h.read_archive::<GetArchivePart>(claims, request),
+        ListArchiveParts => h.read_own::<ListArchiveParts>(claims, request),
+        GetArchivePart => h.read_own::<GetArchivePart>(claims, request),
+        ListResendNotices => h.read_own::<ListResendNotices>(claims, request),
+        method::encryption::ReportMissing => h.report_missing(claims, request),
+        method::encryption::AskResend => h.ask_resend(claims, request),
+        method::encryption::PutCopies => h.put_copies(claims, request),
     };
     Ok(handler)
 }

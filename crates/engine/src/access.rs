@@ -101,6 +101,16 @@ impl View {
         self.participant.as_ref().map_or(&[], |p| &p.stays)
     }
 
+    /// The reader's own row.
+    pub fn participant(&self) -> Option<&ParticipantRow> {
+        self.participant.as_ref()
+    }
+
+    /// Whether the reader was a participant at this seq, also if its event has expired.
+    pub fn was_participant_at(&self, seq: Seq) -> bool {
+        self.stays().iter().any(|stay| stay.from <= seq.0 && (stay.to == 0 || seq.0 <= stay.to))
+    }
+
     /// The last seq that the reader may see; 0 if none.
     pub fn head(&self) -> Seq {
         let last = self.conversation.next_seq.saturating_sub(1);

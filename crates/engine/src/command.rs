@@ -30,6 +30,8 @@ pub use crate::{
             annotate::annotate,
             commit::{commit_group, note_key_change},
             enable::enable_encryption,
+            resend::{ask_resend, put_copies},
+            waiting::report_missing,
             welcomes::confirm_welcome,
         },
         expire::expire,

@@ -213,6 +213,21 @@ impl Entity {
         self.key(Kind::Welcome, &[&epoch.to_be_bytes()])
     }
 
+    /// The expired commit that began this epoch.
+    pub fn expired_commit(&self, epoch: u64) -> RowKey {
+        self.key(Kind::ExpiredCommit, &[&epoch.to_be_bytes()])
+    }
+
+    /// The resend requests of a user's devices.
+    pub fn resend_requests(&self, user: &str) -> RowKey {
+        self.key(Kind::ResendRequests, &[user.as_bytes()])
+    }
+
+    /// A batch of copies.
+    pub fn copies(&self, last_seq: u64, id: u64) -> RowKey {
+        self.key(Kind::Copies, &[&last_seq.to_be_bytes(), &id.to_be_bytes()])
+    }
+
     /// The number of a user's unsent files.
     pub fn uploads(&self, user: &str) -> RowKey {
         self.key(Kind::Uploads, &[user.as_bytes()])

@@ -418,11 +418,17 @@ row_kinds! {
     /// A report or record that names a user. Sub key: user, id.
     0x97 Named = OpenReport,                                       5 UserAnd   Indexed   Never   Local    Refused;
     /// The Welcomes that wait, and the latest commits. No MLS group survives a restore.
-    0xa1 Group: Group(GroupRow),                                   5 Empty     NoName    Stale   Local    Refused;
+    0xa1 Group: Group(GroupRow, Box),                              5 Empty     NoName    Stale   Local    Refused;
     /// The GroupInfo of the present epoch.
     0xa2 GroupInfo: GroupInfo(GroupInfoRow),                       5 Empty     NoName    Never   Local    Refused;
     /// A Welcome. Sub key: its `u64` epoch.
     0xa3 Welcome: Welcome(WelcomeRow),                             5 Id        NoName    Never   Local    Refused;
+    /// The resend requests of a user's devices. Devices ask again after a restore.
+    0xa4 ResendRequests: ResendRequests(ResendRequestsRow),        6 User      Scan(2)   Stale   Local    Refused;
+    /// A batch of copies for one device. Sub key: its last seq, its id.
+    0xa5 Copies: Copies(CopiesRow, Box),                           6 SeqAnd    Scan(2)   BySeq   Local    Refused;
+    /// A commit that retention has removed from the events. Sub key: its `u64` epoch.
+    0xa6 ExpiredCommit: ExpiredCommit(ExpiredCommitRow),           6 Id        NoName    Never   Local    Refused;
     /// The reminder of a calendar event. That of an expired or erased one stays until it is due.
     0xb1 Reminder: Reminder(ReminderRow),                          5 Time      NoName    Never   Rows     Put;
     /// A user's payments of an invoice. Sub key: the invoice's seq, a hash of the user.

@@ -206,6 +206,7 @@ operations! {
     AppendImported
     ChangePayment
     EnableEncryption CommitGroup Annotate ConfirmWelcome NoteKeyChange
+    ReportMissing AskResend PutCopies NoteResend
     ReadThread Forget ForgetUser PutRetention
     PutAppConfig PutIntegrations PutSafeguards Suspend MaintainAccess
     PutSignInCode UseSignInCode PutDevicePassword RevokeDevicePasswords

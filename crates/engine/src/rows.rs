@@ -141,6 +141,8 @@ impl Row {
         match self {
             _ if level >= crate::rules::LEVEL_6 => {}
             Self::Conversation(row) => row.created_floor = 0,
+            Self::Participant(row) => row.own.iter_mut().for_each(|own| own.waiting = None),
+            Self::UserConversation(row) => row.resend_seq = 0,
             Self::BotInbox(row) => (row.short_base, row.short_floor) = (0, 0),
             Self::Payments(row) => row.attempts.iter_mut().for_each(|attempt| attempt.salt = 0),
             _ => {}

@@ -116,7 +116,9 @@ pub fn adds_data(command: &Command) -> bool {
         ),
         Some(Op::ChangeParticipant(change)) => change.change() == Change::Add,
         Some(Op::ChangeDetails(change)) => change.details.as_ref().is_none_or(|it| it.retention_ms.is_none()),
-        Some(Op::CreateFile(_) | Op::AppendImported(_) | Op::CommitGroup(_) | Op::Annotate(_)) => true,
+        Some(Op::CreateFile(_) | Op::AppendImported(_) | Op::CommitGroup(_) | Op::Annotate(_) | Op::PutCopies(_)) => {
+            true
+        }
         Some(Op::ChangePayment(payment)) => {
             matches!(payment.step, Some(stentor_proto::internal::change_payment::Step::Begin(_)))
         }

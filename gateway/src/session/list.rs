@@ -94,8 +94,8 @@ impl Session {
     /// Whether the device can be told of all changes of a page now.
     fn has_room_for(&self, page: &internal::UserState) -> bool {
         let resuming = !self.streams.list.is_whole();
-        let has_news =
-            page.conversations.iter().any(|listed| listed.view.is_some()) || self.new_contacts(page).is_some();
+        let has_news = page.conversations.iter().any(|it| it.view.is_some() || it.has_resend_notice)
+            || self.new_contacts(page).is_some();
         resuming || !self.is_full() || !has_news
     }
 
@@ -114,7 +114,9 @@ impl Session {
         let is_wanted = |view: &v1::ConversationView| {
             !resuming || view.request && view.declined || (view.unread || view.request) && !self.is_full()
         };
-        if let Some(view) = listed.view.clone().filter(is_wanted) {
+        // The frame also makes a device look for resend notices.
+        let view = listed.view.clone().or_else(|| listed.has_resend_notice.then(Default::default));
+        if let Some(view) = view.filter(is_wanted) {
             let conversation = listed.conversation.clone();
             self.out.push(v1::ViewChanged { conversation, view: Some(view) });
         }

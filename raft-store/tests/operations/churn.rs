@@ -324,7 +324,11 @@ impl Churn {
             12 => Op::Clear(Clear { actor: actor(user), for_everybody: self.below(2) == 0, client_key: self.key() }),
             13 => Op::DeleteForMe(DeleteForMe { actor: actor(user), seq: self.message().unwrap_or(1) }),
             0 => Op::Hold(Hold { actor: actor(BACKEND), release: self.below(3) > 0 }),
-            1 => Op::Expire(Expire { first_seq: 1 + last / 2, rows: self.names(&[Kind::Related, Kind::Erased]) }),
+            1 => Op::Expire(Expire {
+                first_seq: 1 + last / 2,
+                rows: self.names(&[Kind::Related, Kind::Erased]),
+                commits: Vec::new(),
+            }),
             2 => {
                 let seq = self.message().unwrap_or(1);
                 Op::ReadThread(ReadThread { actor: actor(user), seq, upto_seq: 0 })

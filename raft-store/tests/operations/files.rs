@@ -186,7 +186,7 @@ impl Play {
         let first_seq = if by_clearing { head.next_seq } else { self.random.random_range(1..head.next_seq) };
         let op = match by_clearing {
             true => Op::Clear(Clear { actor: actor("admin"), for_everybody: true, client_key: None }),
-            false => Op::Expire(Expire { first_seq, rows: self.names().await }),
+            false => Op::Expire(Expire { first_seq, rows: self.names().await, commits: Vec::new() }),
         };
         assert_eq!(self.apply(op).await.err(), self.is_held.then_some(Reason::LegalHold));
         if !self.is_held {

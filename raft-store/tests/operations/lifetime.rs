@@ -144,7 +144,10 @@ impl Play {
         let first_seq = self.random.random_range(next / 2..next + 4).min(next);
         // It must keep those that have not expired.
         let rows = self.rows().await.iter().map(|(key, _)| key.name()).collect();
-        assert_eq!(self.apply(Op::Expire(Expire { first_seq, rows })).await != Outcome::Done, self.is_held);
+        assert_eq!(
+            self.apply(Op::Expire(Expire { first_seq, rows, commits: Vec::new() })).await != Outcome::Done,
+            self.is_held
+        );
         if !self.is_held {
             self.messages = self.messages.split_off(&first_seq);
             self.reached.insert(if first_seq == next { "all expired" } else { "expired" });

@@ -240,6 +240,7 @@ fn calls() -> Vec<Op> {
 #[rustfmt::skip]
 fn encrypted_group() -> Vec<Op> {
     let (ann, allow, member) = (|| actor("ann"), v1::EncryptionMode::Allow as i32, || Bytes::from(vec![7; 16]));
+    let (key, seqs) = (|| Bytes::from(vec![1; 32]), || stentor_proto::seq_ranges::of(6, 6));
     let commit = Some(v1::CommitEvent { message: "c".into(), reset: true, added: vec![member()] });
     let mention = message!(v1::TextEntity { kind: v1::EntityKind::Mention as i32, value: "bob".into() });
     let item = message!(RunItem { content_type: "message/mls".into(), body: "x".into(), body_crc: crc32fast::hash(b"x"), expect_epoch: Some(1), entities: vec![mention] });
@@ -252,6 +253,11 @@ fn encrypted_group() -> Vec<Op> {
         op!(Relate { actor: ann(), seq: 6, relation: v1::Relation::Edit as i32, author: "ann".into(), content_type: "message/mls".into(), body: "y".into(), expect_epoch: Some(1) }),
         op!(ConfirmWelcome { actor: actor("bob"), member: member(), epoch: 1 }),
         Op::NoteKeyChange(NoteKeyChange {}),
+        op!(ReportMissing { actor: actor("bob"), missing: seqs(), upto_seq: 6 }),
+        op!(Receive { positions: vec![Position { user: "bob".into(), delivered: 7, read: 7 }] }),
+        op!(AskResend { actor: actor("bob"), key: key(), signature: vec![2; 64].into(), wanted: vec![v1::WantedEvents { sender: "ann".into(), seqs: seqs() }] }),
+        op!(PutCopies { actor: ann(), user: "bob".into(), device: actor("bob").unwrap_or_default().device, key: key(), copies: vec![v1::EventCopy { seq: 6, sealed: "s".into() }] }),
+        op!(Expire { first_seq: 5, commits: vec![v1::ExpiredCommit { epoch: 1, seq: 4, body: "c".into() }] }),
         op!(Clear { actor: actor("bob") }),
     ]
 }
@@ -311,6 +317,7 @@ fn user() -> Vec<Op> {
         op!(SetView { conversation: "c".into(), push_level: Some(2) }),
         Op::ChangePush(push_registration()),
         Op::ChangeKeys(key_publication()),
+        op!(NoteResend { conversation: "c".into() }),
         op!(UpdateProfile { profile: Some(message!(v1::Profile { name: Some("Ann".into()) })) }),
         op!(Block { user: "bob".into() }),
         op!(BlockTold { user: "bob".into(), seq: 4 }),

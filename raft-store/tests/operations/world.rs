@@ -350,7 +350,7 @@ impl World {
     async fn expire(&mut self, id: &'static str) {
         let first_seq = 1 + self.below(1 + self.written[id].len() as u64 / 3);
         let rows = self.rows(&Entity::conversation(APP, id)).await.iter().map(|(key, _)| key.name()).collect();
-        self.apply(id, Op::Expire(Expire { first_seq, rows })).await;
+        self.apply(id, Op::Expire(Expire { first_seq, rows, commits: Vec::new() })).await;
     }
 
     /// Erases a user in the steps that a broker proposes.

@@ -12,7 +12,15 @@ import { Chat } from "./model/chat.js";
 import { showMessage, targetOf } from "./model/links.js";
 import { notifyOf } from "./model/notifications.js";
 import { ringFor } from "./model/ringing.js";
-import { dropCredentials, keepGrant, openSession, type Session, signOuts, updateProfile } from "./model/session.js";
+import {
+  dropCredentials,
+  keepGrant,
+  openSession,
+  revokeCredentials,
+  type Session,
+  signOuts,
+  updateProfile,
+} from "./model/session.js";
 import "./styles/layout.css";
 import "./styles/messages.css";
 import "./styles/dialogs.css";
@@ -72,10 +80,12 @@ function begin(token: string): void {
 
 function ended(session: Session, { reason, message }: Refusal): void {
   if (!ENDS_TOKEN.includes(reason)) return;
+  if (reason === "UNKNOWN_DEVICE") revokeCredentials(session);
   dropCredentials(session);
   // Another tab may have brought a better token of this device.
   const better = keptToken();
   if (better && better !== session.token) begin(better);
+  else if (reason === "UNKNOWN_DEVICE") ask(t.account.devices.removed);
   else if (session.renewal && reason === "TOKEN_EXPIRED") ask(t.account.sessionEnded);
   else ask(session.renewal ? t.account.clusterRefuses(message) : sentence({ reason, message }));
 }

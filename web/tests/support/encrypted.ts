@@ -31,15 +31,22 @@ export async function textsOf(client: sdk.Client, conversation: string): Promise
 }
 
 /** Opens a page whose `client` has published its keys. `stentor` has the exports of the served modules. */
-export async function openPage(context: BrowserContext, url: string, token: string): Promise<Page> {
+export async function openPage(
+  context: BrowserContext,
+  url: string,
+  token: string,
+  at = `${url}/chat/`,
+): Promise<Page> {
   const page = await context.newPage();
-  await page.goto(`${url}/chat/`);
-  await page.evaluate(async (token) => {
-    const path = "/stentor-encryption.js";
-    globalThis.stentor = await import(path);
-    globalThis.client = new stentor.Client({ url: location.origin, token, transport: "websocket", encryption: true });
-    await stentor.keysOf(client).getStatus();
-  }, token);
+  await page.goto(at);
+  await page.evaluate(
+    async ({ url, token }) => {
+      globalThis.stentor = await import(`${url}/stentor-encryption.js`);
+      globalThis.client = new stentor.Client({ url, token, transport: "websocket", encryption: true });
+      await stentor.keysOf(client).getStatus();
+    },
+    { url, token },
+  );
   return page;
 }
 

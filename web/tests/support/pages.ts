@@ -19,8 +19,9 @@ export async function watch(context: BrowserContext): Promise<string[]> {
   });
   const pages = process.env.STENTOR_PAGES;
   if (pages) {
-    await context.route(/\/(chat|console|livekit|qr|runtime|frame-worker|stentor[\w-]*)\.(js|css)$/, (route) =>
-      route.fulfill({ path: join(pages, new URL(route.request().url()).pathname.replace(/^\/team/, "")) }),
+    await context.route(
+      /\/(chat|console|livekit|qr|runtime|frame-worker|mls-worker|stentor[\w-]*)\.(js|css)$/,
+      (route) => route.fulfill({ path: join(pages, new URL(route.request().url()).pathname.replace(/^\/team/, "")) }),
     );
     const module = join(import.meta.dirname, "../../../clients/web/wasm/stentor-mls.wasm");
     await context.route(/\/(chat|stentor-mls)\.wasm$/, (route) => route.fulfill({ path: module }));

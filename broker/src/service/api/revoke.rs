@@ -5,7 +5,7 @@ use std::time::Duration;
 use stentor_engine::{command, meta::access::FOREVER_MS, rules::LEVEL_5};
 use stentor_proto::{
     Bytes,
-    ids::{DeviceId, META_SHARD, SIGNED_OUT, UserId},
+    ids::{AppId, DeviceId, META_SHARD, SIGNED_OUT, UserId},
     internal::Revoke,
     reason::Reason,
     v1::{Refusal, RevokeRequest, RevokeResponse},
@@ -25,13 +25,13 @@ pub(super) async fn revoke(node: &Node, admin: &Claims, asked: RevokeRequest) ->
     if asked.issued_upto_ms > 0 && node.levels.active() < LEVEL_5 {
         return Err(Reason::NotBuilt.with("`issuedUptoMs` needs all brokers to be upgraded"));
     }
-    commit(node, checked(node, admin, &asked)?).await
+    commit(node, checked(node, &admin.app, &asked)?).await
 }
 
 /// Revokes the tokens of a user who is being erased, under a hash of the name.
 pub(super) async fn erased(node: &Node, admin: &Claims, user: &UserId) -> Result<(), Refusal> {
     let asked = RevokeRequest { user: erased_name(admin.app.as_str(), user.as_str()), ..RevokeRequest::default() };
-    let mut revoke = checked(node, admin, &asked)?;
+    let mut revoke = checked(node, &admin.app, &asked)?;
     revoke.until_ms = revoke.until_ms.max(revoke.issued_ms + ERASURE_KEPT_MS);
     if node.levels.active() >= LEVEL_5 {
         revoke.replaces_user = Bytes::copy_from_slice(user.as_str().as_bytes());
@@ -39,9 +39,15 @@ pub(super) async fn erased(node: &Node, admin: &Claims, user: &UserId) -> Result
     commit(node, revoke).await.map(drop)
 }
 
-/// Commits a sign-out that this broker or a gateway has accepted. Refuses every other revocation: a gateway has no right to
-/// make those.
+/// Commits a sign-out that this broker or a gateway has accepted. That of a whole device gets its times here. Refuses every
+/// other revocation: a gateway has no right to make those.
 pub(super) async fn sign_out(node: &Node, sign_out: Revoke) -> Result<(), Refusal> {
+    if !sign_out.device.is_empty() && sign_out.token.is_empty() {
+        let [app, user, device] =
+            [&sign_out.app, &sign_out.user, &sign_out.device].map(|it| String::from_utf8_lossy(it).into_owned());
+        let asked = RevokeRequest { user, device, ..RevokeRequest::default() };
+        return commit(node, checked(node, &AppId::from_field("app", &app)?, &asked)?).await.map(drop);
+    }
     if !sign_out.user.starts_with(SIGNED_OUT.as_bytes()) || sign_out.token.is_empty() {
         return Err(Reason::Malformed.with("the revocation is not a sign-out"));
     }
@@ -79,8 +85,8 @@ fn of_issued(max_lifetime_s: u32, issued_ms: u64, now_ms: u64) -> Revoke {
     Revoke { issued_ms, until_ms: issued_ms + lasts_ms, lapsed_ms, ..Revoke::default() }
 }
 
-fn checked(node: &Node, admin: &Claims, asked: &RevokeRequest) -> Result<Revoke, Refusal> {
-    let (app, now_ms) = (Bytes::copy_from_slice(admin.app.as_str().as_bytes()), node.wall_ms());
+fn checked(node: &Node, app_id: &AppId, asked: &RevokeRequest) -> Result<Revoke, Refusal> {
+    let (app, now_ms) = (Bytes::copy_from_slice(app_id.as_str().as_bytes()), node.wall_ms());
     let of_user = !asked.user.is_empty() || !asked.device.is_empty();
     if of_user != asked.token.is_empty() {
         return Err(Reason::Malformed.with("expected either `token`, or `user` with or without `device`"));
@@ -99,12 +105,12 @@ fn checked(node: &Node, admin: &Claims, asked: &RevokeRequest) -> Result<Revoke,
         }
         let (user, device) = (asked.user.clone().into(), asked.device.clone().into());
         let issued_ms = if asked.issued_upto_ms > 0 { asked.issued_upto_ms } else { now_ms };
-        let max_lifetime_s = view.keys.config(&admin.app).tokens.as_ref().map_or(0, |rules| rules.max_lifetime_s);
+        let max_lifetime_s = view.keys.config(app_id).tokens.as_ref().map_or(0, |rules| rules.max_lifetime_s);
         return Ok(Revoke { app, user, device, ..of_issued(max_lifetime_s, issued_ms, now_ms) });
     }
     let unknown = |_| Reason::Malformed.with("`token` is not signed by a key of the app");
     let owner = view.keys.owner(&asked.token, now_ms / 1_000).map_err(unknown)?;
-    if owner.app != admin.app {
+    if owner.app != *app_id {
         return Err(Reason::WrongApp.with("only an admin of the app itself may revoke its tokens"));
     }
     let token = Bytes::copy_from_slice(owner.token_digest());

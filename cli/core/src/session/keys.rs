@@ -1,20 +1,26 @@
-//! Sessions with the device's encryption keys: their start, the history archive and the warnings at their end.
+//! Sessions with the device's encryption keys: their start, the history archive, resends and the warnings at their end.
 
 use std::{path::PathBuf, time::Duration};
 
-use stentor_client::{Client, ConversationId, History, encryption::Status};
+use stentor_client::{
+    Client, ConversationId, History,
+    encryption::{Status, WarningKind},
+};
 
 use super::{Connected, Need, builder, failure, patiently, unless_refused};
 use crate::{context::SessionContext, event_line::encryption, failure::Failure, output::Output, text::one_line};
 
 /// How long a command waits for the archive.
 const ARCHIVE_WAIT: Duration = Duration::from_secs(30);
+/// How long it waits for resends. The next command continues them.
+const RESEND_WAIT: Duration = Duration::from_secs(10);
 
 /// What a session has used its keys for.
 #[derive(Default)]
 pub(super) struct Use {
     /// The encrypted conversations of the [`Need`].
     encrypted: Vec<ConversationId>,
+    is_approved: bool,
     has_archive: bool,
     /// `None` unless there are such conversations.
     output: Option<Output>,
@@ -30,8 +36,20 @@ impl Use {
             }
             sync_archive(client, output).await;
         }
+        if self.is_approved {
+            sync_resends(client, output).await;
+            for conversation in &self.encrypted {
+                for waiting in client.keys().waiting(conversation).await.unwrap_or_default() {
+                    output.news(&one_line(&encryption::waiting(&waiting)));
+                }
+            }
+        }
         for warning in client.keys().warnings().await.unwrap_or_default() {
             output.notice(&format!("warning: {}", one_line(&encryption::warning(&warning))));
+            if warning.kind() == WarningKind::ResendAsked {
+                let user = one_line(&warning.user);
+                output.notice(&format!("`stentor encryption verify {user} --accept --resend` sends them"));
+            }
         }
     }
 }
@@ -61,8 +79,11 @@ pub(super) async fn connect(
     if is_encrypted {
         let status = client.keys().status().await.map_err(failure)?;
         (keys.has_archive, keys.output) = (status.approved && status.has_recovery_key, Some(output));
+        keys.is_approved = status.approved;
         load_history(&client, &status, output).await;
-        if !status.approved {
+        if status.approved {
+            sync_resends(&client, output).await;
+        } else {
             output.news(&awaits_approval(client.identity().map_or("", |me| me.device.as_str()), &status));
         }
     }
@@ -73,6 +94,13 @@ pub(super) async fn connect(
 pub async fn load_history(client: &Client, status: &Status, output: Output) {
     if status.approved && (status.devices.len() > 1 || status.has_recovery_key) {
         sync_archive(client, output).await;
+    }
+}
+
+/// Asks for missing messages, fetches their copies, and serves other devices. The SDK does that in the background too.
+pub async fn sync_resends(client: &Client, output: Output) {
+    if !matches!(tokio::time::timeout(RESEND_WAIT, client.keys().sync_resends()).await, Ok(Ok(()))) {
+        output.notice("some messages are still to be sent again; `stentor encryption sync` continues");
     }
 }
 

@@ -67,7 +67,7 @@ async fn converse(id: &str, ann: &Way, [bob, desk]: &[Way; 2]) {
     let call = async |way: &Way, call: &str, request: Value| within(id, way, call, request).await;
     call(ann, "Conversations/Create", creation()).await.unwrap();
     assert_eq!(call(bob, "Conversations/Show", json!({})).await.unwrap()["encrypted"], true);
-    let group = json!({ "encryptedSeq": "3", "head": "3", "needsCommit": true });
+    let group = json!({ "encryptedSeq": "3", "head": "3", "needsCommit": true, "receivedSeq": "1" });
     assert_eq!(call(ann, "Encryption/GetGroup", json!({ "withGroupInfo": true })).await, Ok(group));
     let send = |send_no: u64, epoch: u64| json!({ "sendNo": send_no, "contentType": "message/mls", "body": "AAH/", "expectEpoch": epoch });
     assert_eq!(call(ann, "Messages/Send", send(1, 0)).await, refused("COMMIT_NEEDED"));

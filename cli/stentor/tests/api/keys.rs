@@ -223,6 +223,66 @@ async fn an_import_keeps_a_conversation_encrypted(app: &App) {
     app.call("ann", "Messages/Send", send("copy", app.reset("copy").await)).await;
 }
 
+async fn copies_reach_only_those_who_may_read_their_events(app: &App) {
+    let call = async |who: &str, call: &str, mut request: Value| {
+        request["conversation"] = "late".into();
+        app.call(who, call, request).await
+    };
+    let send = async |epoch: u64| {
+        let message = json!({ "contentType": "message/mls", "body": coded("x"), "expectEpoch": epoch });
+        call("ann", "Messages/Send", message).await["seq"].take()
+    };
+    app.create("late", &[]).await;
+    let before = send(app.reset("late").await).await;
+    call("ann", "Conversations/AddParticipant", json!({ "user": "lea" })).await;
+    let commit = json!({ "expectEpoch": 1, "expectChanges": app.listed("late").await.0, "groupInfo": "AAAA", "commit": { "message": "AAAA" } });
+    call("ann", "Encryption/Commit", commit).await;
+    let (deleted, kept) = (send(2).await, send(2).await);
+    let (key, wanted) = (coded([5; 32]), json!([{ "sender": "ann", "seqs": [{ "from": "1", "to": "99" }] }]));
+    call(
+        "lea",
+        "Encryption/AskResend",
+        json!({ "key": key, "signature": coded([6; 64]), "wanted": wanted, "notify": ["ann", "bob"] }),
+    )
+    .await;
+    let notices =
+        async |who: &str| app.call(who, "Encryption/ListResendNotices", json!({})).await["conversations"].take();
+    assert_eq!((notices("ann").await, notices("bob").await), (json!(["late"]), Value::Null));
+    let requests = async || call("ann", "Encryption/ListResendRequests", json!({})).await["requests"].take();
+    assert_eq!(requests().await[0]["seqs"], wanted[0]["seqs"]);
+    let copies = [&before, &deleted, &kept].map(|seq| json!({ "seq": seq, "sealed": coded("copy") }));
+    call("ann", "Encryption/PutCopies", json!({ "user": "lea", "device": "phone", "key": key, "copies": copies }))
+        .await;
+    call("ann", "Messages/Delete", json!({ "seq": deleted })).await;
+    assert_eq!(notices("lea").await, json!(["late"]));
+    assert_eq!(call("lea", "Encryption/GetCopies", json!({})).await["batches"][0]["copies"], json!([copies[2]]));
+    assert_eq!(call("lea/other", "Encryption/GetCopies", json!({})).await, json!({}));
+    call("ann", "Conversations/RemoveParticipant", json!({ "user": "lea" })).await;
+    assert_eq!(requests().await, Value::Null);
+    let fetch = app.try_call("lea", "Encryption/GetCopies", json!({ "conversation": "late" })).await;
+    assert_eq!(fetch.unwrap_err(), "NOT_A_PARTICIPANT");
+    assert_eq!(call("lea", "Encryption/GetDeletion", json!({})).await, json!({}));
+    call("ann", "Conversations/Delete", json!({})).await;
+    assert_eq!(call("lea", "Encryption/GetDeletion", json!({})).await, json!({ "deleted": true }));
+}
+
+async fn a_token_alone_cannot_replace_the_secrets_for_recovery(app: &App) {
+    let renew = async || {
+        app.cluster.run_line("encryption recovery-key --user rita").well();
+        app.call("rita/thief", "Encryption/GetKeys", json!({})).await
+    };
+    let (earlier, present) = (renew().await, renew().await);
+    assert_ne!(earlier["recoverySecrets"], present["recoverySecrets"]);
+    for secrets in [json!(""), json!(coded("garbage")), earlier["recoverySecrets"].clone()] {
+        let share = json!({ "expectUserKey": present["keys"]["userKey"], "secrets": secrets });
+        assert_eq!(
+            app.try_call("rita/thief", "Encryption/ShareSecrets", share).await.unwrap_err(),
+            "PERMISSION_DENIED"
+        );
+    }
+    assert_eq!(app.call("rita/thief", "Encryption/GetKeys", json!({})).await, present);
+}
+
 async fn a_restore_brings_back_all_but_single_use_packages(app: App) {
     let folder = tempfile::tempdir().unwrap();
     let place = folder.path().to_str().unwrap();
@@ -246,13 +306,18 @@ async fn keys_follow_their_devices_and_survive_a_restore() {
     let refusal = async || app.try_call("ann", "Encryption/PublishKeys", publication(1, "ann")).await.unwrap_err();
     until("an app without a policy stores no keys", async || refusal().await == "ENCRYPTION_FORBIDDEN").await;
     assert_eq!(app.welcome().await.encryption(), EncryptionMode::Unspecified);
+    let mut older = Device::connect(app.cluster.quic("gateway-1"), &app.cluster.tls, "older").await;
+    older.greet(app.cluster.token("older", "phone"), 1).await.unwrap();
     app.allow().await;
+    assert_eq!(older.fatal().await, "UNAVAILABLE", "a connection that is older than the policy ends");
     app.call("admin", "Admin/Retention", json!({ "retentionMs": 86_400_000 })).await;
     until("the retention", async || app.welcome().await.retention_ms == 86_400_000).await;
     every_end_of_a_device_reaches_its_encrypted_conversations(&app).await;
     packages_are_claimed_once_and_only_of_participants(&app).await;
     the_archive_is_private_and_ends_with_its_user_key(&app).await;
     an_import_keeps_a_conversation_encrypted(&app).await;
+    copies_reach_only_those_who_may_read_their_events(&app).await;
+    a_token_alone_cannot_replace_the_secrets_for_recovery(&app).await;
     a_restore_brings_back_all_but_single_use_packages(app).await;
 }
 

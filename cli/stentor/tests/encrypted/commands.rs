@@ -70,12 +70,7 @@ fn messages(setup: &Setup) {
     assert_eq!(setup.says("search reply --conversation tea")[0]["body"], format!("{SECRET}-reply"));
     assert_eq!(setup.says("encryption members tea")[0]["left_out"], json!(["carol"]));
     assert_eq!(setup.texts("tea --user carol"), ["NOT_A_MEMBER"; 5], "she had no keys");
-    assert!(
-        setup
-            .prints("history tea --user carol")
-            .stdout
-            .contains("‹cannot be decrypted: this device was not a member then›")
-    );
+    assert!(setup.prints("history tea --user carol").stdout.contains("‹waiting for its sender to send it again›"));
 }
 
 fn attachments(setup: &Setup) {

@@ -2,6 +2,7 @@
 
 mod commands;
 mod lifetime;
+mod resends;
 mod sdk;
 
 use std::path::{Path, PathBuf};

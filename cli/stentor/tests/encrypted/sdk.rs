@@ -10,7 +10,7 @@ use stentor_client::{
 use super::{SECRET, Setup};
 use crate::support::{Cluster, DEADLINE, cluster_file, next};
 
-fn builder(setup: &Setup, user: &str, device: &str) -> Builder {
+pub(super) fn builder(setup: &Setup, user: &str, device: &str) -> Builder {
     let file = cluster_file(setup.dir());
     let gateway = file["nodes"].as_array().unwrap().iter().find_map(|node| node["quic"].as_str()).unwrap();
     let token = setup.prints(&format!("token --user {user} --device {device}")).stdout;

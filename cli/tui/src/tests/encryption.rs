@@ -35,7 +35,7 @@ fn commits_take_no_line_and_an_undecryptable_message_says_why() {
     chat.input(commit(4, false));
     let screen = chat.screen();
     assert!(screen[0].starts_with("🔒tea") && screen[1].contains("bob reset the encryption"), "{screen:#?}");
-    assert!(screen[7].contains("cannot be decrypted: this device was not a"), "{screen:#?}");
+    assert!(screen[8].contains("waiting for its sender to send it again"), "{screen:#?}");
     assert!(screen[9].contains("bob reset the encryption"), "{screen:#?}");
     chat.press(KeyCode::PageUp);
     chat.press(KeyCode::PageDown);
@@ -71,5 +71,21 @@ fn only_the_changed_key_of_a_peer_is_accepted() {
     };
     assert_eq!(line(WarningKind::KeyChanged, "bob"), "the key of bob has changed · /accept bob");
     assert_eq!(line(WarningKind::KeyChanged, "ann"), "the key of ann has changed · /dismiss");
+    assert!(line(WarningKind::ResendAsked, "bob").ends_with("your earlier messages · /resend bob or /dismiss"));
     assert_eq!(line(WarningKind::UnapprovedDevice, "bob"), "bob has a device that is not approved · /dismiss");
+}
+
+#[test]
+fn the_title_says_for_whom_messages_wait() {
+    let mut chat = opened();
+    chat.input(Input::Encrypted(vec![id("tea")]));
+    let mut asks = || {
+        chat.online();
+        chat.take_effects().contains(&Effect::ReadWaiting(id("tea")))
+    };
+    assert_eq!([asks(), asks()], [true, false]);
+    chat.input(Input::Waiting(id("tea"), vec!["messages wait for bob".into()]));
+    assert!(chat.screen()[0].contains("messages wait for bob"), "{:#?}", chat.screen());
+    chat.input(Input::Waiting(id("tea"), Vec::new()));
+    assert!(!chat.screen()[0].contains("wait"), "{:#?}", chat.screen());
 }

@@ -96,12 +96,12 @@ impl Group {
         self.batch.put(self.key("r"), &self.roster);
     }
 
-    pub(super) fn has_departed(&self, context: &Context, user: &str) -> bool {
+    pub(crate) fn has_departed(&self, context: &Context, user: &str) -> bool {
         let id = ids::user_id(&context.app, user);
         self.roster.departed.iter().any(|departed| departed[..] == id)
     }
 
-    fn leaves(&self) -> Vec<Member> {
+    pub(super) fn leaves(&self) -> Vec<Member> {
         self.mls.iter().flat_map(|mls| mls.members()).collect()
     }
 

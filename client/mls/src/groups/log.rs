@@ -16,7 +16,7 @@ use super::{Env, Group, is_shut_out, own_id, parse};
 use crate::{Cause, MLS_TYPE, Result, context::Context, identity::Identity, pb, rows::GroupAbsence, vault};
 
 /// The most items of one History request, and so of one write.
-const PAGE: u64 = 256;
+pub(super) const PAGE: u64 = 256;
 /// The pause after a failed attempt to join again.
 const REJOIN_PAUSE_MS: u64 = 5_000;
 /// The same, if the group has no room.
@@ -33,7 +33,7 @@ pub(super) enum Entry {
 
 impl Entry {
     /// The first and the last seq.
-    fn range(&self) -> (u64, u64) {
+    pub(super) fn range(&self) -> (u64, u64) {
         match self {
             Self::Event(event) => (event.header.seq, event.header.seq),
             Self::Hidden(hidden) => (hidden.from, hidden.to),
@@ -91,6 +91,7 @@ impl Group {
             self.skip_to(env, info.epoch).await?;
             self.save(env.context).await?;
         }
+        self.state.reported_seq = self.state.reported_seq.max(info.received_seq);
         self.memory.needs_commit = info.needs_commit && info.epoch == self.state.epoch;
         self.memory.synced_ms = env.context.host.now_ms();
         Ok(info)
@@ -106,7 +107,7 @@ impl Group {
         if info.encrypted_seq == 0 { Err(Reason::NotEncrypted.refusal().into()) } else { Ok(info) }
     }
 
-    fn crc(&self, context: &Context) -> u32 {
+    pub(super) fn crc(&self, context: &Context) -> u32 {
         key_crc(context.app.as_bytes(), self.conversation.as_bytes())
     }
 
@@ -136,10 +137,11 @@ impl Group {
             if !rewritten && super::is_later_era(position, info.head) {
                 // A backup from before the switch was restored, and the conversation was encrypted again.
                 (self.state.position, self.state.encrypted_seq) = (position, info.encrypted_seq);
+                self.state.unscanned_seq = Some(0);
                 return self.save(context).await;
             }
             // Another cluster answers at the same address.
-            vault::restart(context, &mut self.batch, &self.conversation).await?;
+            vault::aside::restart(context, &mut self.batch, &self.conversation).await?;
         }
         // Nothing before its first Welcome is readable for a device.
         (self.started, self.state.encrypted_seq) = (true, info.encrypted_seq);
@@ -148,6 +150,8 @@ impl Group {
             0 => (self.state.position, self.state.epoch) = (info.head, info.epoch),
             seq => (self.state.position, self.state.epoch) = (seq - 1, info.welcome_epoch.saturating_sub(1)),
         }
+        self.state.reported_seq = info.received_seq;
+        self.skip_scan(context, self.state.position)?;
         self.save(context).await
     }
 
@@ -186,7 +190,7 @@ impl Group {
             if self.state.position == before {
                 // History has what this item leaves out.
                 let next = given.front().map_or(upto, |entry| entry.range().1.clamp(before + 1, upto));
-                let entries: Vec<Entry> = match self.history(env.context, next).await {
+                let entries: Vec<Entry> = match self.history(env.context, before, next).await {
                     // A former participant has only what its stream brings.
                     Err(error) if is_shut_out(&error) && given.front().is_some_and(|it| it.range().0 <= before + 1) => {
                         given.pop_front().into_iter().collect()
@@ -216,11 +220,12 @@ impl Group {
         to <= self.state.position || (next && !(deleted && self.unread_posts() > 0))
     }
 
-    async fn history(&self, context: &Context, upto: u64) -> Result<Vec<v1::Item>> {
+    /// A page of the events after a seq.
+    pub(super) async fn history(&self, context: &Context, after: u64, upto: u64) -> Result<Vec<v1::Item>> {
         let request = v1::HistoryRequest {
             conversation: self.conversation.clone(),
-            after_seq: Some(self.state.position),
-            limit: (upto - self.state.position).min(PAGE) as u32,
+            after_seq: Some(after),
+            limit: upto.saturating_sub(after).clamp(1, PAGE) as u32,
             at_least_seq: upto,
             with_deleted: true,
             with_erasures: true,
@@ -240,6 +245,9 @@ impl Group {
                 self.state.stamp_ms = 0;
                 self.note_hidden(&hidden);
                 vault::record_hidden(env.context, &mut self.batch, &self.conversation, &hidden).await?;
+                if vault::is_lost(&hidden) {
+                    self.note_restore(env.context, hidden.to).await?;
+                }
             }
             Entry::Event(event) => {
                 self.state.stamp_ms = self.state.stamp_ms.max(event.header.stamp_ms);
@@ -248,6 +256,7 @@ impl Group {
                     self.merge(env, &event).await?;
                 }
                 let decrypted = self.read(env, &event).await?;
+                self.note_missing(env.context, &event.header, decrypted.as_ref().and_then(|it| it.as_ref().err()))?;
                 vault::record(env.context, &mut self.batch, &self.conversation, &event, decrypted).await?;
             }
         }
@@ -257,16 +266,14 @@ impl Group {
 
     async fn read(&mut self, env: Env<'_>, event: &record::Event) -> Result<Decrypted> {
         let header = &event.header;
-        let annotation = header.relation() == Relation::Encrypted;
-        let message = matches!(header.kind(), EventKind::Message | EventKind::Action);
-        if !annotation && !message && header.relation() != Relation::Edit {
+        if !has_content(header) {
             return Ok(None);
         }
         let own = self.take_own(env.context, event);
         if header.erased {
             return Ok(None);
         }
-        if !annotation && header.content_type != MLS_TYPE.as_bytes() {
+        if !is_ciphertext(header) {
             return Ok(Some(Err(Cause::NotEncrypted)));
         }
         if header.epoch > self.state.epoch {
@@ -281,13 +288,22 @@ impl Group {
             None => {
                 self.state.rejoin = true;
                 let member = self.state.absence() != GroupAbsence::NotAMember;
-                return Ok(member.then_some(Err(Cause::MissedCommit)));
+                Err(if member { Cause::MissedCommit } else { Cause::NotAMember })
             }
         };
-        Ok(Some(plaintext.and_then(|plaintext| {
+        let mut opened = plaintext.and_then(|plaintext| {
             let payload = pb::Payload::decode(plaintext).map_err(|_| Cause::Invalid)?;
             if fits(&payload, header) { Ok(payload) } else { Err(Cause::Forged) }
-        })))
+        });
+        match &mut opened {
+            Ok(payload) if header.sender == env.context.user.as_bytes() => payload.readers.extend(self.leaf_readers()),
+            // A copy must not let a removed user post.
+            Err(cause @ Cause::Invalid) if self.has_departed(env.context, &String::from_utf8_lossy(&header.sender)) => {
+                *cause = Cause::Forged;
+            }
+            _ => {}
+        }
+        Ok(Some(opened))
     }
 
     async fn decrypt(&mut self, env: Env<'_>, event: &record::Event) -> Result<Result<bytes::Bytes, Cause>> {
@@ -314,7 +330,7 @@ impl Group {
     }
 }
 
-fn decode(item: &v1::Item, crc: u32) -> Result<Entry> {
+pub(super) fn decode(item: &v1::Item, crc: u32) -> Result<Entry> {
     match &item.item {
         Some(Item::Record(bytes)) => match record::decode(bytes, crc) {
             Ok(event) => Ok(Entry::Event(Box::new(event))),
@@ -325,8 +341,18 @@ fn decode(item: &v1::Item, crc: u32) -> Result<Entry> {
     }
 }
 
+/// Whether an event is a message, an edit or an annotation.
+pub(super) fn has_content(header: &v1::EventHeader) -> bool {
+    matches!(header.kind(), EventKind::Message | EventKind::Action)
+        || matches!(header.relation(), Relation::Edit | Relation::Encrypted)
+}
+
+pub(super) fn is_ciphertext(header: &v1::EventHeader) -> bool {
+    header.relation() == Relation::Encrypted || header.content_type == MLS_TYPE.as_bytes()
+}
+
 /// Whether the event is what its sender meant it to be. The server could otherwise turn a reply into an edit, or move it.
-fn fits(payload: &pb::Payload, header: &v1::EventHeader) -> bool {
+pub(super) fn fits(payload: &pb::Payload, header: &v1::EventHeader) -> bool {
     let kind = if payload.kind == 0 { EventKind::Message as i32 } else { payload.kind };
     payload.about_seq == header.about_seq
         && match header.relation() {

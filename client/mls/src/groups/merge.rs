@@ -15,19 +15,26 @@ use super::{
 use crate::{
     Error, Result,
     context::{self, Context},
+    device::unless_final,
     rows::GroupAbsence,
 };
 
+/// More pages than the expired commits of a conversation fill.
+const EXPIRED_PAGES: usize = 128;
+
 impl Group {
     pub(super) async fn merge(&mut self, env: Env<'_>, event: &record::Event) -> Result<()> {
-        let (context, header) = (env.context, &event.header);
-        if header.epoch <= self.state.epoch {
+        if event.header.epoch <= self.state.epoch {
             return Ok(());
         }
+        self.skip_to(env, event.header.epoch - 1).await?;
+        self.merge_next(env, event).await
+    }
+
+    /// Merges the commit that begins the next epoch.
+    async fn merge_next(&mut self, env: Env<'_>, event: &record::Event) -> Result<()> {
+        let (context, header) = (env.context, &event.header);
         let commit = v1::CommitEvent::decode(event.body.clone()).unwrap_or_default();
-        if header.epoch - 1 > self.state.epoch {
-            self.skip_to(env, header.epoch - 1).await?;
-        }
         let own = if self.is_own(context, header, &commit)? { self.take_commit() } else { None };
         self.begin_epoch(context, header.epoch)?;
         if !self.roster.added.is_empty() && !is_external(&commit.message) {
@@ -56,9 +63,35 @@ impl Group {
         }
     }
 
-    /// Goes to a later epoch without its commits, which retention, a time outside the conversation or a restore has taken.
+    /// Goes to an epoch whose commits the log has not shown. The server keeps those that retention has removed.
     pub(super) async fn skip_to(&mut self, env: Env<'_>, epoch: u64) -> Result<()> {
+        for _ in 0..EXPIRED_PAGES {
+            let after_epoch = self.state.epoch;
+            if after_epoch >= epoch {
+                return Ok(());
+            }
+            let request = v1::ListExpiredCommitsRequest { conversation: self.conversation.clone(), after_epoch };
+            let page = unless_final(env.context.call::<encryption::ListExpiredCommits>(request).await)?;
+            for commit in page.unwrap_or_default().commits {
+                if (self.state.epoch + 1..=epoch).contains(&commit.epoch) {
+                    self.jump_to(env, commit.epoch - 1).await?;
+                    let header = v1::EventHeader { epoch: commit.epoch, ..<_>::default() };
+                    Box::pin(self.merge_next(env, &record::Event { header, body: commit.body })).await?;
+                }
+            }
+            if self.state.epoch == after_epoch {
+                break;
+            }
+        }
+        self.jump_to(env, epoch).await
+    }
+
+    /// Goes to an epoch without its commits, which a time outside the conversation, a restore or a limit has taken.
+    async fn jump_to(&mut self, env: Env<'_>, epoch: u64) -> Result<()> {
         let context = env.context;
+        if epoch <= self.state.epoch {
+            return Ok(());
+        }
         self.begin_epoch(context, epoch)?;
         if self.mls.is_some() {
             let removed = self.has_departed(context, &context.user) || self.state.absence() == GroupAbsence::NotAMember;

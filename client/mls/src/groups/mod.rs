@@ -8,11 +8,13 @@ mod audit;
 mod commit;
 mod log;
 mod merge;
+mod missing;
 mod post;
+mod readers;
 mod signal;
 mod storage;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::collections::BTreeMap;
 
@@ -128,11 +130,18 @@ impl Group {
             }
         }
         group.unsettled = group.unread_posts() > 0;
+        group.state.unscanned_seq.get_or_insert(group.state.position);
         if !values.is_empty() {
             group.storage = Storage::new(values);
             group.open(context)?;
         }
         Ok(group)
+    }
+
+    /// Whether the device has neither skipped events nor unread ones up to `head`. It loads no MLS state.
+    pub(crate) async fn is_current(context: &Context, conversation: &str, head: u64) -> Result<bool> {
+        let state = context.get::<rows::GroupState>(&(context::prefix("g", conversation) + "s")).await?;
+        Ok(state.is_some_and(|state| state.position >= head && state.unscanned_seq == Some(0)))
     }
 
     /// Forgets everything about the group.

@@ -14,6 +14,7 @@ use super::{Env, Group, MESSAGES_PER_EPOCH, OUT_OF_ORDER, ROUNDS, UNSETTLED, WEE
 use crate::{
     Error, MLS_TYPE, Result,
     context::{self, Context},
+    device::is_deleted,
     identity::Identity,
     ids, pb, rows, vault,
 };
@@ -22,6 +23,8 @@ use crate::{
 const POSTED: u64 = 128;
 /// A device that only sends reads the log when this many of its messages wait to be seen there.
 const UNREAD_POSTS: usize = 64;
+/// The readers that fit into an annotation's 4 KiB. Only the device that has sent it knows of further ones.
+const ANNOTATION_READERS: usize = 90;
 
 /// A request without its plaintext. It needs a client id.
 #[derive(Debug, Clone)]
@@ -122,7 +125,8 @@ impl Group {
                 Some(row)
                     if row.epoch == self.state.epoch && (row.vanishes_ms != vanishes_ms || row.payload.is_none()) =>
                 {
-                    let payload = Some(payload.encode_to_vec().into());
+                    let payload =
+                        row.payload.clone().or_else(|| Some(self.with_left_out(env, payload).encode_to_vec().into()));
                     (self.keep(context, &id, rows::GroupOutgoing { payload, vanishes_ms, ..row }).await?, false)
                 }
                 Some(row) => (row, false),
@@ -186,7 +190,8 @@ impl Group {
             Err(Error::Refused(refusal)) if !refusal.retryable => {
                 *self = Self::load(context, &self.conversation).await?;
                 // A user who has left can come back and read them.
-                if refusal.reason == Reason::UnknownConversation.code() { 0 } else { WEEK_MS }
+                let is_unknown = refusal.reason == Reason::UnknownConversation.code();
+                if is_unknown && is_deleted(context, &self.conversation).await? { 0 } else { WEEK_MS }
             }
             Err(error) => return Err(error),
         };
@@ -228,9 +233,15 @@ impl Group {
     ) -> Result<rows::GroupOutgoing> {
         let context = env.context;
         self.ready_to_encrypt(env).await?;
-        let own = env.identity.own(context).await?;
+        if self.check_left_out(env).await? {
+            Box::pin(self.ready_to_encrypt(env)).await?;
+        }
+        let (own, mut payload) = (env.identity.own(context).await?, self.with_left_out(env, payload));
         let (mls, plaintext) = (self.mls.as_mut().ok_or_else(contended)?, payload.encode_to_vec());
-        let message = mls.create_message(&self.storage.with(&context.crypto), &own.signer, &plaintext);
+        if !matches!(payload.relation(), Relation::Unspecified | Relation::Reply | Relation::Edit) {
+            payload.readers.truncate(ANNOTATION_READERS);
+        }
+        let message = mls.create_message(&self.storage.with(&context.crypto), &own.signer, &payload.encode_to_vec());
         let ciphertext = message.map_err(Error::internal)?.to_bytes().map_err(Error::internal)?;
         self.state.encrypted += 1;
         let row = rows::GroupOutgoing {
@@ -238,7 +249,7 @@ impl Group {
             payload: Some(plaintext.into()),
             epoch: self.state.epoch,
             number: self.state.encrypted,
-            fingerprint: fingerprint(payload),
+            fingerprint: fingerprint(&payload),
             created_ms: context.host.now_ms(),
             vanishes_ms,
         };

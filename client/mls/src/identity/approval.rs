@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use openmls_traits::{crypto::OpenMlsCrypto, types::SignatureScheme};
 use prost::Message;
-use stentor_proto::{method::encryption, v1};
+use stentor_proto::{encryption::recovery_statement, method::encryption, v1};
 
 use super::{Identity, get_keys, secret, status};
 use crate::{
@@ -109,7 +109,7 @@ pub(super) fn signed(context: &Context, user_key: &[u8], stored: Bytes) -> Optio
 }
 
 fn statement(secrets: &SealedSecrets) -> Vec<u8> {
-    [&b"stentor recovery secrets\0"[..], &secrets.no.to_be_bytes(), &secrets.sealed].concat()
+    recovery_statement(secrets.no, &secrets.sealed)
 }
 
 /// What a code vouches for: a device with its key, under a user key.

@@ -25,7 +25,11 @@ impl Credential {
         if credential.credential_type() != CredentialType::Basic {
             return None;
         }
-        let (user, rest) = credential.serialized_content().split_first_chunk()?;
+        Self::decode(credential.serialized_content())
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
+        let (user, rest) = bytes.split_first_chunk()?;
         let (member, rest) = rest.split_first_chunk()?;
         let (user_key, signature) = rest.split_first_chunk()?;
         Some(Self { user: *user, member: *member, user_key: *user_key, signature: signature.try_into().ok()? })

@@ -24,7 +24,7 @@ use openmls::prelude::{Ciphersuite, CredentialWithKey};
 use openmls_basic_credential::SignatureKeyPair;
 use openmls_traits::types::SignatureScheme;
 use parking_lot::Mutex;
-pub(crate) use pins::Verdict;
+pub(crate) use pins::{KeyHistory, Verdict};
 use stentor_proto::{method::encryption, reason::Reason, v1};
 
 use crate::{
@@ -204,7 +204,7 @@ fn status(row: &DeviceRow) -> pb::Status {
 }
 
 /// A user's keys, under the name that was asked for, and the rest of the response.
-async fn get_keys(context: &Context, user: &str) -> Result<(v1::UserKeys, v1::GetKeysResponse)> {
+pub(crate) async fn get_keys(context: &Context, user: &str) -> Result<(v1::UserKeys, v1::GetKeysResponse)> {
     let asked = if user == context.user { "" } else { user };
     let mut response = context.call::<encryption::GetKeys>(v1::GetKeysRequest { user: asked.into() }).await?;
     let keys = v1::UserKeys { user: user.into(), ..response.keys.take().unwrap_or_default() };

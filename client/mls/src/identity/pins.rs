@@ -15,6 +15,7 @@ use crate::{
     context::{Batch, Context, decode},
     ids::{self, Id},
     pb::{self, WarningKind},
+    resend::due,
     rows::{FormerKey, PinRow},
 };
 
@@ -34,6 +35,17 @@ pub(crate) enum Verdict {
     Unpinned,
     /// It is signed by another key than the pinned one.
     OtherKey,
+}
+
+/// What the device knows of a user's pinned key.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct KeyHistory {
+    /// It has seen no other key of the user.
+    pub(crate) is_first: bool,
+    /// Another key has replaced it once, perhaps after a theft.
+    pub(crate) has_returned: bool,
+    /// The device's user has allowed it to get earlier messages.
+    pub(crate) has_consent: bool,
 }
 
 /// The pin rows, and what saves signature checks and requests.
@@ -184,6 +196,19 @@ impl Identity {
         self.pins.lock().rows.get(&credential.user).is_some_and(|pin| pin.key == credential.user_key[..])
     }
 
+    /// Empty if the device knows no key of the user.
+    pub(crate) fn pinned_key(&self, user: &Id) -> Bytes {
+        self.pins.lock().rows.get(user).map(|pin| pin.key.clone()).unwrap_or_default()
+    }
+
+    pub(crate) fn key_history(&self, user: &Id) -> KeyHistory {
+        self.pins.lock().rows.get(user).map_or_else(KeyHistory::default, |pin| KeyHistory {
+            is_first: pin.former.is_empty(),
+            has_returned: pin.former.iter().any(|former| former.key == pin.key),
+            has_consent: pin.resend_key == pin.key,
+        })
+    }
+
     pub(crate) fn has_changed(&self, user: &Id) -> bool {
         self.pins.lock().rows.get(user).is_some_and(|pin| pin.changed)
     }
@@ -206,8 +231,11 @@ impl Identity {
             return Err(key_changed("this is not the present safety number"));
         }
         let trusted_ms = context.host.now_ms().max(pin.trusted_ms.saturating_add(1));
-        let pin = PinRow { verified: request.verified, changed: false, blocks_sends: false, trusted_ms, ..pin };
+        let mut pin = PinRow { verified: request.verified, changed: false, blocks_sends: false, trusted_ms, ..pin };
         let mut batch = Batch::default();
+        if request.resend {
+            pin.resend_key = pin.key.clone();
+        }
         warnings::clear(context, &mut batch, WarningKind::KeyChanged, &request.user);
         self.store_pins(context, batch, vec![pin]).await?;
         Ok(pb::SafetyNumber { verified: request.verified, changed: false, ..present })
@@ -295,7 +323,7 @@ impl Identity {
                 Some(mut pin) if replace && pin.key != key => {
                     let old = std::mem::replace(&mut pin.key, key);
                     retire(&mut pin, old, since_ms);
-                    changed.push(as_changed(PinRow { since_ms, ..pin }));
+                    changed.push(as_changed(PinRow { since_ms, resend_key: Bytes::new(), ..pin }));
                     raised.push(warnings::new(context, WarningKind::KeyChanged, "", user, ""));
                 }
                 Some(_) => {}
@@ -325,6 +353,12 @@ impl Identity {
     async fn store_pins(&self, context: &Context, mut batch: Batch, pins: Vec<PinRow>) -> Result<()> {
         for pin in &pins {
             batch.put(format!("{PREFIX}{}", ids::hex(&pin.user_id)), pin);
+            let known = id_of(pin).and_then(|id| self.pins.lock().rows.get(&id).cloned());
+            if known.is_some_and(|known| (known.key, known.resend_key) != (pin.key.clone(), pin.resend_key.clone())) {
+                // The question was about another key, or has its answer.
+                warnings::clear(context, &mut batch, WarningKind::ResendAsked, &pin.user);
+                due::mark_requests(context, &mut batch)?;
+            }
         }
         batch.write(context).await?;
         self.pins.lock().rows.extend(pins.into_iter().filter_map(|pin| Some((id_of(&pin)?, pin))));

@@ -11,7 +11,9 @@ use crate::{
     Error, Result,
     context::{Batch, Context},
     pb::{self, WarningKind, notice::Notice},
+    resend::due,
     rows::{DeviceRow, UserSecrets},
+    vault,
 };
 
 const RENEW_MS: u64 = 30 * DAY_MS;
@@ -166,6 +168,9 @@ impl Identity {
         row.unpublished.clear();
         let mut batch = Batch::default();
         warnings::clear(context, &mut batch, WarningKind::KeyChanged, &context.user);
+        due::mark_requests(context, &mut batch)?;
+        // The next check of the conversations renews the device's own requests.
+        batch.remove(vault::CHECKED.into());
         self.save(context, batch, row).await
     }
 

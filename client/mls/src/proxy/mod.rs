@@ -38,13 +38,6 @@ impl Device {
         outcome
     }
 
-    async fn forget(&self, request: pb::ForgetRequest) -> Result<pb::Done> {
-        if vault::find(&self.context, &request.conversation).await?.is_some() {
-            vault::forget(&self.context, &request).await?;
-        }
-        Ok(pb::Done {})
-    }
-
     async fn attempt(&self, call: Call) -> Result<response::Result> {
         let again = (!self.plain.lock().is_empty()).then(|| call.clone());
         match (self.dispatch(call).await, again) {
@@ -97,7 +90,15 @@ impl Device {
             "CreateRecoveryKey" => local(request, |it| identity.create_recovery_key(context, it)),
             "Recover" => local(request, |it| identity.recover(context, it)),
             "ReplaceUserKey" => local(request, |it| identity.replace_user_key(context, it)),
-            "SyncArchive" => local(request, |it| identity.sync_archive(context, it)),
+            "SyncArchive" => local(request, |it| async move {
+                // A device that signs out next has the only copy of its latest messages.
+                self.settle().await?;
+                identity.sync_archive(context, it).await
+            }),
+            "SyncResends" => local(request, |it| self.sync_resends(it)),
+            "ListWaiting" => {
+                local(request, |it: pb::ConversationRequest| async move { self.list_waiting(&it.conversation).await })
+            }
             "GetSafetyNumber" => local(request, |it| identity.get_safety_number(context, it)),
             "Trust" => local(request, |it| identity.trust(context, it)),
             "ListWarnings" => local(request, |it| identity.list_warnings(context, it)),
@@ -143,7 +144,7 @@ impl Device {
     }
 
     /// The row of a conversation that must be encrypted.
-    async fn required(&self, conversation: &str) -> Result<crate::rows::EncryptedConversation> {
+    pub(crate) async fn required(&self, conversation: &str) -> Result<crate::rows::EncryptedConversation> {
         match vault::find(&self.context, conversation).await? {
             Some(row) => Ok(row),
             None => self.ask(conversation).await?.ok_or_else(|| Error::Refused(Reason::NotEncrypted.into())),

@@ -37,6 +37,7 @@ impl Device {
         let Some(row) = self.recognize(&conversation, &page.items).await? else { return Ok(page) };
         // Later events can be reactions to those of the page.
         let stalled = self.advance(&conversation, &[], page.head).await?;
+        self.report(&conversation).await?;
         let mut renderer = self.renderer(&row, stalled);
         renderer.page(&mut page).await?;
         page.events.clear();

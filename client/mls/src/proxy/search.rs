@@ -1,5 +1,5 @@
 //! Search. An encrypted conversation is searched on the device, and its query is not sent. A search of all conversations
-//! returns the device's hits first, and then the server's.
+//! returns the device's hits first, and then the server's, unless the user has only encrypted conversations.
 
 use std::{
     cmp::Reverse,
@@ -11,7 +11,7 @@ use stentor_proto::{method::search, reason::Reason, record, v1};
 
 use crate::{
     Device, Result,
-    device::unless_final,
+    device::{PLAIN_MS, unless_final},
     vault::{self, Found, Rank},
 };
 
@@ -49,7 +49,7 @@ impl Device {
             let is_current = match current.get(&conversation) {
                 Some(&is_current) => is_current,
                 None if !self.is_online.load(Ordering::Relaxed) => true,
-                None => self.forget_if_unknown(&conversation, self.sync(&conversation).await).await?,
+                None => self.forget_if_deleted(&conversation, self.sync(&conversation).await).await?,
             };
             current.insert(conversation, is_current);
             let seq = hit.event.as_ref().map_or(0, |event| event.seq);
@@ -60,10 +60,29 @@ impl Device {
                 page.hits.push(hit);
             }
         }
-        if is_global && !has_more {
+        if is_global && !has_more && !self.has_only_encrypted().await? {
             self.add_server_hits(request, &mut page, after.is_some()).await?;
         }
         Ok(page)
+    }
+
+    /// Whether the user has encrypted conversations and no plain one.
+    async fn has_only_encrypted(&self) -> Result<bool> {
+        let (now_ms, mut has_any) = (self.context.host.now_ms(), false);
+        if now_ms.abs_diff(self.only_encrypted_ms.load(Ordering::Relaxed)) < PLAIN_MS {
+            return Ok(true);
+        }
+        // The server's word does not count for a conversation that the device knows as encrypted.
+        let known = vault::encrypted_ids(&self.context).await?;
+        let is_plain = |listed: v1::Conversation| {
+            has_any = true;
+            !listed.encrypted && !known.contains(&listed.conversation)
+        };
+        let only_encrypted = !self.find_listed(is_plain).await? && has_any;
+        if only_encrypted {
+            self.only_encrypted_ms.store(now_ms, Ordering::Relaxed);
+        }
+        Ok(only_encrypted)
     }
 
     /// A server without an index does not hide the device's hits.

@@ -11,7 +11,10 @@ use stentor_proto::{
     v1::{self, EventHeader, EventKind, HiddenReason, Relation, item::Item},
 };
 
-use super::{APP, Caller, Outcome, State};
+use super::{
+    APP, Caller, Outcome, State,
+    resend::{Receipt, Request},
+};
 use crate::{MLS_TYPE, ids};
 
 #[derive(Debug, Clone, Default)]
@@ -30,6 +33,9 @@ pub(crate) struct Conversation {
     pub(crate) group_info: Bytes,
     /// By epoch: the commit's seq, the Welcome, and the devices that have not confirmed it.
     pub(crate) welcomes: BTreeMap<u64, (u64, Bytes, Vec<Bytes>)>,
+    pub(crate) expired_commits: Vec<v1::ExpiredCommit>,
+    pub(crate) receipts: BTreeMap<String, Receipt>,
+    pub(crate) resend_requests: BTreeMap<Caller, Request>,
     /// The seq and the request of each client id.
     results: BTreeMap<(Caller, String), (u64, Vec<u8>)>,
 }
@@ -72,6 +78,21 @@ impl Conversation {
         (self.head, self.epoch) = (Seq(self.head).next_era().0, Seq(self.epoch).next_era().0);
         (self.group_epoch, self.changes) = (0, self.changes + 1);
         self.welcomes.clear();
+        self.expired_commits.clear();
+        self.resend_requests.clear();
+    }
+
+    /// Removes the events before a seq, as retention does.
+    pub(crate) fn expire(&mut self, first_seq: u64) {
+        let kept = self.events.split_off(&first_seq);
+        for (seq, Event { header, body }) in std::mem::replace(&mut self.events, kept) {
+            let is_commit = header.relation() == Relation::Commit;
+            self.expired_commits.extend(is_commit.then_some(v1::ExpiredCommit { epoch: header.epoch, seq, body }));
+        }
+    }
+
+    pub(crate) fn was_participant_at(&self, user: &str, seq: u64) -> bool {
+        self.stays.get(user).is_some_and(|stays| stays.iter().any(|stay| stay.contains(&seq)))
     }
 
     /// What the stream of `user` has after a seq.
@@ -169,13 +190,13 @@ impl State {
         EventHeader { relation: relation.into(), about_seq, ..self.header() }
     }
 
-    fn joined(&mut self, caller: &Caller, id: &str) -> Outcome<&mut Conversation> {
+    pub(super) fn joined(&mut self, caller: &Caller, id: &str) -> Outcome<&mut Conversation> {
         let conversation = self.conversations.get_mut(id).ok_or(Reason::UnknownConversation)?;
         if conversation.has(&caller.user) { Ok(conversation) } else { Err(Reason::NotAParticipant.into()) }
     }
 
     /// Also for a user who was removed after the switch. Returns the last seq that the caller may know of.
-    fn received(&mut self, caller: &Caller, id: &str) -> Outcome<(&mut Conversation, u64)> {
+    pub(super) fn received(&mut self, caller: &Caller, id: &str) -> Outcome<(&mut Conversation, u64)> {
         let conversation = self.conversations.get_mut(id).ok_or(Reason::UnknownConversation)?;
         let last = conversation.stays.get(&caller.user).and_then(|stays| stays.last()).map_or(0, |stay| *stay.end());
         let is_allowed = last == u64::MAX || (1..=last).contains(&conversation.encrypted_seq);
@@ -265,6 +286,10 @@ impl State {
         let conversation = self.joined(caller, &request.conversation)?;
         let event = conversation.events.get_mut(&request.seq).ok_or(Reason::UnknownEvent)?;
         (event.header.erased, event.header.content_type, event.body) = (true, Bytes::new(), Bytes::new());
+        let is_edit = |it: &&mut Event| it.header.relation() == Relation::Edit && it.header.about_seq == request.seq;
+        for edit in conversation.events.values_mut().filter(is_edit) {
+            (edit.header.erased, edit.body) = (true, Bytes::new());
+        }
         let seq = conversation.accept(caller, &request.client_id, &request, Event { header, body: Bytes::new() });
         Ok(v1::RelateResponse { seq })
     }
@@ -349,6 +374,7 @@ impl State {
             group_epoch: conversation.group_epoch,
             needs_commit: conversation.changes != conversation.committed_changes,
             group_info: if request.with_group_info { conversation.group_info.clone() } else { Bytes::new() },
+            received_seq: conversation.receipts.get(&caller.user).map_or(0, |receipt| receipt.delivered),
             ..known
         })
     }

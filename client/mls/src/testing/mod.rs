@@ -3,6 +3,7 @@
 
 mod conversations;
 mod keys;
+mod resend;
 
 use std::{
     collections::BTreeMap,
@@ -17,6 +18,7 @@ use futures_util::{FutureExt, future::BoxFuture};
 pub(crate) use keys::User;
 use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
+pub(crate) use resend::Served;
 use stentor_proto::{
     method::{self, Method, conversations as conversation_methods, encryption, messages},
     reason::Reason,
@@ -86,6 +88,14 @@ pub(crate) struct State {
     /// The share of all requests that have a random fault.
     pub(crate) fault_percent: usize,
     pub(crate) random: Random,
+    /// The ids of the deleted conversations.
+    pub(crate) deleted: Vec<String>,
+    /// The server passes on all requests and copies, whoever may read the events.
+    pub(crate) is_dishonest: bool,
+    /// Every copy that a device has sent.
+    pub(crate) served: Vec<Served>,
+    /// The notices of all users, with their conversations. A seq is an index plus 1.
+    notices: Vec<(String, String)>,
     delayed: Vec<(Caller, Call)>,
 }
 
@@ -146,6 +156,8 @@ impl State {
         methods! {
             conversation_methods::Create => create_conversation,
             conversation_methods::Show => show,
+            conversation_methods::List => list,
+            conversation_methods::ListParticipants => list_participants,
             messages::Send => send,
             messages::Edit => edit,
             messages::Delete => delete,
@@ -164,6 +176,14 @@ impl State {
             encryption::PutArchivePart => put_archive_part,
             encryption::ListArchiveParts => list_archive_parts,
             encryption::GetArchivePart => get_archive_part,
+            encryption::ListExpiredCommits => list_expired_commits,
+            encryption::GetDeletion => get_deletion,
+            encryption::ReportMissing => report_missing,
+            encryption::AskResend => ask_resend,
+            encryption::ListResendNotices => list_resend_notices,
+            encryption::ListResendRequests => list_resend_requests,
+            encryption::PutCopies => put_copies,
+            encryption::GetCopies => get_copies,
         }
         let refusal = Reason::NotBuilt.with(format!("the test server lacks {path}"));
         self.requests.push(("", call));

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use stentor_proto::v1::Details;
 
-use super::{conversations, entry_key, file_key, relation_key, sections, timer_key};
+use super::{aside, conversations, entry_key, file_key, missing, readers, relation_key, sections, timer_key};
 use crate::{
     Result, Scan,
     context::{Batch, Context, decode, end_of, prefix},
@@ -49,6 +49,7 @@ pub(super) async fn remove(context: &Context, batch: &mut Batch, entry: &VaultEn
 
 fn remove_one(context: &Context, batch: &mut Batch, entry: &VaultEntry) -> Result<()> {
     batch.remove(entry_key(&entry.conversation, entry.seq));
+    missing::remove(context, batch, entry)?;
     if entry.target() > 0 {
         batch.remove(relation_key(&entry.conversation, entry.target(), entry.seq));
     }
@@ -95,6 +96,8 @@ pub(super) async fn before(context: &Context, batch: &mut Batch, conversation: &
     for (key, value) in batch.range(context, entry_key(conversation, 0), entry_key(conversation, seq)).await? {
         remove(context, batch, &decode(&key, value)?).await?;
     }
+    readers::erase_before(context, batch, conversation, seq).await?;
+    aside::erase(context, batch, conversation, (seq, u64::MAX)).await?;
     if seq == u64::MAX {
         batch.remove(bound)
     } else {
@@ -126,11 +129,6 @@ pub(crate) async fn revive(context: &Context, mut row: EncryptedConversation) ->
         batch.put(prefix("c", &row.conversation), &row);
     }
     batch.write(context).await.map(|()| row)
-}
-
-/// Erases a conversation whose log has begun again, as in another cluster at the same address. It stays encrypted.
-pub(crate) async fn restart(context: &Context, batch: &mut Batch, conversation: &str) -> Result<()> {
-    before(context, batch, conversation, u64::MAX).await
 }
 
 /// Stores the retention of a conversation, or of the app; 0: none.
@@ -183,6 +181,10 @@ pub(crate) async fn sweep(context: &Context) -> Result<u64> {
     let next = context.host.scan(Scan { from: later, to: end_of("v/"), limit: 1, reverse: false }).await?;
     let mut due_ms =
         next.first().and_then(|(key, _)| u64::from_str_radix(key.get(2..18)?, 16).ok()).unwrap_or(u64::MAX);
+    // Without any retention, the conversations need not be read.
+    if context.list("e/").await?.iter().all(|(_, retention_ms)| retention_ms.is_empty()) {
+        return Ok(due_ms);
+    }
     for row in conversations(context).await? {
         if let Some(retention_ms) = retention(context, &row.conversation).await? {
             due_ms = due_ms.min(expire(context, &row.conversation, retention_ms, now_ms).await?);
@@ -193,22 +195,28 @@ pub(crate) async fn sweep(context: &Context) -> Result<u64> {
 
 /// Returns when the next entry expires. One that arrives later does not expire before the retention has passed.
 async fn expire(context: &Context, conversation: &str, retention_ms: u64, now_ms: u64) -> Result<u64> {
-    let all = prefix("m", conversation);
+    let (all, mut batch) = (prefix("m", conversation), Batch::default());
+    aside::erase(context, &mut batch, conversation, (u64::MAX, now_ms.saturating_sub(retention_ms))).await?;
     loop {
         let page = context.host.scan(Scan { from: all.clone(), to: end_of(&all), limit: PAGE, reverse: false }).await?;
-        let (is_last, mut batch) = (page.len() < PAGE, Batch::default());
+        let (mut next_ms, mut first_seq) = ((page.len() < PAGE).then(|| now_ms.saturating_add(retention_ms)), 0);
         for (key, value) in page {
             let entry: VaultEntry = decode(&key, value)?;
             let expires_ms = entry.time_ms.saturating_add(retention_ms);
             if expires_ms > now_ms {
-                return batch.write(context).await.map(|()| expires_ms);
+                next_ms = Some(expires_ms);
+                break;
             }
             remove(context, &mut batch, &entry).await?;
-            batch.put(prefix("b", conversation), &entry.seq.saturating_add(1));
+            first_seq = entry.seq.saturating_add(1);
+        }
+        if first_seq > 0 {
+            batch.put(prefix("b", conversation), &first_seq);
+            readers::erase_before(context, &mut batch, conversation, first_seq).await?;
         }
         batch.write(context).await?;
-        if is_last {
-            return Ok(now_ms.saturating_add(retention_ms));
+        if let Some(next_ms) = next_ms {
+            return Ok(next_ms);
         }
     }
 }

@@ -7,15 +7,21 @@
 //! | `m/CONVERSATION/SEQ` | the `VaultEntry` of an event |
 //! | `r/CONVERSATION/TARGET/SEQ` | a copy of the entry of an annotation or, without its content, of an edit |
 //! | `f/CONVERSATION/FILE` | `VaultFile` |
+//! | `n/CONVERSATION/SEQ` | `VaultMissing`, for an entry without content that its sender can send again |
+//! | `o/CONVERSATION/SECTION/ID` | `VaultReaders` |
+//! | `x/CONVERSATION/SEQ/TIME` | a `VaultEntry` that the server's present log does not have |
 //! | `v/TIME/CONVERSATION/…` | `VaultTimer` |
 //! | `d/CONVERSATION/SECTION` | a random number: the section has changed since it was archived |
 //! | `b/CONVERSATION/` | the seq before which everything is erased |
 //! | `e/CONVERSATION/`, `e/` | the retention in ms of a conversation, and of the app |
 //! | `t/CONVERSATION/` | the draft |
-//! | `s/checked` | when the device has last looked for deleted conversations |
+//! | `s/checked` | when the device has last looked for deleted and new conversations |
 
 mod annotations;
+pub(crate) mod aside;
 mod erase;
+pub(crate) mod missing;
+pub(crate) mod readers;
 mod record;
 mod render;
 mod search;
@@ -24,8 +30,8 @@ mod sections;
 use std::collections::BTreeSet;
 
 pub(crate) use annotations::{Annotations, Poll};
-pub(crate) use erase::{forget, restart, retention, revive, set_retention, set_vanishing, sweep};
-pub(crate) use record::{check, record, record_hidden, record_vanished};
+pub(crate) use erase::{forget, retention, revive, set_retention, set_vanishing, sweep};
+pub(crate) use record::{check, fill, is_lost, record, record_hidden, record_vanished};
 pub(crate) use render::{Renderer, Stalled, mentions};
 pub(crate) use search::{Found, Rank, search};
 pub(crate) use sections::{changed, export, import, mark_all_changed, mark_archived};
@@ -79,6 +85,11 @@ async fn conversations(context: &Context) -> Result<Vec<EncryptedConversation>> 
     context.list("c/").await?.into_iter().map(|(key, value)| decode(&key, value)).collect()
 }
 
+/// The conversations that the device knows as encrypted.
+pub(crate) async fn encrypted_ids(context: &Context) -> Result<BTreeSet<String>> {
+    Ok(conversations(context).await?.into_iter().map(|row| row.conversation).collect())
+}
+
 /// The conversations of which the vault has something.
 pub(crate) async fn with_entries(context: &Context) -> Result<BTreeSet<String>> {
     let mut found = BTreeSet::new();
@@ -92,6 +103,18 @@ pub(crate) async fn with_entries(context: &Context) -> Result<BTreeSet<String>> 
 
 pub(crate) async fn entry(context: &Context, conversation: &str, seq: u64) -> Result<Option<VaultEntry>> {
     context.get(&entry_key(conversation, seq)).await
+}
+
+/// The entries of a range of seqs, up to `limit`.
+pub(crate) async fn entries(
+    context: &Context,
+    conversation: &str,
+    seqs: v1::SeqRange,
+    limit: usize,
+) -> Result<Vec<VaultEntry>> {
+    let (from, to) = (entry_key(conversation, seqs.from), entry_key(conversation, seqs.to.saturating_add(1)));
+    let rows = if from < to { context.host.scan(Scan { from, to, limit, reverse: false }).await? } else { Vec::new() };
+    rows.into_iter().map(|(key, value)| decode(&key, value)).collect()
 }
 
 /// The description and key of a file.
@@ -157,7 +180,7 @@ fn is_change(relation: v1::Relation) -> bool {
 
 impl VaultEntry {
     /// The message that this edit or annotation changes; 0 for other entries.
-    fn target(&self) -> u64 {
+    pub(crate) fn target(&self) -> u64 {
         self.payload.as_ref().filter(|it| is_change(it.relation())).map_or(0, |it| it.about_seq)
     }
 

@@ -4,13 +4,14 @@
 use prost::Message;
 use stentor_engine::{entities, fields};
 use stentor_proto::{
+    ids::Seq,
     method::messages,
     reason::Reason,
     record::Event,
     v1::{self, EventHeader, EventKind, FileKind, HiddenReason, Refusal, Relation},
 };
 
-use super::{Annotations, entry_key, erase, put};
+use super::{Annotations, aside, entry_key, erase, missing, put, readers, relation_key};
 use crate::{
     Cause, Result,
     context::{Batch, Context, decode, prefix},
@@ -61,6 +62,32 @@ pub(crate) async fn record(
     }
 }
 
+/// Gives content to an event that the device could not decrypt. Returns whether it was missing.
+pub(crate) async fn fill(
+    context: &Context,
+    batch: &mut Batch,
+    conversation: &str,
+    header: &EventHeader,
+    payload: Payload,
+) -> Result<bool> {
+    let key = entry_key(conversation, header.seq);
+    if !batch.get::<VaultEntry>(context, &key).await?.is_some_and(|entry| missing::is_wanted(&entry)) {
+        return Ok(false);
+    }
+    store(context, batch, conversation, header, Ok(payload)).await?;
+    // Its edits can have come first.
+    let (from, to) = (relation_key(conversation, header.seq, 0), relation_key(conversation, header.seq, u64::MAX));
+    for (name, value) in batch.range(context, from, to).await? {
+        let change: VaultEntry = decode(&name, value)?;
+        if change.payload.is_some_and(|it| it.relation() == Relation::Edit)
+            && let Some(entry) = batch.get::<VaultEntry>(context, &key).await?
+        {
+            put(context, batch, &VaultEntry { edited_seq: change.seq, ..entry })?;
+        }
+    }
+    Ok(true)
+}
+
 /// Notes an own message whose text the device has erased before the server, which rounds the time up.
 pub(crate) fn record_vanished(
     context: &Context,
@@ -79,12 +106,20 @@ pub(crate) async fn record_hidden(
     conversation: &str,
     hidden: &v1::Hidden,
 ) -> Result<()> {
+    let seqs = hidden.from..hidden.to.saturating_add(1);
     match hidden.reason() {
-        HiddenReason::Retention | HiddenReason::Redacted => {
-            erase::range(context, batch, conversation, hidden.from..hidden.to.saturating_add(1)).await
-        }
+        _ if is_lost(hidden) => aside::put(context, batch, conversation, seqs).await,
+        HiddenReason::Retention | HiddenReason::Redacted => erase::range(context, batch, conversation, seqs).await,
         _ => Ok(()),
     }
+}
+
+/// Whether a restore or a rescue has skipped these seqs. The server reports them like expired ones.
+pub(crate) fn is_lost(hidden: &v1::Hidden) -> bool {
+    let is_floor = |seq: u64| seq > 0 && Seq(seq).follows(Seq(0));
+    hidden.reason() == HiddenReason::Retention
+        && hidden.from > 1
+        && (is_floor(hidden.to) || is_floor(hidden.to.saturating_add(1)))
 }
 
 async fn store(
@@ -99,8 +134,8 @@ async fn store(
     }
     let known = batch.get::<VaultEntry>(context, &entry_key(conversation, header.seq)).await?;
     // The archive can be ahead of the stream.
-    if known.is_some_and(|known| known.cause.is_empty()) {
-        return Ok(());
+    if let Some(known) = known.as_ref().filter(|known| known.cause.is_empty() || opened.is_err()) {
+        return missing::add_if_absent(context, batch, known, header).await;
     }
     let mut entry = VaultEntry {
         conversation: conversation.into(),
@@ -112,6 +147,12 @@ async fn store(
         is_moderator: header.relation() == Relation::Encrypted && header.role() == v1::Role::Admin,
         ..VaultEntry::default()
     };
+    if let Some(known) = known {
+        missing::remove(context, batch, &known)?;
+        batch.remove(entry_key(conversation, header.seq));
+        // A reader can have started its timer since.
+        entry.vanishes_ms = known.vanishes_ms;
+    }
     match opened.and_then(|payload| accept(payload, header)) {
         Ok(payload) => entry.payload = Some(payload),
         Err(cause) => entry.cause = cause.code().into(),
@@ -119,6 +160,8 @@ async fn store(
     if entry.target() > 0 && !relate(context, batch, &mut entry).await? {
         return Ok(());
     }
+    readers::store(context, batch, &mut entry, true).await?;
+    missing::add(context, batch, &entry, header)?;
     put(context, batch, &entry)
 }
 
@@ -144,7 +187,7 @@ async fn relate(context: &Context, batch: &mut Batch, entry: &mut VaultEntry) ->
     if author != entry.sender || target.as_ref().is_some_and(|target| target.target() > 0) {
         (entry.payload, entry.cause) = (None, Cause::Forged.code().into());
     } else if let Some(target) = target {
-        put(context, batch, &VaultEntry { edited_seq: entry.seq, ..target })?;
+        put(context, batch, &VaultEntry { edited_seq: entry.seq.max(target.edited_seq), ..target })?;
     }
     Ok(true)
 }

@@ -71,6 +71,9 @@ impl<'c> Renderer<'c> {
         Ok(match entry(self.context, &self.row.conversation, seq).await? {
             Some(VaultEntry { has_no_effect: true, .. }) => Shown::Nothing,
             Some(VaultEntry { payload: Some(payload), .. }) => Shown::Content(Box::new(payload)),
+            Some(entry) if !self.is_approved && entry.cause == Cause::NotAMember.code() => {
+                Shown::Undecryptable(Cause::NotApproved)
+            }
             Some(entry) => Cause::from_code(entry.cause.as_bytes()).map_or(Shown::Deleted, Shown::Undecryptable),
             None if (1..=self.context.host.now_ms()).contains(&vanishes_ms) => Shown::Deleted,
             None if !self.is_approved => Shown::Undecryptable(Cause::NotApproved),

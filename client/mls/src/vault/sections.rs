@@ -6,16 +6,19 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use prost::Message;
 
-use super::{entry_key, erase, find, pin, put};
+use super::{entry_key, erase, find, missing, pin, put, readers};
 use crate::{
     Result, Scan,
     context::{Batch, Context, decode, end_of, prefix},
     pb::notice::Notice,
+    resend,
     rows::VaultEntry,
 };
 
 /// The hex digits at the end of an entry's key that do not name its section.
 const DIGITS: usize = 2;
+/// The seqs of a section.
+pub(super) const SEQS: u64 = 1 << (4 * DIGITS);
 /// Changes are collected for this long.
 const ARCHIVE_DELAY_MS: u64 = 30_000;
 
@@ -62,12 +65,16 @@ pub(crate) async fn changed(context: &Context) -> Result<Vec<Section>> {
 
 pub(crate) async fn export(context: &Context, section: &Section) -> Result<Vec<Bytes>> {
     let (mut rows, mut encrypted_from_seq) = (Vec::new(), 0);
+    let (mut records, mut attached) = (readers::Records::default(), BTreeSet::new());
     for (key, value) in context.list(&format!("m/{}", section.name)).await? {
-        let entry: VaultEntry = decode(&key, value)?;
+        let mut entry: VaultEntry = decode(&key, value)?;
         if encrypted_from_seq == 0 {
             encrypted_from_seq = find(context, &entry.conversation).await?.map_or(1, |row| row.from_seq);
         }
         if entry.vanishes_ms == 0 && entry.cause.is_empty() {
+            if attached.insert(entry.readers_id.clone()) {
+                records.attach(context, &mut entry).await?;
+            }
             rows.push(VaultEntry { is_imported: false, encrypted_from_seq, ..entry }.encode_to_vec().into());
         }
     }
@@ -88,6 +95,8 @@ pub(crate) async fn mark_archived(context: &Context, section: &Section) -> Resul
 pub(crate) async fn import(context: &Context, rows: Vec<Bytes>) -> Result<()> {
     let (mut batch, mut changed) = (Batch::default(), BTreeSet::new());
     for mut entry in rows.into_iter().filter_map(|row| VaultEntry::decode(row).ok()) {
+        // Later entries can need these, also if this one is not taken.
+        readers::store(context, &mut batch, &mut entry, false).await?;
         let is_erased = entry.seq < batch.get::<u64>(context, &prefix("b", &entry.conversation)).await?.unwrap_or(0);
         let is_taken = changed.contains(&entry.conversation);
         if is_erased || (!is_taken && find(context, &entry.conversation).await?.is_some_and(|row| row.is_deleted)) {
@@ -103,8 +112,16 @@ pub(crate) async fn import(context: &Context, rows: Vec<Bytes>) -> Result<()> {
                 continue;
             }
             Some(known) if entry.is_deleted() => erase::remove(context, &mut batch, &known).await?,
-            Some(known) if known.cause.is_empty() && known.edited_seq >= entry.edited_seq => continue,
-            _ => {}
+            Some(known) if known.cause.is_empty() => {
+                let adds_readers = known.readers_id.is_empty() && !entry.readers_id.is_empty();
+                if known.edited_seq >= entry.edited_seq && !adds_readers {
+                    continue;
+                }
+                entry.edited_seq = entry.edited_seq.max(known.edited_seq);
+                entry.readers_id = if adds_readers { entry.readers_id } else { known.readers_id };
+            }
+            Some(known) => missing::remove(context, &mut batch, &known)?,
+            None => {}
         }
         let from_seq = std::mem::take(&mut entry.encrypted_from_seq).max(1);
         if !is_taken {
@@ -112,6 +129,9 @@ pub(crate) async fn import(context: &Context, rows: Vec<Bytes>) -> Result<()> {
         }
         put(context, &mut batch, &entry)?;
         changed.insert(entry.conversation);
+    }
+    for conversation in &changed {
+        resend::note_import(context, &mut batch, conversation).await?;
     }
     batch.write(context).await?;
     changed.into_iter().for_each(|conversation| context.host.notify(Notice::Reload(conversation)));

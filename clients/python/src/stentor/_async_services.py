@@ -1259,7 +1259,8 @@ class AsyncEncryption:
 
     async def share_secrets(self, request: v1.ShareSecretsRequest | None = None, *, timeout: float | None = None) -> v1.ShareSecretsResponse:
         """Leaves the user's secrets, encrypted, for another device of the caller or for the recovery key. Refused with
-        WRONG_USER_KEY, UNKNOWN_DEVICE (no such device awaits approval), or BODY_TOO_LARGE above 1 KiB."""
+        WRONG_USER_KEY, UNKNOWN_DEVICE (no such device awaits approval), or BODY_TOO_LARGE above 1 KiB. Secrets for
+        the recovery key that the user key has signed can only be replaced by newer signed ones (PERMISSION_DENIED)."""
         return await self._client._call(Method("/stentor.v1.Encryption/ShareSecrets", v1.RETRY_IDEMPOTENT, v1.ShareSecretsRequest, v1.ShareSecretsResponse), request, timeout)
 
     async def put_archive_part(self, request: v1.PutArchivePartRequest | None = None, *, timeout: float | None = None) -> v1.PutArchivePartResponse:
@@ -1282,6 +1283,64 @@ class AsyncEncryption:
     async def get_archive_part(self, request: v1.GetArchivePartRequest | None = None, *, timeout: float | None = None) -> v1.GetArchivePartResponse:
         """Returns one part of that archive."""
         return await self._client._call(Method("/stentor.v1.Encryption/GetArchivePart", v1.RETRY_READ, v1.GetArchivePartRequest, v1.GetArchivePartResponse), request, timeout)
+
+    async def list_expired_commits(self, request: v1.ListExpiredCommitsRequest | None = None, *, timeout: float | None = None) -> v1.ListExpiredCommitsResponse:
+        """Returns commits that retention has removed from the history."""
+        return await self._client._call(Method("/stentor.v1.Encryption/ListExpiredCommits", v1.RETRY_READ, v1.ListExpiredCommitsRequest, v1.ListExpiredCommitsResponse), request, timeout)
+
+    async def get_deletion(self, request: v1.GetDeletionRequest | None = None, *, timeout: float | None = None) -> v1.GetDeletionResponse:
+        """Tells an encrypted conversation that was deleted from one that the cluster does not know. The read is
+        linearizable."""
+        return await self._client._call(Method("/stentor.v1.Encryption/GetDeletion", v1.RETRY_READ, v1.GetDeletionRequest, v1.GetDeletionResponse), request, timeout)
+
+    async def report_missing(self, request: v1.ReportMissingRequest | None = None, *, timeout: float | None = None) -> v1.ReportMissingResponse:
+        """Reports the messages that the caller's device cannot decrypt, so that they count as neither delivered nor
+        read. The device can read every message up to `upto_seq` that is not in `missing`, so those no longer wait. A
+        missing message above `after_seq` begins to wait, unless another device of the user has received it. This and
+        the next two writes need apply level 6 (NOT_BUILT). Refused with NOT_ENCRYPTED, or MALFORMED above 64 ranges."""
+        return await self._client._call(Method("/stentor.v1.Encryption/ReportMissing", v1.RETRY_IDEMPOTENT, v1.ReportMissingRequest, v1.ReportMissingResponse), request, timeout)
+
+    async def ask_resend(self, request: v1.AskResendRequest | None = None, *, timeout: float | None = None) -> v1.AskResendResponse:
+        """Replaces the resend request of the caller's device, and notifies its senders. Needs a device
+        (UNKNOWN_DEVICE). Refused with NOT_ENCRYPTED, or MALFORMED above 1,000 senders or 2,000 ranges. A user has
+        requests of up to 8 devices in a conversation; a further one replaces the oldest."""
+        return await self._client._call(Method("/stentor.v1.Encryption/AskResend", v1.RETRY_IDEMPOTENT, v1.AskResendRequest, v1.AskResendResponse), request, timeout)
+
+    async def list_resend_notices(self, request: v1.ListResendNoticesRequest | None = None, *, timeout: float | None = None) -> v1.ListResendNoticesResponse:
+        """Lists the caller's conversations in which resend requests, copies or waiting messages have changed. A device
+        that follows its user's conversations gets ViewChanged with each notice."""
+        return await self._client._call(Method("/stentor.v1.Encryption/ListResendNotices", v1.RETRY_READ, v1.ListResendNoticesRequest, v1.ListResendNoticesResponse), request, timeout)
+
+    def list_resend_notices_pages(self, request: v1.ListResendNoticesRequest | None = None, *, timeout: float | None = None) -> AsyncIterator[v1.ListResendNoticesResponse]:
+        """Each response of `list_resend_notices`, up to the last page."""
+        return self._client._pages(Method("/stentor.v1.Encryption/ListResendNotices", v1.RETRY_READ, v1.ListResendNoticesRequest, v1.ListResendNoticesResponse), request, timeout)
+
+    def list_resend_notices_all(self, request: v1.ListResendNoticesRequest | None = None, *, timeout: float | None = None) -> AsyncIterator[str]:
+        """The `conversations` of all pages of `list_resend_notices`."""
+        return (item async for page in self.list_resend_notices_pages(request, timeout=timeout) for item in page.conversations)
+
+    async def list_resend_requests(self, request: v1.ListResendRequestsRequest | None = None, *, timeout: float | None = None) -> v1.ListResendRequestsResponse:
+        """Lists the resend requests for the caller's events, also for a former participant."""
+        return await self._client._call(Method("/stentor.v1.Encryption/ListResendRequests", v1.RETRY_READ, v1.ListResendRequestsRequest, v1.ListResendRequestsResponse), request, timeout)
+
+    def list_resend_requests_pages(self, request: v1.ListResendRequestsRequest | None = None, *, timeout: float | None = None) -> AsyncIterator[v1.ListResendRequestsResponse]:
+        """Each response of `list_resend_requests`, up to the last page."""
+        return self._client._pages(Method("/stentor.v1.Encryption/ListResendRequests", v1.RETRY_READ, v1.ListResendRequestsRequest, v1.ListResendRequestsResponse), request, timeout)
+
+    def list_resend_requests_all(self, request: v1.ListResendRequestsRequest | None = None, *, timeout: float | None = None) -> AsyncIterator[v1.ResendRequest]:
+        """The `requests` of all pages of `list_resend_requests`."""
+        return (item async for page in self.list_resend_requests_pages(request, timeout=timeout) for item in page.requests)
+
+    async def put_copies(self, request: v1.PutCopiesRequest | None = None, *, timeout: float | None = None) -> v1.PutCopiesResponse:
+        """Leaves copies of the caller's events for a device that has asked for them, and notifies its user. Refused
+        with UNKNOWN_DEVICE (that device has no request to the caller with this key), MALFORMED (not 1 to 256 copies
+        in ascending order), or BODY_TOO_LARGE (above 1 MiB, or 32 MiB or 512 batches of the caller wait for the
+        device)."""
+        return await self._client._call(Method("/stentor.v1.Encryption/PutCopies", v1.RETRY_IDEMPOTENT, v1.PutCopiesRequest, v1.PutCopiesResponse), request, timeout)
+
+    async def get_copies(self, request: v1.GetCopiesRequest | None = None, *, timeout: float | None = None) -> v1.GetCopiesResponse:
+        """Returns the copies for the caller's device, and the state of its request."""
+        return await self._client._call(Method("/stentor.v1.Encryption/GetCopies", v1.RETRY_READ, v1.GetCopiesRequest, v1.GetCopiesResponse), request, timeout)
 
 
 class AsyncBots:

@@ -646,6 +646,8 @@ public protocol NativeClientProtocol: AnyObject, Sendable {
     
     func inbox(_ filter: InboxFilter, _ limit: Int32) throws  -> NativeStream
     
+    func allowResend(_ user: String, _ number: String, _ verified: Bool) async throws  -> SafetyNumber
+    
     func approve(_ code: String) async throws  -> String
     
     func createRecoveryKey() async throws  -> String
@@ -664,7 +666,11 @@ public protocol NativeClientProtocol: AnyObject, Sendable {
     
     func syncArchive() async throws 
     
+    func syncResends() async throws 
+    
     func trust(_ user: String, _ number: String, _ verified: Bool) async throws  -> SafetyNumber
+    
+    func waiting(_ conversation: String) async throws  -> [WaitingUser]
     
     func warnings() async throws  -> [KeyWarning]
     
@@ -960,6 +966,22 @@ open func inbox(_ filter: InboxFilter, _ limit: Int32)throws  -> NativeStream  {
 })
 }
     
+open func allowResend(_ user: String, _ number: String, _ verified: Bool)async throws  -> SafetyNumber  {
+    return
+        try  await uniffiRustCallAsync(
+            rustFutureFunc: {
+                uniffi_stentor_ffi_fn_method_nativeclient_allow_resend(
+                        self.uniffiCloneHandle(),FfiConverterString.lower(user),FfiConverterString.lower(number),FfiConverterBool.lower(verified)
+                )
+            },
+            pollFunc: ffi_stentor_ffi_rust_future_poll_rust_buffer,
+            completeFunc: ffi_stentor_ffi_rust_future_complete_rust_buffer,
+            freeFunc: ffi_stentor_ffi_rust_future_free_rust_buffer,
+            liftFunc: FfiConverterTypeSafetyNumber_lift,
+            errorHandler: FfiConverterTypeNativeError_lift
+        )
+}
+    
 open func approve(_ code: String)async throws  -> String  {
     return
         try  await uniffiRustCallAsync(
@@ -1104,6 +1126,22 @@ open func syncArchive()async throws   {
         )
 }
     
+open func syncResends()async throws   {
+    return
+        try  await uniffiRustCallAsync(
+            rustFutureFunc: {
+                uniffi_stentor_ffi_fn_method_nativeclient_sync_resends(
+                        self.uniffiCloneHandle()
+                )
+            },
+            pollFunc: ffi_stentor_ffi_rust_future_poll_void,
+            completeFunc: ffi_stentor_ffi_rust_future_complete_void,
+            freeFunc: ffi_stentor_ffi_rust_future_free_void,
+            liftFunc: { $0 },
+            errorHandler: FfiConverterTypeNativeError_lift
+        )
+}
+    
 open func trust(_ user: String, _ number: String, _ verified: Bool)async throws  -> SafetyNumber  {
     return
         try  await uniffiRustCallAsync(
@@ -1116,6 +1154,22 @@ open func trust(_ user: String, _ number: String, _ verified: Bool)async throws 
             completeFunc: ffi_stentor_ffi_rust_future_complete_rust_buffer,
             freeFunc: ffi_stentor_ffi_rust_future_free_rust_buffer,
             liftFunc: FfiConverterTypeSafetyNumber_lift,
+            errorHandler: FfiConverterTypeNativeError_lift
+        )
+}
+    
+open func waiting(_ conversation: String)async throws  -> [WaitingUser]  {
+    return
+        try  await uniffiRustCallAsync(
+            rustFutureFunc: {
+                uniffi_stentor_ffi_fn_method_nativeclient_waiting(
+                        self.uniffiCloneHandle(),FfiConverterString.lower(conversation)
+                )
+            },
+            pollFunc: ffi_stentor_ffi_rust_future_poll_rust_buffer,
+            completeFunc: ffi_stentor_ffi_rust_future_complete_rust_buffer,
+            freeFunc: ffi_stentor_ffi_rust_future_free_rust_buffer,
+            liftFunc: FfiConverterSequenceTypeWaitingUser.lift,
             errorHandler: FfiConverterTypeNativeError_lift
         )
 }
@@ -3745,6 +3799,60 @@ public func FfiConverterTypeSent_lift(_ buf: RustBuffer) throws -> Sent {
 }
 
 
+public struct SeqRange: Equatable, Hashable {
+    public var first: Int64
+    public var last: Int64
+
+    // Default memberwise initializers are never public by default, so we
+    // declare one manually.
+    public init(first: Int64, last: Int64) {
+        self.first = first
+        self.last = last
+    }
+
+    
+
+    
+}
+
+#if compiler(>=6)
+extension SeqRange: Sendable {}
+#endif
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public struct FfiConverterTypeSeqRange: FfiConverterRustBuffer {
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> SeqRange {
+        return
+            try SeqRange(
+                first: FfiConverterInt64.read(from: &buf), 
+                last: FfiConverterInt64.read(from: &buf)
+        )
+    }
+
+    public static func write(_ value: SeqRange, into buf: inout [UInt8]) {
+        FfiConverterInt64.write(value.first, into: &buf)
+        FfiConverterInt64.write(value.last, into: &buf)
+    }
+}
+
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public func FfiConverterTypeSeqRange_lift(_ buf: RustBuffer) throws -> SeqRange {
+    return try FfiConverterTypeSeqRange.lift(buf)
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+@Sendable public func FfiConverterTypeSeqRange_lower(_ value: SeqRange) -> RustBuffer {
+    return FfiConverterTypeSeqRange.lower(value)
+}
+
+
 /**
  * A marked range of a text. The offsets count UTF-16 units, and `end` is exclusive.
  */
@@ -4086,6 +4194,79 @@ public func FfiConverterTypeUpload_lift(_ buf: RustBuffer) throws -> Upload {
 #endif
 @Sendable public func FfiConverterTypeUpload_lower(_ value: Upload) -> RustBuffer {
     return FfiConverterTypeUpload.lower(value)
+}
+
+
+/**
+ * A participant who cannot read some messages yet.
+ */
+public struct WaitingUser: Equatable, Hashable {
+    public var user: String
+    /**
+     * A stable code, such as `NO_DEVICE`.
+     */
+    public var cause: String
+    /**
+     * The messages in these ranges wait.
+     */
+    public var seqs: [SeqRange]
+
+    // Default memberwise initializers are never public by default, so we
+    // declare one manually.
+    public init(user: String, 
+        /**
+         * A stable code, such as `NO_DEVICE`.
+         */cause: String, 
+        /**
+         * The messages in these ranges wait.
+         */seqs: [SeqRange]) {
+        self.user = user
+        self.cause = cause
+        self.seqs = seqs
+    }
+
+    
+
+    
+}
+
+#if compiler(>=6)
+extension WaitingUser: Sendable {}
+#endif
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public struct FfiConverterTypeWaitingUser: FfiConverterRustBuffer {
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> WaitingUser {
+        return
+            try WaitingUser(
+                user: FfiConverterString.read(from: &buf), 
+                cause: FfiConverterString.read(from: &buf), 
+                seqs: FfiConverterSequenceTypeSeqRange.read(from: &buf)
+        )
+    }
+
+    public static func write(_ value: WaitingUser, into buf: inout [UInt8]) {
+        FfiConverterString.write(value.user, into: &buf)
+        FfiConverterString.write(value.cause, into: &buf)
+        FfiConverterSequenceTypeSeqRange.write(value.seqs, into: &buf)
+    }
+}
+
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public func FfiConverterTypeWaitingUser_lift(_ buf: RustBuffer) throws -> WaitingUser {
+    return try FfiConverterTypeWaitingUser.lift(buf)
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+@Sendable public func FfiConverterTypeWaitingUser_lower(_ value: WaitingUser) -> RustBuffer {
+    return FfiConverterTypeWaitingUser.lower(value)
 }
 
 
@@ -6025,6 +6206,31 @@ fileprivate struct FfiConverterSequenceTypeReaction: FfiConverterRustBuffer {
 #if swift(>=5.8)
 @_documentation(visibility: private)
 #endif
+fileprivate struct FfiConverterSequenceTypeSeqRange: FfiConverterRustBuffer {
+    typealias SwiftType = [SeqRange]
+
+    public static func write(_ value: [SeqRange], into buf: inout [UInt8]) {
+        let len = Int32(value.count)
+        writeInt(&buf, len)
+        for item in value {
+            FfiConverterTypeSeqRange.write(item, into: &buf)
+        }
+    }
+
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> [SeqRange] {
+        let len: Int32 = try readInt(&buf)
+        var seq = [SeqRange]()
+        seq.reserveCapacity(Int(len))
+        for _ in 0 ..< len {
+            seq.append(try FfiConverterTypeSeqRange.read(from: &buf))
+        }
+        return seq
+    }
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
 fileprivate struct FfiConverterSequenceTypeTextEntity: FfiConverterRustBuffer {
     typealias SwiftType = [TextEntity]
 
@@ -6042,6 +6248,31 @@ fileprivate struct FfiConverterSequenceTypeTextEntity: FfiConverterRustBuffer {
         seq.reserveCapacity(Int(len))
         for _ in 0 ..< len {
             seq.append(try FfiConverterTypeTextEntity.read(from: &buf))
+        }
+        return seq
+    }
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+fileprivate struct FfiConverterSequenceTypeWaitingUser: FfiConverterRustBuffer {
+    typealias SwiftType = [WaitingUser]
+
+    public static func write(_ value: [WaitingUser], into buf: inout [UInt8]) {
+        let len = Int32(value.count)
+        writeInt(&buf, len)
+        for item in value {
+            FfiConverterTypeWaitingUser.write(item, into: &buf)
+        }
+    }
+
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> [WaitingUser] {
+        let len: Int32 = try readInt(&buf)
+        var seq = [WaitingUser]()
+        seq.reserveCapacity(Int(len))
+        for _ in 0 ..< len {
+            seq.append(try FfiConverterTypeWaitingUser.read(from: &buf))
         }
         return seq
     }
@@ -6220,6 +6451,9 @@ private let initializationResult: InitializationResult = {
     if (uniffi_stentor_ffi_checksum_method_nativeclient_inbox() != 59898) {
         return InitializationResult.apiChecksumMismatch
     }
+    if (uniffi_stentor_ffi_checksum_method_nativeclient_allow_resend() != 4816) {
+        return InitializationResult.apiChecksumMismatch
+    }
     if (uniffi_stentor_ffi_checksum_method_nativeclient_approve() != 5006) {
         return InitializationResult.apiChecksumMismatch
     }
@@ -6247,7 +6481,13 @@ private let initializationResult: InitializationResult = {
     if (uniffi_stentor_ffi_checksum_method_nativeclient_sync_archive() != 59841) {
         return InitializationResult.apiChecksumMismatch
     }
+    if (uniffi_stentor_ffi_checksum_method_nativeclient_sync_resends() != 16864) {
+        return InitializationResult.apiChecksumMismatch
+    }
     if (uniffi_stentor_ffi_checksum_method_nativeclient_trust() != 20805) {
+        return InitializationResult.apiChecksumMismatch
+    }
+    if (uniffi_stentor_ffi_checksum_method_nativeclient_waiting() != 24158) {
         return InitializationResult.apiChecksumMismatch
     }
     if (uniffi_stentor_ffi_checksum_method_nativeclient_warnings() != 42437) {

@@ -46,6 +46,22 @@ public struct Keys: Sendable {
     try await cancellable { try await native.trust(user, number, verified) }
   }
 
+  /// As `trust`, and lets that key get this user's earlier messages. It answers the warning `RESEND_ASKED`.
+  @discardableResult
+  public func allowResend(to user: String, number: String, verified: Bool = false) async throws -> SafetyNumber {
+    try await cancellable { try await native.allowResend(user, number, verified) }
+  }
+
+  /// The participants who cannot read some of a conversation's messages yet.
+  public func waiting(in conversation: String) async throws -> [WaitingUser] {
+    try await cancellable { try await native.waiting(conversation) }
+  }
+
+  /// Exchanges missing messages with other devices now, as in a short background task.
+  public func syncResends() async throws {
+    try await cancellable { try await native.syncResends() }
+  }
+
   /// The warnings that have not been dismissed.
   public func warnings() async throws -> [KeyWarning] {
     try await cancellable { try await native.warnings() }

@@ -344,6 +344,11 @@ uint64_t uniffi_stentor_ffi_fn_method_nativeclient_create(uint64_t ptr, RustBuff
 uint64_t uniffi_stentor_ffi_fn_method_nativeclient_inbox(uint64_t ptr, RustBuffer filter, int32_t limit, RustCallStatus *_Nonnull out_status
 );
 #endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_ALLOW_RESEND
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_ALLOW_RESEND
+uint64_t uniffi_stentor_ffi_fn_method_nativeclient_allow_resend(uint64_t ptr, RustBuffer user, RustBuffer number, int8_t verified
+);
+#endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_APPROVE
 #define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_APPROVE
 uint64_t uniffi_stentor_ffi_fn_method_nativeclient_approve(uint64_t ptr, RustBuffer code
@@ -389,9 +394,19 @@ uint64_t uniffi_stentor_ffi_fn_method_nativeclient_safety_number(uint64_t ptr, R
 uint64_t uniffi_stentor_ffi_fn_method_nativeclient_sync_archive(uint64_t ptr
 );
 #endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_SYNC_RESENDS
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_SYNC_RESENDS
+uint64_t uniffi_stentor_ffi_fn_method_nativeclient_sync_resends(uint64_t ptr
+);
+#endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_TRUST
 #define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_TRUST
 uint64_t uniffi_stentor_ffi_fn_method_nativeclient_trust(uint64_t ptr, RustBuffer user, RustBuffer number, int8_t verified
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_WAITING
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_WAITING
+uint64_t uniffi_stentor_ffi_fn_method_nativeclient_waiting(uint64_t ptr, RustBuffer conversation
 );
 #endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_WARNINGS
@@ -934,6 +949,12 @@ uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_inbox(void
     
 );
 #endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_ALLOW_RESEND
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_ALLOW_RESEND
+uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_allow_resend(void
+    
+);
+#endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_APPROVE
 #define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_APPROVE
 uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_approve(void
@@ -988,9 +1009,21 @@ uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_sync_archive(void
     
 );
 #endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_SYNC_RESENDS
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_SYNC_RESENDS
+uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_sync_resends(void
+    
+);
+#endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_TRUST
 #define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_TRUST
 uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_trust(void
+    
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_WAITING
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_WAITING
+uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_waiting(void
     
 );
 #endif

@@ -45,6 +45,8 @@ export class Tabs implements Port {
   #device: Port | undefined;
   #run: Run | undefined;
   #silent = 0;
+  /** No other tab has shown itself. Copying every event into the channel would double the cost of a backlog. */
+  #isAlone = true;
   /** Clients whose end is waited for. */
   readonly #clients = new Set<string>();
 
@@ -101,7 +103,8 @@ export class Tabs implements Port {
       const reason = endOf(notice);
       const tell = (): void => {
         if (this.#run !== run) return;
-        if (!OF_ONE_TAB.includes(reason)) this.#write({ type: "notice", run: run.id, notice });
+        if (reason ? !OF_ONE_TAB.includes(reason) : !this.#isAlone)
+          this.#write({ type: "notice", run: run.id, notice });
         this.tab.notice(notice);
       };
       // A tab that thaws may hear from the gateway that it is superseded before it hears that its lock was taken.
@@ -128,11 +131,13 @@ export class Tabs implements Port {
       return;
     }
     this.#silent = 0;
+    this.#isAlone = false;
     this.#queueUp(true);
   }
 
   #read(letter: Letter): void {
     const run = this.#run;
+    this.#isAlone = false;
     if (letter.type === "running") {
       this.#follow(letter.run);
     } else if (letter.type === "check") {

@@ -3,6 +3,7 @@
 import type { Up } from "../device/layer.js";
 import { Driver } from "../gen/stentor/device/v1/device_pb.js";
 import type { Signaled } from "../gen/stentor/v1/client_pb.js";
+import type { Item } from "../gen/stentor/v1/event_pb.js";
 import { keyCrc, readItem } from "../wire/record.js";
 import { ENCRYPTED, type Link } from "./link.js";
 import { ask, backoff, refusalOf } from "./requests.js";
@@ -26,6 +27,8 @@ export class Incoming {
   #queue: Arrival[] = [];
   #isRunning = false;
   #failures = 0;
+  /** Something has happened since the connection began, which does not wait for other conversations. */
+  #isLive = false;
 
   constructor(
     private readonly link: Link,
@@ -43,6 +46,9 @@ export class Incoming {
   }
 
   push(arrival: Arrival): void {
+    const newestMs = arrival.type === "events" ? (arrival.events.at(-1)?.timeMs ?? 0n) : 0n;
+    this.#isLive ||= newestMs >= this.link.connectedMs || arrival.type === "signal" || arrival.type === "view";
+    if (this.#isLive) this.link.backlog.start(this.conversation);
     const last = this.#queue.length > 1 ? this.#queue.at(-1) : undefined;
     if (arrival.type === "events" && last?.type === "events" && last.events.length < BATCH_EVENTS) {
       last.events.push(...arrival.events);
@@ -104,7 +110,8 @@ export class Incoming {
     const { link, conversation } = this;
     const instance = await (arrival.events.some(isOfEncryption) ? link.engine.need() : link.engine.running());
     if (!instance || !arrival.events.length) return arrival;
-    const items = await instance.receive(conversation, arrival.items ?? []);
+    const receive = (): Promise<Item[]> => instance.receive(conversation, arrival.items ?? []);
+    const items = await (this.#isLive ? receive() : link.backlog.run(conversation, receive));
     const key = keyCrc(link.app, conversation);
     return { ...arrival, items, events: items.map((item) => readItem(item, key)) };
   }

@@ -3,7 +3,7 @@
 
 import type { DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import type { Core } from "../core.js";
-import { Keys } from "../gen/stentor/device/v1/device_pb.js";
+import { Keys, type WaitingUser } from "../gen/stentor/device/v1/device_pb.js";
 import type { Event } from "../gen/stentor/v1/event_pb.js";
 import { UNDECRYPTABLE } from "../wire/record.js";
 
@@ -15,6 +15,8 @@ export {
   type OwnDevice,
   type SafetyNumber,
   type Status as KeyStatus,
+  WaitingCause,
+  type WaitingUser,
   type Warning,
   WarningKind,
 } from "../gen/stentor/device/v1/device_pb.js";
@@ -29,6 +31,11 @@ export function whyUndecryptable({ contentType, content }: Pick<Event, "contentT
   if (contentType !== UNDECRYPTABLE) return undefined;
   const code = content.case === "body" ? new TextDecoder().decode(content.value) : content.value;
   return CAUSES.find((cause) => cause === code) ?? "INVALID";
+}
+
+/** Whether a message waits for a user of `listWaiting`. */
+export function waitsFor({ seqs }: Pick<WaitingUser, "seqs">, seq: bigint): boolean {
+  return seqs.some(({ from, to }) => from <= seq && seq <= to);
 }
 
 /** A function for each method of the service `Keys`. */

@@ -11,10 +11,12 @@ import type { EncryptionOptions } from "../options.js";
 import { RetryBudget } from "../session/retry-budget.js";
 import type { Call, Result } from "../session/types.js";
 import { keyCrc } from "../wire/record.js";
+import { Backlog } from "./backlog.js";
 import { Engine } from "./engine.js";
 import { type Arrival, conversationOf, Incoming } from "./incoming.js";
 import { ENCRYPTED, type Link } from "./link.js";
 import { Outgoing } from "./outgoing.js";
+import { OUTLINE, readOutline } from "./outline.js";
 import { ask, type Caller, Refused, refusalOf, refused, throwIfCancelled, UNKNOWN, Waiting } from "./requests.js";
 import type { RowStore } from "./rows.js";
 import { hidesContent, isOfEncryption, needsEncryption, showsEncryption } from "./signs.js";
@@ -52,6 +54,8 @@ export class EncryptionLayer implements Layer {
     this.#engine = new Engine({ ...this.#session, name, store, module, report, notify: (it) => this.#notify(it) });
     this.#link = {
       engine: this.#engine,
+      backlog: new Backlog(() => this.#serving.size > 0),
+      connectedMs: 0n,
       closed: this.#closed.signal,
       budget: new RetryBudget(),
       clockOffsetMs: 0,
@@ -93,6 +97,7 @@ export class EncryptionLayer implements Layer {
         this.#isOnline = true;
         this.#link.app = notice.welcome.app;
         this.#link.clockOffsetMs = Number(notice.welcome.serverMs) - Date.now();
+        this.#link.connectedMs = notice.welcome.serverMs;
         this.#engine.connected(notice.welcome);
         for (const [ticket, call] of this.#early) void this.#serve(ticket, call);
         this.#early.clear();
@@ -182,6 +187,9 @@ export class EncryptionLayer implements Layer {
         value: toBinary(pb.IsEncryptedResponseSchema, create(pb.IsEncryptedResponseSchema, { encrypted })),
       };
     }
+    // Without the instance, the inbox itself is as fast.
+    if (call.case === "rpc" && call.value.method === OUTLINE)
+      return readOutline(engine.isWanted ? this.#session : undefined, call.value.request, signal);
     const instance = engine.isWanted ? await engine.running() : undefined;
     if (instance) return instance.call(call, signal);
     // The instance is wanted and does not start, so content must not reach an encrypted conversation.

@@ -36,6 +36,23 @@ describe.each([
     await rows.close();
   });
 
+  test("concurrent calls take effect in their order, also on rows that were just found absent", async () => {
+    const rows = await store.open("order");
+    await rows.write([row("c")]);
+    const read = async (key: string): Promise<string> => new TextDecoder().decode(await rows.get(key));
+    expect([await read("a"), await read("b"), await read("c"), await read("d")]).toEqual(["", "", "c", ""]);
+    const calls = [
+      read("0"),
+      scanned(rows, "", "~", 9, true),
+      rows.write([row("b")]),
+      rows.write([row("e")]),
+      read("b"),
+    ];
+    expect(await Promise.all(calls)).toEqual(["", "c", undefined, undefined, "b"]);
+    expect([await read("b"), await read("e")]).toEqual(["b", "e"]);
+    await rows.close();
+  });
+
   test("an earlier opening, as of a frozen tab, neither reads nor writes", async () => {
     const frozen = await store.open("fence");
     await frozen.write([row("a", "before")]);

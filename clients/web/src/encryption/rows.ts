@@ -90,6 +90,8 @@ const TABLE = "rows";
 /** The row with the fencing number. A number sorts before all texts, so no scan finds it. */
 const FENCE = 0;
 const OPEN_MS = 10_000;
+/** Empty ranges are trusted only briefly, since answering from one does not check the fencing number. */
+const GAPS = { max: 64, validMs: 500 };
 
 /** A database for each device. Each transaction checks the fencing number, since a frozen tab can wake up at any time. */
 export const indexedDbRowStore: RowStore = {
@@ -115,25 +117,51 @@ export const indexedDbRowStore: RowStore = {
     }),
 };
 
+interface Job {
+  writes: boolean;
+  work(table: IDBObjectStore): void;
+  resolve(): void;
+  reject(error: unknown): void;
+}
+
+/** Calls that arrive during a transaction share the next one, since a transaction costs more than its requests. */
 class IndexedDbRows implements Rows {
+  readonly #waiting: Job[] = [];
+  #isRunning = false;
+  /** Ranges without rows, as of the last write. Decrypting a message looks up two rows that are nearly always absent. */
+  #gaps: { from: string; to: IDBValidKey | undefined; foundMs: number }[] = [];
+
   constructor(
     private readonly database: IDBDatabase,
     private readonly fence: string,
   ) {}
 
   async get(key: string): Promise<Uint8Array | undefined> {
-    return (await this.#read((table) => table.get(key))).result;
+    const [gaps, nowMs] = [this.#gaps, performance.now()];
+    const isInGap = gaps.some(
+      ({ from, to, foundMs }) => from <= key && (to === undefined || key < to) && nowMs - foundMs < GAPS.validMs,
+    );
+    if (isInGap) return undefined;
+    const [value, next] = await this.#run(
+      false,
+      (it) => [it.get(key), it.getKey(IDBKeyRange.lowerBound(key))] as const,
+    );
+    if (next.result !== key && gaps.unshift({ from: key, to: next.result, foundMs: nowMs }) > GAPS.max) gaps.pop();
+    return value.result;
   }
 
   async scan({ from, to, limit, reverse }: Scan): Promise<[string, Uint8Array][]> {
     if (from >= to || !limit) return [];
     const range = IDBKeyRange.bound(from, to, false, true);
     if (!reverse) {
-      const [keys, values] = await this.#read((it) => [it.getAllKeys(range, limit), it.getAll(range, limit)] as const);
+      const [keys, values] = await this.#run(
+        false,
+        (it) => [it.getAllKeys(range, limit), it.getAll(range, limit)] as const,
+      );
       return keys.result.map((key, at) => [key as string, values.result[at]]);
     }
     const rows: [string, Uint8Array][] = [];
-    await this.#read((table) => {
+    await this.#run(false, (table) => {
       const request = table.openCursor(range, "prev");
       request.onsuccess = () => {
         const cursor = request.result;
@@ -144,8 +172,9 @@ class IndexedDbRows implements Rows {
   }
 
   async write(changes: Change[]): Promise<void> {
-    const transaction = this.database.transaction(TABLE, "readwrite", { durability: "strict" });
-    await this.#fenced(transaction, (table) => {
+    // A new list, so that reads under way add nothing to it.
+    this.#gaps = [];
+    await this.#run(true, (table) => {
       for (const [key, value] of changes) {
         // A view would be stored with its whole buffer.
         if (value) table.put(value.slice(), key);
@@ -155,20 +184,47 @@ class IndexedDbRows implements Rows {
   }
 
   close(): void {
+    this.#gaps = [];
     this.database.close();
   }
 
-  #read<Result>(work: (table: IDBObjectStore) => Result): Promise<Result> {
-    return this.#fenced(this.database.transaction(TABLE), work);
+  #run<Result>(writes: boolean, work: (table: IDBObjectStore) => Result): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      let result: Result;
+      this.#waiting.push({ writes, work: (table) => (result = work(table)), resolve: () => resolve(result), reject });
+      if (!this.#isRunning) void this.#drain();
+    });
   }
 
-  async #fenced<Result>(transaction: IDBTransaction, work: (table: IDBObjectStore) => Result): Promise<Result> {
+  async #drain(): Promise<void> {
+    this.#isRunning = true;
+    while (this.#waiting.length) {
+      // A cursor would see the writes that follow it in its transaction, so reads and writes do not share one.
+      const other = this.#waiting.findIndex(({ writes }) => writes !== this.#waiting[0]?.writes);
+      const jobs = this.#waiting.splice(0, other < 0 ? Infinity : other);
+      try {
+        await this.#transact(jobs);
+        for (const job of jobs) job.resolve();
+      } catch (error) {
+        for (const job of jobs) job.reject(error);
+      }
+    }
+    this.#isRunning = false;
+  }
+
+  #transact(jobs: Job[]): Promise<void> {
+    const mode = jobs[0]?.writes ? "readwrite" : "readonly";
+    const transaction = this.database.transaction(TABLE, mode, { durability: "strict" });
     const table = transaction.objectStore(TABLE);
     const fence = table.get(FENCE);
     fence.onsuccess = () => fence.result === this.fence || transaction.abort();
-    const result = work(table);
-    await completion(transaction);
-    return result;
+    try {
+      for (const job of jobs) job.work(table);
+    } catch (error) {
+      transaction.abort();
+      throw error;
+    }
+    return completion(transaction);
   }
 }
 

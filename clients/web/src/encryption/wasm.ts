@@ -7,30 +7,24 @@ import * as pb from "../gen/stentor/v1/client_pb.js";
 import { type Item, RefusalSchema } from "../gen/stentor/v1/event_pb.js";
 import type { Identity } from "../options.js";
 import type { Call, Result } from "../session/types.js";
+import type { Message, Outcome } from "./abi.js";
 import { joinParts, type Part, pairsOf, splitParts, textOf } from "./parts.js";
 import { type Caller, Refused, refusalOf, refused, throwIfCancelled, UNKNOWN, Waiting } from "./requests.js";
 import type { Rows } from "./rows.js";
+import { startThread, type Thread } from "./thread.js";
 
 const IN = { open: 0, call: 1, send: 2, receive: 3, view: 4, cancel: 5, reply: 6 };
-const OUT = { call: 0, get: 1, scan: 2, write: 3, cancel: 4, done: 5, notice: 6, panic: 7 };
+const OUT = { call: 0, get: 1, scan: 2, write: 3, cancel: 4, done: 5, notice: 6 };
 const [OK, REFUSED, LOST] = [0, 1, 2];
-/** The most that `getRandomValues` fills at once. */
-const RANDOM_BYTES = 65_536;
 
 type Parts = (Uint8Array | undefined)[];
-
-interface Exports {
-  memory: WebAssembly.Memory;
-  reserve(length: number): number;
-  input(kind: number, id: number): void;
-}
 
 export interface Host extends Caller {
   rows: Rows;
   /** In ms since 1970. */
   now(): number;
   notify(notice: Notice): void;
-  /** The module has trapped or the store has failed. The instance has stopped; a new one continues from the last write. */
+  /** The module, its worker or the store has failed. The instance has stopped; a new one continues from the last write. */
   failed(error: Refused): void;
 }
 
@@ -57,9 +51,8 @@ async function load(url: string): Promise<WebAssembly.Module> {
 }
 
 export class Instance implements Caller {
-  #exports: Exports | undefined;
+  #thread: Thread | undefined;
   #lastId = 0;
-  #panic = "";
   readonly #operations = new Waiting<number, Uint8Array>();
   /** The module's requests to the server, by its ids. */
   readonly #requests = new Map<number, AbortController>();
@@ -68,8 +61,11 @@ export class Instance implements Caller {
 
   static async open(module: WebAssembly.Module, host: Host, { app, user, device }: Identity): Promise<Instance> {
     const instance = new Instance(host);
-    instance.#exports = (await WebAssembly.instantiate(module, { host: instance.#imports() })).exports as never;
-    await instance.#run(IN.open, [app, user, device]);
+    instance.#thread = await startThread(module, (outcome) => instance.#handle(outcome));
+    await instance.#run(IN.open, [app, user, device]).catch((error) => {
+      instance.stop();
+      throw error;
+    });
     return instance;
   }
 
@@ -93,33 +89,15 @@ export class Instance implements Caller {
 
   /** Ends all operations. The store keeps the state of the last write. */
   stop(): void {
-    this.#exports = undefined;
+    this.#thread?.stop();
+    this.#thread = undefined;
     this.#operations.fail(refused(UNKNOWN, "the device's encryption has stopped", true));
     for (const request of this.#requests.values()) request.abort();
   }
 
-  #imports(): WebAssembly.ModuleImports {
-    // Addresses above 2 GiB arrive as negative numbers.
-    const bytes = (at: number, length: number): Uint8Array<ArrayBuffer> =>
-      new Uint8Array((this.#exports as Exports).memory.buffer, at >>> 0, length >>> 0);
-    return {
-      now_ms: () => this.host.now(),
-      random: (at: number, length: number) => {
-        for (let done = 0; done < length; done += RANDOM_BYTES)
-          crypto.getRandomValues(bytes(at + done, Math.min(length - done, RANDOM_BYTES)));
-      },
-      output: (kind: number, id: number, at: number, length: number) => {
-        const parts = splitParts(bytes(at, length));
-        if (kind === OUT.panic) this.#panic = textOf(parts[0]);
-        // The module is not reentrant.
-        else queueMicrotask(() => this.#exports && this.#output(kind, id, parts));
-      },
-    };
-  }
-
   #run(kind: number, parts: Part[], signal?: AbortSignal): Promise<Uint8Array> {
     throwIfCancelled(signal);
-    if (!this.#exports) throw refused("UNAVAILABLE", "the device's encryption has stopped", true);
+    if (!this.#thread) throw refused("UNAVAILABLE", "the device's encryption has stopped", true);
     this.#lastId = (this.#lastId + 1) | 0;
     const id = this.#lastId;
     const done = this.#operations.add(id, signal, () => this.#input(IN.cancel, id, []));
@@ -128,25 +106,23 @@ export class Instance implements Caller {
   }
 
   #input(kind: number, id: number, parts: Part[]): void {
-    const [exports, message] = [this.#exports, joinParts(parts)];
-    if (!exports) return;
-    try {
-      // This can grow the memory, which replaces its buffer.
-      const at = exports.reserve(message.length) >>> 0;
-      new Uint8Array(exports.memory.buffer).set(message, at);
-      exports.input(kind, id);
-    } catch (error) {
-      this.#fail("INTERNAL", this.#panic || describe(error));
-    }
+    this.#thread?.post({ kind, id, bytes: joinParts(parts), nowMs: this.host.now() });
+  }
+
+  #handle(outcome: Outcome): void {
+    if ("failure" in outcome) this.#fail("INTERNAL", outcome.failure);
+    // Each on its own, so that a listener that throws drops no other output.
+    else for (const output of outcome.outputs) queueMicrotask(() => this.#thread && this.#output(output));
   }
 
   #fail(reason: string, message: string): void {
-    if (!this.#exports) return;
+    if (!this.#thread) return;
     this.stop();
     this.host.failed(refused(reason, message, true));
   }
 
-  #output(kind: number, id: number, parts: Parts): void {
+  #output({ kind, id, bytes }: Message): void {
+    const parts = splitParts(bytes);
     const [first = new Uint8Array(), second = new Uint8Array()] = parts;
     if (kind === OUT.done) this.#operations.settle(id, outcomeOf(first[0], second));
     else if (kind === OUT.notice) this.host.notify(fromBinary(NoticeSchema, first));

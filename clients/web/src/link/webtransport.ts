@@ -6,6 +6,15 @@ import { Link, opening, PATH } from "./link.js";
 
 /** What was written has so long to arrive before the session is cut. */
 const LAST_WORDS_MS = 1_000;
+/** Reads of buffered data resolve within one task, so the page gets a turn after this many bytes. */
+const SLICE_BYTES = 4_096;
+
+/** Not a timer, which a hidden page would delay. */
+function nextTask(): Promise<void> {
+  const { port1, port2 } = new MessageChannel();
+  port2.postMessage(0);
+  return new Promise((resolve) => (port1.onmessage = () => resolve(port1.close())));
+}
 
 class StreamLink extends Link {
   readonly transport = "webtransport";
@@ -22,7 +31,17 @@ class StreamLink extends Link {
   }
 
   async #read(reader: ReadableStreamDefaultReader<Uint8Array>): Promise<void> {
-    for (let next = await reader.read(); !next.done; next = await reader.read()) this.onBytes(next.value);
+    let bytes = 0;
+    for (let next = await reader.read(); !next.done; next = await reader.read()) {
+      for (let at = 0; at < next.value.length; at += SLICE_BYTES) {
+        const slice = next.value.subarray(at, at + SLICE_BYTES);
+        this.onBytes(slice);
+        bytes += slice.length;
+        if (bytes < SLICE_BYTES) continue;
+        bytes = 0;
+        await nextTask();
+      }
+    }
     this.end("the gateway has closed the stream");
   }
 

@@ -4,7 +4,9 @@ import type { Client } from "../client.js";
 import type { Status } from "../options.js";
 import type { TimelineOptions } from "../timeline.js";
 import { InboxStore } from "./inbox.js";
+import type { InboxItem } from "./inbox-item.js";
 import type { InboxSnapshot } from "./inbox-list.js";
+import { inboxOutline } from "./inbox-outline.js";
 import { MessagesStore } from "./messages.js";
 import { OutgoingStore } from "./outgoing.js";
 import { PresenceStore } from "./presence.js";
@@ -21,6 +23,8 @@ const SEARCHES = 8;
 export class Stores {
   readonly status: ReadableStore<Status>;
   readonly inbox: InboxStore;
+  /** What to show while the first page of the inbox is decrypted: its items without messages and drafts. */
+  readonly outline: ReadableStore<readonly InboxItem[]>;
   readonly profiles: ProfileStore;
   readonly presence: PresenceStore;
   readonly typing: TypingStore;
@@ -34,6 +38,7 @@ export class Stores {
     client.on("status", (now) => status.set(now));
     this.status = status;
     this.inbox = new InboxStore(client);
+    this.outline = inboxOutline(client);
     this.profiles = new ProfileStore(client);
     this.presence = new PresenceStore(client);
     this.typing = new TypingStore(client);

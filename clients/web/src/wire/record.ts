@@ -75,12 +75,13 @@ function readRecord(record: Uint8Array, key: number): Event {
   throw failure("DAMAGED", "an event does not match its checksums");
 }
 
-function named({ $typeName, $unknown, erased, ...header }: EventHeader, body: Uint8Array): Event {
+/** It overwrites `header`: a copy with rest and spread syntax would take most of the time of reading a record. */
+function named(header: EventHeader, body: Uint8Array): Event {
+  const { erased } = header;
   const hasContent = (isMessage(header) || header.relation === Relation.EDIT) && !erased;
   const device = UTF8.decode(header.device);
   const contentType = UTF8.decode(header.contentType) || (hasContent ? PLAIN_TEXT : "");
-  return create(EventSchema, {
-    ...header,
+  const fields = {
     sender: UTF8.decode(header.sender),
     subject: UTF8.decode(header.subject),
     reaction: UTF8.decode(header.reaction),
@@ -96,7 +97,8 @@ function named({ $typeName, $unknown, erased, ...header }: EventHeader, body: Ui
     call: header.relation === Relation.CALL ? fromBinary(CallChangeSchema, body) : undefined,
     card: header.relation === Relation.CARD ? fromBinary(CardChangeSchema, body) : undefined,
     access: OF_ACCESS.includes(header.relation) ? fromBinary(AccessChangeSchema, body) : undefined,
-  });
+  } satisfies Partial<Event>;
+  return create(EventSchema, Object.assign(header as object, fields));
 }
 
 /** A commit that replaces an earlier group. No other commit has content. */

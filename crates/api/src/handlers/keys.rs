@@ -7,17 +7,19 @@ use std::{
 };
 
 use futures_util::{StreamExt, TryStreamExt, future::try_join_all, stream};
+use ring::signature::{ED25519, UnparsedPublicKey};
 use stentor_engine::{
-    rules::LEVEL_5,
+    rules::{LEVEL_5, LEVEL_6},
     slots,
     user::keys::{self, packages::CLAIM_BYTES},
 };
 use stentor_proto::{
-    Bytes,
+    Bytes, Message,
+    encryption::recovery_statement,
     ids::{AppId, DeviceId, UserId},
     internal::{
         KeyClaim, KeyHolders, KeyHoldersRequest, KeyPublication, KeyRevocation, KeyRows, KeyRowsRequest,
-        change_keys::Change,
+        RecoveryChange, RecoverySecrets, change_keys::Change,
     },
     key_queries::{Holders, IDS, Rows},
     method::{Method, encryption::GetKeys},
@@ -103,7 +105,24 @@ impl Handlers {
         claims: &Claims,
         request: ShareSecretsRequest,
     ) -> Result<ShareSecretsResponse, Refusal> {
-        self.change_keys(&claims.app, &claims.user, Change::Share(request)).await.map(|()| ShareSecretsResponse {})
+        let change = match request.device.is_empty() {
+            true => self.recovery_change(claims, request).await?,
+            false => Change::Share(request),
+        };
+        self.change_keys(&claims.app, &claims.user, change).await.map(|()| ShareSecretsResponse {})
+    }
+
+    /// A token alone must not replace signed secrets, also not by signed ones that it has read earlier.
+    async fn recovery_change(&self, claims: &Claims, request: ShareSecretsRequest) -> Result<Change, Refusal> {
+        let replaces = self.get_keys(claims, GetKeysRequest::default()).await?.recovery_secrets;
+        let [stored, new] = [&replaces, &request.secrets].map(|it| signed_no(&request.expect_user_key, it));
+        if stored.is_some() && new <= stored && request.secrets != replaces {
+            return Err(Reason::PermissionDenied.with("`secrets` must be newer than the stored ones, and signed"));
+        }
+        Ok(match self.cluster.level() >= LEVEL_6 {
+            true => Change::Recovery(RecoveryChange { share: Some(request), replaces }),
+            false => Change::Share(request),
+        })
     }
 
     pub(crate) async fn put_archive_part(
@@ -114,8 +133,8 @@ impl Handlers {
         self.change_keys(&claims.app, &claims.user, Change::PutPart(request)).await.map(|()| PutArchivePartResponse {})
     }
 
-    /// Serves a read of the caller's archive.
-    pub(crate) async fn read_archive<M: Method>(
+    /// Serves a read of the caller's own rows.
+    pub(crate) async fn read_own<M: Method>(
         &self,
         claims: &Claims,
         request: M::Request,
@@ -234,6 +253,12 @@ impl Handlers {
         };
         remove_revoked("the devices' keys", Box::pin(removal)).await
     }
+}
+
+/// The number of secrets for the recovery key, if this user key has signed them.
+fn signed_no(user_key: &[u8], secrets: &Bytes) -> Option<u64> {
+    let RecoverySecrets { sealed, no, signature } = RecoverySecrets::decode(secrets.clone()).ok()?;
+    UnparsedPublicKey::new(&ED25519, user_key).verify(&recovery_statement(no, &sealed), &signature).ok().map(|()| no)
 }
 
 /// Drops the newest devices of the users who have the most, until at most `most` remain.

@@ -35,6 +35,7 @@ pub(crate) mod query;
 mod reach;
 mod relations;
 mod reports;
+mod resend;
 mod rtc;
 mod schedule;
 pub(crate) mod search;

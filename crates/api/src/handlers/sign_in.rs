@@ -2,11 +2,14 @@
 
 use std::time::Duration;
 
-use stentor_engine::{rules::LEVEL_5, user::sign_in_code as codes};
+use stentor_engine::{
+    rules::{LEVEL_5, LEVEL_6},
+    user::sign_in_code as codes,
+};
 use stentor_proto::{
     Bytes,
     ids::DeviceId,
-    internal::{PutSignInCode, UseSignInCode},
+    internal::{PutSignInCode, Revoke, UseSignInCode},
     method::gateways::RedeemSignInCode,
     reason::Reason,
     v1::{
@@ -49,6 +52,17 @@ impl Handlers {
             removed?;
         }
         Ok(SignOutResponse {})
+    }
+
+    /// Revokes the tokens that are good for a device of the caller.
+    pub(super) async fn sign_out_device(&self, claims: &Claims, device: &DeviceId) -> Result<(), Refusal> {
+        self.check_level(LEVEL_6)?;
+        // First, since the revocation can end this call with the caller's connection.
+        self.revoke_devices_of_user(&claims.app, &claims.user, device.as_str(), self.cluster.host().wall_ms()).await?;
+        let [app, user, device] =
+            [claims.app.as_str(), claims.user.as_str(), device.as_str()].map(|it| Bytes::from(it.to_owned()));
+        let revoke = Revoke { app, user, device, ..Revoke::default() };
+        self.cluster.commit_meta(crate::MetaChange::SignOut(revoke)).await.map(drop)
     }
 
     /// Goes on trying to remove the push tokens and keys of a sign-out, which its caller can no longer do.

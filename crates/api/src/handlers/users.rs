@@ -171,6 +171,10 @@ impl Handlers {
         if !is_known && cursors.is_empty() && !request.allow_missing && !self.is_push_device(&claims).await? {
             return Err(Reason::UnknownDevice.refusal());
         }
+        // First, so that the device cannot come back.
+        if request.revoke_tokens {
+            Box::pin(self.sign_out_device(&claims, &device)).await?;
+        }
         let mut parts = cursors.chunks(limits::CURSOR_MOVES_PER_COMMAND);
         let mut part = parts.next().unwrap_or_default();
         loop {

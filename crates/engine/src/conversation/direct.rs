@@ -45,6 +45,9 @@ fn actor(op: &Op) -> Option<&Actor> {
         Op::CommitGroup(op) => op.actor.as_ref(),
         Op::Annotate(op) => op.actor.as_ref(),
         Op::ConfirmWelcome(op) => op.actor.as_ref(),
+        Op::ReportMissing(op) => op.actor.as_ref(),
+        Op::AskResend(op) => op.actor.as_ref(),
+        Op::PutCopies(op) => op.actor.as_ref(),
         _ => None,
     }
 }

@@ -7,8 +7,11 @@
 pub(crate) mod annotate;
 pub(crate) mod commit;
 pub(crate) mod enable;
+pub mod expired;
+pub mod resend;
 #[cfg(test)]
 mod tests;
+pub mod waiting;
 pub mod welcomes;
 
 use stentor_proto::{

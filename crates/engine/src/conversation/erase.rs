@@ -30,7 +30,12 @@ pub fn stretch_of(seq: Seq) -> Seq {
 /// Whether an event has lost its content.
 pub(super) fn is_erased<R: Rows>(txn: &mut Txn<'_, R>, entity: &Entity, seq: Seq) -> Result<bool, ApplyError> {
     let row = state::read::<ErasedRow>(txn.rows, &entity.erased(stretch_of(seq)))?;
-    Ok(row.is_some_and(|row| row.parts.iter().any(|part| part.from <= seq.0 && seq.0 <= part.to)))
+    Ok(row.is_some_and(|row| has(row, seq)))
+}
+
+/// Whether this row says that an event has lost its content.
+pub fn has(row: &ErasedRow, seq: Seq) -> bool {
+    row.parts.iter().any(|part| part.from <= seq.0 && seq.0 <= part.to)
 }
 
 /// Rows to which events were added, before they are written.

@@ -4,10 +4,11 @@ use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, Seq},
     internal::{Actor, Command, DetailsRow, Expire, RowName, command::Op},
     reason::Reason,
-    v1::{FeedEntryKind, Refusal},
+    v1::{ExpiredCommit, FeedEntryKind, Refusal},
 };
 
 use super::{
+    encryption::expired,
     erase::{Erasing, stretch_of},
     files::removal::Removal,
     load,
@@ -21,7 +22,7 @@ use crate::{
     kinds::{Expiry, Sub},
     operation::{Operation, Scope, Stop},
     rows::{Row, Rows},
-    rules::{LEVEL_4, LEVEL_5},
+    rules::{LEVEL_4, LEVEL_5, LEVEL_6},
     state,
 };
 
@@ -31,7 +32,18 @@ const PART: u64 = 32;
 
 /// Removes the events before `first`, and these rows about them.
 pub fn expire(app: &AppId, conversation: &ConversationId, first: Seq, rows: Vec<RowName>) -> Command {
-    command::of(app, conversation.as_str(), Op::Expire(Expire { first_seq: first.0, rows }))
+    expire_encrypted(app, conversation, first, rows, Vec::new())
+}
+
+/// As [`expire`], and keeps these commits of the removed events.
+pub fn expire_encrypted(
+    app: &AppId,
+    conversation: &ConversationId,
+    first: Seq,
+    rows: Vec<RowName>,
+    commits: Vec<ExpiredCommit>,
+) -> Command {
+    command::of(app, conversation.as_str(), Op::Expire(Expire { first_seq: first.0, rows, commits }))
 }
 
 /// Checks a retention. The range is frozen: another one needs a new apply level.
@@ -70,7 +82,11 @@ impl Operation for Expire {
     const SCOPE: Scope = Scope::Conversation;
 
     fn since(&self) -> ApplyLevel {
-        if self.first_seq == 0 { ApplyLevel(1) } else { LEVEL_4 }
+        match self.first_seq {
+            _ if !self.commits.is_empty() => LEVEL_6,
+            0 => ApplyLevel(1),
+            _ => LEVEL_4,
+        }
     }
 
     fn prefetch(&self, entity: &Entity, visit: &mut dyn FnMut(RowKey)) {
@@ -108,7 +124,12 @@ impl Operation for Expire {
         }
         let erasing = Erasing::read(txn, &entity, &edits)?;
         let files = Removal::of_rows(txn, &rows)?;
+        let group = expired::read(txn, &entity, &self.commits)?;
         // From here on nothing is read.
+        if let Some(group) = group {
+            let commits = self.commits.iter().filter(|commit| (head.first_seq..first.0).contains(&commit.seq));
+            expired::write(txn, &entity, group, commits);
+        }
         files.write(txn, &entity);
         head.erased |= erasing.write(txn, &entity);
         if let Some(mut details) = details {

@@ -145,6 +145,14 @@ pub fn without(key: &RowKey, mut row: Row, user: &str) -> Option<Row> {
             unname(&mut row.by);
             has_key
         }
+        Row::ResendRequests(row) => {
+            for request in &mut row.devices {
+                request.wanted.retain(|wanted| wanted.sender.as_bytes() != user);
+                request.batches.retain(|batch| batch.sender.as_bytes() != user);
+            }
+            has_key
+        }
+        Row::Copies(row) => row.user.as_bytes() == user || row.sender.as_bytes() == user,
         Row::Invitation(row) => has_key || row.by == user,
         Row::Links(row) => {
             row.links.iter_mut().for_each(|link| unname(&mut link.by));

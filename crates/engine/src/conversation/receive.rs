@@ -8,7 +8,7 @@ use stentor_proto::{
     v1::ConversationKind,
 };
 
-use super::{load, opened::Opening, tally};
+use super::{encryption::waiting, load, opened::Opening, tally};
 use crate::{
     access,
     apply::Txn,
@@ -59,16 +59,21 @@ impl Operation for Receive {
             // It would tell one of them when the other is here.
             return Ok(Outcome::Done);
         }
-        let (last, mut moved) = (head.next_seq.saturating_sub(1), Vec::new());
+        let (last, mut moved, mut held) = (head.next_seq.saturating_sub(1), Vec::new(), Vec::new());
         for told in &self.positions {
             let key = entity.participant(command::text(&told.user));
             let row = state::read::<ParticipantRow>(txn.rows, &key)?;
             // The sender of a message request sees no receipts.
             let row = row.filter(|row| row.request() != RequestSide::Recipient);
-            let Some(before) = row.filter(|row| access::role(row).is_some()).map(position) else { continue };
-            let read = told.read.min(last).max(before.1);
+            let Some(row) = row.filter(|row| access::role(row).is_some()) else { continue };
+            let reported = (told.delivered.min(last), told.read.min(last));
+            let (before, (counted, rest)) = (position(row), waiting::hold(row, &head, reported, txn.ctx.stamp.0));
+            if rest.as_deref() != waiting::of(row) {
+                held.push((key.clone(), rest));
+            }
+            let read = counted.1.max(before.1);
             // Who has read something has received it, on whichever device.
-            let delivered = told.delivered.min(last).max(before.0).max(read);
+            let delivered = counted.0.max(before.0).max(read);
             if (delivered, read) != before {
                 moved.push((key, before.1, Position { user: told.user.clone(), delivered, read }));
             }
@@ -80,6 +85,9 @@ impl Operation for Receive {
             false => None,
         };
         // From here on nothing is read.
+        for (key, rest) in held {
+            state::change::<ParticipantRow>(txn.rows, &key)?.own.get_or_insert_default().waiting = rest;
+        }
         for (key, _, now) in &moved {
             let row = state::change::<ParticipantRow>(txn.rows, key)?;
             // He may stand there twice.

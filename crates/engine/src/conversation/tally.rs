@@ -3,9 +3,11 @@
 
 use stentor_proto::{
     internal::{ParticipantRow, TallyRow, TallyStep},
+    seq_ranges,
     v1::ReceiptCount,
 };
 
+use super::encryption::waiting;
 use crate::access;
 
 /// Positions that are told apart; older events have the counts of the oldest one. Frozen.
@@ -45,9 +47,10 @@ pub fn count(row: &TallyRow, seq: u64) -> ReceiptCount {
 pub fn add(count: &mut ReceiptCount, participant: &ParticipantRow) {
     let was_there =
         participant.stays.iter().any(|stay| stay.from < count.seq && (stay.to == 0 || count.seq <= stay.to));
-    if was_there && access::role(participant).is_some() {
+    let is_waiting = seq_ranges::contains(waiting::seqs(participant), count.seq);
+    if was_there && !is_waiting && access::role(participant).is_some() {
         // Not `position`: returning does not read what was left unread.
-        let (delivered, read) = (participant.delivered, participant.read);
+        let (delivered, read) = waiting::reported(participant);
         count.delivered += u32::from(delivered >= count.seq);
         count.read += u32::from(read >= count.seq);
     }

@@ -150,7 +150,9 @@ fn changes_without_an_event_have_entries_and_an_id_that_is_used_again_has_new_se
     shard.send(2, 5_000);
     shard.now_ms = 6_000;
     shard.apply("tea", Op::Due(Due { at_ms: 6_000, ..Due::default() }));
-    (0..2).for_each(|_| drop(shard.apply("tea", Op::Expire(Expire { first_seq: 3, rows: Vec::new() }))));
+    (0..2).for_each(|_| {
+        drop(shard.apply("tea", Op::Expire(Expire { first_seq: 3, rows: Vec::new(), commits: Vec::new() })))
+    });
     shard.apply("tea", Op::Clear(Clear { actor: ann(), for_everybody: true, client_key: None }));
     let client_key = Some(ClientKey { client_id: "k".into(), first_try_ms: 0 });
     shard.apply("tea", Op::DeleteConversation(DeleteConversation { actor: ann(), client_key }));

@@ -134,6 +134,12 @@ fn sample_of_others(kind: Kind) -> Row {
         Kind::Group => internal::GroupRow { commits: vec![OLD], ..Default::default() }.into(),
         Kind::GroupInfo => internal::GroupInfoRow { group_info: "x".into() }.into(),
         Kind::Welcome => internal::WelcomeRow { welcome: "x".into() }.into(),
+        Kind::ResendRequests => {
+            let batches = vec![internal::PendingCopies { last_seq: OLD, ..Default::default() }];
+            internal::ResendRequestsRow { devices: vec![internal::DeviceResendRequest { batches, ..Default::default() }] }.into()
+        }
+        Kind::Copies => internal::CopiesRow { sender: USER.into(), ..Default::default() }.into(),
+        Kind::ExpiredCommit => internal::ExpiredCommitRow { body: "x".into() }.into(),
         Kind::Reminder => internal::ReminderRow {}.into(),
         Kind::Cluster => ClusterRow::default().into(),
         Kind::Payments => internal::PaymentsRow { payer: USER.into(), seller: USER.into(), ..Default::default() }.into(),

@@ -49,6 +49,7 @@ impl Owner {
             with_actor: Create Send SendRun ChangeParticipant Relate ChangeDetails SetPermissions Restrict ChangeLink Join
                 Schedule CreateFile CompleteFile RemoveUpload EnableEncryption CommitGroup ChangePayment Annotate
                 ConfirmWelcome DeleteConversation Clear DeleteForMe ReadThread ChangeInvitation AcceptRequest ChangeCall
+                ReportMissing AskResend PutCopies
         };
         Self::caller(&command.app, actor.map_or(&command.target, |actor| &actor.user))
     }

@@ -11,7 +11,8 @@ use stentor_proto::{
     Bytes,
     ids::{AppId, ApplyLevel, DeviceId, SLOTS, UserId},
     internal::{
-        ChangeKeys, Command, KeyChangeRow, KeyRevocation, KeyedDevice, UserKeysRow, change_keys::Change, command::Op,
+        ChangeKeys, Command, KeyChangeRow, KeyRevocation, KeyedDevice, RecoveryChange, UserKeysRow,
+        change_keys::Change, command::Op,
     },
     reason::Reason,
     v1::{DeviceKey, Refusal, ShareSecretsRequest, UserKeys},
@@ -24,7 +25,7 @@ use crate::{
     key::{Entity, Kind, RowKey},
     operation::{Operation, Scope, Stop},
     rows::Rows,
-    rules::{LEVEL_5, Rules},
+    rules::{LEVEL_5, LEVEL_6, Rules},
     state,
 };
 
@@ -86,15 +87,15 @@ impl Operation for ChangeKeys {
     const SCOPE: Scope = Scope::User;
     const SINCE: ApplyLevel = LEVEL_5;
 
+    fn since(&self) -> ApplyLevel {
+        if matches!(self.change, Some(Change::Recovery(_))) { LEVEL_6 } else { LEVEL_5 }
+    }
+
     fn check(&self, _: &Command, rules: &Rules) -> Result<(), Refusal> {
         match self.change.as_ref().ok_or(Reason::Malformed)? {
             Change::Publish(publication) => publish::check(publication),
-            Change::Share(share) => {
-                if !share.device.is_empty() {
-                    DeviceId::check_field("device", share.device.as_bytes())?;
-                }
-                Reason::BodyTooLarge.at_most("secrets", share.secrets.len(), MAX_SECRETS_BYTES, "bytes")
-            }
+            Change::Share(share) => check_share(share),
+            Change::Recovery(change) => check_share(change.share.as_ref().ok_or(Reason::Malformed)?),
             Change::Claim(claim) => packages::check(claim, rules),
             Change::Revoke(_) => Ok(()),
             Change::Noted(noted) => Reason::Malformed.at_most("slots", noted.slots.len(), SLOTS.into(), "entries"),
@@ -121,6 +122,14 @@ impl Operation for ChangeKeys {
         match self.change.as_ref().ok_or(Reason::Malformed)? {
             Change::Publish(publication) => publish::apply(txn, &mut keys, publication)?,
             Change::Share(request) => share(txn, &mut keys, request)?,
+            Change::Recovery(RecoveryChange { share: request, replaces }) => {
+                let request = request.as_ref().ok_or(Reason::Malformed)?;
+                if ![replaces, &request.secrets].contains(&&keys.row.recovery_secrets) {
+                    // The retry judges the secrets that are stored now.
+                    return Err(Reason::Unavailable.into());
+                }
+                share(txn, &mut keys, request)?;
+            }
             Change::Claim(claim) => packages::claim(txn, &keys, claim)?,
             Change::Revoke(revocation) => keys.row.devices.retain(|it| !is_revoked(revocation, it)),
             Change::Noted(noted) => finish(txn, &keys.user, noted)?,
@@ -130,6 +139,13 @@ impl Operation for ChangeKeys {
         keys.write(txn);
         Ok(Outcome::Done)
     }
+}
+
+fn check_share(share: &ShareSecretsRequest) -> Result<(), Refusal> {
+    if !share.device.is_empty() {
+        DeviceId::check_field("device", share.device.as_bytes())?;
+    }
+    Reason::BodyTooLarge.at_most("secrets", share.secrets.len(), MAX_SECRETS_BYTES, "bytes")
 }
 
 fn share<R: Rows>(txn: &mut Txn<'_, R>, keys: &mut Keys, request: &ShareSecretsRequest) -> Result<(), Reason> {

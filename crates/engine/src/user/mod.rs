@@ -10,6 +10,7 @@ pub(crate) mod forget_user;
 pub mod invitations;
 pub mod keys;
 pub(crate) mod move_cursors;
+pub mod note_resend;
 pub(crate) mod open_session;
 pub mod password;
 pub mod push;

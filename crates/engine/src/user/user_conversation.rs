@@ -83,7 +83,7 @@ impl Operation for UserConversation {
             return Ok(Outcome::Done);
         }
         let was_in = before.is_some_and(|before| !before.removed);
-        let view = before.and_then(|before| before.view.clone());
+        let (view, resend_seq) = before.map_or((None, 0), |before| (before.view.clone(), before.resend_seq));
         let is_in = !self.removed;
         let beyond = user.conversations.checked_sub(txn.ctx.rules().conversations).filter(|_| is_in && !was_in);
         let limits = beyond.map(|beyond| overflow(txn, &entity, self.adder, beyond)).transpose()?;
@@ -119,19 +119,9 @@ impl Operation for UserConversation {
             txn.rows.put(limits_key(&entity), limits.into());
         }
         let joined_ms = if txn.ctx.level >= LEVEL_5 && is_in { txn.ctx.shown().0 } else { 0 };
-        txn.rows.put(
-            key,
-            UserConversationRow {
-                seq: self.seq,
-                removed: self.removed,
-                user_seq: head.0,
-                left_ms,
-                view,
-                adder,
-                joined_ms,
-            }
-            .into(),
-        );
+        let (seq, removed, user_seq) = (self.seq, self.removed, head.0);
+        let row = UserConversationRow { seq, removed, user_seq, left_ms, view, adder, joined_ms, resend_seq };
+        txn.rows.put(key, row.into());
         txn.rows.put(user_key, UserRow { conversations, ..user }.into());
         Ok(Outcome::Done)
     }

@@ -59,6 +59,9 @@ pub enum BadToken {
     /// It was valid, and must be verified again under its app's new rules.
     #[error("the app's token rules have changed; connect again")]
     RulesChanged,
+    /// It is valid, but its connection is older than the app's encryption policy.
+    #[error("the app has set its encryption policy; connect again")]
+    EncryptionPolicySet,
     /// No broker has returned its user's revocations.
     #[error("the token's revocations cannot be read right now")]
     Unchecked,
@@ -119,7 +122,9 @@ impl From<BadToken> for Refusal {
             BadToken::ScopeRemoved => Reason::MissingScope,
             BadToken::WrongApp => Reason::WrongApp,
             BadToken::Suspended(until_ms) => return Reason::UserSuspended.until(until_ms),
-            BadToken::RulesChanged | BadToken::Unchecked | BadToken::Paused => Reason::Unavailable,
+            BadToken::RulesChanged | BadToken::EncryptionPolicySet | BadToken::Unchecked | BadToken::Paused => {
+                Reason::Unavailable
+            }
             _ => Reason::Unauthenticated,
         };
         reason.with(bad.to_string())

@@ -28,13 +28,45 @@ export function currentAccount(): string {
   return read("sessionStorage", ACCOUNT) ?? "";
 }
 
+export function tokenNamesDevice(): boolean {
+  return namesOf(currentAccount())[2] !== browserDevice;
+}
+
 function dataPrefix(account: string): string {
   return `${DATA}${JSON.stringify(account)}.`;
 }
 
 /** A `localStorage` key of this tab's account. Call it after sign-in, not at import. Sign-out removes all such keys. */
 export function accountKey(...names: string[]): string {
-  return dataPrefix(currentAccount()) + JSON.stringify(names);
+  return keyIn(currentAccount(), ...names);
+}
+
+export function keyIn(account: string, ...names: string[]): string {
+  return dataPrefix(account) + JSON.stringify(names);
+}
+
+/** The app, the user and the device, as the account's token names them. */
+function namesOf(account: string): string[] {
+  return account.startsWith(TOKEN) ? JSON.parse(account.slice(TOKEN.length)) : [];
+}
+
+/** The name of the SDK's database. Its layers add to it. */
+export function databaseOf(account: string): string {
+  return `stentor/${namesOf(account).map(encodeURIComponent).join("/")}`;
+}
+
+/** This tab's account, and the user's others in this browser, also those whose token has ended. Each device is an account. */
+export function accountsOfUser(): string[] {
+  const withData = keysFrom("localStorage", DATA).map((key) => /^"(?:[^"\\]|\\.)*"/.exec(key.slice(DATA.length))?.[0]);
+  const all = [...keysFrom("localStorage", TOKEN), ...withData.map((name): string => JSON.parse(name ?? '""'))];
+  // The tokens of two issuers name one user differently.
+  const owners = (account: string): (string | undefined)[] => [
+    JSON.stringify(namesOf(account).slice(0, 2)),
+    read("localStorage", keyIn(account, "owner")),
+  ];
+  const own = owners(currentAccount()).filter(Boolean);
+  const others = all.filter((account) => account && owners(account).some((owner) => own.includes(owner)));
+  return [...new Set([currentAccount(), ...others])];
 }
 
 /** Makes its user this tab's. One that no gateway has taken yet replaces no other. Throws for what is no token of a device. */
@@ -60,10 +92,10 @@ export function keptToken(): string | undefined {
     .find(Boolean);
 }
 
-/** All tokens with which this tab's account has signed in here. */
-export function keptTokens(): string[] {
-  const earlier = readJson<string[]>("localStorage", accountKey("tokens")) ?? [];
-  return earlier.concat(read("localStorage", currentAccount()) ?? []);
+/** All tokens with which an account has signed in here. */
+export function keptTokens(account: string = currentAccount()): string[] {
+  const earlier = readJson<string[]>("localStorage", keyIn(account, "tokens")) ?? [];
+  return earlier.concat(read("localStorage", account) ?? []);
 }
 
 export function forgetToken(token: string): void {
@@ -75,7 +107,8 @@ export function verifiedUser(): string | undefined {
   return read("localStorage", accountKey("user"));
 }
 
-export function keepVerifiedUser(user: string): void {
+export function keepVerifiedUser({ app, user }: Identity): void {
+  write("localStorage", accountKey("owner"), JSON.stringify([app, user]));
   write("localStorage", accountKey("user"), user);
 }
 
@@ -116,9 +149,8 @@ export function forgetAccount(account: string): void {
   if (!account.startsWith(TOKEN)) return;
   write("localStorage", account, undefined);
   if (read("localStorage", ACCOUNT) === account) write("localStorage", ACCOUNT, undefined);
-  const names: string[] = JSON.parse(account.slice(TOKEN.length));
-  const database = `stentor/${names.map(encodeURIComponent).join("/")}`;
-  for (const name of [database, `${database}/offline`]) globalThis.indexedDB?.deleteDatabase(name);
+  const database = databaseOf(account);
+  for (const layer of ["", "/offline", "/encryption"]) globalThis.indexedDB?.deleteDatabase(database + layer);
   // Listing finds those of other layers too, but takes longer than a page that is closing has.
   const dropLayers = (all: IDBDatabaseInfo[]): void => {
     for (const { name } of all) if (name?.startsWith(`${database}/`)) indexedDB.deleteDatabase(name);

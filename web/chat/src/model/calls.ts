@@ -15,6 +15,7 @@ import { t } from "../texts/index.js";
 import { relayCalls } from "./account.js";
 import type { Chat } from "./chat.js";
 import { follow, mirror } from "./mirror.js";
+import { MissedCalls } from "./missed-calls.js";
 import { play } from "./tones.js";
 
 const DEVICES = "stentor.call-devices";
@@ -30,6 +31,7 @@ export interface Outcome {
 
 export class Calls {
   readonly manager: CallManager;
+  readonly missed: MissedCalls;
   readonly incoming: ReadonlySignal<readonly IncomingCall[]>;
   readonly current: ReadonlySignal<Call | undefined>;
   readonly snapshot = signal<CallSnapshot | undefined>(undefined);
@@ -44,7 +46,8 @@ export class Calls {
   });
 
   constructor(readonly chat: Chat) {
-    this.manager = new CallManager(chat.client);
+    this.manager = new CallManager(chat.client, { whenBusy: "ring" });
+    this.missed = new MissedCalls(chat);
     this.incoming = mirror(this.manager.incoming);
     this.current = mirror(this.manager.current);
     effect(() => {

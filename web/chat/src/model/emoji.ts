@@ -1,11 +1,18 @@
-// The emoji that the picker offers: their search, skin tones and the user's recent ones.
+// The emoji that the chat offers: their shortcodes, their search, skin tones and the user's recent ones.
 
+import packed from "virtual:shortcodes";
 import { read, write } from "../../../shared/storage.js";
 import type { Emoji } from "../../emoji-data.js";
 import { fold } from "../text/mentions.js";
+import type { Shortcodes } from "../text/shortcodes.js";
 import { accountKey } from "./account.js";
 
 const MAX_RECENT = 16;
+
+/** They are part of the page, so that a message never waits for them. */
+export const shortcodes: Shortcodes = new Map(
+  Array.from(packed.matchAll(/(\S+) (\S+)/g), ([, name = "", emoji = ""]) => [name, emoji]),
+);
 
 /** They are a module of their own, which is fetched when a picker first opens. */
 export async function loadEmoji(): Promise<Emoji[]> {

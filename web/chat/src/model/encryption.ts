@@ -21,8 +21,8 @@ export class Encryption {
   readonly warnings = signal<Warning[]>([]);
   /** Rises when a group's devices or the trust in a user may have changed. */
   readonly version = signal(0);
-  /** What is open: this device's settings, or the safety number with a user. */
-  readonly dialog = signal<"device" | { user: string } | undefined>(undefined);
+  /** What is open: this device's settings, the offered recovery key, or the safety number with a user. */
+  readonly dialog = signal<"device" | "recovery" | { user: string; asksResend?: boolean } | undefined>(undefined);
   readonly isRequired: ReadonlySignal<boolean> = computed(() => this.mode.value === EncryptionMode.REQUIRE);
   /** Whether conversations can become encrypted. */
   readonly isOffered: ReadonlySignal<boolean> = computed(
@@ -31,6 +31,9 @@ export class Encryption {
   /** Whether the device has keys. An app that now forbids encryption keeps its encrypted conversations. */
   readonly isUsed: ReadonlySignal<boolean> = computed(() => !!this.mode.value || !!this.status.value);
   readonly awaitsApproval: ReadonlySignal<boolean> = computed(() => this.status.value?.approved === false);
+  readonly isArchiveFull: ReadonlySignal<boolean> = computed(() =>
+    this.warnings.value.some(({ kind }) => kind === WarningKind.ARCHIVE_FULL),
+  );
   #hasAsked = false;
 
   constructor(client: Client) {
@@ -66,16 +69,18 @@ export class Encryption {
     () => {},
   );
 
-  /** Those about a conversation, and about its participants. */
+  /** Those about a conversation, and about its participants. A request to send again is shown with the waiting messages. */
   warningsOf(room: Room): Warning[] {
     const isIn = (user: string): boolean =>
       user === room.partner || room.participants.value.some((one) => one.user === user);
     return this.warnings.value.filter(({ kind, conversation, user }) =>
-      conversation ? conversation === room.id : kind !== WarningKind.ARCHIVE_FULL && isIn(user),
+      conversation
+        ? conversation === room.id
+        : kind !== WarningKind.ARCHIVE_FULL && kind !== WarningKind.RESEND_ASKED && isIn(user),
     );
   }
 
-  /** Asks the browser not to evict the keys and the decrypted messages. Some browsers ask the user, so it follows a send. */
+  /** Asks the browser not to evict the keys and the decrypted messages. Some browsers ask the user, so it needs an occasion. */
   persist(): void {
     if (!this.#hasAsked) navigator.storage?.persist?.().catch(() => {});
     this.#hasAsked = true;

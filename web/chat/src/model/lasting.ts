@@ -1,7 +1,7 @@
 // Texts of the user that outlive their tab, until sign-out. The page warns before it closes with one that is not stored.
 
 import { keysFrom, read, using } from "../../../shared/storage.js";
-import { accountKey, type Note } from "./account.js";
+import { accountKey, currentAccount, keyIn, type Note } from "./account.js";
 
 export interface LastingNote extends Note {
   /** Reports what other tabs write. A later listener replaces this one. */
@@ -16,6 +16,17 @@ export function markUnsaved(what: unknown, isUnsaved: boolean): void {
   if (isUnsaved) unsaved.add(what);
   else unsaved.delete(what);
 }
+
+export function hasUnsaved(): boolean {
+  return unsaved.size > 0;
+}
+
+/** Whether an account has a text in a note whose first name is `kind`. */
+export function hasNote(account: string, kind: string): boolean {
+  return keysFrom("localStorage", prefixOf(account, kind)).some((key) => read("localStorage", key));
+}
+
+const prefixOf = (account: string, kind: string): string => `${keyIn(account, kind).slice(0, -1)},`;
 
 export function lastingNote(...names: string[]): LastingNote {
   const key = accountKey(...names);
@@ -35,7 +46,7 @@ export function lastingNote(...names: string[]): LastingNote {
 }
 
 function namesAfter(kind: string, key: string): string[] | undefined {
-  const start = `${accountKey(kind).slice(0, -1)},`;
+  const start = prefixOf(currentAccount(), kind);
   return key.startsWith(start) ? JSON.parse(`[${key.slice(start.length)}`) : undefined;
 }
 

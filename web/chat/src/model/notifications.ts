@@ -134,7 +134,8 @@ class Notifier {
 export function notifyOf(chat: Chat): void {
   effect(() => {
     if (chat.status.value.state === "closed") return;
-    const unread = chat.unread.value.conversations;
+    const missed = chat.calls.missed.uncounted.value.filter(({ conversation }) => !conversation.view?.muted);
+    const unread = chat.unread.value.conversations + missed.length;
     const caller = chat.calls.incoming.value[0]?.from;
     const usual = `${unread ? `(${unread}) ` : ""}${chat.people.name(chat.user)}`;
     document.title = `${caller ? t.calls.isCalling(chat.people.name(caller)) : usual} · Stentor`;

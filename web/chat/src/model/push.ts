@@ -7,7 +7,7 @@ import type { Client } from "@stentor/client";
 import { Push, type PushPreferencesSchema, PushProvider, type PushSettings } from "@stentor/client/api";
 import { read, write } from "../../../shared/storage.js";
 import { t } from "../texts/index.js";
-import { accountKey } from "./account.js";
+import { currentAccount, keyIn } from "./account.js";
 import { ofDevice } from "./preferences.js";
 import { CAN_NOTIFY, existingWorker, isNotifying, startWorker } from "./worker.js";
 
@@ -22,7 +22,7 @@ const FRESH_MS = 10_000;
 const SUBSCRIBE_MS = 20_000;
 
 /** Holds the endpoint that was registered last. It exists while the account wants push notifications here. */
-const endpointKey = (): string => accountKey("push");
+const endpointKey = (account = currentAccount()): string => keyIn(account, "push");
 
 export class Pushes {
   readonly settings = signal<PushSettings | undefined>(undefined);
@@ -133,7 +133,7 @@ async function endSubscription(): Promise<void> {
   await (await (await existingWorker())?.pushManager?.getSubscription())?.unsubscribe();
 }
 
-/** For a sign-out, before the account's data is removed. The cluster removes the token when it hears of the sign-out. */
-export async function endPush(): Promise<void> {
-  if (read("localStorage", endpointKey()) !== undefined) await endSubscription();
+/** For a sign-out, before the accounts' data is removed. The cluster removes the token when it hears of the sign-out. */
+export async function endPush(accounts: string[]): Promise<void> {
+  if (accounts.some((account) => read("localStorage", endpointKey(account)) !== undefined)) await endSubscription();
 }

@@ -1,4 +1,4 @@
-// The ringtone of an incoming call.
+// The ringtone of an incoming call, and the softer call-waiting tone during another call.
 
 import { computed, effect, untracked } from "@preact/signals";
 import { PushLevel } from "@stentor/client";
@@ -10,9 +10,18 @@ import { playInOneTab } from "./tones.js";
 
 export function ringFor(chat: Chat): void {
   const conversation = computed(() => chat.calls.incoming.value[0]?.conversation);
+  const isInCall = computed(() => !!chat.calls.current.value);
   effect(() => {
-    const [ringing, over] = [conversation.value, new AbortController()];
-    if (ringing && sound.value === "on") untracked(() => ring(chat, ringing, over.signal).catch(() => {}));
+    const [ringing, isWaiting, over] = [conversation.value, isInCall.value, new AbortController()];
+    if (ringing && sound.value === "on") untracked(() => ring(chat, ringing, isWaiting, over.signal).catch(() => {}));
+    return () => over.abort();
+  });
+  // The tab that is in a call holds the ringtone's lock, so that no other tab rings into the call.
+  effect(() => {
+    if (!isInCall.value) return;
+    const over = new AbortController();
+    const ended = new Promise((resolve) => over.signal.addEventListener("abort", resolve));
+    navigator.locks?.request(accountKey("ring"), { signal: over.signal }, () => ended).catch(() => {});
     return () => over.abort();
   });
 }
@@ -35,7 +44,8 @@ export async function mayRing(chat: Chat, conversation: string): Promise<boolean
   return notifies(settings, chat.pushes.device, occasion, new Date());
 }
 
-async function ring(chat: Chat, conversation: string, over: AbortSignal): Promise<void> {
+async function ring(chat: Chat, conversation: string, isWaiting: boolean, over: AbortSignal): Promise<void> {
   if (!(await mayRing(chat, conversation))) return;
-  playInOneTab("ring", accountKey("ring"), over);
+  const tone = isWaiting ? "waiting" : "ring";
+  playInOneTab(tone, accountKey(tone), over);
 }

@@ -29,6 +29,7 @@ import { follow, mirror } from "./mirror.js";
 import { Outcomes } from "./outcomes.js";
 import { Scheduled } from "./scheduled.js";
 import { isOutOfList } from "./threads.js";
+import { Waiting } from "./waiting.js";
 
 export { mentions } from "@stentor/client";
 
@@ -68,6 +69,7 @@ export class Room {
   readonly draft: Draft;
   readonly scheduled: Scheduled = new Scheduled(this);
   readonly bots: RoomBots = new RoomBots(this);
+  readonly waiting: Waiting = new Waiting(this);
   /** The other user of a direct conversation. */
   readonly partner: string | undefined;
   readonly #writings = new Map<bigint, Writing>();

@@ -35,7 +35,7 @@ export const signOuts = signal(0);
 const tabs = new BroadcastChannel(storageKey("sign-out"));
 let current: Session | undefined;
 
-const grantKey = (): string => account.accountKey("grant");
+const grantKey = (name = account.currentAccount()): string => account.keyIn(name, "grant");
 const claimsKey = (): string => account.accountKey("claims");
 
 /** Makes the person whom the provider has signed in this tab's user. Returns the token for `openSession`. */
@@ -69,10 +69,10 @@ export function openSession(token: string): Session {
     if (status.state === "closed") renewal?.stop();
   });
   client.ready.then(
-    ({ user }) => {
+    (verified) => {
       if (current !== session) return;
       account.keepToken(token, true);
-      account.keepVerifiedUser(user);
+      account.keepVerifiedUser(verified);
       keepShell();
     },
     () => {},
@@ -107,22 +107,34 @@ export function dropCredentials({ token, renewal }: Session): void {
   if (renewal) write("localStorage", grantKey(), undefined);
 }
 
-/** Signs this tab's account out: in all tabs, at the cluster and at the provider. */
-export async function signOut(): Promise<void> {
-  const [name, grant] = [account.currentAccount(), readJson<Grant>("localStorage", grantKey())];
-  owe(account.keptTokens().concat(current?.token ?? []), grant);
-  tabs.postMessage(name);
-  await leave(name);
-  await endSession("chat", grant);
+/** Another device has signed this one out. The cluster has only ended the session, so the page revokes its own tokens. */
+export function revokeCredentials(session: Session): void {
+  const tokens = [...account.keptTokens(), session.token];
+  owe(tokens, readJson<Grant>("localStorage", grantKey()));
+  for (const token of tokens) account.forgetToken(token);
+  void settle();
 }
 
-async function leave(name: string): Promise<void> {
+/** Ends every sign-in of this tab's user in this browser: in all tabs, at the cluster and at the provider. */
+export async function signOut(): Promise<void> {
+  const names = account.accountsOfUser();
+  const grants = names.map((name) => readJson<Grant>("localStorage", grantKey(name)));
+  for (const [at, name] of names.entries())
+    owe(account.keptTokens(name).concat((at === 0 && current?.token) || []), grants[at]);
+  tabs.postMessage(names);
+  await leave(names);
+  await endSession("chat", grants.find(Boolean));
+}
+
+async function leave(names: string[]): Promise<void> {
   const [session, user] = [current, account.verifiedUser() ?? current?.user];
   current = undefined;
-  const unsubscribed = endPush();
-  account.forgetAccount(name);
+  const unsubscribed = endPush(names);
+  for (const name of names) account.forgetAccount(name);
   signOuts.value++;
-  const again = (): unknown => account.hasToken(name) || account.forgetAccount(name);
+  const again = (): void => {
+    for (const name of names) if (!account.hasToken(name)) account.forgetAccount(name);
+  };
   addEventListener("pagehide", again);
   // A store that cannot be used has nothing of the user.
   const steps = [session?.client.signOut(), unsubscribed, setBadge(0), closeNotifications(user), clearHistory()];
@@ -147,10 +159,12 @@ async function clearHistory(): Promise<void> {
   history.pushState(null, "");
 }
 
-tabs.onmessage = async ({ data: name }) => {
-  if (name !== account.currentAccount()) return;
+tabs.onmessage = async ({ data }: MessageEvent<string | string[]>) => {
+  // A tab of 0.3.0 sends one name. This tab forgets all, since it can see the other one's deletions late.
+  const names = [data].flat();
+  if (!names.includes(account.currentAccount())) return;
   // This tab may have come with a token that the other one has never seen.
   owe(current ? [current.token] : []);
-  await leave(name);
+  await leave(names);
   await settle();
 };

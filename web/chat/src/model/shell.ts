@@ -6,7 +6,9 @@ import { startWorker } from "./worker.js";
 const CACHE = "stentor-chat";
 const FOLDER = new URL(".", location.href).href;
 /** Other files are stored once the page has loaded them. */
-const ALWAYS = ["", "chat.js", "chat.css", "runtime.js", "emoji.js", "icon.svg"].map((name) => FOLDER + name);
+const ALWAYS = ["", "chat.js", "chat.css", "runtime.js", "mls-worker.js", "emoji.js", "icon.svg"].map(
+  (name) => FOLDER + name,
+);
 const OF_THE_CHAT = /\.(js|css|wasm)$/;
 
 let last: Promise<void> | undefined;

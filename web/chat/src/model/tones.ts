@@ -20,6 +20,15 @@ const steps = (...pitches: number[]): Note[] => pitches.map((pitch, at) => [pitc
 
 const TUNES = {
   ring: { notes: [...phrase(0), ...phrase(0.8)], seconds: 3, volume: 0.22, loops: true },
+  waiting: {
+    notes: [
+      [440, 0, 0.2],
+      [440, 0.3, 0.2],
+    ],
+    seconds: 5,
+    volume: 0.1,
+    loops: true,
+  },
   ringback: { notes: [[425, 0.3, 1.4]], seconds: 4, volume: 0.12, loops: true },
   joined: { notes: steps(523, 784), seconds: 0.5, volume: 0.1 },
   left: { notes: steps(784, 523), seconds: 0.5, volume: 0.1 },

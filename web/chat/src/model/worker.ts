@@ -18,9 +18,9 @@ export function isNotifying(): boolean {
 const rules = { createScriptURL: (query: string): string => `${script}?${query}` };
 const { trustedTypes } = window as { trustedTypes?: TrustedTypes };
 const policy = trustedTypes?.createPolicy("worker", rules) ?? rules;
-// The SDK starts the worker that encrypts a call's frames. The default policy allows this script and nothing else.
-const frames = new URL(/* @vite-ignore */ "frame-worker.js", import.meta.url).href;
-trustedTypes?.createPolicy("default", { createScriptURL: (url: string) => (url === frames ? url : undefined) });
+// The SDK starts workers that encrypt messages and a call's frames. The default policy allows these scripts and nothing else.
+const workers = ["mls-worker.js", "frame-worker.js"].map((name) => new URL(name, location.href).href);
+trustedTypes?.createPolicy("default", { createScriptURL: (url: string) => workers.find((known) => known === url) });
 let started: { query: string; registration: Promise<ServiceWorkerRegistration> } | undefined;
 
 /** Registers the worker with the present settings. Other settings give another URL, which replaces the worker. */

@@ -34,5 +34,8 @@ test("a command is private if any bot that it can mean says so", () => {
 
 test("formatting leaves a command's name as it is", () => {
   const typed = "/set_time_zone@my_shop_bot now";
-  expect(parse(typed, handlesOf(withHandles(["my_shop_bot"], String)))).toEqual({ text: typed, entities: [] });
+  expect(parse(typed, handlesOf(withHandles(["my_shop_bot"], String)), new Map())).toEqual({
+    text: typed,
+    entities: [],
+  });
 });

@@ -3,8 +3,9 @@ import { expect, test } from "vitest";
 import { addresses, type Marked, parse, pieces, unparse, verbatim } from "./markup.js";
 
 const USERS = new Map(["bob", "bob lee", "_x_", "A **b** c"].map((user) => [user, user]));
+const EMOJI = new Map<string, string>();
 
-const marked = (typed: string): string => shown(parse(typed, USERS));
+const marked = (typed: string): string => shown(parse(typed, USERS, EMOJI));
 
 function shown({ text, entities }: Marked): string {
   return pieces(text, entities)
@@ -25,7 +26,7 @@ test.for([
   ["@bob, @_x_ @all! @nobody", "MENTION(@bob), MENTION(@_x_) MENTION_ALL(@all)! @nobody"],
 ])("%s is marked, and comes back for an edit", ([typed = "", wanted]) => {
   expect(marked(typed)).toBe(wanted);
-  expect(unparse(parse(typed, USERS), USERS)).toBe(typed);
+  expect(unparse(parse(typed, USERS, EMOJI), USERS, EMOJI)).toBe(typed);
 });
 
 test.for([
@@ -54,9 +55,9 @@ test.for([
 ])("%s stays as it is", (typed) => expect(marked(typed)).toBe(typed));
 
 test("marks beyond what the server takes stay text", () => {
-  const { text, entities } = parse("**a** ".repeat(300), USERS);
+  const { text, entities } = parse("**a** ".repeat(300), USERS, EMOJI);
   expect(entities.length).toBeLessThanOrEqual(100);
-  expect(unparse({ text, entities }, USERS)).toBe("**a** ".repeat(300));
+  expect(unparse({ text, entities }, USERS, EMOJI)).toBe("**a** ".repeat(300));
 });
 
 test("an address ends before the punctuation of its sentence", () => {
@@ -89,8 +90,8 @@ test("a message that marks cannot express is edited as it stands, and keeps its 
       { kind: EntityKind.MENTION, start: 14, length: 9, value: "gone" },
     ],
   };
-  expect(unparse(original, USERS)).toBeUndefined();
-  expect(unparse({ text: "**a**", entities: [] }, USERS)).toBeUndefined();
+  expect(unparse(original, USERS, EMOJI)).toBeUndefined();
+  expect(unparse({ text: "**a**", entities: [] }, USERS, EMOJI)).toBeUndefined();
   const edited = (typed: string): string => shown(verbatim(typed, USERS, original));
   expect(verbatim(original.text, USERS, original)).toEqual(original);
   expect(edited("é **a** do😀cs @Old Name")).toBe("é **a** LINK(do😀cs) MENTION(@Old Name)");
@@ -99,21 +100,40 @@ test("a message that marks cannot express is edited as it stands, and keeps its 
 });
 
 test("parsing removes nothing but marks, and an edit gives the same message, whatever is typed", () => {
-  const parts = ["**", "_", "`", "```", "~~", "||", " ", " ", "\n", "a", "é", "😀", "/", "@bob", "@_x_", "."];
+  const parts = [
+    "**",
+    "_",
+    "`",
+    "```",
+    "~~",
+    "||",
+    " ",
+    " ",
+    "\n",
+    "a",
+    "é",
+    "😀",
+    "/",
+    "@bob",
+    "@_x_",
+    ".",
+    "\n> ",
+    "\n- ",
+  ];
   let seed = 1;
   const next = (): string => {
     seed = (seed * 48_271) % 2_147_483_647;
     return parts[seed % parts.length] ?? "";
   };
-  const bare = (text: string): string => text.replace(/[*_`~|\n]/g, "");
+  const bare = (text: string): string => text.replace(/> ?|[*_`~|\n]/g, "").replaceAll("•", "-");
   for (let round = 0; round < 5_000; round++) {
     const typed = Array.from({ length: 12 }, next).join("");
-    const message = parse(typed, USERS);
+    const message = parse(typed, USERS, EMOJI);
     // The language of a code block moves into its entity.
     if (!message.entities.some(({ kind, value }) => kind === EntityKind.CODE && value))
       expect(bare(message.text), typed).toBe(bare(typed));
-    const again = unparse(message, USERS);
-    expect((again === undefined ? verbatim(message.text, USERS, message) : parse(again, USERS)).text).toBe(
+    const again = unparse(message, USERS, EMOJI);
+    expect((again === undefined ? verbatim(message.text, USERS, message) : parse(again, USERS, EMOJI)).text).toBe(
       message.text,
     );
   }

@@ -1,5 +1,5 @@
 // Turns the marks that people type (**bold**, `code`, @name) into entities, and back for an edit. Only marks are ever removed
-// from a text, and only where they cannot be part of a path, a pattern or a formula.
+// or replaced, and only where they cannot be part of a path, a pattern or a formula.
 
 import {
   EntityKind,
@@ -10,7 +10,10 @@ import {
   toByteOffsets,
   toStringOffsets,
 } from "@stentor/client";
+import { withBullets, withQuoteMarks, withQuotes } from "./blocks.js";
 import { findMentions, type Handles } from "./mentions.js";
+import { masked, type Spanned } from "./rewrite.js";
+import { type Shortcodes, withEmoji } from "./shortcodes.js";
 
 export type Entity = Pick<TextEntity, "kind" | "start" | "length" | "value">;
 export type Piece = Segment<Entity>;
@@ -54,12 +57,20 @@ function withinLimit(entities: Entity[]): Entity[] {
   });
 }
 
-export function parse(typed: string, handles: Handles): Marked {
+export function parse(typed: string, handles: Handles, shortcodes: Shortcodes): Marked {
+  const inline = parseInline(typed, handles);
+  const bytesLeft = inline.entities.reduce((left, entity) => left - cost(entity), MAX_ENTITY_BYTES);
+  const { text, entities } = withEmoji(
+    withBullets(withQuotes(inline, Math.floor(bytesLeft / ENTITY_BYTES))),
+    shortcodes,
+  );
+  return { text, entities: toByteOffsets(text, entities) };
+}
+
+function parseInline(typed: string, handles: Handles): Spanned {
   const mentions = withinLimit(findMentions(typed, handles));
   // A name can hold marks, which are none.
-  let masked = typed;
-  for (const { start, length } of mentions)
-    masked = masked.slice(0, start) + "ø".repeat(length) + masked.slice(start + length);
+  const nameless = masked({ text: typed, entities: mentions }, () => true);
   const entities: Entity[] = [];
   let [text, taken] = ["", 0];
   let bytesLeft = mentions.reduce((left, mention) => left - cost(mention), MAX_ENTITY_BYTES);
@@ -68,10 +79,10 @@ export function parse(typed: string, handles: Handles): Marked {
       entities.push({ ...mention, start: mention.start - from + text.length });
     text += typed.slice(from, to);
   };
-  for (const match of masked.matchAll(TYPED)) {
+  for (const match of nameless.matchAll(TYPED)) {
     const kind = MARKS.find(([known]) => known === (match[1] ?? match[4] ?? match[6]))?.[1];
     const [from = 0, to = 0] = match.indices?.[3] ?? match.indices?.[5] ?? match.indices?.[7] ?? [];
-    const [words, value, isCode] = [masked.slice(from, to), match[2] ?? "", kind === EntityKind.CODE];
+    const [words, value, isCode] = [nameless.slice(from, to), match[2] ?? "", kind === EntityKind.CODE];
     if (kind === undefined || bytesLeft < cost({ value })) continue;
     if (!isCode && !(PROSE_START.test(words) && PROSE_END.test(words.slice(-2)))) continue;
     bytesLeft -= cost({ value });
@@ -81,7 +92,7 @@ export function parse(typed: string, handles: Handles): Marked {
     taken = match.index + match[0].length;
   }
   copy(taken, typed.length);
-  return { text, entities: toByteOffsets(text, entities) };
+  return { text, entities };
 }
 
 /** The text as it was typed, with its mentions. The entities of `before`, an earlier version, stay where its text does. */
@@ -120,16 +131,17 @@ function carryOver({ text: old, entities }: Marked, typed: string): Entity[] {
 }
 
 /** The text with its marks again, to be edited; none if typing it would not give the same message. */
-export function unparse({ text, entities }: Marked, handles: Handles): string | undefined {
+export function unparse({ text, entities }: Marked, handles: Handles, shortcodes: Shortcodes): string | undefined {
   const marked = entities.filter((entity) => !isMention(entity));
-  const parts = pieces(text, marked).map(({ text, entities: [entity] }) => {
+  const quoted = withQuoteMarks({ text, entities: toStringOffsets(text, marked) });
+  const parts = pieces(quoted.text, toByteOffsets(quoted.text, quoted.entities)).map(({ text, entities: [entity] }) => {
     if (entity?.kind === EntityKind.CODE && (entity.value || /[\n`]|^\s|\s$/.test(text)))
       return `\`\`\`${entity.value}\n${text}\n\`\`\``;
     const mark = MARKS.find(([, kind]) => kind === entity?.kind)?.[0] ?? "";
     return mark + text + mark;
   });
   const typed = parts.join("");
-  return isSame(parse(typed, handles), { text, entities }) ? typed : undefined;
+  return isSame(parse(typed, handles, shortcodes), { text, entities }) ? typed : undefined;
 }
 
 export function isSame(a: Marked, b: Marked): boolean {

@@ -21,6 +21,7 @@ import {
   whyUndecryptable,
 } from "@stentor/client";
 import { t } from "../texts/index.js";
+import { directed, isolated } from "./direction.js";
 import { pieces } from "./markup.js";
 import { brief } from "./time.js";
 
@@ -28,8 +29,7 @@ type Name = (user: string) => string;
 
 const SUMMARY_CHARACTERS = 200;
 
-/** Keeps a name that is written from right to left from turning the sentence around it. */
-export const isolated = (words: string): string => `\u2068${words}\u2069`;
+export { isolated };
 
 /** An error or a refusal. The catalogue's text for its reason comes before the server's English message. */
 export function sentence(error: unknown): string {
@@ -54,9 +54,9 @@ export function summary(event: Event, name: Name): string {
   if (content) return shortened(contentSummary(content)).replace(/\s+/g, " ");
   if (event.content.case !== "text" && !event.files.length) return t.core.unknownContent(event.contentType);
   const shown = pieces(text(event), event.entities).map((piece) =>
-    piece.entities.some(({ kind }) => kind === EntityKind.SPOILER) ? "▒▒▒" : piece.text,
+    piece.entities.some(({ kind }) => kind === EntityKind.SPOILER) ? { text: "▒▒▒", entities: [] } : piece,
   );
-  return [filesSummary(event), shortened(shown.join(""))].filter(Boolean).join(" · ");
+  return [filesSummary(event), shortened(directed(shown))].filter(Boolean).join(" · ");
 }
 
 /** It ends with a whole character. */

@@ -16,6 +16,7 @@ import {
 } from "@stentor/client";
 import type { ComponentChildren, VNode } from "preact";
 import type { Room } from "../model/room.js";
+import { type Block, blocksOf } from "../text/blocks.js";
 import { addresses, type Entity, type Piece, pieces } from "../text/markup.js";
 import { summary } from "../text/words.js";
 import { t } from "../texts/index.js";
@@ -106,20 +107,22 @@ function Link({ to, children }: { to: string; children: ComponentChildren }): VN
 function Text({ room, event }: { room: Room; event: Event }): VNode {
   const isAction = event.kind === EventKind.ACTION;
   return (
-    <p class={`text ${isAction ? "aside" : ""} ${ONLY_EMOJI.test(text(event)) ? "large" : ""}`} dir="auto">
+    <div class={`text ${isAction ? "aside" : ""} ${ONLY_EMOJI.test(text(event)) ? "large" : ""}`} dir="auto">
       {isAction && <bdi>{room.chat.people.label(event.sender)} </bdi>}
       <Folded whole={text(event)} entities={event.entities} />
-    </p>
+    </div>
   );
 }
 
-export function Folded({ whole, entities = [] }: { whole: string; entities?: Entity[] }): VNode {
+/** Only a text with `entities`, that of a message, has quotes and lists. */
+export function Folded({ whole, entities }: { whole: string; entities?: Entity[] }): VNode {
   const isUnfolded = useSignal(false);
   const start = FOLD.exec(whole)?.[0].split("\n", 25).join("\n");
   const shown = start === undefined || isUnfolded.value ? whole : start;
+  const blocks = entities ? blocksOf({ text: shown, entities }) : [];
   return (
     <>
-      {pieces(shown, entities).map(marked)}
+      {blocks.some(({ kind }) => kind !== "text") ? blocks.map(laidOut) : pieces(shown, entities ?? []).map(marked)}
       {shown !== whole && (
         <button type="button" class="plain accent" onClick={() => (isUnfolded.value = true)}>
           {t.media.body.showAll}
@@ -132,6 +135,21 @@ export function Folded({ whole, entities = [] }: { whole: string; entities?: Ent
 /** For titles and labels, which are short unless somebody means harm. */
 export function brief(words: string): string {
   return words.length > 300 ? `${words.slice(0, 300)}…` : words;
+}
+
+function laidOut(block: Block): VNode {
+  if (block.kind === "text") return <p>{block.pieces.map(marked)}</p>;
+  if (block.kind === "quote") return <blockquote dir="auto">{block.blocks.map(laidOut)}</blockquote>;
+  const List = block.items.some(({ number }) => number) ? "ol" : "ul";
+  return (
+    <List dir="auto">
+      {block.items.map(({ number, depth, pieces }, at) => (
+        <li key={`${at} ${number}`} value={number} style={{ marginInlineStart: `${depth}em` }}>
+          {pieces.map(marked)}
+        </li>
+      ))}
+    </List>
+  );
 }
 
 function marked({ text, entities }: Piece): ComponentChildren {
@@ -151,7 +169,8 @@ function marked({ text, entities }: Piece): ComponentChildren {
     );
   for (const kind of kinds) {
     const Tag = TAGS[kind];
-    if (Tag) shown = <Tag>{shown}</Tag>;
+    // `dir` isolates a mention, so that its name does not decide the direction of the text.
+    if (Tag) shown = <Tag dir={Tag === "mark" ? "auto" : undefined}>{shown}</Tag>;
   }
   return kinds.has(EntityKind.SPOILER) ? <Spoiler>{shown}</Spoiler> : shown;
 }

@@ -1,22 +1,21 @@
-// The composer's text box: its keys, suggestions for mentions and commands, and emoji.
+// The composer's text box: its keys, suggestions and emoji.
 
 import { useSignal } from "@preact/signals";
 import { isMessage, text } from "@stentor/client";
 import type { ComponentChildren, VNode } from "preact";
 import { useEffect, useId, useLayoutEffect, useRef } from "preact/hooks";
-import { mentionable } from "../model/compose.js";
+import { draftDirection } from "../model/compose.js";
 import type { Draft } from "../model/draft.js";
 import { focusedInput } from "../model/focus.js";
 import type { Room } from "../model/room.js";
 import { isTyped, type Offer, offers } from "../text/commands.js";
-import { EVERYBODY, mentionAt, type Person, suggest } from "../text/mentions.js";
 import { t } from "../texts/index.js";
 import { Offers } from "./bots/Composing.js";
 import { EmojiButton } from "./EmojiPicker.js";
 import type { Pane } from "./pane.js";
-import { Avatar, IconButton } from "./parts.js";
+import { IconButton } from "./parts.js";
+import { type Suggestion, Suggestions, suggestionsAt } from "./Suggestions.js";
 
-const SUGGESTIONS = 6;
 /** A keyboard on the screen must not open by itself, and its Enter key begins a line. */
 const isTouch = (): boolean => matchMedia("(pointer: coarse)").matches;
 
@@ -35,19 +34,18 @@ export function Entry({ pane, draft, hint, onSubmit, children }: EntryProps): VN
   const [box, list] = [useRef<HTMLTextAreaElement>(null), useId()];
   const [place, caret] = [useSignal(0), useSignal(0)];
   const [typed, task] = [draft.text.value, pane.task.value];
-  const mention = place.value < 0 ? undefined : mentionAt(typed, Math.min(caret.value, typed.length));
-  const people = mention ? suggested(room, mention.query) : [];
+  const suggested = suggestionsAt(room, typed, place.value < 0 ? 0 : Math.min(caret.value, typed.length));
   const commands = useCommands(room, place.value < 0 || task?.kind === "edit" ? "" : typed);
-  const count = commands.length || people.length;
+  const count = commands.length || suggested.all.length;
   const chosen = Math.min(place.value, count - 1);
   useLayoutEffect(() => {
     // After a dialog has closed, and before the next key: later it would take the focus from where the user has gone.
     if (task || !isTouch()) queueMicrotask(() => !focusedInput() && box.current?.focus());
   }, [task]);
   useLayoutEffect(() => fit(box.current));
-  const complete = (person: Person | undefined): void => {
+  const complete = (choice: Suggestion | undefined): void => {
     const end = caret.value + Number(typed[caret.value] === " ");
-    if (person) insert(box.current, `@${person.handle} `, mention?.start, end);
+    if (choice) insert(box.current, `${choice.text} `, choice.start, end);
   };
   const fill = (offer: Offer): void => insert(box.current, `${offer.text} `, 0, typed.length);
   const onKey = (event: KeyboardEvent): void => {
@@ -58,7 +56,7 @@ export function Entry({ pane, draft, hint, onSubmit, children }: EntryProps): VN
     if (count && step !== undefined) place.value = (chosen + step) % count;
     else if (offer && event.key === "Enter" && !chosen && isTyped(offer, typed)) onSubmit();
     else if (offer && isChoice) fill(offer);
-    else if (count && isChoice) complete(people[chosen]);
+    else if (count && isChoice) complete(suggested.all[chosen]);
     else if (count && event.key === "Escape") place.value = -1;
     else if (event.key === "Enter" && !isTouch()) onSubmit();
     else if (event.key === "Escape" && task) pane.task.value = undefined;
@@ -79,14 +77,12 @@ export function Entry({ pane, draft, hint, onSubmit, children }: EntryProps): VN
   return (
     <>
       {commands.length > 0 && <Offers id={list} offers={commands} place={chosen} onChoose={fill} />}
-      {people.length > 0 && !commands.length && (
-        <Suggestions id={list} people={people} place={chosen} onChoose={complete} />
-      )}
+      {count > 0 && !commands.length && <Suggestions id={list} {...suggested} place={chosen} onChoose={complete} />}
       <textarea
         ref={box}
         rows={1}
         readOnly={task?.kind === "edit" && task.isSaving}
-        dir="auto"
+        dir={draftDirection(room, typed) ?? "auto"}
         aria-label={label}
         placeholder={hint || label}
         {...(count ? { "aria-controls": list, "aria-activedescendant": `${list}-${chosen}` } : {})}
@@ -111,49 +107,6 @@ function useCommands({ bots }: Room, typed: string): Offer[] {
   const isBegun = typed.startsWith("/");
   useEffect(() => void (isBegun && bots.all.length && bots.load()), [bots, isBegun]);
   return offers(bots.all, typed);
-}
-
-interface SuggestionsProps {
-  id: string;
-  people: Person[];
-  place: number;
-  onChoose: (person: Person) => void;
-}
-
-function Suggestions({ id, people, place, onChoose }: SuggestionsProps): VNode {
-  return (
-    <div
-      id={id}
-      class="suggestions"
-      role="listbox"
-      aria-label={t.composer.participants}
-      onMouseDown={(event) => event.preventDefault()}
-    >
-      {people.map((person, at) => (
-        <button
-          key={person.user}
-          id={`${id}-${at}`}
-          type="button"
-          class="plain"
-          role="option"
-          tabIndex={-1}
-          aria-selected={at === place}
-          onClick={() => onChoose(person)}
-        >
-          {person.user && <Avatar id={person.user} name={person.name} />}
-          <bdi>{person.name}</bdi>
-          {person.handle !== person.name && <bdi class="quiet">{person.user || `@${person.handle}`}</bdi>}
-        </button>
-      ))}
-    </div>
-  );
-}
-
-function suggested(room: Room, query: string): Person[] {
-  const others = mentionable(room).filter(({ user }) => user !== room.chat.user);
-  const isForAll = !room.partner && query !== "" && EVERYBODY.startsWith(query.toLowerCase());
-  const everybody = isForAll ? [{ user: "", name: t.composer.everybody, handle: EVERYBODY }] : [];
-  return [...suggest(others, query).slice(0, SUGGESTIONS), ...everybody];
 }
 
 /** Replaces a range or the selection as typing would. Only `execCommand` keeps the browser's undo history. */

@@ -108,10 +108,12 @@ function Origin({ room, event }: { room: Room; event: Pick<Event, "fields"> }): 
 
 function Marks({ room, seq }: { room: Room; seq: bigint }): VNode {
   const { delivered, read } = room.marks.value;
-  const state = seq <= read ? "read" : seq <= delivered ? "delivered" : "sent";
+  // In a group, the marks are those of the participant who is furthest.
+  const isWaiting = (!!room.partner || seq > delivered) && room.waiting.has(seq);
+  const state = isWaiting ? "waitsForRecipient" : seq <= read ? "read" : seq <= delivered ? "delivered" : "sent";
   return (
     <span class={`marks ${state}`} title={t.controls[state]}>
-      <Icon name={state === "sent" ? "tick" : "ticks"} label={t.controls[state]} />
+      <Icon name={isWaiting ? "hourglass" : state === "sent" ? "tick" : "ticks"} label={t.controls[state]} />
     </span>
   );
 }

@@ -19,6 +19,7 @@ import { SendingNotes } from "./controls/Sending.js";
 import { ThreadList, UnreadThreads } from "./controls/Threads.js";
 import { Details } from "./Details.js";
 import { Lock, Warnings } from "./encryption/InRoom.js";
+import { WaitingNotes } from "./encryption/Waiting.js";
 import { Quote, showQuoted } from "./Message.js";
 import { Messages } from "./Messages.js";
 import { isVisible, Pane, type Side, useTimeline } from "./pane.js";
@@ -43,6 +44,7 @@ export function RoomView({ room }: { room: Room }): VNode {
       <section class={`pane ${side ? "covered" : ""}`} aria-labelledby="title">
         <Header pane={pane} />
         <Warnings room={room} />
+        {room.isEncrypted && <WaitingNotes pane={pane} />}
         <BotNotes room={room} />
         <JoinBanner room={room} />
         <Pinned pane={pane} />

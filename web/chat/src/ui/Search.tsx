@@ -9,7 +9,9 @@ import { showMessage } from "../model/links.js";
 import { useStore } from "../model/mirror.js";
 import { keyOf, MessageSearch } from "../model/search.js";
 import "../styles/search.css";
+import { directionOf } from "../text/direction.js";
 import { excerpt, type Stretch } from "../text/excerpt.js";
+import { pieces } from "../text/markup.js";
 import { brief, moment, shortDate } from "../text/time.js";
 import { summary } from "../text/words.js";
 import { t } from "../texts/index.js";
@@ -79,9 +81,16 @@ export function Search({ search, onClose }: { search: MessageSearch; onClose?: (
         />
       </div>
       <Filters search={search} />
+      {!search.conversation && <ServerNote chat={search.chat} />}
       <Results search={search} />
     </search>
   );
+}
+
+/** For a user with both plain and encrypted conversations. */
+function ServerNote({ chat }: { chat: Chat }): VNode | null {
+  const kinds = new Set(chat.rooms.value.map((room) => room.isEncrypted));
+  return kinds.size > 1 ? <small class="note">{t.search.reachesServer}</small> : null;
 }
 
 function Filters({ search }: { search: MessageSearch }): VNode {
@@ -240,7 +249,7 @@ function Hit({ search, hit, isFirst }: { search: MessageSearch; hit: SearchHit; 
                 <bdi>{event.sender === chat.user ? t.core.you : sender}</bdi>:{" "}
               </span>
             )}
-            {words.length || label ? <Marked all={words} /> : <bdi>{summary(event, chat.people.label)}</bdi>}
+            {words.length || label ? <Marked all={words} of={event} /> : <bdi>{summary(event, chat.people.label)}</bdi>}
             {showsLabel && label && (
               <span class="label">
                 <Icon name={event.files.length ? "file" : "poll"} /> <Marked all={excerpt(label, labelHighlights)} />
@@ -253,6 +262,9 @@ function Hit({ search, hit, isFirst }: { search: MessageSearch; hit: SearchHit; 
   );
 }
 
-function Marked({ all }: { all: Stretch[] }): VNode {
-  return <bdi>{all.map(({ text, isMatch }, at) => (isMatch ? <mark key={at}>{text}</mark> : text))}</bdi>;
+function Marked({ all, of }: { all: Stretch[]; of?: SearchHit["event"] }): VNode {
+  const direction = of && directionOf(pieces(text(of), of.entities));
+  return (
+    <bdi dir={direction}>{all.map(({ text, isMatch }, at) => (isMatch ? <mark key={at}>{text}</mark> : text))}</bdi>
+  );
 }

@@ -8,10 +8,11 @@ import { relayCalls, theme } from "../model/account.js";
 import type { Chat } from "../model/chat.js";
 import { t } from "../texts/index.js";
 import { AvatarEditor } from "./AvatarEditor.js";
-import { SignOut } from "./encryption/Device.js";
+import { DeviceSettings } from "./Devices.js";
 import { NotificationSettings } from "./Notifications.js";
 import { Dialog, Field, type Fields, Form, Icon } from "./parts.js";
 import { LanguageChoice } from "./SignIn.js";
+import { SignOut } from "./SignOut.js";
 import { XmppSettings } from "./Xmpp.js";
 
 const STATES = {
@@ -31,10 +32,11 @@ const KEYS = {
   "Ctrl+Shift+D, H": t.calls.keys.decline,
   "Ctrl+Shift+M, O, E": t.calls.keys.toggle,
   "**a** _a_ ~~a~~ `a` ||a||": t.account.keys.formats,
+  "> a  - a  1. a  :smile:": t.account.keys.blocks,
 };
 
 export function Settings({ chat, onClose }: { chat: Chat; onClose: () => void }): VNode {
-  const [status, unsent] = [chat.status.value, chat.pending.value.length];
+  const status = chat.status.value;
   return (
     <Dialog title={t.account.settings} onClose={onClose}>
       <AvatarEditor chat={chat} />
@@ -63,6 +65,7 @@ export function Settings({ chat, onClose }: { chat: Chat; onClose: () => void })
           />
           {t.calls.relaySetting}
         </label>
+        <DeviceSettings chat={chat} />
         <XmppSettings chat={chat} />
         <details>
           <summary>{t.account.keysAndFormatting}</summary>
@@ -78,7 +81,7 @@ export function Settings({ chat, onClose }: { chat: Chat; onClose: () => void })
             ? t.account.connected(status.gateway, TRANSPORTS[status.transport])
             : t.account.notConnected}
         </small>
-        <SignOut chat={chat} label={unsent ? t.account.signOutAndDiscard(unsent) : t.account.signOut} />
+        <SignOut chat={chat} label={t.account.signOut} />
       </div>
     </Dialog>
   );

@@ -5,6 +5,7 @@ import { type InboxFilter, type InboxSnapshot, isPostsChannel } from "@stentor/c
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import type { Chat } from "../model/chat.js";
+import { draftDirection } from "../model/compose.js";
 import { leaveInput } from "../model/focus.js";
 import { useStore } from "../model/mirror.js";
 import type { Room } from "../model/room.js";
@@ -14,10 +15,12 @@ import { sentence, stateLabel, stateName, summary, typingLine } from "../text/wo
 import { t } from "../texts/index.js";
 import { BotBadge } from "./bots/Badge.js";
 import { ContactsButton } from "./Contacts.js";
-import { callPreview } from "./calls/InRoom.js";
+import { callPreview, MissedBadge } from "./calls/InRoom.js";
 import { More } from "./controls/More.js";
 import { NewDialog } from "./dialogs.js";
 import { ApprovalOffer, Lock } from "./encryption/InRoom.js";
+import { RecoveryOffer } from "./encryption/RecoveryOffer.js";
+import { Outline } from "./Outline.js";
 import { Avatar, Icon, IconButton, moveFocus } from "./parts.js";
 import { Requests } from "./Requests.js";
 import { isSearching, openSearch, SidebarSearch } from "./Search.js";
@@ -55,6 +58,7 @@ export function Sidebar({ chat }: { chat: Chat }): VNode {
       ) : (
         <>
           <ApprovalOffer chat={chat} />
+          <RecoveryOffer chat={chat} />
           <PostsRow chat={chat} />
           <SpaceBar chat={chat} />
           <Rooms chat={chat} />
@@ -79,7 +83,8 @@ function Rooms({ chat }: { chat: Chat }): VNode {
   const rows = useSignal(Math.max(ROWS, Math.ceil(screen.height / 50)));
   const [words, list] = [search.value.trim(), chat.stores.inbox.list(filter.value)];
   const shown = useStore(words ? chat.stores.search(words) : list);
-  const rooms = roomsOf(chat, shown, !!words);
+  const missed = !words && filter.value === "unread" ? chat.calls.missed.uncounted.value : [];
+  const rooms = roomsOf(chat, { ...shown, items: [...missed, ...shown.items] }, !!words);
   const isShort = !words && shown.hasMore && !shown.error && rooms.length < rows.value + ROWS;
   useEffect(() => void (isShort && shown && list.more()), [isShort, shown, list]);
   const onScroll = ({ scrollTop, clientHeight, scrollHeight }: Element): void => {
@@ -118,6 +123,7 @@ function Rooms({ chat }: { chat: Chat }): VNode {
         {rooms.slice(0, rows.value).map((room, at) => (
           <Row key={room.id} room={room} isFirst={at === 0} isOpen={room === chat.current.value} />
         ))}
+        {!chat.isListed.value && !words && filter.value === "all" && <Outline chat={chat} />}
         {rooms.length <= rows.value && (
           <End chat={chat} shown={shown} isEmpty={!rooms.length && !shown.isPartial} isSearch={!!words} />
         )}
@@ -202,6 +208,7 @@ function Row({ room, isFirst, isOpen }: { room: Room; isFirst: boolean; isOpen: 
           </span>
           <span class="line">
             <Preview room={room} isOpen={isOpen} />
+            <MissedBadge room={room} />
             {unread.hasMention.value && (
               <span class="badge" role="img" aria-label={t.list.mentionsYou}>
                 @
@@ -241,7 +248,7 @@ function Preview({ room, isOpen }: { room: Room; isOpen: boolean }): VNode {
           </span>
         )
       )}
-      <bdi>{draft || (last && summary(last, people.label))}</bdi>
+      <bdi dir={draft ? draftDirection(room, draft) : undefined}>{draft || (last && summary(last, people.label))}</bdi>
     </span>
   );
 }

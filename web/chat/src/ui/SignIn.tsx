@@ -8,11 +8,11 @@ import { beginSignIn, type Provider, ProviderError, provider } from "../../../sh
 import { progress } from "../../../shared/sign-out.js";
 import { write } from "../../../shared/storage.js";
 import { verifiedUser } from "../model/account.js";
-import { signOut } from "../model/session.js";
 import "../styles/sign-in.css";
 import { sentence } from "../text/words.js";
 import { LANGUAGE_SETTING, LANGUAGES, language, t } from "../texts/index.js";
 import { Form } from "./parts.js";
+import { SignOut } from "./SignOut.js";
 
 interface Props {
   problem: string;
@@ -63,12 +63,10 @@ export function SignIn({ problem: given, returnTo, onToken }: Props): VNode {
         )}
         {named.value === null && form}
         {verifiedUser() && (
-          <p class="sign-in-leftovers quiet">
-            {t.account.leftovers}
-            <button type="button" class="danger" onClick={signOut}>
-              {t.account.removeLeftovers}
-            </button>
-          </p>
+          <div class="sign-in-leftovers">
+            <p class="quiet">{t.account.leftovers}</p>
+            <SignOut label={t.account.removeLeftovers} />
+          </div>
         )}
       </div>
       <LanguageChoice returnTo={returnTo} />

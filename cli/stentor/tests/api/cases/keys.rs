@@ -32,5 +32,6 @@ pub(super) fn groups() -> Vec<Vec<Case>> {
         ("Encryption/ListArchiveParts", json!({ "after": KEY }), Refused("MALFORMED")),
         ("Encryption/GetArchivePart", json!({ "id": ID }), Fields(json!({ "data": null }))),
         ("Encryption/GetArchivePart", json!({}), Refused("MALFORMED")),
+        ("Encryption/ListResendNotices", json!({}), Fields(json!({ "conversations": null }))),
     ]]
 }

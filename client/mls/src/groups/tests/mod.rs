@@ -19,28 +19,28 @@ use crate::{
     testing::{Server, TestHost, block_on},
 };
 
-const CHAT: &str = "chat";
+pub(crate) const CHAT: &str = "chat";
 
-struct Peer {
-    server: Server,
-    host: Arc<TestHost>,
-    device: Device,
+pub(crate) struct Peer {
+    pub(crate) server: Server,
+    pub(crate) host: Arc<TestHost>,
+    pub(crate) device: Device,
 }
 
 /// An encrypted conversation of these users, each with one device.
-fn chat<const N: usize>(users: [&str; N]) -> (Server, [Peer; N]) {
+pub(crate) fn chat<const N: usize>(users: [&str; N]) -> (Server, [Peer; N]) {
     let server = Server::new();
     let peers = users.map(|user| Peer::new(&server, user));
     server.state().create(CHAT, &users, true);
     (server, peers)
 }
 
-fn message(text: &str) -> v1::Send {
+pub(crate) fn message(text: &str) -> v1::Send {
     v1::Send { conversation: CHAT.into(), client_id: text.into(), text: text.into(), ..v1::Send::default() }
 }
 
 /// The texts of the messages. An undecryptable one is `!` and its cause.
-fn texts(items: &[v1::Item]) -> Vec<String> {
+pub(crate) fn texts(items: &[v1::Item]) -> Vec<String> {
     let text = |item: &v1::Item| {
         let Some(Item::Record(bytes)) = &item.item else { return None };
         let event = record::decode(bytes, stentor_proto::ids::key_crc(b"app", CHAT.as_bytes())).unwrap();
@@ -52,19 +52,19 @@ fn texts(items: &[v1::Item]) -> Vec<String> {
 
 impl Peer {
     /// The first device of a user, with published keys.
-    fn new(server: &Server, user: &str) -> Self {
+    pub(crate) fn new(server: &Server, user: &str) -> Self {
         let peer = Self::open(server, user, "phone");
         block_on(peer.device.identity.own(&peer.device.context)).unwrap();
         peer
     }
 
-    fn open(server: &Server, user: &str, device: &str) -> Self {
+    pub(crate) fn open(server: &Server, user: &str, device: &str) -> Self {
         let host = server.host(user, device);
         Self { server: server.clone(), device: host.open(), host }
     }
 
     /// Another device of this user, approved by the recovery key.
-    fn sibling(&self, device: &str) -> Self {
+    pub(crate) fn sibling(&self, device: &str) -> Self {
         let Device { identity, context, .. } = &self.device;
         let key = block_on(identity.create_recovery_key(context, <_>::default())).unwrap();
         let peer = Self::open(&self.server, &context.user, device);
@@ -72,30 +72,30 @@ impl Peer {
         peer
     }
 
-    fn restart(&mut self) {
+    pub(crate) fn restart(&mut self) {
         self.device = self.host.open();
     }
 
-    fn try_send(&self, text: &str) -> Result<v1::Sent> {
+    pub(crate) fn try_send(&self, text: &str) -> Result<v1::Sent> {
         block_on(self.device.send(message(text)))
     }
 
     #[track_caller]
-    fn send(&self, text: &str) -> u64 {
+    pub(crate) fn send(&self, text: &str) -> u64 {
         self.try_send(text).unwrap().seq
     }
 
-    fn call<M: Method>(&self, request: M::Request) -> Result<M::Response> {
+    pub(crate) fn call<M: Method>(&self, request: M::Request) -> Result<M::Response> {
         Ok(M::from_result(block_on(self.device.call(M::into_call(request)))?).unwrap())
     }
 
-    fn stream(&self) -> Vec<v1::Item> {
+    pub(crate) fn stream(&self) -> Vec<v1::Item> {
         self.server.state().conversation(CHAT).items(&self.host.caller.user, 0)
     }
 
     /// All messages that the stream shows.
     #[track_caller]
-    fn read(&self) -> Vec<String> {
+    pub(crate) fn read(&self) -> Vec<String> {
         texts(&block_on(self.device.receive(CHAT, self.stream())).unwrap())
     }
 
@@ -112,7 +112,7 @@ impl Peer {
     }
 
     /// The kinds and users of the warnings that were reported.
-    fn warnings(&self) -> Vec<(pb::WarningKind, String)> {
+    pub(crate) fn warnings(&self) -> Vec<(pb::WarningKind, String)> {
         let warning = |notice: &pb::notice::Notice| match notice {
             pb::notice::Notice::Warning(warning) => Some((warning.kind(), warning.user.clone())),
             _ => None,

@@ -81,7 +81,7 @@ impl Phone {
     }
 
     pub(crate) fn trust(&self, user: &str, number: &str, verified: bool) -> Result<pb::SafetyNumber> {
-        call!(self, trust, pb::TrustRequest { user: user.into(), number: number.into(), verified })
+        call!(self, trust, pb::TrustRequest { user: user.into(), number: number.into(), verified, resend: false })
     }
 
     pub(crate) fn warnings(&self) -> Vec<(WarningKind, String)> {

@@ -132,6 +132,7 @@ fn a_conversation_that_was_deleted_unseen_leaves_the_search_and_the_store() {
     let (server, ann, bob) = pair();
     discussed(&ann, &bob, text("hush"));
     server.state().conversations.clear();
+    server.state().deleted.push(ROOM.into());
     assert!(ann.search("hush", "", 0).hits.is_empty() && !ann.host.holds("hush"));
     server.state().now_ms += 24 * 60 * 60 * 1_000;
     bob.maintain(true);

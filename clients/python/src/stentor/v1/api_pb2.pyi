@@ -433,14 +433,16 @@ class CreateDevicePasswordResponse(_message.Message):
     def __init__(self, password: _Optional[str] = ..., expires_ms: _Optional[int] = ...) -> None: ...
 
 class RemoveDeviceRequest(_message.Message):
-    __slots__ = ("user", "device", "allow_missing")
+    __slots__ = ("user", "device", "allow_missing", "revoke_tokens")
     USER_FIELD_NUMBER: _ClassVar[int]
     DEVICE_FIELD_NUMBER: _ClassVar[int]
     ALLOW_MISSING_FIELD_NUMBER: _ClassVar[int]
+    REVOKE_TOKENS_FIELD_NUMBER: _ClassVar[int]
     user: str
     device: str
     allow_missing: bool
-    def __init__(self, user: _Optional[str] = ..., device: _Optional[str] = ..., allow_missing: bool = ...) -> None: ...
+    revoke_tokens: bool
+    def __init__(self, user: _Optional[str] = ..., device: _Optional[str] = ..., allow_missing: bool = ..., revoke_tokens: bool = ...) -> None: ...
 
 class RemoveDeviceResponse(_message.Message):
     __slots__ = ()
@@ -3730,7 +3732,7 @@ class GetGroupRequest(_message.Message):
     def __init__(self, conversation: _Optional[str] = ..., with_group_info: bool = ..., upto_removal: bool = ...) -> None: ...
 
 class GetGroupResponse(_message.Message):
-    __slots__ = ("encrypted_seq", "head", "epoch", "group_epoch", "needs_commit", "group_info", "welcome_seq", "welcome_epoch")
+    __slots__ = ("encrypted_seq", "head", "epoch", "group_epoch", "needs_commit", "group_info", "welcome_seq", "welcome_epoch", "received_seq")
     ENCRYPTED_SEQ_FIELD_NUMBER: _ClassVar[int]
     HEAD_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
@@ -3739,6 +3741,7 @@ class GetGroupResponse(_message.Message):
     GROUP_INFO_FIELD_NUMBER: _ClassVar[int]
     WELCOME_SEQ_FIELD_NUMBER: _ClassVar[int]
     WELCOME_EPOCH_FIELD_NUMBER: _ClassVar[int]
+    RECEIVED_SEQ_FIELD_NUMBER: _ClassVar[int]
     encrypted_seq: int
     head: int
     epoch: int
@@ -3747,7 +3750,8 @@ class GetGroupResponse(_message.Message):
     group_info: bytes
     welcome_seq: int
     welcome_epoch: int
-    def __init__(self, encrypted_seq: _Optional[int] = ..., head: _Optional[int] = ..., epoch: _Optional[int] = ..., group_epoch: _Optional[int] = ..., needs_commit: bool = ..., group_info: _Optional[bytes] = ..., welcome_seq: _Optional[int] = ..., welcome_epoch: _Optional[int] = ...) -> None: ...
+    received_seq: int
+    def __init__(self, encrypted_seq: _Optional[int] = ..., head: _Optional[int] = ..., epoch: _Optional[int] = ..., group_epoch: _Optional[int] = ..., needs_commit: bool = ..., group_info: _Optional[bytes] = ..., welcome_seq: _Optional[int] = ..., welcome_epoch: _Optional[int] = ..., received_seq: _Optional[int] = ...) -> None: ...
 
 class WelcomeRequest(_message.Message):
     __slots__ = ("conversation", "epoch")
@@ -3930,6 +3934,186 @@ class GetArchivePartResponse(_message.Message):
     DATA_FIELD_NUMBER: _ClassVar[int]
     data: bytes
     def __init__(self, data: _Optional[bytes] = ...) -> None: ...
+
+class ListExpiredCommitsRequest(_message.Message):
+    __slots__ = ("conversation", "after_epoch")
+    CONVERSATION_FIELD_NUMBER: _ClassVar[int]
+    AFTER_EPOCH_FIELD_NUMBER: _ClassVar[int]
+    conversation: str
+    after_epoch: int
+    def __init__(self, conversation: _Optional[str] = ..., after_epoch: _Optional[int] = ...) -> None: ...
+
+class ListExpiredCommitsResponse(_message.Message):
+    __slots__ = ("commits",)
+    COMMITS_FIELD_NUMBER: _ClassVar[int]
+    commits: _containers.RepeatedCompositeFieldContainer[ExpiredCommit]
+    def __init__(self, commits: _Optional[_Iterable[_Union[ExpiredCommit, _Mapping]]] = ...) -> None: ...
+
+class ExpiredCommit(_message.Message):
+    __slots__ = ("epoch", "seq", "body")
+    EPOCH_FIELD_NUMBER: _ClassVar[int]
+    SEQ_FIELD_NUMBER: _ClassVar[int]
+    BODY_FIELD_NUMBER: _ClassVar[int]
+    epoch: int
+    seq: int
+    body: bytes
+    def __init__(self, epoch: _Optional[int] = ..., seq: _Optional[int] = ..., body: _Optional[bytes] = ...) -> None: ...
+
+class GetDeletionRequest(_message.Message):
+    __slots__ = ("conversation",)
+    CONVERSATION_FIELD_NUMBER: _ClassVar[int]
+    conversation: str
+    def __init__(self, conversation: _Optional[str] = ...) -> None: ...
+
+class GetDeletionResponse(_message.Message):
+    __slots__ = ("deleted",)
+    DELETED_FIELD_NUMBER: _ClassVar[int]
+    deleted: bool
+    def __init__(self, deleted: bool = ...) -> None: ...
+
+class ReportMissingRequest(_message.Message):
+    __slots__ = ("conversation", "missing", "after_seq", "upto_seq")
+    CONVERSATION_FIELD_NUMBER: _ClassVar[int]
+    MISSING_FIELD_NUMBER: _ClassVar[int]
+    AFTER_SEQ_FIELD_NUMBER: _ClassVar[int]
+    UPTO_SEQ_FIELD_NUMBER: _ClassVar[int]
+    conversation: str
+    missing: _containers.RepeatedCompositeFieldContainer[_event_pb2.SeqRange]
+    after_seq: int
+    upto_seq: int
+    def __init__(self, conversation: _Optional[str] = ..., missing: _Optional[_Iterable[_Union[_event_pb2.SeqRange, _Mapping]]] = ..., after_seq: _Optional[int] = ..., upto_seq: _Optional[int] = ...) -> None: ...
+
+class ReportMissingResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class AskResendRequest(_message.Message):
+    __slots__ = ("conversation", "key", "signature", "wanted", "notify", "taken")
+    CONVERSATION_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    SIGNATURE_FIELD_NUMBER: _ClassVar[int]
+    WANTED_FIELD_NUMBER: _ClassVar[int]
+    NOTIFY_FIELD_NUMBER: _ClassVar[int]
+    TAKEN_FIELD_NUMBER: _ClassVar[int]
+    conversation: str
+    key: bytes
+    signature: bytes
+    wanted: _containers.RepeatedCompositeFieldContainer[WantedEvents]
+    notify: _containers.RepeatedScalarFieldContainer[str]
+    taken: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, conversation: _Optional[str] = ..., key: _Optional[bytes] = ..., signature: _Optional[bytes] = ..., wanted: _Optional[_Iterable[_Union[WantedEvents, _Mapping]]] = ..., notify: _Optional[_Iterable[str]] = ..., taken: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class WantedEvents(_message.Message):
+    __slots__ = ("sender", "seqs")
+    SENDER_FIELD_NUMBER: _ClassVar[int]
+    SEQS_FIELD_NUMBER: _ClassVar[int]
+    sender: str
+    seqs: _containers.RepeatedCompositeFieldContainer[_event_pb2.SeqRange]
+    def __init__(self, sender: _Optional[str] = ..., seqs: _Optional[_Iterable[_Union[_event_pb2.SeqRange, _Mapping]]] = ...) -> None: ...
+
+class AskResendResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class ListResendNoticesRequest(_message.Message):
+    __slots__ = ("after_seq", "after")
+    AFTER_SEQ_FIELD_NUMBER: _ClassVar[int]
+    AFTER_FIELD_NUMBER: _ClassVar[int]
+    after_seq: int
+    after: str
+    def __init__(self, after_seq: _Optional[int] = ..., after: _Optional[str] = ...) -> None: ...
+
+class ListResendNoticesResponse(_message.Message):
+    __slots__ = ("conversations", "next", "head")
+    CONVERSATIONS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
+    HEAD_FIELD_NUMBER: _ClassVar[int]
+    conversations: _containers.RepeatedScalarFieldContainer[str]
+    next: str
+    head: int
+    def __init__(self, conversations: _Optional[_Iterable[str]] = ..., next: _Optional[str] = ..., head: _Optional[int] = ...) -> None: ...
+
+class ListResendRequestsRequest(_message.Message):
+    __slots__ = ("conversation", "after")
+    CONVERSATION_FIELD_NUMBER: _ClassVar[int]
+    AFTER_FIELD_NUMBER: _ClassVar[int]
+    conversation: str
+    after: str
+    def __init__(self, conversation: _Optional[str] = ..., after: _Optional[str] = ...) -> None: ...
+
+class ListResendRequestsResponse(_message.Message):
+    __slots__ = ("requests", "next")
+    REQUESTS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
+    requests: _containers.RepeatedCompositeFieldContainer[ResendRequest]
+    next: str
+    def __init__(self, requests: _Optional[_Iterable[_Union[ResendRequest, _Mapping]]] = ..., next: _Optional[str] = ...) -> None: ...
+
+class ResendRequest(_message.Message):
+    __slots__ = ("user", "device", "key", "signature", "seqs")
+    USER_FIELD_NUMBER: _ClassVar[int]
+    DEVICE_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    SIGNATURE_FIELD_NUMBER: _ClassVar[int]
+    SEQS_FIELD_NUMBER: _ClassVar[int]
+    user: str
+    device: str
+    key: bytes
+    signature: bytes
+    seqs: _containers.RepeatedCompositeFieldContainer[_event_pb2.SeqRange]
+    def __init__(self, user: _Optional[str] = ..., device: _Optional[str] = ..., key: _Optional[bytes] = ..., signature: _Optional[bytes] = ..., seqs: _Optional[_Iterable[_Union[_event_pb2.SeqRange, _Mapping]]] = ...) -> None: ...
+
+class PutCopiesRequest(_message.Message):
+    __slots__ = ("conversation", "user", "device", "key", "copies")
+    CONVERSATION_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    DEVICE_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    COPIES_FIELD_NUMBER: _ClassVar[int]
+    conversation: str
+    user: str
+    device: str
+    key: bytes
+    copies: _containers.RepeatedCompositeFieldContainer[EventCopy]
+    def __init__(self, conversation: _Optional[str] = ..., user: _Optional[str] = ..., device: _Optional[str] = ..., key: _Optional[bytes] = ..., copies: _Optional[_Iterable[_Union[EventCopy, _Mapping]]] = ...) -> None: ...
+
+class EventCopy(_message.Message):
+    __slots__ = ("seq", "sealed")
+    SEQ_FIELD_NUMBER: _ClassVar[int]
+    SEALED_FIELD_NUMBER: _ClassVar[int]
+    seq: int
+    sealed: bytes
+    def __init__(self, seq: _Optional[int] = ..., sealed: _Optional[bytes] = ...) -> None: ...
+
+class PutCopiesResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class GetCopiesRequest(_message.Message):
+    __slots__ = ("conversation",)
+    CONVERSATION_FIELD_NUMBER: _ClassVar[int]
+    conversation: str
+    def __init__(self, conversation: _Optional[str] = ...) -> None: ...
+
+class GetCopiesResponse(_message.Message):
+    __slots__ = ("batches", "key", "wanted", "waiting")
+    BATCHES_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    WANTED_FIELD_NUMBER: _ClassVar[int]
+    WAITING_FIELD_NUMBER: _ClassVar[int]
+    batches: _containers.RepeatedCompositeFieldContainer[CopyBatch]
+    key: bytes
+    wanted: _containers.RepeatedCompositeFieldContainer[WantedEvents]
+    waiting: _containers.RepeatedCompositeFieldContainer[_event_pb2.SeqRange]
+    def __init__(self, batches: _Optional[_Iterable[_Union[CopyBatch, _Mapping]]] = ..., key: _Optional[bytes] = ..., wanted: _Optional[_Iterable[_Union[WantedEvents, _Mapping]]] = ..., waiting: _Optional[_Iterable[_Union[_event_pb2.SeqRange, _Mapping]]] = ...) -> None: ...
+
+class CopyBatch(_message.Message):
+    __slots__ = ("id", "copies")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    COPIES_FIELD_NUMBER: _ClassVar[int]
+    id: int
+    copies: _containers.RepeatedCompositeFieldContainer[EventCopy]
+    def __init__(self, id: _Optional[int] = ..., copies: _Optional[_Iterable[_Union[EventCopy, _Mapping]]] = ...) -> None: ...
 
 class Bot(_message.Message):
     __slots__ = ("user", "number", "scopes", "origins", "disabled", "created_ms", "webhook_url")

@@ -646,7 +646,7 @@ class Item(_message.Message):
     def __init__(self, record: _Optional[bytes] = ..., hidden: _Optional[_Union[Hidden, _Mapping]] = ...) -> None: ...
 
 class Participant(_message.Message):
-    __slots__ = ("user", "role", "since_seq", "delivered", "read", "muted", "muted_until_ms")
+    __slots__ = ("user", "role", "since_seq", "delivered", "read", "muted", "muted_until_ms", "waiting")
     USER_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
     SINCE_SEQ_FIELD_NUMBER: _ClassVar[int]
@@ -654,6 +654,7 @@ class Participant(_message.Message):
     READ_FIELD_NUMBER: _ClassVar[int]
     MUTED_FIELD_NUMBER: _ClassVar[int]
     MUTED_UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
+    WAITING_FIELD_NUMBER: _ClassVar[int]
     user: str
     role: Role
     since_seq: int
@@ -661,7 +662,15 @@ class Participant(_message.Message):
     read: int
     muted: bool
     muted_until_ms: int
-    def __init__(self, user: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., since_seq: _Optional[int] = ..., delivered: _Optional[int] = ..., read: _Optional[int] = ..., muted: bool = ..., muted_until_ms: _Optional[int] = ...) -> None: ...
+    waiting: _containers.RepeatedCompositeFieldContainer[SeqRange]
+    def __init__(self, user: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., since_seq: _Optional[int] = ..., delivered: _Optional[int] = ..., read: _Optional[int] = ..., muted: bool = ..., muted_until_ms: _Optional[int] = ..., waiting: _Optional[_Iterable[_Union[SeqRange, _Mapping]]] = ...) -> None: ...
+
+class SeqRange(_message.Message):
+    __slots__ = ("to",)
+    FROM_FIELD_NUMBER: _ClassVar[int]
+    TO_FIELD_NUMBER: _ClassVar[int]
+    to: int
+    def __init__(self, to: _Optional[int] = ..., **kwargs) -> None: ...
 
 class Conversation(_message.Message):
     __slots__ = ("conversation", "kind", "head", "version", "epoch", "participants", "role", "since_seq", "read", "unread", "newest_ms", "max_body_bytes", "details", "pinned", "view", "permissions", "muted", "muted_until_ms", "mentions", "request_pending", "space", "last_message_seq", "ownerless", "conceal_subscribers", "call", "last_call_seq", "encrypted")

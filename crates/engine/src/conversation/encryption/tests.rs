@@ -2,6 +2,7 @@
 
 mod commits;
 mod history;
+mod resends;
 mod switch;
 
 use bytes::Bytes;
@@ -105,7 +106,7 @@ impl Chat {
 
     fn group(&self) -> GroupRow {
         match self.rows.rows.get(&self.entity().group()) {
-            Some(Row::Group(group)) => group.clone(),
+            Some(Row::Group(group)) => (**group).clone(),
             _ => GroupRow::default(),
         }
     }

@@ -66,7 +66,8 @@ pub(in crate::conversation) fn all_rows<R: Rows>(
 ) -> Result<Vec<RowKey>, ApplyError> {
     let Some(group) = state::read::<GroupRow>(txn.rows, &entity.group())? else { return Ok(Vec::new()) };
     let welcomes = group.welcomes.iter().map(|welcome| entity.welcome(welcome.epoch));
-    Ok(welcomes.chain([entity.group(), entity.group_info()]).collect())
+    let commits = group.expired.iter().map(|commit| entity.expired_commit(commit.epoch));
+    Ok(welcomes.chain(commits).chain([entity.group(), entity.group_info()]).collect())
 }
 
 impl Operation for ConfirmWelcome {

@@ -21,7 +21,7 @@ export const account = {
     opaque: (_: string) => "The provider’s token is not a JWT. An administrator must change the sign-in settings.",
     invalid: (cause: string) => `The sign-in provider’s response cannot be used: ${cause}`,
   },
-  leftovers: "This browser keeps your drafts and unsent messages until you sign in again.",
+  leftovers: "This browser keeps your drafts, unsent messages and keys until you sign in again.",
   removeLeftovers: "Remove my data from this browser",
   xmpp: {
     title: "XMPP clients",
@@ -48,7 +48,26 @@ export const account = {
   signOutRefused: (cause: string) =>
     `Your data is removed from this browser, but your session stays valid until it expires: ${cause}.`,
   signOut: "Sign out",
-  signOutAndDiscard: (count: number) => `Sign out and discard ${count} unsent message${count === 1 ? "" : "s"}`,
+  losses: {
+    keys: "This erases your keys and your encrypted messages from this device. They are lost unless another approved device or a recovery key brings them back.",
+    unarchived:
+      "This erases your encrypted messages from this device. The archive could not be updated, so your recovery key may not bring back the latest ones.",
+    earlierKeys:
+      "This also erases the keys and the encrypted messages of your other sign-ins in this browser. They may be the only copy.",
+    unsent: "This browser has messages or drafts that were not sent. They are discarded.",
+  },
+  devices: {
+    title: "Devices",
+    own: "This device",
+    signOut: (device: string) => `Sign out ${device}`,
+    effect: "This ends the device’s session and its notifications. It has to sign in again.",
+    sharedEffect:
+      "This ends the device’s session and its notifications. If it is offline now, it can connect again, unless you end all your sign-ins.",
+    endAll: "The device is lost: end all my sign-ins, also this one",
+    keysEffect:
+      "Its keys are removed from the server, but it keeps your user key and the messages that it has. If it is lost, also choose “Replace my keys”.",
+    removed: "This device was removed from your account. Sign in again to continue.",
+  },
 
   settings: "Settings",
   save: "Save",
@@ -69,6 +88,7 @@ export const account = {
     edit: "edit your last message",
     messages: "among messages: move, and open the actions",
     formats: "bold, italic, struck, code, spoiler",
+    blocks: "quote, list, numbered list, emoji",
   },
   signedInAs: (user: string) => `Signed in as \u2068${user}\u2069.`,
   connected: (gateway: string, transport: string) => `Connected to ${gateway} by ${transport}.`,

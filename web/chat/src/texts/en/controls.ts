@@ -39,6 +39,7 @@ export const controls = {
   vanishesMark: "Vanishes",
   edited: "edited",
   sent: "Sent",
+  waitsForRecipient: "Waiting for the recipient",
   delivered: "Delivered",
   read: "Read",
   waiting: "Waiting to be sent",

@@ -15,8 +15,8 @@ export const encryption = {
   undecryptable: "Encrypted message",
   causes: {
     NOT_APPROVED: "Approve this device to read this message.",
-    NOT_A_MEMBER: "This message was sent before this device could receive it.",
-    MISSED_COMMIT: "This device has missed the keys for this message.",
+    NOT_A_MEMBER: "Waiting for this message. It arrives once its sender is online.",
+    MISSED_COMMIT: "Waiting for this message. It arrives once its sender is online.",
     INVALID: "This message is damaged and cannot be decrypted.",
     FORGED: "This message is hidden, because its sender could not be confirmed.",
     NOT_ENCRYPTED: "This message is hidden, because it was not encrypted.",
@@ -29,7 +29,7 @@ export const encryption = {
   deviceCount: (count: number): string => (count === 1 ? "1 device" : `${count} devices`),
   verified: "Verified",
   leftOut: (names: string[], count: number): string =>
-    `No device yet, so they cannot read: ${names.join(", ")}${count > names.length ? ` and ${count - names.length} more` : ""}.`,
+    `No device yet, so messages wait for them: ${names.join(", ")}${count > names.length ? ` and ${count - names.length} more` : ""}.`,
 
   notLoaded: "Encryption could not be started. Encrypted conversations wait until it is.",
   warnings: "Encryption warnings",
@@ -41,6 +41,18 @@ export const encryption = {
   unknownMember: "A device of no participant was found. It is removed before the next message.",
   memberReturned: (name: string): string => `${name} was removed, and is back without having been added.`,
   archiveFull: "Your archive is full. A new device will not get your latest messages.",
+
+  waitingMessages: "Waiting messages",
+  names: (names: string[], count: number): string =>
+    `${names.join(", ")}${count > names.length ? ` and ${count - names.length} more` : ""}`,
+  waitsForDevice: (names: string): string =>
+    `Your messages are waiting for ${names} to sign in. They are sent again when you are online after that.`,
+  waitsForResend: (names: string): string => `Some of your messages are waiting for a device of ${names}.`,
+  asksResend: (name: string): string => `${name} has a new key, and asks for your earlier messages.`,
+  decide: "Decide",
+  resend: "Send earlier messages again",
+  resendEffect: (name: string): string =>
+    `Whoever has this key then reads all that you have written to ${name}, in every conversation. Compare the number first.`,
 
   safetyNumber: "Safety number",
   compare: (name: string): string =>
@@ -80,6 +92,10 @@ export const encryption = {
   recoveryKey: "Recovery key",
   aboutRecovery:
     "With a recovery key, you keep your messages if you lose your devices. An encrypted copy of them is stored on the server.",
+  offerTitle: "Keep your messages",
+  offer: "If this browser clears its data, you can lose your encrypted messages. A recovery key brings them back.",
+  acceptOffer: "Set up recovery",
+  declineOffer: "No thanks",
   createKey: "Create a recovery key",
   saveKey: "Keep this key in a safe place. It is shown only once, and nobody can restore it.",
   hasKey: "You have a recovery key. An encrypted copy of your messages is stored on the server.",
@@ -94,10 +110,6 @@ export const encryption = {
   replaceKeysEffect:
     "Your other devices need approval again, and your recovery key stops working. Messages that none of your devices has are lost. The people you write with see a warning.",
   replaced: "Your keys are replaced.",
-  signOutUnarchived:
-    "This erases your encrypted messages from this device. The archive could not be updated, so your recovery key may not bring back the latest ones.",
-  signOutEffect:
-    "This erases your encrypted messages from this device. You have no recovery key, so they are lost unless another approved device has them.",
 
   refusals: {
     DEVICE_NOT_APPROVED: "This device is not approved yet",

@@ -23,7 +23,7 @@ export const account: Catalogue["account"] = {
     opaque: () => "身份提供方签发的令牌不是 JWT，需要管理员修改登录设置。",
     invalid: (cause) => `身份提供方的响应无效：${cause}`,
   },
-  leftovers: "此浏览器会保留你的草稿和未发送的消息，直到你重新登录。",
+  leftovers: "此浏览器会保留你的草稿、未发送的消息和密钥，直到你重新登录。",
   removeLeftovers: "从此浏览器清除我的数据",
   xmpp: {
     title: "XMPP 客户端",
@@ -48,7 +48,23 @@ export const account: Catalogue["account"] = {
   },
   signOutRefused: (cause) => `你的数据已从此浏览器清除，但会话在过期前仍然有效：${cause}`,
   signOut: "退出登录",
-  signOutAndDiscard: (count) => `退出登录并丢弃 ${count} 条未发送的消息`,
+  losses: {
+    keys: "这会从此设备清除你的密钥和加密消息。除非能通过其他已批准的设备或恢复密钥找回，否则它们将丢失。",
+    unarchived: "这会从此设备清除你的加密消息。存档未能更新，恢复密钥可能无法找回最新的消息。",
+    earlierKeys: "这还会清除你在此浏览器中其他登录的密钥和加密消息，它们可能是唯一的副本。",
+    unsent: "此浏览器中有未发送的消息或草稿，它们将被丢弃。",
+  },
+  devices: {
+    title: "设备",
+    own: "此设备",
+    signOut: (device) => `退出 ${device}`,
+    effect: "这会结束该设备的会话和通知。它需要重新登录。",
+    sharedEffect: "这会结束该设备的会话和通知。如果它当前离线，除非你结束所有登录，否则它仍可重新连接。",
+    endAll: "设备已丢失：结束我的所有登录，包括此设备",
+    keysEffect:
+      "它的密钥会从服务器移除，但它仍保留你的用户密钥和已有的消息。如果设备已丢失，请同时选择“更换我的密钥”。",
+    removed: "此设备已从你的账号中移除，请重新登录。",
+  },
 
   settings: "设置",
   save: "保存",
@@ -69,6 +85,7 @@ export const account: Catalogue["account"] = {
     edit: "编辑你的上一条消息",
     messages: "在消息间移动，并打开操作菜单",
     formats: "粗体、斜体、删除线、代码、剧透",
+    blocks: "引用、列表、编号列表、表情",
   },
   signedInAs: (user) => `当前登录账号：\u2068${user}\u2069。`,
   connected: (gateway, transport) => `已通过 ${transport} 连接到 ${gateway}。`,

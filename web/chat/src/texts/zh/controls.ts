@@ -37,6 +37,7 @@ export const controls: Catalogue["controls"] = {
   vanishesMark: "限时消息",
   edited: "已编辑",
   sent: "已发送",
+  waitsForRecipient: "等待对方接收",
   delivered: "已送达",
   read: "已读",
   waiting: "等待发送",

@@ -16,8 +16,8 @@ export const encryption: Catalogue["encryption"] = {
   undecryptable: "加密消息",
   causes: {
     NOT_APPROVED: "批准此设备后才能查看这条消息。",
-    NOT_A_MEMBER: "这条消息发送时，此设备还无法接收它。",
-    MISSED_COMMIT: "此设备错过了这条消息的密钥。",
+    NOT_A_MEMBER: "正在等待这条消息。发送者上线后即可收到。",
+    MISSED_COMMIT: "正在等待这条消息。发送者上线后即可收到。",
     INVALID: "这条消息已损坏，无法解密。",
     FORGED: "无法确认发送者，这条消息已隐藏。",
     NOT_ENCRYPTED: "这条消息未加密，已隐藏。",
@@ -29,7 +29,7 @@ export const encryption: Catalogue["encryption"] = {
   deviceCount: (count) => `${count} 台设备`,
   verified: "已验证",
   leftOut: (names, count) =>
-    `尚无设备，因此无法查看：${names.join("、")}${count > names.length ? `等 ${count} 人` : ""}。`,
+    `尚无设备，消息正在等待他们：${names.join("、")}${count > names.length ? `等 ${count} 人` : ""}。`,
 
   notLoaded: "加密未能启动。在它启动之前，加密会话暂时无法使用。",
   warnings: "加密警告",
@@ -40,6 +40,15 @@ export const encryption: Catalogue["encryption"] = {
   unknownMember: "发现一台不属于任何参与者的设备。它会在下一条消息发送前被移除。",
   memberReturned: (name) => `${name}曾被移除，现在未经添加又回来了。`,
   archiveFull: "你的存档已满。新设备将无法获得最新消息。",
+
+  waitingMessages: "等待中的消息",
+  names: (names, count) => `${names.join("、")}${count > names.length ? `等 ${count} 人` : ""}`,
+  waitsForDevice: (names) => `你的消息正在等待${names}登录。之后你上线时，消息会重新发送。`,
+  waitsForResend: (names) => `你的部分消息正在等待${names}的设备。`,
+  asksResend: (name) => `${name}换了新密钥，并请求获取你之前的消息。`,
+  decide: "处理",
+  resend: "重新发送之前的消息",
+  resendEffect: (name) => `持有此密钥的人将能查看你在所有会话中写给${name}的全部内容。请先比对安全码。`,
 
   safetyNumber: "安全码",
   compare: (name) => `请当面或通过可信的方式，与${name}看到的安全码比对。如果一致，说明你们之间没有第三方。`,
@@ -76,6 +85,10 @@ export const encryption: Catalogue["encryption"] = {
 
   recoveryKey: "恢复密钥",
   aboutRecovery: "有了恢复密钥，即使丢失设备也能找回消息。消息的加密副本会保存在服务器上。",
+  offerTitle: "保护你的消息",
+  offer: "如果此浏览器清除了数据，你的加密消息可能丢失。有了恢复密钥就能找回。",
+  acceptOffer: "立即设置",
+  declineOffer: "不用了",
   createKey: "创建恢复密钥",
   saveKey: "请妥善保管此密钥。它只显示一次，任何人都无法找回。",
   hasKey: "你已有恢复密钥。消息的加密副本保存在服务器上。",
@@ -89,8 +102,6 @@ export const encryption: Catalogue["encryption"] = {
   replaceKeys: "更换我的密钥",
   replaceKeysEffect: "你的其他设备需要重新批准，恢复密钥将失效。所有设备上都没有的消息将丢失。与你聊天的人会看到警告。",
   replaced: "密钥已更换。",
-  signOutUnarchived: "这会从此设备清除你的加密消息。存档未能更新，恢复密钥可能无法找回最新的消息。",
-  signOutEffect: "这会从此设备清除你的加密消息。你没有恢复密钥，除非其他已批准的设备存有这些消息，否则它们将丢失。",
 
   refusals: {
     DEVICE_NOT_APPROVED: "此设备尚未获得批准",

@@ -121,6 +121,16 @@ export function CallRow({ room, event, record }: { room: Room; event: Event; rec
   );
 }
 
+/** Stands in the conversation list until the missed call has been seen. */
+export function MissedBadge({ room }: { room: Room }): VNode | null {
+  if (!room.chat.calls.missed.items.value.has(room.id)) return null;
+  return (
+    <span class={`badge ${room.isMuted ? "muted" : "missed-call"}`}>
+      <Icon name="phone" label={t.calls.missedBadge} />
+    </span>
+  );
+}
+
 /** The line of the conversation list, if a call is running or is the latest thing that happened. */
 export function callPreview(room: Room): VNode | undefined {
   const [last, message] = [room.item.value?.lastCall, room.last.value];

@@ -13,16 +13,17 @@ const OUTCOME_MS = { plain: 4_000, withRetry: 15_000 };
 
 /**
  * A card that leaves the focus where it is, so that typing goes on and no key answers by accident. On a phone it fills the
- * screen, unless the user is writing. It is modal only there, and above something that would cover it.
+ * screen, unless the user is writing or in a call. It is modal only there, and above something that would cover it.
  */
 export function Incoming({ calls, ringing }: { calls: Calls; ringing: IncomingCall }): VNode {
   const [{ chat }, { conversation, from, video }] = [calls, ringing];
   const [ref, id] = [useRef<HTMLDialogElement>(null), useId()];
   const { title, isDirect } = callerOf(chat, ringing);
+  const answer = calls.current.value ? t.calls.endAndAnswer : t.calls.answer;
   useLayoutEffect(() => {
     const dialog = ref.current as HTMLDialogElement;
     const isWriting = !!(document.activeElement as HTMLInputElement | null)?.value;
-    const fills = !matchMedia(BESIDE_CALL).matches && !isWriting;
+    const fills = !matchMedia(BESIDE_CALL).matches && !isWriting && !calls.current.peek();
     dialog.toggleAttribute("data-fills", fills);
     if (fills || document.querySelector(":modal")) {
       dialog.showModal();
@@ -31,7 +32,7 @@ export function Incoming({ calls, ringing }: { calls: Calls; ringing: IncomingCa
       dialog.open = true;
     }
     return () => dialog.close();
-  }, []);
+  }, [calls]);
   useFocusReturn(ref);
   const kind = isDirect ? t.calls.incoming(video) : t.calls.incomingFrom(chat.people.label(from), video);
   return (
@@ -67,12 +68,12 @@ export function Incoming({ calls, ringing }: { calls: Calls; ringing: IncomingCa
         )}
         <Control
           icon={video ? "camera" : "phone"}
-          label={t.calls.answer}
+          label={answer}
           look="green"
           letter="A"
           onClick={() => calls.join(ringing, video)}
         >
-          <span>{t.calls.answer}</span>
+          <span>{answer}</span>
         </Control>
       </div>
     </dialog>

@@ -93,15 +93,31 @@ export function Confirmed({ label, effect, onConfirm }: ConfirmProps): VNode {
         {label}
       </button>
       {isAsking.value && (
-        <Dialog title={label} onClose={close}>
-          <div class="severe">
-            <Form action={t.controls.confirm} onSubmit={() => onConfirm().then(close)}>
-              <p>{effect}</p>
-            </Form>
-          </div>
-        </Dialog>
+        <Confirmation title={label} onConfirm={onConfirm} onClose={close}>
+          <p>{effect}</p>
+        </Confirmation>
       )}
     </>
+  );
+}
+
+interface ConfirmationProps {
+  title: string;
+  onConfirm: () => Promise<unknown>;
+  onClose: () => void;
+  children: ComponentChildren;
+}
+
+/** The question before something that cannot be undone. */
+export function Confirmation({ title, onConfirm, onClose, children }: ConfirmationProps): VNode {
+  return (
+    <Dialog title={title} onClose={onClose}>
+      <div class="severe">
+        <Form action={t.controls.confirm} onSubmit={() => onConfirm().then(onClose)}>
+          {children}
+        </Form>
+      </div>
+    </Dialog>
   );
 }
 

@@ -1,21 +1,16 @@
-// This device's keys: its approval, the approval of others, the recovery key, and what a sign-out loses.
+// This device's keys: its approval, the approval of others, and the recovery key.
 
 import { useSignal } from "@preact/signals";
-import { type KeyStatus, WarningKind } from "@stentor/client";
+import type { KeyStatus } from "@stentor/client";
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
-import { sleep } from "../../../../shared/gateway.js";
 import type { Chat } from "../../model/chat.js";
-import { signOut } from "../../model/session.js";
 import { moment } from "../../text/time.js";
 import { sentence } from "../../text/words.js";
 import { t } from "../../texts/index.js";
 import { Confirmed, tell } from "../controls/common.js";
 import { Dialog, Field, type Fields, Form, Icon, Problem } from "../parts.js";
 import { QrCode, ScanButton } from "./Qr.js";
-
-/** How long a sign-out waits for the last messages to reach the archive. */
-const LAST_UPLOAD_MS = 5_000;
 
 const words = t.encryption;
 
@@ -41,6 +36,15 @@ export function DeviceDialog({ chat, onClose }: { chat: Chat; onClose: () => voi
         {status?.approved && <Approved chat={chat} status={status} />}
         {status?.approved === false && <Waiting chat={chat} status={status} />}
       </div>
+    </Dialog>
+  );
+}
+
+export function RecoveryDialog({ chat, onClose }: { chat: Chat; onClose: () => void }): VNode {
+  const status = chat.encryption.status.value;
+  return (
+    <Dialog title={words.offerTitle} onClose={onClose}>
+      <div class="form keys">{status && <Recovery chat={chat} status={status} />}</div>
     </Dialog>
   );
 }
@@ -146,7 +150,7 @@ function Recovery({ chat: { encryption }, status }: Props): VNode {
         <p>{words.aboutRecovery}</p>
       </Form>
     );
-  const isFull = encryption.warnings.value.some(({ kind }) => kind === WarningKind.ARCHIVE_FULL);
+  const isFull = encryption.isArchiveFull.value;
   return (
     <>
       <p class={isFull ? "caution" : undefined}>{isFull ? words.archiveFull : words.hasKey}</p>
@@ -174,7 +178,7 @@ export function Secret({ label, text }: { label: string; text: string }): VNode 
   );
 }
 
-function Replacing({ chat: { encryption }, title }: { chat: Chat; title: string }): VNode {
+export function Replacing({ chat: { encryption }, title }: { chat: Chat; title: string }): VNode {
   const replace = async (): Promise<void> => {
     encryption.status.value = await encryption.keys.replaceUserKey();
     encryption.dialog.value = undefined;
@@ -187,39 +191,5 @@ function Replacing({ chat: { encryption }, title }: { chat: Chat; title: string 
         <Confirmed label={words.replaceKeys} effect={words.replaceKeysEffect} onConfirm={replace} />
       </div>
     </details>
-  );
-}
-
-/** A sign-out erases the readable copy of the messages, so it asks first unless the archive has them all. */
-export function SignOut({ chat, label }: { chat: Chat; label: string }): VNode {
-  const { keys, status } = chat.encryption;
-  const isAsking = useSignal(false);
-  const archive = async (): Promise<boolean> => {
-    if (!status.value?.approved || chat.status.value.state !== "online") return false;
-    const synced = keys.syncArchive().then(Boolean, () => false);
-    return Promise.race([synced, sleep(LAST_UPLOAD_MS).then(() => false)]);
-  };
-  const hasHistory = status.value?.approved !== false && chat.rooms.value.some((room) => room.isEncrypted);
-  if (hasHistory && !status.value?.hasRecoveryKey)
-    return <Confirmed label={label} effect={words.signOutEffect} onConfirm={() => archive().then(() => signOut())} />;
-  const leave = async (): Promise<void> => {
-    if ((await archive()) || !hasHistory) await signOut();
-    else isAsking.value = true;
-  };
-  return (
-    <>
-      <button type="button" class="danger" onClick={leave}>
-        {label}
-      </button>
-      {isAsking.value && (
-        <Dialog title={label} onClose={() => (isAsking.value = false)}>
-          <div class="severe">
-            <Form action={t.controls.confirm} onSubmit={() => signOut()}>
-              <p>{words.signOutUnarchived}</p>
-            </Form>
-          </div>
-        </Dialog>
-      )}
-    </>
   );
 }

@@ -6,10 +6,10 @@ import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import type { Chat } from "../../model/chat.js";
 import "../../styles/encryption.css";
-import { sentence } from "../../text/words.js";
+import { isolated, sentence } from "../../text/words.js";
 import { t } from "../../texts/index.js";
 import { Dialog, Icon, Problem } from "../parts.js";
-import { DeviceDialog } from "./Device.js";
+import { DeviceDialog, RecoveryDialog } from "./Device.js";
 import { QrCode, ScanButton } from "./Qr.js";
 
 const words = t.encryption;
@@ -20,10 +20,19 @@ export function EncryptionDialogs({ chat }: { chat: Chat }): VNode | null {
     dialog.value = undefined;
   };
   if (dialog.value === "device") return <DeviceDialog chat={chat} onClose={close} />;
-  return dialog.value ? <Safety key={dialog.value.user} chat={chat} user={dialog.value.user} onClose={close} /> : null;
+  if (dialog.value === "recovery") return <RecoveryDialog chat={chat} onClose={close} />;
+  return dialog.value ? <Safety key={dialog.value.user} chat={chat} {...dialog.value} onClose={close} /> : null;
 }
 
-function Safety({ chat, user, onClose }: { chat: Chat; user: string; onClose: () => void }): VNode {
+interface SafetyProps {
+  chat: Chat;
+  user: string;
+  /** The user asks for earlier messages under this key. */
+  asksResend?: boolean;
+  onClose: () => void;
+}
+
+function Safety({ chat, user, asksResend, onClose }: SafetyProps): VNode {
   const { encryption, people } = chat;
   const [known, problem] = [useSignal<SafetyNumber | undefined>(undefined), useSignal("")];
   useEffect(() => {
@@ -32,11 +41,12 @@ function Safety({ chat, user, onClose }: { chat: Chat; user: string; onClose: ()
       (error) => (problem.value = sentence(error)),
     );
   }, [encryption, user, known, problem]);
-  const trust = async (number: string, verified: boolean): Promise<void> => {
+  const trust = async (number: string, verified: boolean, resend = false): Promise<void> => {
     problem.value = "";
     try {
-      known.value = await encryption.keys.trust({ user, number, verified });
+      known.value = await encryption.keys.trust({ user, number, verified, resend });
       await encryption.loadWarnings();
+      if (resend) onClose();
     } catch (error) {
       problem.value = Object(error).reason === "KEY_CHANGED" ? words.differs : sentence(error);
       known.value = await encryption.keys.getSafetyNumber({ user }).catch(() => known.value);
@@ -47,6 +57,14 @@ function Safety({ chat, user, onClose }: { chat: Chat; user: string; onClose: ()
     <Dialog title={words.safetyNumber} onClose={onClose}>
       <div class="form keys">
         {shown && <Comparison name={name} shown={shown} trust={trust} />}
+        {shown && asksResend && (
+          <>
+            <small class="caution">{words.resendEffect(isolated(name))}</small>
+            <button type="button" onClick={() => trust(shown.number, shown.verified, true)}>
+              {words.resend}
+            </button>
+          </>
+        )}
         {!shown && !problem.value && <p class="quiet">{t.core.loading}</p>}
         <Problem text={problem.value} />
       </div>

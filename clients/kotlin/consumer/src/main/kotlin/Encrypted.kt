@@ -41,4 +41,11 @@ suspend fun encrypted() = open("kim_phone").use { phone ->
         check(spare.keys.recover(key).approved)
         spare.timeline(chat).use { view -> view.states.until("archive") { it.texts == TEXTS } }
     }
+
+    val welcome = phone.direct("nia", encrypted = true)
+    phone.send(welcome, Message("before the first sign-in"))
+    same(phone.keys.waiting(welcome).map { it.user to it.cause }, listOf("nia" to "NO_DEVICE"))
+    open("nia_phone").use { nia ->
+        nia.timeline(welcome).use { view -> view.states.until("resend") { it.texts == listOf("before the first sign-in") } }
+    }
 }

@@ -27,6 +27,16 @@ class Keys internal constructor(private val native: NativeClient) {
     suspend fun trust(user: String, number: String, verified: Boolean = true): SafetyNumber =
         await { native.trust(user, number, verified) }
 
+    /** As [trust], and lets that key get this user's earlier messages. It answers the warning `RESEND_ASKED`. */
+    suspend fun allowResend(user: String, number: String, verified: Boolean = false): SafetyNumber =
+        await { native.allowResend(user, number, verified) }
+
+    /** The participants who cannot read some of a conversation's messages yet. */
+    suspend fun waiting(conversation: String): List<WaitingUser> = await { native.waiting(conversation) }
+
+    /** Exchanges missing messages with other devices now, as in a short background task. */
+    suspend fun syncResends(): Unit = await { native.syncResends() }
+
     /** The warnings that have not been dismissed. */
     suspend fun warnings(): List<KeyWarning> = await { native.warnings() }
 

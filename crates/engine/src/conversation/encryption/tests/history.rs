@@ -82,7 +82,10 @@ fn clearing_for_everybody_ends_the_group() {
 fn retention_keeps_the_group_and_its_welcomes() {
     let mut chat = Chat::ready();
     assert_eq!(
-        [chat.op(Op::Expire(Expire { first_seq: 6, rows: Vec::new() })), chat.send("ann", chat.ciphertext())],
+        [
+            chat.op(Op::Expire(Expire { first_seq: 6, rows: Vec::new(), commits: Vec::new() })),
+            chat.send("ann", chat.ciphertext())
+        ],
         ["ok"; 2]
     );
     assert_eq!((chat.group().welcomes.len(), chat.send("ann", plain())), (1, "ENCRYPTION_REQUIRED".to_owned()));
