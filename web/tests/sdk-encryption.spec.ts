@@ -29,7 +29,8 @@ test("sends that meet the switch to encryption arrive once and in order", async 
   const owner = await device("owner");
   await create(owner, "switched", ["unaware"], false);
   await unaware.send("switched", "plain");
-  expect((await owner.call(sdk.Encryption.method.getKeys, { user: "unaware" })).keys?.devices ?? []).toEqual([]);
+  // The policy has ended its first connection.
+  await expect.poll(() => unaware.status).toMatchObject({ state: "online", encryption: sdk.EncryptionMode.ALLOW });
   await owner.enableEncryption({ conversation: "switched" });
   const texts = numbered("text", 20);
   await Promise.all(texts.map((text) => unaware.send("switched", text)));

@@ -46,6 +46,8 @@ suspend fun encrypted() = open("kim_phone").use { phone ->
     phone.send(welcome, Message("before the first sign-in"))
     same(phone.keys.waiting(welcome).map { it.user to it.cause }, listOf("nia" to "NO_DEVICE"))
     open("nia_phone").use { nia ->
-        nia.timeline(welcome).use { view -> view.states.until("resend") { it.texts == listOf("before the first sign-in") } }
+        nia.timeline(welcome).use { view ->
+            view.states.until("resend") { it.texts == listOf("before the first sign-in") }
+        }
     }
 }
