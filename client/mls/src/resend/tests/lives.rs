@@ -65,6 +65,8 @@ struct Life {
     consents: BTreeSet<(String, String, Bytes)>,
     backup: Option<(BTreeMap<String, User>, Conversation)>,
     restores: usize,
+    /// The removed users whom a restore has brought back. Senders who have seen the removal serve them only after an addition.
+    returned: BTreeSet<&'static str>,
     step: usize,
     figures: Figures,
 }
@@ -93,9 +95,21 @@ impl Life {
         server.state().create(CHAT, &USERS[..4], true);
         server.state().random.0 = seed;
         server.state().is_dishonest = true;
-        let (phones, recovery_keys, messages, consents, figures) = Default::default();
+        let (phones, recovery_keys, messages, consents, returned, figures) = Default::default();
         let random = Random(seed);
-        Self { server, random, phones, recovery_keys, messages, consents, backup: None, restores: 0, step: 0, figures }
+        Self {
+            server,
+            random,
+            phones,
+            recovery_keys,
+            messages,
+            consents,
+            backup: None,
+            restores: 0,
+            returned,
+            step: 0,
+            figures,
+        }
     }
 
     fn pick(&mut self, user: &str, is_wanted: impl Fn(&Phone) -> bool) -> Option<usize> {
@@ -143,6 +157,7 @@ impl Life {
         match random.below(14) {
             0..4 => {
                 let (user, conversation) = (USERS[1 + random.below(4)], state.conversation(CHAT));
+                self.returned.remove(user);
                 if conversation.has(user) { conversation.remove(user) } else { conversation.add(user) }
             }
             4..7 => state.now_ms += [DAY_MS / 2, 10 * DAY_MS, 200 * DAY_MS][random.below(3)],
@@ -169,6 +184,8 @@ impl Life {
     /// The cluster is lost. Somebody looks at the empty new one before the backup is restored.
     fn restore(&mut self) {
         let Some((mut users, mut conversation)) = self.backup.take() else { return };
+        let is_removed = |user: &&str| !self.server.state().conversation(CHAT).has(user);
+        self.returned.extend(USERS.into_iter().filter(|user| conversation.has(user)).filter(is_removed));
         self.server.state().conversations.clear();
         self.server.state().users.clear();
         let early = &self.phones[self.random.below(self.phones.len())].peer;
@@ -343,7 +360,11 @@ impl Life {
                 continue;
             }
             assert!(!phone.read.contains(&seq), "{who:?} has lost {seq}");
-            assert!(!served.contains(&seq), "{who:?} cannot read {seq}, although its sender has it: {shown:?}");
+            let is_refused = self.returned.contains(phone.user());
+            assert!(
+                is_refused || !served.contains(&seq),
+                "{who:?} cannot read {seq}, although its sender has it: {shown:?}"
+            );
             waiting += 1;
             let is_sender = |it: &&Phone| it.user() == message.sender && !self.visible(it.user()).is_empty();
             if message.sender != phone.user() && !message.read_by.contains(phone.user()) {
