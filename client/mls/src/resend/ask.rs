@@ -111,7 +111,7 @@ impl Turn<'_> {
             }
             return batch.write(context).await;
         }
-        // Senders look at a request once. So it needs another key if the server has lost it, or if they would judge it anew.
+        // Senders serve a request once. It needs a new key if the server has lost it, or if the user key has changed.
         let user_key = self.device.identity.secrets().unwrap_or_default().public_key;
         if row.public_key.is_empty() || state.key != row.public_key || row.user_key != user_key {
             let (private_key, public_key) = copy::key_pair(context)?;
