@@ -459,6 +459,9 @@ def test_an_encrypted_chat_has_one_notice_and_refuses_sends(cluster, ann, bob):
     chat, b = ann.direct(bob), bob.connect()
     cluster.admin("Admin/SetAppConfig", config={"encryption": {"mode": "ENCRYPTION_MODE_ALLOW"}})
     try:
+        # An app's first policy ends its connections.
+        b.stream_error()
+        b = bob.connect()
         ann.call("Encryption/Enable", conversation=chat)
     finally:
         cluster.admin("Admin/SetAppConfig", config={"encryption": {"mode": "ENCRYPTION_MODE_FORBID"}})
