@@ -21,8 +21,8 @@ use std::{ops::RangeInclusive, sync::Arc, time::Duration};
 
 use stentor_mls::pb;
 pub use stentor_mls::pb::{
-    CallKey, ListMembersResponse as Members, Member, OwnDevice, SafetyNumber, Status, WaitingCause, Warning,
-    WarningKind,
+    CallKey, ListMembersResponse as Members, Member, OwnDevice, SafetyNumber, Status, Unarchived, WaitingCause,
+    Warning, WarningKind,
 };
 pub use stentor_mls::{MLS_TYPE, UNDECRYPTABLE_TYPE};
 use stentor_proto::{
@@ -177,6 +177,11 @@ impl Keys<'_> {
         (request.user, request.number) = (user.to_string(), number.into());
         (request.verified, request.resend) = (verified, true);
         self.call::<methods::Trust>(request).await
+    }
+
+    /// Counts what this device has and the archive never gets. Ask the user before erasing a store that has any.
+    pub async fn count_unarchived(self) -> Result<Unarchived> {
+        self.call::<methods::CountUnarchived>(default()).await
     }
 
     /// Lists the participants who cannot read some of a conversation's messages yet.

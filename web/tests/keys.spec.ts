@@ -295,8 +295,26 @@ test("a newcomer, a signed-out user and a user with a new key read what has wait
   await gus.room("shift").click();
   await expect(notes).toContainText(/gus. has a new key/);
   await expect(gus.texts).toHaveText([/Waiting for this message/, /Waiting for this message/]);
-  await fay.button("Decide").click();
+  await expect(fay.button("Decide")).toBeVisible();
+  await fay.page.getByRole("button", { name: /gus. has a new key/ }).click();
   await fay.button("Send earlier messages again").click();
   await expect(gus.texts).toHaveText(["Before the first sign-in", "During the sign-out"]);
   await expect(notes).toBeEmpty();
+});
+
+test("a sign-out with a recovery key asks about what no archive has", async ({ cluster, newBrowser }) => {
+  const token = await cluster.token("hal", "web");
+  const hal = await Tab.open(await newBrowser(), `${cluster.url()}/chat/#token=${token}`);
+  await awaitKeys(hal);
+  const brief = { conversation: "brief", kind: "CONVERSATION_KIND_GROUP", participants: ["ida"], encrypted: true };
+  await cluster.call("Conversations/Create", brief, token);
+  await cluster.call("Conversations/Update", { conversation: "brief", details: { vanishAfterMs: 86_400_000 } }, token);
+  await hal.room("brief").click();
+  await hal.say("Only for today");
+  await hal.button("Set up recovery").click();
+  await hal.button("Create a recovery key").click();
+  await expect(dialog(hal, "Keep your messages").getByLabel("Recovery key")).toBeVisible();
+  await closeDialogs(hal);
+  await signOut(hal.page);
+  await expect(dialog(hal, "Sign out").locator("p")).toHaveText([/vanishing messages are not archived/]);
 });

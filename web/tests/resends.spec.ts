@@ -223,17 +223,22 @@ test("a user who has left and returned gets only the messages of their stays", S
 
 test("a reply after a waiting message does not make that one read", SOAK, async ({ people }) => {
   const ann = await people.online("ann");
-  await ann.create(people.id("bob"));
+  const cat = await people.online("cat");
+  await cat.leave();
+  await ann.create(people.id("bob"), people.id("cat"));
   const first = await ann.send("first");
   await ann.leave();
   const bob = await people.online("bob");
   await bob.reads(WAITS);
-  const reply = await bob.send("what?");
-  await bob.client.call(sdk.Users.method.moveCursors, { read: [{ conversation: bob.room, seq: reply }] });
+  await bob.send("what?");
+  const later = await (await cat.connect()).send("later");
+  await bob.reads(WAITS, "what?", "later");
+  await bob.client.call(sdk.Users.method.moveCursors, { read: [{ conversation: bob.room, seq: later }] });
+  await expect.poll(() => cat.readers(later)).toBe(1);
   await bob.leave();
   await ann.connect();
   expect([await ann.readers(first), await ann.waitingFor(first)]).toEqual([0, ["RESEND"]]);
-  await (await bob.connect()).reads("first", "what?");
+  await (await bob.connect()).reads("first", "what?", "later");
   await expect.poll(() => ann.readers(first)).toBe(1);
 });
 

@@ -90,6 +90,23 @@ test("a device that another one signs out loses its session and its token", asyn
   expect(await kept(phone.page)).not.toContain("eyJ");
 });
 
+test("signing out one of two browsers with the same link leaves the other", async ({ cluster, newBrowser }) => {
+  const token = await cluster.run("token", "--user", "shay");
+  const open = async (): Promise<Tab> => Tab.open(await newBrowser(), `${cluster.url()}/chat/#token=${token}`);
+  const [laptop, phone] = [await open(), await open()];
+  expect(await phone.route()).toContain("gateway-1");
+  await laptop.page.getByRole("button", { name: "Settings" }).click();
+  await laptop.page.getByText("Devices", { exact: true }).click();
+  await laptop.page.getByRole("list", { name: "Devices" }).getByRole("button").click();
+  // The page makes this request after its revocations.
+  const settled = phone.page.waitForRequest(/signed-out$/);
+  await laptop.button("Confirm").click();
+  await expect(phone.page.getByRole("alert")).toContainText("removed from your account");
+  await settled;
+  expect(await kept(phone.page)).not.toContain("eyJ");
+  expect(await statusOf(cluster, token)).toBe(200);
+});
+
 test("signing out without a connection says so, and is finished later", async ({ cluster, newBrowser }) => {
   const [browser, token] = [await newBrowser(), await cluster.token("offa")];
   const page = await browser.newPage();

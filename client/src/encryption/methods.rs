@@ -26,6 +26,7 @@ methods! {
     Keys/Recover(RecoveryKey) -> Status, Idempotent;
     Keys/ReplaceUserKey(ReplaceUserKeyRequest) -> Status, Idempotent;
     Keys/SyncArchive(SyncArchiveRequest) -> Done, Idempotent;
+    Keys/CountUnarchived(CountUnarchivedRequest) -> Unarchived, Read;
     Keys/GetSafetyNumber(GetSafetyNumberRequest) -> SafetyNumber, Read;
     Keys/Trust(TrustRequest) -> SafetyNumber, Idempotent;
     Keys/ListMembers(ConversationRequest) -> ListMembersResponse, Read;

@@ -129,7 +129,12 @@ impl Group {
             }
         }
         let gone = self.has_departed(context, user) && !self.roster.participants.iter().any(|listed| listed == user);
-        if gone || self.memory.strangers.contains(&credential.user) {
+        // A restore can have brought the user back for a time that the server's list no longer shows.
+        let has_returned = gone && is_later_era(0, self.state.position);
+        if has_returned {
+            identity.warn(context, WarningKind::MemberReturned, &self.conversation, user, "").await?;
+        }
+        if (gone && !has_returned) || self.memory.strangers.contains(&credential.user) {
             Ok(false)
         } else if user.is_empty() {
             Ok(matches!(judge(), Verdict::Valid | Verdict::Unpinned))

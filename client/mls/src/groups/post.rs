@@ -189,9 +189,9 @@ impl Group {
             Ok(_) => WEEK_MS,
             Err(Error::Refused(refusal)) if !refusal.retryable => {
                 *self = Self::load(context, &self.conversation).await?;
-                // A user who has left can come back and read them.
+                // These are the only copies, and a user who has left can come back.
                 let is_unknown = refusal.reason == Reason::UnknownConversation.code();
-                if is_unknown && is_deleted(context, &self.conversation).await? { 0 } else { WEEK_MS }
+                if is_unknown && is_deleted(context, &self.conversation).await? { 0 } else { return Ok(()) }
             }
             Err(error) => return Err(error),
         };

@@ -138,6 +138,20 @@ pub(crate) async fn draft(context: &Context, conversation: &str) -> Result<Strin
     Ok(context.get(&prefix("t", conversation)).await?.unwrap_or_default())
 }
 
+pub(crate) async fn count_unarchived(context: &Context) -> Result<crate::pb::Unarchived> {
+    let mut counts = crate::pb::Unarchived { drafts: context.list("t/").await?.len() as u32, vanishing: 0 };
+    // A message has a second timer after it was read.
+    let mut seen = BTreeSet::new();
+    for (key, value) in context.list("v/").await? {
+        let VaultTimer { conversation, seq, .. } = decode(&key, value)?;
+        let is_own = |entry: VaultEntry| entry.sender == context.user && entry.payload.is_some() && entry.target() == 0;
+        if entry(context, &conversation, seq).await?.is_some_and(is_own) && seen.insert((conversation, seq)) {
+            counts.vanishing += 1;
+        }
+    }
+    Ok(counts)
+}
+
 pub(crate) async fn set_draft(context: &Context, conversation: &str, draft: String) -> Result<()> {
     let (key, mut batch) = (prefix("t", conversation), Batch::default());
     if draft.is_empty() {

@@ -28,6 +28,7 @@ export function currentAccount(): string {
   return read("sessionStorage", ACCOUNT) ?? "";
 }
 
+/** Whether the tokens of this tab's account do. */
 export function tokenNamesDevice(): boolean {
   return namesOf(currentAccount())[2] !== browserDevice;
 }

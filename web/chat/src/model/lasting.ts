@@ -10,15 +10,25 @@ export interface LastingNote extends Note {
 
 const listeners = new Map<string, (text: string | undefined) => void>();
 const unsaved = new Set<unknown>();
+/** Releases the lock by which other tabs see that this one has something unsaved. */
+let release: (() => void) | undefined;
 
-/** While anything is marked, closing the tab asks first. */
+/** While anything is marked, closing the tab asks first, and so does a sign-out in any tab. */
 export function markUnsaved(what: unknown, isUnsaved: boolean): void {
   if (isUnsaved) unsaved.add(what);
   else unsaved.delete(what);
+  if (!unsaved.size) {
+    release?.();
+    release = undefined;
+  } else if (!release) {
+    const saved = new Promise<void>((resolve) => (release = resolve));
+    navigator.locks?.request(accountKey("unsaved"), { mode: "shared" }, () => saved).catch(() => {});
+  }
 }
 
-export function hasUnsaved(): boolean {
-  return unsaved.size > 0;
+export async function hasUnsaved(account: string): Promise<boolean> {
+  const locks = await navigator.locks?.query().catch(() => undefined);
+  return unsaved.size > 0 || !!locks?.held?.some(({ name }) => name === keyIn(account, "unsaved"));
 }
 
 /** Whether an account has a text in a note whose first name is `kind`. */

@@ -7,7 +7,7 @@ import { hasNote, hasUnsaved } from "./lasting.js";
 import { REFUSED } from "./outcomes.js";
 
 /** `keys`, `unarchived`: of this sign-in, without and with a recovery key. `earlierKeys`: of another one in this browser. */
-export type Loss = "keys" | "unarchived" | "earlierKeys" | "unsent";
+export type Loss = "keys" | "unarchived" | "vanishing" | "earlierKeys" | "unsent";
 
 /** How long a sign-out waits for the archive, the drafts and the browser's databases. */
 const TIMEOUT_MS = 5_000;
@@ -20,11 +20,13 @@ export async function lossesOfSignOut(chat?: Chat): Promise<Loss[]> {
   const [keys, unsent] = await Promise.all([hasKeys, hasUnsent].map((has) => Promise.all(accounts.map(has))));
   const withKeys = accounts.filter((_, at) => keys?.[at]);
   const status = chat?.encryption.status.value;
+  const left = chat && isArchived ? await within(chat.encryption.keys.countUnarchived(), undefined) : undefined;
   const losses: Loss[] = [];
-  if ((status?.approved || withKeys.includes(own)) && !isArchived)
+  if ((status?.approved || withKeys.includes(own)) && !left)
     losses.push(status?.approved && status.hasRecoveryKey ? "unarchived" : "keys");
+  if (left?.vanishing) losses.push("vanishing");
   if (withKeys.some((account) => account !== own)) losses.push("earlierKeys");
-  if (unsent?.includes(true) || (chat && isWriting(chat))) losses.push("unsent");
+  if (unsent?.includes(true) || left?.drafts || (chat && isWriting(chat))) losses.push("unsent");
   return losses;
 }
 
@@ -32,7 +34,7 @@ function within<Result>(work: Promise<Result>, otherwise: Result): Promise<Resul
   return Promise.race([work.catch(() => otherwise), sleep(TIMEOUT_MS).then(() => otherwise)]);
 }
 
-/** Whether the recovery key now brings everything back. */
+/** Whether the recovery key now brings back everything that an archive can have. */
 async function archive({ encryption }: Chat): Promise<boolean> {
   if (!encryption.status.value?.approved) return false;
   const sync = async (): Promise<boolean> => {
@@ -51,7 +53,7 @@ function saveDrafts(chat: Chat): Promise<unknown> {
 /** The draft of an encrypted conversation never reaches the server. */
 function isWriting(chat: Chat): boolean {
   const hasDraft = chat.rooms.value.some((room) => room.isEncrypted && room.draft.text.value);
-  return hasDraft || chat.pending.value.length > 0 || hasUnsaved();
+  return hasDraft || chat.pending.value.length > 0;
 }
 
 function hasKeys(account: string): Promise<boolean> {
@@ -59,10 +61,11 @@ function hasKeys(account: string): Promise<boolean> {
 }
 
 async function hasUnsent(account: string): Promise<boolean> {
-  return hasNote(account, REFUSED) || hasNote(account, "draft") || hasRow(databaseOf(account), "send/");
+  const hasText = hasNote(account, REFUSED) || hasNote(account, "draft");
+  return hasText || (await hasUnsaved(account)) || hasRow(databaseOf(account), "send/");
 }
 
-/** Whether a database of the SDK has a key with this prefix. One that does not respond may have it. */
+/** Whether a database of the SDK has a key with this prefix. One that fails or does not respond may have it. */
 function hasRow(name: string, prefix: string): Promise<boolean> {
   const found = new Promise<boolean>((resolve, reject) => {
     const opening = indexedDB.open(name);
@@ -77,8 +80,9 @@ function hasRow(name: string, prefix: string): Promise<boolean> {
     };
   });
   // The database does not exist, or the browser blocks storage.
+  const isAbsent = (error: Error): boolean => ["AbortError", "SecurityError", "ReferenceError"].includes(error.name);
   return within(
-    found.catch(() => false),
+    found.catch((error) => !isAbsent(error)),
     true,
   );
 }

@@ -110,7 +110,8 @@ export function dropCredentials({ token, renewal }: Session): void {
 /** Another device has signed this one out. The cluster has only ended the session, so the page revokes its own tokens. */
 export function revokeCredentials(session: Session): void {
   const tokens = [...account.keptTokens(), session.token];
-  owe(tokens, readJson<Grant>("localStorage", grantKey()));
+  // Other browsers can have opened the same link, and a revocation would end them too.
+  owe(account.tokenNamesDevice() ? tokens : [], readJson<Grant>("localStorage", grantKey()));
   for (const token of tokens) account.forgetToken(token);
   void settle();
 }
@@ -121,7 +122,8 @@ export async function signOut(): Promise<void> {
   const grants = names.map((name) => readJson<Grant>("localStorage", grantKey(name)));
   for (const [at, name] of names.entries())
     owe(account.keptTokens(name).concat((at === 0 && current?.token) || []), grants[at]);
-  tabs.postMessage(names);
+  // A tab of 0.3.0 understands only single names.
+  for (const message of [names, ...names]) tabs.postMessage(message);
   await leave(names);
   await endSession("chat", grants.find(Boolean));
 }

@@ -22,7 +22,8 @@ test("code keeps its shortcodes, and so does the edit of a literal one", () => {
 
 test("suggestions begin with the second character", () => {
   expect(shortcodeAt("hi :sm there", 6)).toEqual({ start: 3, query: "sm" });
-  for (const typed of [":p", ":DD", "at 10:30", "note:sm", ":smile:"])
+  expect(shortcodeAt("`x` :sm", 7)?.query).toBe("sm");
+  for (const typed of [":p", ":DD", "at 10:30", "note:sm", ":smile:", "`x = :name", "```\nWHERE x = :name"])
     expect(shortcodeAt(typed, typed.length), typed).toBeUndefined();
   expect(suggestShortcodes(EMOJI, "sm").map(([name]) => name)).toEqual(["smile", "smiley", "sweat_smile"]);
 });

@@ -9,6 +9,7 @@ export type Shortcodes = ReadonlyMap<string, string>;
 /** Shortcodes stand apart from Latin words, so that 10:100:20, std::x::y and addresses stay what they are. */
 const RUN = /https?:\/\/\S+|(?<![\w:/\\=])((?::[a-z\d_+-]{1,64}:)+)(?![\w:/\\])/g;
 const BEGUN = /(?<![^\s(]):([a-z+][a-z\d_+-]{1,63})$/;
+const CLOSED_CODE = /```.*?```|`[^`]+`/gs;
 const MAX_TYPED = 66;
 
 export function withEmoji(typed: Spanned, shortcodes: Shortcodes): Spanned {
@@ -24,10 +25,11 @@ export function withEmoji(typed: Spanned, shortcodes: Shortcodes): Spanned {
   return rewrite(typed, edits);
 }
 
-/** The shortcode that is being typed before the caret. It needs two characters, so that `:p` stays a face. */
+/** The shortcode that is being typed before the caret. It needs two characters, so that `:p` stays a face. Code has none. */
 export function shortcodeAt(text: string, caret: number): { start: number; query: string } | undefined {
   const query = BEGUN.exec(text.slice(Math.max(0, caret - MAX_TYPED), caret))?.[1];
-  return query === undefined ? undefined : { start: caret - query.length - 1, query };
+  if (query === undefined || text.slice(0, caret).replace(CLOSED_CODE, "").includes("`")) return undefined;
+  return { start: caret - query.length - 1, query };
 }
 
 /** Names that begin with the query, the shortest first, and then those with a later word that does. */

@@ -87,10 +87,10 @@ export function Search({ search, onClose }: { search: MessageSearch; onClose?: (
   );
 }
 
-/** For a user with both plain and encrypted conversations. */
+/** The page has loaded only some conversations, so it cannot rule out a plain one. */
 function ServerNote({ chat }: { chat: Chat }): VNode | null {
-  const kinds = new Set(chat.rooms.value.map((room) => room.isEncrypted));
-  return kinds.size > 1 ? <small class="note">{t.search.reachesServer}</small> : null;
+  const hasEncrypted = chat.rooms.value.some((room) => room.isEncrypted);
+  return hasEncrypted ? <small class="note">{t.search.reachesServer}</small> : null;
 }
 
 function Filters({ search }: { search: MessageSearch }): VNode {

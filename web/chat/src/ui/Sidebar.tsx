@@ -18,7 +18,7 @@ import { ContactsButton } from "./Contacts.js";
 import { callPreview, MissedBadge } from "./calls/InRoom.js";
 import { More } from "./controls/More.js";
 import { NewDialog } from "./dialogs.js";
-import { ApprovalOffer, Lock } from "./encryption/InRoom.js";
+import { ApprovalOffer, Lock, ResendOffer } from "./encryption/InRoom.js";
 import { RecoveryOffer } from "./encryption/RecoveryOffer.js";
 import { Outline } from "./Outline.js";
 import { Avatar, Icon, IconButton, moveFocus } from "./parts.js";
@@ -58,6 +58,7 @@ export function Sidebar({ chat }: { chat: Chat }): VNode {
       ) : (
         <>
           <ApprovalOffer chat={chat} />
+          <ResendOffer chat={chat} />
           <RecoveryOffer chat={chat} />
           <PostsRow chat={chat} />
           <SpaceBar chat={chat} />

@@ -20,7 +20,7 @@ export interface Suggestion {
 }
 
 export function suggestionsAt(room: Room, typed: string, caret: number): { title: string; all: Suggestion[] } {
-  const emoji = suggestedEmoji(typed, caret);
+  const emoji = room.draft.isVerbatim.value ? [] : suggestedEmoji(typed, caret);
   if (emoji.length) return { title: t.composer.emoji, all: emoji };
   return { title: t.composer.participants, all: suggestedPeople(room, typed, caret) };
 }

@@ -8,7 +8,7 @@ use crate::{
     context::prefix,
     groups::tests::{CHAT, Peer, chat, message},
     identity::DAY_MS,
-    pb::WaitingCause,
+    pb::{WaitingCause, WarningKind},
     resend::budget::BYTES_PER_MINUTE,
     rows::GroupState,
     testing::{Server, block_on},
@@ -188,6 +188,34 @@ fn a_long_backlog_arrives_in_one_round() {
 }
 
 #[test]
+fn own_vanishing_messages_and_drafts_count_as_unarchived() {
+    let (server, [ann, bob]) = chat(["ann", "bob"]);
+    ann.send("lasting");
+    block_on(ann.device.send(v1::Send { vanish_after_ms: DAY_MS, ..message("brief") })).unwrap();
+    block_on(vault::set_draft(&bob.device.context, CHAT, "half a".into())).unwrap();
+    let count = |peer: &Peer| {
+        peer.visit();
+        let counts = block_on(vault::count_unarchived(&peer.device.context)).unwrap();
+        (counts.drafts, counts.vanishing)
+    };
+    assert_eq!([count(&ann), count(&bob)], [(0, 1), (1, 0)]);
+    server.state().now_ms += 2 * DAY_MS;
+    assert_eq!(count(&ann), (0, 0));
+}
+
+#[test]
+fn a_removed_sender_keeps_a_message_that_it_has_not_read_back() {
+    let (server, [ann, bob]) = chat(["ann", "bob"]);
+    ann.send("one");
+    bob.send("last words");
+    server.state().conversation(CHAT).remove("bob");
+    server.state().now_ms += 10 * DAY_MS;
+    bob.visit();
+    server.state().conversation(CHAT).add("bob");
+    assert_eq!(bob.visit(), ["one", "last words"]);
+}
+
+#[test]
 fn deleted_and_vanished_messages_are_not_served_and_no_longer_wait() {
     let (server, ann) = with_newcomer();
     let [early, late, kept] = ["early", "late", "kept"].map(|text| ann.send(text));
@@ -234,6 +262,21 @@ fn a_request_that_a_restore_has_lost_is_made_again() {
     assert_eq!(bob.visit(), [WAITS]);
     ann.visit();
     assert_eq!(bob.visit(), ["code"]);
+}
+
+#[test]
+fn a_sender_who_was_back_only_between_a_restore_and_a_removal_is_read_with_a_warning() {
+    let (server, [ann, bob, cat]) = chat(["ann", "bob", "cat"]);
+    ann.send("one");
+    let mut backup = server.state().conversation(CHAT).clone();
+    server.state().conversation(CHAT).remove("cat");
+    bob.visit();
+    backup.jump();
+    server.state().conversations.insert(CHAT.into(), backup);
+    cat.send("back");
+    server.state().conversation(CHAT).remove("cat");
+    assert_eq!(bob.visit(), ["one", "back"]);
+    assert_eq!(bob.warnings(), [(WarningKind::MemberReturned, "cat".into())]);
 }
 
 #[test]

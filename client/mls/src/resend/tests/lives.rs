@@ -84,6 +84,13 @@ impl Phone {
         block_on(vault::entry(&self.peer.device.context, CHAT, seq)).unwrap().is_some_and(|it| it.payload.is_some())
     }
 
+    fn has_seen_removal(&self, user: &str) -> bool {
+        let device = &self.peer.device;
+        let locked = block_on(device.lock(CHAT)).unwrap();
+        let has_departed = locked.group.has_departed(&device.context, user);
+        locked.release(Ok(has_departed)).unwrap()
+    }
+
     fn known_key(&self, user: &str) -> Bytes {
         self.peer.device.identity.pinned_key(&ids::user_id(APP, user))
     }
@@ -360,7 +367,9 @@ impl Life {
                 continue;
             }
             assert!(!phone.read.contains(&seq), "{who:?} has lost {seq}");
-            let is_refused = self.returned.contains(phone.user());
+            let mut holders = self.phones.iter().filter(|it| it.user() == message.sender && it.has(seq));
+            let is_refused =
+                self.returned.contains(phone.user()) && holders.all(|it| it.has_seen_removal(phone.user()));
             assert!(
                 is_refused || !served.contains(&seq),
                 "{who:?} cannot read {seq}, although its sender has it: {shown:?}"

@@ -52,6 +52,8 @@ export const account = {
     keys: "This erases your keys and your encrypted messages from this device. They are lost unless another approved device or a recovery key brings them back.",
     unarchived:
       "This erases your encrypted messages from this device. The archive could not be updated, so your recovery key may not bring back the latest ones.",
+    vanishing:
+      "Your vanishing messages are not archived. This erases them from this device, so it cannot send them to those who still wait for them.",
     earlierKeys:
       "This also erases the keys and the encrypted messages of your other sign-ins in this browser. They may be the only copy.",
     unsent: "This browser has messages or drafts that were not sent. They are discarded.",
@@ -60,7 +62,8 @@ export const account = {
     title: "Devices",
     own: "This device",
     signOut: (device: string) => `Sign out ${device}`,
-    effect: "This ends the device’s session and its notifications. It has to sign in again.",
+    effect:
+      "This ends the device’s session and its notifications. It has to sign in again, and so do your devices that use an identity provider or a shared link.",
     sharedEffect:
       "This ends the device’s session and its notifications. If it is offline now, it can connect again, unless you end all your sign-ins.",
     endAll: "The device is lost: end all my sign-ins, also this one",

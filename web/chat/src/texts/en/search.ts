@@ -8,7 +8,8 @@ export const search = {
   back: "Back to the conversations",
   results: "Search results",
   hint: "Type words to find, or choose a filter. Quotation marks find an exact phrase.",
-  reachesServer: "These words also go to the server. A search within an encrypted conversation stays on this device.",
+  reachesServer:
+    "These words also go to the server, unless all your conversations are encrypted. A search within an encrypted conversation stays on this device.",
   nothing: "No messages found.",
   found: (count: number): string => (count === 1 ? "1 message found." : `${count} messages found.`),
   slow: "Search is not responding. Still trying…",

@@ -10,7 +10,7 @@ export const search: Catalogue["search"] = {
   back: "返回会话列表",
   results: "搜索结果",
   hint: "输入关键词或选择筛选条件。加上引号可精确查找短语。",
-  reachesServer: "这些关键词也会发送到服务器。在加密会话内搜索则只在此设备上进行。",
+  reachesServer: "除非你的所有会话都已加密，否则这些关键词也会发送到服务器。在加密会话内搜索则只在此设备上进行。",
   nothing: "未找到消息。",
   found: (count) => `找到 ${count} 条消息。`,
   slow: "搜索暂无响应，仍在重试…",

@@ -68,6 +68,19 @@ export function ApprovalOffer({ chat }: { chat: Chat }): VNode | null {
   );
 }
 
+/** Stands above the list, since the sender may never open the conversation again. */
+export function ResendOffer({ chat }: { chat: Chat }): VNode | null {
+  const { encryption, people } = chat;
+  const user = encryption.warnings.value.find(({ kind }) => kind === WarningKind.RESEND_ASKED)?.user;
+  if (!user) return null;
+  const open = (): unknown => (encryption.dialog.value = { user, asksResend: true });
+  return (
+    <button type="button" class="plain approval-offer" aria-haspopup="dialog" onClick={open}>
+      <Icon name="lock" /> {words.asksResend(isolated(people.label(user)))}
+    </button>
+  );
+}
+
 export function Warnings({ room }: { room: Room }): VNode | null {
   const { encryption } = room.chat;
   if (!room.isEncrypted) return null;
