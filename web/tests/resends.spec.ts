@@ -81,9 +81,9 @@ class Device {
 
   async signOut(): Promise<void> {
     await this.keys.syncArchive();
-    await this.client.call(sdk.Users.method.signOut, { token: await this.cluster.token(this.user, this.name) });
     await this.client.close();
-    await this.cluster.call("Users/RemoveDevice", { device: this.name }, await this.cluster.token(this.user, "api"));
+    const removal = { device: this.name, revokeTokens: true };
+    await this.cluster.call("Users/RemoveDevice", removal, await this.cluster.token(this.user, "api"));
   }
 }
 

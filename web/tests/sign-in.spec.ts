@@ -1,5 +1,7 @@
 // Links with one-time codes and with tokens, and signing out.
 
+import { sign } from "node:crypto";
+import { readFileSync } from "node:fs";
 import { expect } from "@playwright/test";
 import { kept, signOut } from "./support/account.js";
 import { group, Tab, test } from "./support/chat.js";
@@ -8,6 +10,16 @@ import { expectAccessible, PHONE } from "./support/pages.js";
 
 async function statusOf(cluster: Cluster, token: string): Promise<number> {
   return (await cluster.post("Users/ListDevices", {}, token, "gateway-2")).status;
+}
+
+function tokenWithoutDevice({ dir, file }: Cluster, sub: string): string {
+  const iat = Math.floor(Date.now() / 1_000);
+  const parts = [
+    { typ: "JWT", alg: "EdDSA", kid: "dev" },
+    { app: file.app, sub, iat, exp: iat + 3_600 },
+  ];
+  const signed = parts.map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
+  return `${signed}.${sign(null, Buffer.from(signed), readFileSync(`${dir}/keys/dev.key`)).toString("base64url")}`;
 }
 
 test.use({ size: { gateways: 2 } });
@@ -90,8 +102,8 @@ test("a device that another one signs out loses its session and its token", asyn
   expect(await kept(phone.page)).not.toContain("eyJ");
 });
 
-test("signing out one of two browsers with the same link leaves the other", async ({ cluster, newBrowser }) => {
-  const token = await cluster.run("token", "--user", "shay");
+test("signing out one of two browsers with the same token leaves the other", async ({ cluster, newBrowser }) => {
+  const token = tokenWithoutDevice(cluster, "shay");
   const open = async (): Promise<Tab> => Tab.open(await newBrowser(), `${cluster.url()}/chat/#token=${token}`);
   const [laptop, phone] = [await open(), await open()];
   expect(await phone.route()).toContain("gateway-1");
