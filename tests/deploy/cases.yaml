@@ -140,8 +140,77 @@ good:
       settings: { files: { max_bytes: 10000000000, keep_deleted: 30d, scanner: { url: "http://scanner:8080/scan" } } }
     ingress: { enabled: true }
     backup: { enabled: true, url: s3://bucket/chat, credentialsSecret: s3 }
+  the first region: &first-region
+    region: { name: eu, domain: eu.chat.internal }
+    certificates: { source: certManager }
+  a region that joins: &joins
+    region: &us { name: us, seeds: ["eu-stentor-broker-0.eu.chat.internal:7411", "[2001:db8::1]:7411"] }
+    certificates: { authoritySecret: shared-authority }
+    operatorSecret: shared-operator
+    networkPolicy: { regionsFrom: [{ ipBlock: { cidr: 10.1.0.0/16 } }], workerEgress: [{ ports: [{ port: 443 }] }] }
+    worker: { replicas: 1 }
+    search: { enabled: true }
+    files: { enabled: true, url: s3://files/chat }
+  a region that joins by GitOps:
+    <<: *joins
+    gitOps: true
+    broker: { replicas: 1, founders: 3 }
+    jobs: { extraVolumes: [{ name: roots, secret: { secretName: roots } }], extraVolumeMounts: [{ name: roots, mountPath: /roots }] }
 
 upgrades:
+  the first region creates the cluster, under names that the others resolve:
+    values: *first-region
+    cluster: []
+    has:
+      - "[bootstrap]"
+      - 'region = "eu"'
+      - 'peer_addr = "demo-stentor-broker-2.eu.chat.internal:7411"'
+      - '"$(STENTOR__NAME).eu.chat.internal:7410"'
+      - '- "*.eu.chat.internal"'
+      - '"--user","canary-eu"'
+      - They cannot connect before networkPolicy.regionsFrom
+    lacks: ["seeds =", "svc.cluster.local:741", stentor/joined]
+  a region that joins creates no cluster, no authority and no key:
+    values: *joins
+    cluster: []
+    has:
+      - 'seeds = ["eu-stentor-broker-0.eu.chat.internal:7411","[2001:db8::1]:7411","demo-stentor-broker-0.demo-stentor-broker.chat.'
+      - "broker = 1000000004\n    name = \"eu-stentor-broker-0\""
+      - 'secretName: "shared-authority"'
+      - '{"ipBlock":{"cidr":"10.1.0.0/16"}}]'
+      - 'stentor/joined: "true"'
+      - This release makes no backups
+    lacks: [bootstrap, "[[peers]]", "broker = 1\n", demo-stentor-authority, --operator-key]
+  the first region returns through another one:
+    values: *joins
+    cluster:
+      - { kind: ConfigMap, metadata: { name: demo-stentor-broker, annotations: { stentor/founders: "3", stentor/founded: "false" } } }
+      - kind: StatefulSet
+        metadata: { name: demo-stentor-broker }
+        spec: { replicas: 3, template: { spec: { initContainers: [{ name: bootstrap }] } } }
+    has: ["seeds = [", 'stentor/founded: "true"']
+    lacks: ["[bootstrap]", "[[peers]]"]
+  a region that has joined removes its own brokers, also below 3:
+    values: { <<: *joins, broker: { replicas: 2 } }
+    cluster: &joined
+      - kind: ConfigMap
+        metadata: { name: demo-stentor-broker, annotations: { stentor/founders: "3", stentor/founded: "true", stentor/joined: "true" } }
+      - { kind: StatefulSet, metadata: { name: demo-stentor-broker }, spec: { replicas: 3 }, status: { readyReplicas: 3 } }
+    has: ['"remove-broker","--ordinals-from","2","--prefix","demo-stentor-broker"']
+    lacks: [demo-stentor-broker-2]
+  a region that has joined keeps its seeds:
+    values: { region: { name: us } }
+    cluster: *joined
+    says: "do not start without them"
+  a region that has joined creates a cluster for a restore:
+    values: { region: { name: us }, cluster: { founded: false } }
+    cluster: *joined
+    has: ["[bootstrap]", "[[peers]]"]
+    lacks: [stentor/joined]
+  nodes have no region by default:
+    values: {}
+    cluster: []
+    lacks: ["region =", "seeds =", --user]
   the embedded index has a volume:
     values: *search
     cluster: []
@@ -432,5 +501,17 @@ wrong:
   - { values: { backup: { enabled: true, url: /backup/chat } }, says: "where backup.claim is mounted" }
   - { values: { backup: { enabled: true, url: /tmp/chat, claim: a } }, says: "where backup.claim is mounted" }
   - { values: { backup: { enabled: true, url: "file:///backup/../tmp", claim: a } }, says: "where backup.claim is mounted" }
+  - { values: { region: { name: eu west } }, says: "does not match pattern" }
+  - { values: { region: { name: us, seeds: [eu.example] } }, says: "does not match pattern" }
+  - { values: { region: { seeds: ["eu.example:7411"] } }, says: "need region.name" }
+  - { values: { image: { tag: 0.2.0 }, region: { name: eu } }, says: "region.name needs an image later than 0.3.0" }
+  - { values: { region: { name: us, seeds: ["demo-stentor-broker-0.eu.example:7411"] } }, says: "each release needs its own name" }
+  - { values: { <<: *joins, cluster: { founded: false } }, says: "region.seeds joins one" }
+  - { values: { region: *us }, says: "name its Secret in certificates.authoritySecret" }
+  - { values: { region: *us, certificates: { source: certManager } }, says: "name it in certificates.certManager.issuer" }
+  - { values: { certificates: { source: certManager, authoritySecret: a } }, says: "needs certificates.source=chart" }
+  - { values: { <<: *joins, operatorSecret: "" }, says: "name its Secret in operatorSecret" }
+  - { values: { <<: *joins, networkPolicy: {} }, says: "needs networkPolicy.regionsFrom" }
+  - { values: { <<: *joins, files: { enabled: true } }, says: "all regions share the files" }
   - values: { broker: { replicas: 2, founders: 3 } }
     says: "the 3 brokers that created the cluster stay"

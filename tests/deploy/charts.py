@@ -41,7 +41,7 @@ MADE_BY_CHART = (
         "public_tls",
     ),
     *("peers", "brokers", "seeds", "bootstrap", "apps", "zone", "zone_file", "gossip", "development", "outbound"),
-    *("search", "calls", "xmpp"),
+    *("search", "calls", "xmpp", "region"),
 )
 # Kinds that operators add to a cluster, whose schemas come with them.
 FOREIGN = ("cert-manager.io/", "monitoring.coreos.com/", "gateway.networking.k8s.io/")
@@ -155,7 +155,8 @@ def gossip_faults(items: list[Object]) -> Iterator[str]:
     for node in sorted(nodes if policies else ()):
         for port in {"broker": ["gossip", "peer"], "search": ["gossip", "search"]}.get(node, ["gossip"]):
             rules = [rule for rule in policies[node]["ingress"] if any(it["port"] == port for it in rule["ports"])]
-            admitted = {peer["podSelector"]["matchLabels"][component] for rule in rules for peer in rule["from"]}
+            peers = [peer for rule in rules for peer in rule["from"] if "podSelector" in peer]
+            admitted = {peer["podSelector"]["matchLabels"][component] for peer in peers}
             yield from (f"{other} does not reach the port {port} of {node}" for other in sorted(nodes - admitted))
 
 
@@ -294,7 +295,7 @@ def reused_value_faults(tool: str, defaults: Path) -> Iterator[str]:
         backup = {"backup": {"enabled": True, "url": "s3://a/b"}}
         turn = {"calls": {"turnSecret": "turn", "coturn": {"enabled": True, "host": "turn.example"}}}
         xmpp = {"xmpp": {"enabled": True, "domains": {"chat.example": "chat"}}}
-        cases: list[Object] = [{}, backup, backup | {"files": {"enabled": True}}, turn, xmpp]
+        cases: list[Object] = [{}, backup, backup | {"files": {"enabled": True}}, turn, xmpp, {"region": {"name": "eu"}}]
         for told in render(tool, [{"values": it} for it in cases], chart):
             yield from [told["error"]] if told["error"] else pod_faults(objects(told["text"]))
 

@@ -24,6 +24,16 @@ cluster:
   isolateApps: true # only the operator administers the cluster
   peopleRates: true # user tokens have the rates of the preset for people
 
+# One release per region forms one cluster. Needs an image later than 0.3.0.
+region:
+  name: "" # 1 to 63 letters, digits, `-`, `_` or `.`
+  # HOST:7411 of brokers in all other regions. With any, the release joins their cluster and never creates one, so `cluster` and
+  # broker.founders have no effect.
+  seeds: []
+  # The brokers listen and are reached at POD.DOMAIN, which must resolve to the pod's address in all regions. Empty: the domain of
+  # their Service, FULLNAME-broker.NAMESPACE.svc.CLUSTERDOMAIN.
+  domain: ""
+
 # Options of every pod. `broker`, `gateway`, `worker`, `search`, `canary`, `backup` and `jobs` take the same keys except `fixedUser`: their
 # lists are appended to these, and their other entries win.
 pods:
@@ -265,6 +275,7 @@ zone:
 
 certificates:
   source: chart # a Job of the chart makes and renews them; certManager; secrets
+  authoritySecret: "" # with `chart`: an existing Secret with ca.crt and ca.key, which regions share; empty: the Job makes one
   renewBeforeDays: 30 # at least 15: an alert fires when 14 are left
   renewalSchedule: "17 3 * * *"
   certManager:
@@ -337,6 +348,7 @@ networkPolicy:
   metricsFrom:
     - namespaceSelector: {}
   apiFrom: []
+  regionsFrom: [] # the pods of the other regions, which count as nodes: [{ ipBlock: { cidr: 10.2.0.0/16 } }]
   # Egress rules for worker pods. With any, they reach only these, DNS and the other nodes. Without, egress is not restricted.
   workerEgress: []
 

@@ -24,7 +24,8 @@ subjects:
 {{- end }}
 {{- end }}
 
-{{/* The pod template of a Job that calls the Kubernetes API. Of: root, component, account, args. */}}
+{{/* The pod template of a Job that calls the Kubernetes API. Of: root, component, account, args; optional: awaits, a Secret
+     with ca.crt, without which the pod does not start. */}}
 {{- define "stentor.apiPod" -}}
 {{- $pod := dict "root" .root "values" .root.Values.jobs "component" .component -}}
 metadata:
@@ -42,11 +43,17 @@ spec:
       resources:
         requests: { cpu: 10m, memory: 32Mi }
         limits: { memory: 128Mi }
-      {{- with include "stentor.extraVolumeMounts" $pod }}
+      {{- $mounts := include "stentor.extraVolumeMounts" $pod }}
+      {{- $volumes := include "stentor.extraVolumes" $pod }}
+      {{- with .awaits }}
+      {{- $mounts = print "- { name: awaited, mountPath: /etc/stentor/awaited, readOnly: true }" $mounts }}
+      {{- $volumes = print "- { name: awaited, secret: { secretName: " (quote .) ", items: [{ key: ca.crt, path: ca.crt }] } }" $volumes }}
+      {{- end }}
+      {{- with $mounts }}
       volumeMounts:
         {{- . | nindent 8 }}
       {{- end }}
-  {{- with include "stentor.extraVolumes" $pod }}
+  {{- with $volumes }}
   volumes:
     {{- . | nindent 4 }}
   {{- end }}

@@ -1,9 +1,10 @@
 {{/* How many brokers create the cluster. They have their numbers from the configuration and the others from the cluster, so the
-     number must stay what it was at the first install. */}}
+     number must stay what it was at the first install. In a release that joins, so many are seeds. */}}
 {{- define "stentor.founders" -}}
 {{- $known := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-broker" (include "stentor.fullname" .)) | default dict -}}
 {{- $recorded := dig "metadata" "annotations" "stentor/founders" "" $known -}}
 {{- $founders := .Values.broker.founders | default $recorded | default (min 3 .Values.broker.replicas) | int -}}
+{{- if include "stentor.joins" . -}}{{- $founders = min 3 .Values.broker.replicas | int -}}{{- end -}}
 {{- if gt $founders (int .Values.broker.replicas) -}}
 {{- fail (printf "broker.replicas is %v, but the %d brokers that created the cluster stay: its shards have their replicas there" .Values.broker.replicas $founders) -}}
 {{- end -}}
@@ -13,7 +14,8 @@
 {{/* Whether the cluster exists. Brokers whose volumes are lost must then never create another one. */}}
 {{- define "stentor.founded" -}}
 {{- $name := printf "%s-broker" (include "stentor.fullname" .) -}}
-{{- if kindIs "bool" .Values.cluster.founded -}}{{ .Values.cluster.founded }}
+{{- if include "stentor.joins" . -}}true
+{{- else if kindIs "bool" .Values.cluster.founded -}}{{ .Values.cluster.founded }}
 {{- else -}}
 {{- $config := lookup "v1" "ConfigMap" .Release.Namespace $name | default dict -}}
 {{- $brokers := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | default dict -}}
@@ -69,11 +71,14 @@
 {{- end }}
 {{- end }}
 
-{{- define "stentor.zoneKeys" -}}
+{{- define "stentor.locationKeys" -}}
 {{- if .Values.zone.fromNode }}
 zone_file = "/run/stentor/zone"
 {{- else if .Values.zone.name }}
 zone = {{ .Values.zone.name | toJson }}
+{{- end }}
+{{- with (include "stentor.region" . | fromJson).name }}
+region = {{ toJson . }}
 {{- end }}
 {{- end }}
 
@@ -85,13 +90,17 @@ app-{{ sha256sum . | trunc 10 }}
 {{/* The configuration that all brokers share. Each adds its name and addresses by the environment. */}}
 {{- define "stentor.brokerConfig" -}}
 {{- $name := printf "%s-broker" (include "stentor.fullname" .) -}}
-{{- $domain := include "stentor.brokerDomain" . -}}
+{{- $domain := include "stentor.peerDomain" . -}}
 data_dir = "/var/lib/stentor"
 {{- if (.Values.broker.logPersistence | default dict).enabled }}
 log_dir = "/var/lib/stentor-log"
 {{- end }}
 http_listen = "[::]:7490"
-{{- include "stentor.zoneKeys" . }}
+{{- include "stentor.locationKeys" . }}
+{{- with (include "stentor.region" . | fromJson).seeds }}
+{{- /* Its own brokers too, for the time when the other regions are lost. */}}
+seeds = {{ concat . (include "stentor.ownSeeds" $ | fromJsonArray) | toJson }}
+{{- end }}
 {{- include "stentor.toml" (dict "prefix" "" "values" .Values.broker.settings) }}
 {{- include "stentor.outboundKeys" . }}
 {{- include "stentor.callKeys" . }}
@@ -116,6 +125,7 @@ keys = {{ .url | default (printf "/etc/stentor/%s" (include "stentor.appFolder" 
 {{- end }}
 {{- include "stentor.toml" (dict "prefix" "" "values" (omit . "name" "keys" "url")) }}
 {{- end }}
+{{- if not (include "stentor.joins" .) }}
 
 # The brokers that created the cluster. All others join by them.
 {{- range until (include "stentor.founders" . | int) }}
@@ -127,12 +137,12 @@ peer_addr = "{{ $name }}-{{ . }}.{{ $domain }}:7411"
 api_addr = "{{ $name }}-{{ . }}.{{ $domain }}:7410"
 {{- end }}
 {{- end }}
+{{- end }}
 
 {{- define "stentor.gatewayConfig" -}}
-{{- $name := printf "%s-broker" (include "stentor.fullname" .) -}}
 quic_listen = "[::]:7443"
 http_listen = "[::]:7490"
-{{- include "stentor.zoneKeys" . }}
+{{- include "stentor.locationKeys" . }}
 {{- include "stentor.toml" (dict "prefix" "" "values" (include "stentor.gatewaySettings" . | fromJson)) }}
 {{- include "stentor.outboundKeys" . }}
 {{- include "stentor.callKeys" . }}
@@ -158,11 +168,5 @@ key = "/etc/stentor/tls/tls.key"
 cert = "/etc/stentor/public/tls.crt"
 key = "/etc/stentor/public/tls.key"
 {{- end }}
-{{- range until (include "stentor.founders" . | int) }}
-
-[[brokers]]
-broker = {{ add1 . }}
-name = "{{ $name }}-{{ . }}"
-peer_addr = "{{ $name }}-{{ . }}.{{ include "stentor.brokerDomain" $ }}:7411"
-{{- end }}
+{{- include "stentor.brokerEntries" . }}
 {{- end }}

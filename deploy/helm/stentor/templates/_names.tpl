@@ -96,6 +96,10 @@ annotations:
 {{ ternary .Values.certificates.secrets.gateway (printf "%s-gateway-tls" (include "stentor.fullname" .)) (eq .Values.certificates.source "secrets") }}
 {{- end }}
 
+{{- define "stentor.authoritySecret" -}}
+{{ .Values.certificates.authoritySecret | default (printf "%s-authority" (include "stentor.fullname" .)) }}
+{{- end }}
+
 {{- define "stentor.operatorSecret" -}}
 {{ .Values.operatorSecret | default (printf "%s-operator" (include "stentor.fullname" .)) }}
 {{- end }}
@@ -107,6 +111,7 @@ annotations:
 {{- $hosts = concat $hosts (list $service (printf "%s.%s" $service .Release.Namespace) (printf "%s.%s.svc" $service .Release.Namespace)) -}}
 {{- $brokers := include "stentor.brokerDomain" . -}}
 {{- $hosts = concat $hosts (list (include "stentor.gatewayDomain" .) $brokers (printf "*.%s" $brokers)) .Values.gateway.hostnames -}}
+{{- with (include "stentor.region" . | fromJson).domain -}}{{- $hosts = append $hosts (printf "*.%s" .) -}}{{- end -}}
 {{- range $domain, $_ := (include "stentor.xmpp" . | fromJson).domains -}}
 {{- if not (has $domain $hosts) -}}{{- $hosts = append $hosts $domain -}}{{- end -}}
 {{- end -}}

@@ -25,9 +25,8 @@
 
 {{/* The configuration of `stentor worker`. Of: root, settings. */}}
 {{- define "stentor.workerConfig" -}}
-{{- $name := printf "%s-broker" (include "stentor.fullname" .root) -}}
 http_listen = "[::]:7490"
-{{- include "stentor.zoneKeys" .root }}
+{{- include "stentor.locationKeys" .root }}
 {{- include "stentor.toml" (dict "prefix" "" "values" .settings) }}
 {{- include "stentor.outboundKeys" .root }}
 
@@ -35,13 +34,7 @@ http_listen = "[::]:7490"
 ca = "/etc/stentor/tls/ca.crt"
 cert = "/etc/stentor/tls/tls.crt"
 key = "/etc/stentor/tls/tls.key"
-{{- range until (include "stentor.founders" .root | int) }}
-
-[[brokers]]
-broker = {{ add1 . }}
-name = "{{ $name }}-{{ . }}"
-peer_addr = "{{ $name }}-{{ . }}.{{ include "stentor.brokerDomain" $.root }}:7411"
-{{- end }}
+{{- include "stentor.brokerEntries" .root }}
 {{- end }}
 
 {{/* The pod template of `stentor worker`. Of: root, values, component, config, and name, a ConfigMap with worker.toml.

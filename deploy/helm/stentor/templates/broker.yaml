@@ -1,8 +1,10 @@
 {{- $name := printf "%s-broker" (include "stentor.fullname" .) }}
-{{- $domain := include "stentor.brokerDomain" . }}
+{{- include "stentor.checkRegion" . }}
+{{- $domain := include "stentor.peerDomain" . }}
 {{- $config := include "stentor.brokerConfig" . }}
 {{- $founded := eq (include "stentor.founded" .) "true" }}
 {{- $record := dict "stentor/founders" (include "stentor.founders" .) "stentor/founded" ($founded | toString) }}
+{{- if include "stentor.joins" . }}{{ $_ := set $record "stentor/joined" "true" }}{{ end }}
 {{- $common := dict "root" . "component" "broker" "name" $name }}
 {{- $pod := dict "root" . "values" .Values.broker "component" "broker" }}
 {{- $guarded := include "stentor.guarded" . }}

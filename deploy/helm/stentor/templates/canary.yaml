@@ -18,7 +18,7 @@ spec:
     spec:
       {{- $probe := dict "httpGet" (dict "path" "/livez" "port" "http") "periodSeconds" 10 "failureThreshold" 6 }}
       {{- $container := dict "ports" (list (dict "name" "http" "containerPort" 7490)) "livenessProbe" $probe }}
-      {{- $args := list "canary" "--listen" "[::]:7490" }}
+      {{- $args := concat (list "canary" "--listen" "[::]:7490") (include "stentor.canaryUser" . | fromJsonArray) }}
       {{- $env := list }}
       {{- if and .Values.canary.adminApp (not (include "stentor.hasCommands" .)) }}
       {{- fail "canary.adminApp needs an image of 0.3.0 or later: an older one would act on the app `operator`" }}

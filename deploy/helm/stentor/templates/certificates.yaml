@@ -2,8 +2,8 @@
 {{- $makes := eq .Values.certificates.source "chart" }}
 {{- if or $makes (not .Values.operatorSecret) }}
 {{- $full := include "stentor.fullname" . }}
-{{- $secrets := list }}
-{{- range list "authority" "broker-tls" "gateway-tls" "operator" }}{{ $secrets = append $secrets (printf "%s-%s" $full .) }}{{ end }}
+{{- $secrets := list (include "stentor.authoritySecret" .) }}
+{{- range list "broker-tls" "gateway-tls" "operator" }}{{ $secrets = append $secrets (printf "%s-%s" $full .) }}{{ end }}
 {{- $any := dict "apiGroups" (list "") "resources" (list "secrets") }}
 {{- $rules := list (merge (dict "verbs" (list "create")) $any) (merge (dict "verbs" (list "get" "update") "resourceNames" $secrets) $any) }}
 {{- if or $makes .Values.gitOps }}
@@ -61,11 +61,12 @@ spec:
 {{- $full := include "stentor.fullname" .root -}}
 {{- $args := list "kubernetes" "secrets" -}}
 {{- if eq .root.Values.certificates.source "chart" -}}
-{{- $args = concat $args (list "--authority" (printf "%s-authority" $full) "--broker" (printf "%s-broker-tls" $full) "--gateway" (printf "%s-gateway-tls" $full)) -}}
+{{- $args = concat $args (list "--authority" (include "stentor.authoritySecret" .root) "--broker" (printf "%s-broker-tls" $full) "--gateway" (printf "%s-gateway-tls" $full)) -}}
 {{- range include "stentor.hosts" .root | fromJsonArray -}}{{- $args = concat $args (list "--host" .) -}}{{- end -}}
 {{- $args = concat $args (list "--renew-before" (.root.Values.certificates.renewBeforeDays | int | toString)) -}}
 {{- end -}}
 {{- if not .root.Values.operatorSecret -}}{{- $args = concat $args (list "--operator-key" (printf "%s-operator" $full)) -}}{{- end -}}
 {{- range $key, $value := include "stentor.selector" .root | fromYaml -}}{{- $args = concat $args (list "--label" (printf "%s=%s" $key $value)) -}}{{- end -}}
-{{- include "stentor.apiPod" (dict "root" .root "component" "secrets" "account" .account "args" $args) -}}
+{{- /* In place of a missing authority, the command would make another one. */ -}}
+{{- include "stentor.apiPod" (dict "root" .root "component" "secrets" "account" .account "args" $args "awaits" .root.Values.certificates.authoritySecret) -}}
 {{- end }}

@@ -5,6 +5,7 @@
 {{- range list "broker" "gateway" "worker" "search" }}
 {{- $nodes = append $nodes (dict "podSelector" (dict "matchLabels" (merge (dict "app.kubernetes.io/component" .) $selector))) }}
 {{- end }}
+{{- $nodes = concat $nodes (.Values.networkPolicy.regionsFrom | default list) }}
 {{- $callers := list }}
 {{- range list "backup" "canary" }}
 {{- $callers = append $callers (dict "podSelector" (dict "matchLabels" (merge (dict "app.kubernetes.io/component" .) $selector))) }}

@@ -9,5 +9,5 @@ metadata:
   {{- $name := printf "%s-test" (include "stentor.fullname" .) }}
   {{- include "stentor.metadata" (dict "root" . "component" "test" "name" $name "labels" $options.podLabels "annotations" (merge $hook $options.podAnnotations)) | nindent 2 }}
 spec:
-  {{- include "stentor.client" (dict "root" . "values" .Values.jobs "quic" true "name" "message" "args" (list "canary" "--count" "3")) | nindent 2 }}
+  {{- include "stentor.client" (dict "root" . "values" .Values.jobs "quic" true "name" "message" "args" (concat (list "canary" "--count" "3") (include "stentor.canaryUser" . | fromJsonArray))) | nindent 2 }}
 {{- end }}

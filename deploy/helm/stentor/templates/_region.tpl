@@ -1,0 +1,89 @@
+{{/* `region` with its defaults, as JSON. `helm upgrade --reuse-values` does not read values.yaml. */}}
+{{- define "stentor.region" -}}
+{{- $values := .Values.region | default dict -}}
+{{- toJson (dict "name" ($values.name | default "") "seeds" ($values.seeds | default list) "domain" ($values.domain | default "")) -}}
+{{- end }}
+
+{{/* Whether the cluster gives this release's brokers their numbers, and they never create one: "true" or "". */}}
+{{- define "stentor.joins" -}}
+{{- if (include "stentor.region" . | fromJson).seeds -}}true{{- end -}}
+{{- end }}
+
+{{/* The domain below which all nodes reach the brokers by their pods' names. */}}
+{{- define "stentor.peerDomain" -}}
+{{ (include "stentor.region" . | fromJson).domain | default (include "stentor.brokerDomain" .) }}
+{{- end }}
+
+{{/* The peer addresses of the release's first brokers: a JSON list. */}}
+{{- define "stentor.ownSeeds" -}}
+{{- $seeds := list -}}
+{{- range until (include "stentor.founders" . | int) -}}
+{{- $seeds = append $seeds (printf "%s-broker-%d.%s:7411" (include "stentor.fullname" $) . (include "stentor.peerDomain" $)) -}}
+{{- end -}}
+{{- toJson $seeds -}}
+{{- end }}
+
+{{/* `[[brokers]]` of gateways and workers. An entry replaces the address of the broker with its number. A release that joins
+     does not know the numbers, so its entries have some that no broker gets, and serve only for the first contact. */}}
+{{- define "stentor.brokerEntries" -}}
+{{- $first := ternary 1 1000000001 (not (include "stentor.joins" .)) -}}
+{{- range $index, $address := concat (include "stentor.ownSeeds" . | fromJsonArray) (include "stentor.region" . | fromJson).seeds }}
+
+[[brokers]]
+broker = {{ add $first $index }}
+name = {{ regexReplaceAll "(-broker-[0-9]+)[.].*" $address "${1}" | toJson }}
+peer_addr = {{ toJson $address }}
+{{- end }}
+{{- end }}
+
+{{/* A device that connects ends its older connection, so each region's canary is another user: a JSON list of arguments. */}}
+{{- define "stentor.canaryUser" -}}
+{{- with (include "stentor.region" . | fromJson).name -}}{{ toJson (list "--user" (printf "canary-%s" .)) }}{{- else -}}[]{{- end -}}
+{{- end }}
+
+{{/* Refuses values with which the release would stay apart from the other regions, or take their brokers' places. */}}
+{{- define "stentor.checkRegion" -}}
+{{- $region := include "stentor.region" . | fromJson -}}
+{{- $brokers := printf "%s-broker" (include "stentor.fullname" .) -}}
+{{- $certificates := .Values.certificates -}}
+{{- $creates := and (kindIs "bool" .Values.cluster.founded) (not .Values.cluster.founded) -}}
+{{- if and (or $region.seeds $region.domain) (not $region.name) -}}
+{{- fail "region.seeds and region.domain need region.name" -}}
+{{- end -}}
+{{- if and $region.name (not (include "stentor.hasCommands" .)) -}}
+{{- fail "region.name needs an image later than 0.3.0: an older node would not start" -}}
+{{- end -}}
+{{- if and $certificates.authoritySecret (ne $certificates.source "chart") -}}
+{{- fail "certificates.authoritySecret needs certificates.source=chart" -}}
+{{- end -}}
+{{- if $region.seeds -}}
+{{- range $region.seeds -}}
+{{- if regexMatch (printf "^%s(-[0-9]+)?[.:]" (regexQuoteMeta $brokers)) . -}}
+{{- fail (printf "the seed %s has the name of this release's brokers: region.seeds names other regions only, and each release needs its own name or fullnameOverride" .) -}}
+{{- end -}}
+{{- end -}}
+{{- if $creates -}}
+{{- fail "cluster.founded=false creates a cluster, and region.seeds joins one: remove one of them" -}}
+{{- end -}}
+{{- if and (eq $certificates.source "chart") (not $certificates.authoritySecret) -}}
+{{- fail "region.seeds needs the authority that all regions share: name its Secret in certificates.authoritySecret" -}}
+{{- end -}}
+{{- if and (eq $certificates.source "certManager") (not $certificates.certManager.issuer) -}}
+{{- fail "region.seeds needs the authority that all regions share: name it in certificates.certManager.issuer" -}}
+{{- end -}}
+{{- if not .Values.operatorSecret -}}
+{{- fail "region.seeds needs the operator's key that all regions share: name its Secret in operatorSecret" -}}
+{{- end -}}
+{{- if and .Values.networkPolicy.enabled (not .Values.networkPolicy.regionsFrom) -}}
+{{- fail "region.seeds needs networkPolicy.regionsFrom: the network policies would keep the other regions out" -}}
+{{- end -}}
+{{- if and (include "stentor.files" . | fromJson).claim (not (dig "persistence" "claim" "" .Values.files)) -}}
+{{- fail "all regions share the files, and a new volume would serve only this one: set files.url, or files.persistence.claim" -}}
+{{- end -}}
+{{- else if not $creates -}}
+{{- $known := lookup "v1" "ConfigMap" .Release.Namespace $brokers | default dict -}}
+{{- if dig "metadata" "annotations" "stentor/joined" "" $known -}}
+{{- fail "this release has joined by region.seeds, and its brokers do not start without them: keep the seeds, also those of a lost region. For a restore into empty volumes, set cluster.founded=false" -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
