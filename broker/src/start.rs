@@ -200,6 +200,8 @@ fn run_tasks(node: &Arc<Node>, is_new: bool) {
     node.run(app_keys::run(node.clone()));
     node.run(crate::tasks::access::run(node.clone()));
     node.run(moves::run(node.clone()));
+    node.run(crate::cluster::regions::move_leaders(node.clone()));
+    node.run(crate::cluster::standby_lag::run(node.clone()));
     node.run(crate::cluster::split_planner::run(node.clone()));
     node.run(remove_replicas::run(node.clone()));
     node.run(crate::cluster::split::run(node.clone()));

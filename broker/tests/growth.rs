@@ -97,6 +97,29 @@ async fn grow(cluster: &mut Cluster, zones: &[&str]) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_absent_region_is_rebuilt_only_with_the_operators_consent() {
+    let mut cluster = Cluster::configure(4, SHARDS);
+    for (config, region) in cluster.configs.iter_mut().zip(["a", "b", "a", "c"]) {
+        (config.region, config.replace_after_ms) = (Some(region.into()), 200);
+    }
+    cluster.start_all().await;
+    let in_region_c = async |cluster: &Cluster| {
+        let status = cluster.status(0).await.ok().filter(|it| it.shards.iter().all(|s| s.settled && s.quorum))?;
+        Some(status.shards.iter().filter(|shard| shard.voters.contains(&"broker-4".into())).count() as u32)
+    };
+    eventually("region c has every shard", || async { in_region_c(&cluster).await.filter(|n| *n == SHARDS + 1) }).await;
+    cluster.halt(3).await;
+    // Each is a round of the planner, which would find the broker lost in its second one.
+    for _ in 0..4 {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        assert_eq!(eventually("all shards have leaders", || in_region_c(&cluster)).await, SHARDS + 1);
+    }
+    change(&cluster, 3, BrokerAction::Drain).await.unwrap();
+    eventually("region c is rebuilt", || async { in_region_c(&cluster).await.filter(|n| *n == 0) }).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_brokers_grow_to_six_and_shrink_again_under_load() {
     let mut cluster = Cluster::configure(3, SHARDS);
     for (n, zone) in ["a", "b", "c"].into_iter().enumerate() {

@@ -62,6 +62,9 @@ pub struct GatewayConfig {
     /// A file that says so, for whoever learns it only where the node was placed. Empty or missing: nobody says.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone_file: Option<PathBuf>,
+    /// The node's region (docs/operations/regions.md).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub region: Option<String>,
     /// Takes tokens that are signed with development keys, and plain HTTP and any page on loopback.
     /// `dev` and `cluster` say so; production does not.
     #[serde(default)]
@@ -214,6 +217,7 @@ impl GatewayConfig {
             public_tls: None,
             zone: None,
             zone_file: None,
+            region: None,
             development: false,
             token_audience: None,
             origins: Vec::new(),
@@ -284,6 +288,9 @@ impl NodeConfig for GatewayConfig {
         unless(numbers.first() != Some(&0), "`broker` counts from 1");
         unless(numbers.windows(2).all(|w| w.first() != w.last()), "two `brokers` have the same number");
         unless(self.zone.is_none() || self.zone_file.is_none(), "`zone_file` cannot be given beside `zone`");
+        if let Some(Err(rule)) = self.region.as_deref().map(stentor_engine::regions::check_name) {
+            unless(false, rule);
+        }
         let bounds = &self.limits;
         let least = bounds.max_body_bytes.saturating_add(limits::FRAME_OVERHEAD_BYTES);
         unless(

@@ -93,6 +93,9 @@ struct View {
     safeguards: v1::Safeguards,
     /// As in `PlacementView`.
     instance: u64,
+    promotions: u32,
+    /// This node is in the standby region.
+    is_standby: bool,
 }
 
 /// One device of one user.
@@ -249,7 +252,7 @@ impl Core {
 
     /// Other gateways that a device can go to, the best first.
     pub(crate) fn other_gateways(&self) -> Vec<String> {
-        self.gossip.locate("", OTHER_GATEWAYS, false).into_iter().map(|card| card.devices).collect()
+        self.gossip.locate(("", ""), OTHER_GATEWAYS, false).into_iter().map(|card| card.devices).collect()
     }
 
     /// The shard of a conversation or a user.

@@ -250,6 +250,7 @@ async fn gossip(
         name: config.name.clone(),
         role: role.into(),
         zone: config.zone(),
+        region: config.region.clone().unwrap_or_default(),
         version: env!("CARGO_PKG_VERSION").into(),
         devices,
         follows_splits: true,

@@ -61,6 +61,9 @@ pub struct WorkerNodeConfig {
     /// A file that has the zone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone_file: Option<PathBuf>,
+    /// The node's region (docs/operations/regions.md).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub region: Option<String>,
     /// Allows requests to loopback addresses.
     #[serde(default)]
     pub development: bool,
@@ -95,6 +98,7 @@ impl WorkerNodeConfig {
         GatewayConfig {
             zone: self.zone,
             zone_file: self.zone_file,
+            region: self.region,
             development: self.development,
             worker: self.worker,
             search: self.search,

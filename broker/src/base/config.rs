@@ -62,6 +62,9 @@ pub struct BrokerConfig {
     /// A file that says so, for whoever learns it only where the node was placed. Empty or missing: nobody says.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone_file: Option<PathBuf>,
+    /// The node's region (docs/operations/regions.md).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub region: Option<String>,
     /// Takes tokens that are signed with development keys. `dev` and `cluster` say so; production does not.
     #[serde(default)]
     pub development: bool,
@@ -355,6 +358,9 @@ impl NodeConfig for BrokerConfig {
         );
         unless([1, 3, 5].contains(&self.replicas), "`replicas` is 1, 3 or 5");
         unless(self.zone.is_none() || self.zone_file.is_none(), "`zone_file` cannot be given beside `zone`");
+        if let Some(Err(rule)) = self.region.as_deref().map(stentor_engine::regions::check_name) {
+            unless(false, rule);
+        }
         unless(
             self.bootstrap.as_ref().is_none_or(|b| b.shards > 0 && !b.cluster_id.is_empty()),
             "`bootstrap` needs a cluster id and at least one shard",

@@ -76,6 +76,10 @@ pub(crate) struct Metrics {
     pub(crate) apply_lag: Gauge,
     /// Entries that the slowest replica of any shard led here lacks.
     pub(crate) replication_lag: Gauge,
+    /// The shards that have no majority without a region or zone. Only the meta shard's leader reports them.
+    pub(crate) exposed: Family<[(&'static str, String); 2], Gauge>,
+    /// The age in seconds of the oldest entry that the standby region lacks, in the shards led here.
+    pub(crate) standby_lag: Gauge<f64, std::sync::atomic::AtomicU64>,
     /// What the data directory's file system has free, and in all.
     pub(crate) disk: (Gauge, Gauge),
     /// When the newest complete backup was begun, in seconds since the Unix epoch; 0: there is none.
@@ -172,6 +176,10 @@ impl Metrics {
         broker.register("apply_lag_entries", "Entries committed and not applied", self.apply_lag.clone());
         let help = "Entries that the slowest replica of a shard led here lacks";
         broker.register("replication_lag_entries", help, self.replication_lag.clone());
+        let help = "Shards that have no majority without this region, or this zone of it; from the meta shard's leader";
+        broker.register("exposed_shards", help, self.exposed.clone());
+        let help = "Age of the oldest committed entry that the standby region lacks, in the shards led here";
+        broker.register("standby_lag_seconds", help, self.standby_lag.clone());
         let help = "When the newest complete backup was begun, in seconds since the Unix epoch; 0: there is none";
         broker.register("last_backup_timestamp_seconds", help, self.last_backup.clone());
         broker.register("ack_seconds", "Time until a message is acknowledged, by stage", self.ack.family.clone());

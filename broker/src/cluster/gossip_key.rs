@@ -35,6 +35,7 @@ pub(crate) async fn start(
         name: config.name.clone(),
         role: "broker".into(),
         zone: config.zone(),
+        region: config.region.clone().unwrap_or_default(),
         version: env!("CARGO_PKG_VERSION").into(),
         ..NodeCard::default()
     };
@@ -105,6 +106,7 @@ pub(crate) fn add_nodes(nodes: &mut Vec<NodeStatus>, gossiped: Vec<gossip::Node>
         });
         if let Some(node) = nodes.get_mut(place) {
             (node.zone, node.version, node.consumers) = (card.zone, card.version, card.consumers);
+            node.region = card.region;
             (node.connections, node.draining) = (card.connections, node.draining || card.draining);
         }
     }

@@ -93,6 +93,13 @@ fn due(view: &MetaView, hosted: &HostedShard) -> Option<(Step, Option<RaftLogId>
     }
 }
 
+/// Whether the voters that leave become standby replicas. They stay learners then, and so need no snapshot.
+fn is_demotion(node: &Node, hosted: &HostedShard, step: &Step) -> bool {
+    let (Step::ChangeVoters(voters), Some(view)) = (step, node.meta.view()) else { return false };
+    let mut leaving = hosted.raft.voter_ids().filter(|id| !voters.contains(id));
+    leaving.any(|id| view.is_standby(id.broker) && view.goal(hosted.shard).has(id))
+}
+
 /// Proposes one step; whatever comes of it, the next round sees.
 async fn take(node: Arc<Node>, hosted: Arc<HostedShard>, step: Step, seen: Option<RaftLogId>) -> ShardId {
     if let Step::ChangeVoters(goal) = &step
@@ -113,7 +120,7 @@ async fn take(node: Arc<Node>, hosted: Arc<HostedShard>, step: Step, seen: Optio
     };
     // Another leader may have gone on meanwhile.
     let unchanged = Precondition::LastMembershipLogId { last_membership_log_id: seen };
-    let changed = hosted.raft.change_membership_if(change, false, [unchanged]);
+    let changed = hosted.raft.change_membership_if(change, is_demotion(&node, &hosted, &step), [unchanged]);
     match tokio::time::timeout(STEP_TIMEOUT, changed).await {
         Ok(Ok(_)) => tracing::info!(shard = %hosted.shard, ?step, "members changed"),
         Ok(Err(error)) => {

@@ -142,6 +142,8 @@ impl Loader {
         view.founded_level = row.founded_level;
         view.instance = row.instance;
         view.safeguards = row.safeguards.unwrap_or_default();
+        view.regions = row.regions.unwrap_or_default();
+        view.promotions = row.promotions;
         view.auto_split = row.auto_split.unwrap_or_default();
         view.gossip_keys = row.gossip_keys;
         view.backup_ms = row.backup_ms;

@@ -19,13 +19,12 @@ use stentor_proto::{
     internal::{
         BrokerState, Command, ResignRequest, SettledRequest, SettledResponse, ShardPlacement, peer_client::PeerClient,
     },
-    reason::Reason,
     v1::Refusal,
 };
 use tokio::time::Instant;
 
 use super::{
-    hand_over, membership, step_down,
+    hand_over, membership, regions, step_down,
     usage::{self, FRESH_AGE, IDLE_AGE},
 };
 use crate::node::{
@@ -40,7 +39,7 @@ const POLL_INTERVAL: (Duration, Duration) = (Duration::from_secs(1), Duration::f
 /// Shards whose members change at the same time: each sends a replica everything that it has.
 const AT_ONCE: usize = 8;
 /// A broker that comes back leads nothing. After so long it is not about to go again.
-const SETTLES: Duration = Duration::from_secs(30);
+pub(super) const SETTLES: Duration = Duration::from_secs(30);
 /// How long another broker may take to tell.
 const ASK_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -75,11 +74,11 @@ pub(crate) async fn run(node: Arc<Node>) {
         pause = POLL_INTERVAL.0;
         let Some(view) = in_charge(&node) else {
             *node.moves.silence.lock() = Silence::default();
+            node.metrics.exposed.clear();
             continue;
         };
         node.moves.silence.lock().look(&node, &view);
-        note_zones(&node, &view).await;
-        if go_on(&node, &view).await {
+        if regions::note_locations(&node, &view).await || go_on(&node, &view).await {
             pause = POLL_INTERVAL.1;
         }
     }
@@ -91,38 +90,26 @@ pub(super) fn in_charge(node: &Node) -> Option<Arc<MetaView>> {
     node.meta.view().filter(|view| leads && view.level >= command::since(&command::put_zone(1, "")))
 }
 
-/// Nodes gossip their zones; those of brokers are kept, for brokers that are away.
-async fn note_zones(node: &Node, view: &MetaView) {
-    for gossiped in node.gossip.nodes().into_iter().filter(|gossiped| gossiped.is_up) {
-        let card = gossiped.card;
-        let broker = view.brokers.iter().find(|broker| card.role == "broker" && broker.name == card.name);
-        if let Some(broker) = broker.filter(|broker| view.zone(BrokerId(broker.broker)) != card.zone) {
-            // What was refused the next look tries again.
-            let _ = propose(node, &command::put_zone(broker.broker, &card.zone)).await;
-        }
-    }
-}
-
 pub(super) async fn propose(node: &Node, command: &Command) -> Result<(), Refusal> {
     router::propose_once(node, META_SHARD, command::encode(command)).await?.into_result().map(drop)
 }
 
 /// The brokers as the planner sees them, in these states.
-fn brokers(node: &Node, view: &MetaView, state: impl Fn(BrokerId) -> BrokerState) -> Vec<Broker> {
+pub(super) fn brokers(node: &Node, view: &MetaView, state: impl Fn(BrokerId) -> BrokerState) -> Vec<Broker> {
     let silence = node.moves.silence.lock();
     let replaced_after = Duration::from_millis(node.config.replace_after_ms);
+    let (absent, unlocated) = (regions::absent(view, &silence.since), regions::unlocated(node, view));
+    let may_replace = |broker| node.config.replace_after_ms > 0 && !absent.contains(view.region(broker));
     let of = |broker: BrokerId| {
         let duty = match (state(broker), silence.since.get(&broker)) {
             (BrokerState::Drained | BrokerState::Leaving, _) => Duty::Leaves,
-            (_, None) => Duty::Serves,
-            (_, Some(at)) if node.config.replace_after_ms > 0 && at.elapsed() >= replaced_after => Duty::Lost,
-            (_, Some(_)) => Duty::Away,
+            (_, None) if !unlocated.contains(&broker) => Duty::Serves,
+            (_, Some(at)) if may_replace(broker) && at.elapsed() >= replaced_after => Duty::Lost,
+            _ => Duty::Away,
         };
-        Broker {
-            id: ReplicaId { broker, incarnation: view.incarnation(broker) },
-            zone: view.zone(broker).to_owned(),
-            duty,
-        }
+        let id = ReplicaId { broker, incarnation: view.incarnation(broker) };
+        let (region, is_standby) = (view.region(broker).to_owned(), view.is_standby(broker));
+        Broker { region, is_standby, ..Broker::new(id, view.zone(broker), duty) }
     };
     view.brokers.iter().map(|broker| of(BrokerId(broker.broker))).collect()
 }
@@ -130,6 +117,7 @@ fn brokers(node: &Node, view: &MetaView, state: impl Fn(BrokerId) -> BrokerState
 /// Begins what is due. Whether something is under way.
 async fn go_on(node: &Node, view: &MetaView) -> bool {
     let (mut brokers, replicas) = (brokers(node, view, |id| view.state(id)), node.config.replicas);
+    regions::report_exposed(node, view, &brokers);
     let mut shards = view.placement.shards.clone();
     let leaving: Vec<_> =
         view.brokers.iter().filter(|b| view.state(BrokerId(b.broker)) == BrokerState::Leaving).collect();
@@ -171,7 +159,7 @@ async fn go_on(node: &Node, view: &MetaView) -> bool {
             Err(refusal) => tracing::debug!(broker = broker.name, reason = refusal.reason, "the broker stays"),
         }
     }
-    spreads && spread_leaders(node, &led, &step_down::eligible(node, shards), &brokers).await
+    spreads && spread_leaders(node, &led, &regions::preferred(view, step_down::eligible(node, shards)), &brokers).await
 }
 
 /// Plans moves until [`AT_ONCE`] shards are busy, and applies them to `shards`.
@@ -206,13 +194,13 @@ fn cannot_arrive(node: &Node, view: &MetaView, overfull: &BTreeSet<BrokerId>, sh
     view.slots.replicas(shard).iter().any(|id| overfull.contains(&id.broker) && usage::lacks(node, id.broker, shard))
 }
 
-fn tell(view: &MetaView, step: &planner::Move) {
+pub(super) fn tell(view: &MetaView, step: &planner::Move) {
     let name = |id: Option<ReplicaId>| id.map_or_else(|| "nobody".into(), |id| view.broker_name(id.broker));
     tracing::info!(shard = %step.shard, from = name(step.from), to = name(step.to), why = %step.why, "a replica moves");
 }
 
 /// Whoever leads the meta shard is busy with this: its leader stays.
-fn data_leaders(led: &BTreeMap<ShardId, BrokerId>) -> BTreeMap<ShardId, BrokerId> {
+pub(super) fn data_leaders(led: &BTreeMap<ShardId, BrokerId>) -> BTreeMap<ShardId, BrokerId> {
     led.iter().filter(|(shard, _)| **shard != META_SHARD).map(|(&shard, &broker)| (shard, broker)).collect()
 }
 
@@ -302,196 +290,12 @@ fn settled_leaders(node: &Node, version: u64) -> Vec<u32> {
     settled.map(|hosted| hosted.shard.0).collect()
 }
 
-/// What is to come.
-pub(crate) struct Outlook {
-    pub(crate) moves: Vec<planner::Move>,
-    /// Shards that change now.
-    pub(crate) under_way: Vec<ShardId>,
-    /// Shards that another broker should lead.
-    pub(crate) leaders: Vec<planner::Succession>,
-}
-
-/// Looks ahead.
-pub(crate) async fn outlook(node: &Node, view: &MetaView) -> Outlook {
-    outlook_from(node, view, view.placement.shards.clone(), brokers(node, view, |id| view.state(id))).await
-}
-
-/// What would come of [`move_one`], or its refusal.
-pub(crate) async fn if_moved(node: &Node, shard: ShardId, from: &str, to: &str) -> Result<Outlook, Refusal> {
-    let view = in_charge(node).ok_or_else(|| Reason::Unavailable.refusal())?;
-    let step = checked_move(node, &view, shard, from, to).await?;
-    let mut shards = view.placement.shards.clone();
-    planner::carry_out(&mut shards, &step);
-    let mut outlook = outlook_from(node, &view, shards, brokers(node, &view, |id| view.state(id))).await;
-    outlook.moves.insert(0, step);
-    Ok(outlook)
-}
-
-/// What would come of [`change_broker`], or its refusal.
-pub(crate) async fn if_changed(node: &Node, name: &str, state: Option<BrokerState>) -> Result<Outlook, Refusal> {
-    let view = in_charge(node).ok_or_else(|| Reason::Unavailable.refusal())?;
-    let broker = view.find(name)?;
-    let state = state.unwrap_or_else(|| view.state(broker));
-    if view.state(broker) != state {
-        check_room(node, &view, broker, state)?;
-    }
-    let brokers = brokers(node, &view, |id| if id == broker { state } else { view.state(id) });
-    Ok(outlook_from(node, &view, view.placement.shards.clone(), brokers).await)
-}
-
-async fn outlook_from(node: &Node, view: &MetaView, shards: Vec<ShardPlacement>, brokers: Vec<Broker>) -> Outlook {
-    let replicas = node.config.replicas;
-    let led = settled(node, view).await;
-    let under_way = unsettled(view, &led).collect();
-    let usage = usage::collect(node, FRESH_AGE).await;
-    let eligible = step_down::eligible(node, shards.clone());
-    // Thousands of shards take a while.
-    let plan = node.environment.blocking(move || {
-        let leaders = planner::leaders(&data_leaders(&led), &eligible, &brokers);
-        (planner::plan(&shards, &brokers, &usage, replicas), leaders)
-    });
-    let (moves, leaders) = plan.await.unwrap_or_default();
-    Outlook { moves, under_way, leaders }
-}
-
-/// Moves one replica, because an operator wants it.
-///
-/// # Errors
-/// The refusal; nothing has changed.
-pub(crate) async fn move_one(node: &Node, shard: ShardId, from: &str, to: &str) -> Result<(), Refusal> {
-    let _one = node.moves.changing.lock().await;
-    let view = in_charge(node).ok_or_else(|| Reason::Unavailable.refusal())?;
-    let (old, new) = (view.find(from), view.find(to));
-    let has = |broker| view.slots.replicas(shard).iter().any(|id| id.broker == broker);
-    // A repeat finds the placement as it asks for.
-    if old.is_ok_and(|old| !has(old)) && new.is_ok_and(has) {
-        return Ok(());
-    }
-    let step = checked_move(node, &view, shard, from, to).await?;
-    let mut shards = view.placement.shards.clone();
-    planner::carry_out(&mut shards, &step);
-    propose(node, &command::change_placement(&view.placement, shards, view.level)).await.map_err(|refusal| {
-        // Somebody else's change was faster.
-        if refusal.reason == Reason::WrongVersion.code() { Reason::MoveUnderWay.refusal() } else { refusal }
-    })?;
-    tell(&view, &step);
-    shows(&node.meta, |now| now.version() > view.version()).await;
-    node.moves.look.notify_one();
-    Ok(())
-}
-
-/// The move that an operator wants, if it can begin now.
-async fn checked_move(
-    node: &Node,
-    view: &MetaView,
-    shard: ShardId,
-    from: &str,
-    to: &str,
-) -> Result<planner::Move, Refusal> {
-    let placed = view.placement.shards.iter().find(|placed| placed.shard == shard.0);
-    let placed = placed.ok_or_else(|| Reason::UnknownShard.refusal())?;
-    let (from, to) = (view.find(from)?, view.find(to)?);
-    let of = |broker: BrokerId| ReplicaId { broker, incarnation: view.incarnation(broker) };
-    let has = |broker: BrokerId| placed.replicas.iter().any(|&id| ReplicaId::from_u64(id).broker == broker);
-    let name = |broker| view.broker_name(broker);
-    if !has(from) {
-        return Err(Reason::UnknownBroker.with(format!("{} has no replica of shard {shard}", name(from))));
-    }
-    if has(to) {
-        return Err(Reason::AlreadyExists.with(format!("{} has a replica of shard {shard} already", name(to))));
-    }
-    if view.state(to) != BrokerState::Unspecified || to != node.broker && !node.links.reaches(to) {
-        return Err(Reason::Unavailable.with(format!("{} is drained, or does not answer", name(to))));
-    }
-    if placed.split.is_some() {
-        return Err(Reason::MoveUnderWay.with(format!("shard {shard} is being split")));
-    }
-    if !settled(node, view).await.contains_key(&shard) {
-        return Err(Reason::MoveUnderWay.refusal());
-    }
-    let step = planner::Move { shard, from: Some(of(from)), to: Some(of(to)), why: planner::Why::Asked };
-    if overfills(view, &usage::collect(node, FRESH_AGE).await, &step) {
-        return Err(Reason::DiskFull.with(format!("{} has no disk space for shard {shard}", name(to))));
-    }
-    Ok(step)
-}
-
-fn overfills(view: &MetaView, usage: &Usage, step: &planner::Move) -> bool {
-    let mut shards = view.placement.shards.clone();
-    planner::carry_out(&mut shards, step);
-    step.shard != META_SHARD && step.to.is_some_and(|to| planner::overfull(&shards, usage).contains(&to.broker))
-}
-
 /// Waits until this broker's own picture has a change that was committed.
 pub(super) async fn shows(meta: &Meta, change: impl Fn(&MetaView) -> bool) {
     let mut view = meta.watch();
     let shown = view.wait_for(|view| view.as_ref().is_some_and(|view| change(view)));
     // It comes at last in any case.
     let _ = tokio::time::timeout(ASK_TIMEOUT, shown).await;
-}
-
-/// Changes whether a broker gets replicas.
-///
-/// # Errors
-/// The refusal; nothing has changed.
-pub(crate) async fn change_broker(node: &Node, name: &str, state: BrokerState) -> Result<(), Refusal> {
-    let _one = node.moves.changing.lock().await;
-    let view = in_charge(node).ok_or_else(|| Reason::Unavailable.refusal())?;
-    let broker = match view.find(name) {
-        // A repeat of a removal that is complete.
-        Err(_) if state == BrokerState::Leaving && view.removed.contains(name) => return Ok(()),
-        found => found?,
-    };
-    if view.state(broker) == state {
-        return Ok(());
-    }
-    check_room(node, &view, broker, state)?;
-    propose(node, &command::put_broker_state(broker.0, state)).await?;
-    shows(&node.meta, |now| now.state(broker) == state).await;
-    node.moves.look.notify_one();
-    Ok(())
-}
-
-/// Refuses a state that leaves too few brokers.
-fn check_room(node: &Node, view: &MetaView, broker: BrokerId, state: BrokerState) -> Result<(), Refusal> {
-    let name = view.broker_name(broker);
-    let stays = |other: &&stentor_proto::internal::BrokerInfo| {
-        let id = BrokerId(other.broker);
-        let answers = id == node.broker || node.links.reaches(id);
-        id != broker && answers && view.state(id) == BrokerState::Unspecified
-    };
-    let staying = view.brokers.iter().filter(stays).count();
-    let data = view.placement.shards.iter().filter(|placed| ShardId(placed.shard) != META_SHARD);
-    let needed = data.map(|placed| placed.replicas.len()).max().unwrap_or(1);
-    if state != BrokerState::Unspecified && staying < needed {
-        let text = format!("shards have {needed} replicas, and without {name} there are {staying} brokers for them");
-        return Err(Reason::TooFewBrokers.with(text));
-    }
-    Ok(())
-}
-
-/// What a broker's state is called, and how many replicas it has yet.
-pub(crate) async fn state_of(node: &Node, name: &str) -> Result<(&'static str, u32), Refusal> {
-    let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
-    let broker = match view.find(name) {
-        Ok(broker) => broker,
-        Err(_) if view.removed.contains(name) => return Ok(("removed", 0)),
-        Err(refusal) => return Err(refusal),
-    };
-    let state = match view.state(broker) {
-        BrokerState::Unspecified => "serving",
-        BrokerState::Drained => "drained",
-        BrokerState::Leaving => "leaving",
-        BrokerState::Removed => "removed",
-    };
-    let replicas = view.placement.shards.iter().flat_map(|placed| &placed.replicas);
-    let placed = replicas.filter(|&&id| ReplicaId::from_u64(id).broker == broker).count();
-    if placed > 0 {
-        return Ok((state, placed as u32));
-    }
-    // Until the others have taken over.
-    let led = settled(node, &view).await;
-    Ok((state, unsettled(&view, &led).count() as u32))
 }
 
 #[cfg(test)]

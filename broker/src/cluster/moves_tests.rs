@@ -54,7 +54,7 @@ struct Cluster {
 
 fn broker(number: u32) -> Broker {
     let id = ReplicaId::from_u64((u64::from(number) << 32) | 1);
-    Broker { id, zone: format!("zone-{}", number % ZONES), duty: Duty::Serves }
+    Broker::new(id, &format!("zone-{}", number % ZONES), Duty::Serves)
 }
 
 impl Cluster {

@@ -154,7 +154,8 @@ async fn stand_later(node: Arc<Node>, hosted: Arc<HostedShard>) {
 /// Opens what the placement gives to this directory and what is on disk besides. It votes there until its vote is taken
 /// over, shard by shard, by another broker or by a newer directory.
 pub(crate) async fn reconcile(node: &Arc<Node>, view: &MetaView, own: ReplicaId) -> Result<(), HostError> {
-    let is_ours = |placed: &&ShardPlacement| placed.replicas.contains(&own.to_u64());
+    let is_ours =
+        |placed: &&ShardPlacement| placed.replicas.iter().chain(&placed.standbys).any(|id| *id == own.to_u64());
     let mut ours: BTreeMap<_, _> = node.store.unopened().into_iter().map(|shard| (shard, None)).collect();
     ours.extend(view.placement.shards.iter().filter(is_ours).map(|it| (ShardId(it.shard), Some(it.clone()))));
     ours.remove(&META_SHARD);

@@ -133,6 +133,7 @@ fn park_if_stable(links: &Links, view: &MetaView, hosted: &HostedShard, (now, af
     if membership::is_settled(view, hosted) && !is_splitting(view, hosted.shard) && hosted.idle.park_if_undisturbed() {
         known.since = now;
         tables.leads.park(now, park, others, away);
+        tables.leads.add_standbys(hosted.shard, view.slots.standbys(hosted.shard).iter().map(|id| id.broker));
     }
 }
 
@@ -154,19 +155,22 @@ fn fit(
     let last = metrics.last_log_index?;
     let leads = metrics.state.is_leader() && metrics.vote.leader_id.term == park.term;
     let membership = metrics.membership_config.membership();
-    let one_config = membership.get_joint_config().len() == 1 && membership.learner_ids().next().is_none();
+    let one_config = membership.get_joint_config().len() == 1;
     let is_committed = metrics.committed_membership_config.log_id() == metrics.membership_config.log_id();
     if !(leads && one_config && is_committed) {
         return None;
     }
     let voters: Vec<ReplicaId> = membership.voter_ids().collect();
     let (matched, heard) = (metrics.replication.as_ref()?, metrics.heartbeat.as_ref()?);
+    let is_heard = |id: &ReplicaId| heard.get(id).cloned().flatten().is_some_and(|at| at.elapsed() < heard_within);
     let keeps_up = |id: &ReplicaId| {
         let matched = matched.get(id).copied().flatten().map(|id| id.index);
-        matched >= Some(park.last_index)
-            && caught_up(matched, last)
-            && heard.get(id).cloned().flatten().is_some_and(|at| at.elapsed() < heard_within)
+        matched >= Some(park.last_index) && caught_up(matched, last) && is_heard(id)
     };
+    // A standby replica may be behind, but it must know its leader.
+    if !membership.learner_ids().all(|id| is_heard(&id) || !links.reaches(id.broker)) {
+        return None;
+    }
     let others: Vec<ReplicaId> = voters.iter().filter(|id| **id != hosted.own).copied().collect();
     let (there, away): (Vec<_>, Vec<_>) = others.iter().partition(|id| links.reaches(id.broker));
     let quorum = there.len() + 1 > voters.len() / 2;

@@ -73,7 +73,8 @@ struct Progress {
 impl Progress {
     /// The shards that may depend on this directory, and lack its data or its vote.
     fn pending(&mut self, node: &Node, view: &MetaView, own: ReplicaId) -> BTreeSet<ShardId> {
-        let may_get_replicas = self.is_new && view.state(own.broker) == BrokerState::Unspecified;
+        let may_get_replicas =
+            self.is_new && view.state(own.broker) == BrokerState::Unspecified && !view.is_standby(own.broker);
         let mut is_pending = |shard, placed: &[ReplicaId]| {
             let hosted = node.replicas.get(shard);
             let has_data = hosted.as_ref().map(|hosted| self.has_data(view, hosted));

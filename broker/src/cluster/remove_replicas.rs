@@ -56,8 +56,8 @@ async fn opened(node: &Node, before: &Weak<[Arc<HostedShard>]>) {
 /// [`crate::network::replaced`] decides.
 fn left(replicas: &Replicas, view: &MetaView) -> Vec<Arc<HostedShard>> {
     let elsewhere = |hosted: &&Arc<HostedShard>| {
-        let placed = view.slots.replicas(hosted.shard);
-        hosted.shard != META_SHARD && !placed.is_empty() && placed.iter().all(|id| id.broker != hosted.own.broker)
+        let is_known = !view.slots.replicas(hosted.shard).is_empty();
+        hosted.shard != META_SHARD && is_known && !view.is_placed(hosted.shard, hosted.own.broker)
     };
     replicas.all().iter().filter(elsewhere).cloned().collect()
 }
@@ -93,7 +93,7 @@ pub(crate) fn needless(node: &Node, asked: &ReleaseRequest) -> Vec<u32> {
         let metrics = metrics.borrow_watched();
         let mut members = [&metrics.membership_config, &metrics.committed_membership_config].into_iter();
         let is_member = members.any(|members| members.membership().nodes().any(|(id, _)| *id == replica));
-        hosted.ready() && leads && !is_member && !view.slots.replicas(*shard).contains(&replica)
+        hosted.ready() && leads && !is_member && !view.goal(*shard).has(replica)
     };
     asked.shards.iter().map(|shard| ShardId(*shard)).filter(free).map(|shard| shard.0).collect()
 }
@@ -103,7 +103,7 @@ async fn give_up(node: &Arc<Node>, view: &MetaView, hosted: Arc<HostedShard>) ->
     let shard = hosted.shard;
     let _alone = node.removing.write().await;
     node.replicas.remove(shard);
-    let placed_again = node.meta.view().is_none_or(|now| now.slots.replicas(shard).contains(&hosted.own));
+    let placed_again = node.meta.view().is_none_or(|now| now.goal(shard).has(hosted.own));
     if placed_again || unneeded(&node.links, view, std::slice::from_ref(&hosted)).await.is_empty() {
         node.replicas.add(&hosted);
         return Ok(());

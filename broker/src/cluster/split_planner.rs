@@ -71,7 +71,7 @@ async fn round(node: &Node, view: &MetaView, (planner, settings): (&mut Planner,
     let ranges: Vec<_> = data.iter().map(|it| (ShardId(it.shard), it.first_slot..it.end_slot)).collect();
     let reports = measure(node, view, &ranges, settings.max_bytes).await;
     let now_ms = origin.elapsed().as_millis() as u64;
-    let brokers = view.brokers.iter().map(|broker| BrokerId(broker.broker));
+    let brokers = view.brokers.iter().map(|broker| BrokerId(broker.broker)).filter(|id| !view.is_standby(*id));
     let serving = brokers.filter(|id| view.state(*id) == BrokerState::Unspecified && answers(node, *id));
     planner.count_brokers(now_ms, serving.count());
     // A replica that misses a split has more to catch up, and an automatic one can wait for it.

@@ -20,7 +20,7 @@ use stentor_proto::{
         PlacementView, Revoked,
     },
     reason::Reason,
-    v1::{Refusal, Safeguards, Suspension},
+    v1::{Refusal, Regions, Safeguards, Suspension},
 };
 use stentor_transport::{
     token::Keys,
@@ -38,6 +38,7 @@ pub(crate) struct Known {
     /// The last one given.
     given: Incarnation,
     zone: String,
+    region: String,
     /// Empty until its first directory has joined.
     pub(crate) name: String,
     /// The peer address that it has announced.
@@ -71,6 +72,10 @@ pub(crate) struct MetaView {
     pub(crate) instance: u64,
     /// The stricter rules that are on.
     pub(crate) safeguards: Safeguards,
+    /// The roles of the regions.
+    pub(crate) regions: Regions,
+    /// How often a standby region was promoted.
+    pub(crate) promotions: u32,
     /// The settings of automatic splits.
     pub(crate) auto_split: AutoSplitState,
     /// What nodes gossip is sealed with these, the newest first.
@@ -155,6 +160,16 @@ impl MetaView {
         self.known.get(&broker).map_or("", |known| &known.zone)
     }
 
+    /// A broker's region; empty: unknown.
+    pub(crate) fn region(&self, broker: BrokerId) -> &str {
+        self.known.get(&broker).map_or("", |known| &known.region)
+    }
+
+    /// Whether a broker is in the standby region.
+    pub(crate) fn is_standby(&self, broker: BrokerId) -> bool {
+        !self.regions.standby.is_empty() && self.region(broker) == self.regions.standby
+    }
+
     /// Whether a broker gets replicas.
     pub(crate) fn state(&self, broker: BrokerId) -> BrokerState {
         self.known.get(&broker).map_or(BrokerState::Unspecified, |known| known.state)
@@ -168,7 +183,7 @@ impl MetaView {
 
     /// Who is to have a shard.
     pub(crate) fn goal(&self, shard: ShardId) -> Goal<'_> {
-        let followers = if shard == META_SHARD { &self.followers[..] } else { &[] };
+        let followers = if shard == META_SHARD { &self.followers } else { self.slots.standbys(shard) };
         Goal { placed: self.slots.replicas(shard), followers }
     }
 
@@ -218,6 +233,8 @@ impl MetaView {
             // Gateways ignore lower positions, and may have seen some that a rescue has lost.
             position: self.position + (u64::from(self.rescues) << 40),
             safeguards: Some(self.safeguards),
+            standby_region: self.regions.standby.clone(),
+            promotions: self.promotions,
             instance: if self.restoring == 0 { self.instance } else { 0 },
             ..PlacementView::default()
         }
@@ -261,6 +278,7 @@ impl Known {
             current: Incarnation(current),
             given: Incarnation(given),
             zone: text(&row.zone),
+            region: row.region.clone(),
             name,
             peer: row.broker.as_ref().map(|put| text(&put.peer)).unwrap_or_default(),
             fenced: Incarnation(row.fenced),

@@ -19,6 +19,8 @@ pub(crate) struct Moves {
     pub(crate) leaders: AtomicBool,
     pub(crate) silence: parking_lot::Mutex<Silence>,
     pub(crate) usage: parking_lot::Mutex<UsageReports>,
+    /// The standby region's lag in each shard that is led here.
+    pub(crate) standby_lags_ms: parking_lot::Mutex<BTreeMap<ShardId, u64>>,
     /// It was looked whether the configuration lacks brokers.
     pub(crate) warned: AtomicBool,
     /// Held by an operator's change until it shows, so that the next one counts on it.

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use parking_lot::RwLock;
 use stentor_engine::space::adds_data;
 use stentor_proto::{
-    ids::{BrokerId, META_SHARD},
+    ids::{BrokerId, META_SHARD, ReplicaId},
     internal::Command,
 };
 use tokio::time::Instant;
@@ -39,9 +39,11 @@ pub(crate) fn is_any_low(node: &Node) -> bool {
     node.store.is_low_on_space() || node.low_brokers.any(|_| true)
 }
 
-/// Whether the broker of any of a shard's replicas is low on space.
+/// Whether the broker of any of a shard's replicas is low on space. A standby region does not count.
 pub(crate) fn has_low_member(node: &Node, hosted: &HostedShard) -> bool {
-    let is_member = |broker| hosted.raft.voter_ids().chain(hosted.raft.learner_ids()).any(|id| id.broker == broker);
+    let is_standby = |id: &ReplicaId| node.meta.view().is_some_and(|view| view.is_standby(id.broker));
+    let members = || hosted.raft.voter_ids().chain(hosted.raft.learner_ids().filter(|id| !is_standby(id)));
+    let is_member = |broker| members().any(|id| id.broker == broker);
     node.store.is_low_on_space() || node.low_brokers.any(is_member)
 }
 

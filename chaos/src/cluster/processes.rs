@@ -46,15 +46,22 @@ pub(super) struct Processes(Folder);
 impl Processes {
     /// Three brokers and two gateways.
     pub(super) async fn up(binary: PathBuf, shards: u32) -> Result<Self, ClusterError> {
-        Self::with_brokers(binary, 3, shards).await
+        Self::with_brokers(binary, (3, ""), shards).await
     }
 
-    pub(super) async fn with_brokers(binary: PathBuf, brokers: u8, shards: u32) -> Result<Self, ClusterError> {
+    /// The nodes of each role are in the regions, such as `a,b`, in turn.
+    pub(super) async fn with_brokers(
+        binary: PathBuf,
+        (brokers, regions): (u8, &str),
+        shards: u32,
+    ) -> Result<Self, ClusterError> {
         let (brokers, shards) = (brokers.to_string(), shards.to_string());
         let folder = tempfile::Builder::new().prefix("stentor-chaos-").tempdir();
         let folder = folder.map_err(ClusterError::io("a folder for the cluster"))?;
         let processes = Self(Folder::new(binary, folder.path().to_owned(), folder));
-        processes.run(&["cluster", "up", "--brokers", &brokers, "--gateways", "2", "--shards", &shards]).await?;
+        let mut up = vec!["cluster", "up", "--brokers", &brokers, "--gateways", "2", "--shards", &shards];
+        up.extend(["--regions", regions].into_iter().filter(|_| !regions.is_empty()));
+        processes.run(&up).await?;
         Ok(processes)
     }
 

@@ -275,6 +275,9 @@ pub enum AdminVerb {
     /// Recover shards that have lost their majority for good. Without confirmation or --dry-run, it only says what may
     /// be lost, with exit code 1
     Rescue(RescueArgs),
+    /// Show the regions, choose those of the leaders and the standby, and make the standby the primary
+    #[command(subcommand)]
+    Region(crate::region::RegionVerb),
     /// Back up a cluster, or the app of --for-app, and manage the backups
     #[command(subcommand)]
     Backup(BackupVerb),

@@ -20,6 +20,7 @@ mod payments;
 mod placement;
 mod push;
 mod push_providers;
+pub mod region;
 mod reports;
 mod rescue;
 mod retention;
@@ -121,7 +122,8 @@ async fn execute(AdminArgs { for_app, verb }: AdminArgs, drill: RunDrill, output
         AdminVerb::Kafka(verb) => Box::pin(webhooks::kafka::run(verb, for_app, output)).await,
         AdminVerb::Reports(verb) => Box::pin(reports::run(verb, for_app, output)).await,
         AdminVerb::Audit(args) => Box::pin(audit::run(args, for_app, output)).await,
-        AdminVerb::Rescue(args) => rescue::run(args, output).await,
+        AdminVerb::Region(verb) => region::run(verb, output).await,
+        AdminVerb::Rescue(args) => rescue::run(args, String::new(), output).await,
         AdminVerb::Hold { at, status: true, .. } => hold::status(at, for_app, output).await,
         AdminVerb::Hold { at, release, dry_run, .. } => hold::hold(at, for_app, release, dry_run, output).await,
         AdminVerb::Retention { context, time, dry_run } => {
@@ -160,7 +162,7 @@ fn status(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
         let fault = |it: &NodeFault| json!({ "kind": it.kind, "peer": it.peer, "text": it.text });
         let node = |n: &NodeStatus| {
             json!({ "name": n.name, "role": n.role, "state": n.state, "leaders": n.leaders, "lag": n.lag, "api": n.api,
-            "zone": n.zone, "version": n.version, "connections": n.connections, "draining": n.draining,
+            "zone": n.zone, "region": n.region, "version": n.version, "connections": n.connections, "draining": n.draining,
             "consumers": n.consumers, "cordoned": n.cordoned, "faults": n.faults.iter().map(fault).collect::<Vec<_>>(),
             "disk": n.disk.map(disk_value) })
         };

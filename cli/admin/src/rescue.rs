@@ -37,18 +37,24 @@ pub struct RescueArgs {
     confirm_empty_shards: bool,
 }
 
-pub(super) async fn run(args: RescueArgs, output: Output) -> Result<(), Failure> {
+/// With `promote_region`, the rescue makes that standby region the primary one.
+pub(super) async fn run(args: RescueArgs, promote_region: String, output: Output) -> Result<(), Failure> {
     let api = super::api(&args.context)?;
     let RescueArgs { dry_run, mut confirm_lost, confirm_empty_shards, .. } = args;
-    let plan = api.call::<admin::Rescue>(RescueRequest::default()).await?;
+    let request = RescueRequest { promote_region, ..RescueRequest::default() };
+    let plan = api.call::<admin::Rescue>(request.clone()).await?;
     if confirm_lost.is_empty() {
         print(&plan, output)?;
         if dry_run || plan.lost.is_empty() {
             return Ok(());
         }
+        if !request.promote_region.is_empty() {
+            output
+                .notice("stop these brokers or keep all callers from them first: what they still acknowledge is lost");
+        }
         confirm_lost = prompt(&plan, confirm_empty_shards, output).await?;
     }
-    let mut done = api.call::<admin::Rescue>(RescueRequest { confirm_lost, confirm_empty_shards }).await?;
+    let mut done = api.call::<admin::Rescue>(RescueRequest { confirm_lost, confirm_empty_shards, ..request }).await?;
     if done.done || !plan.lost.is_empty() {
         // A retried call reports only what its earlier attempts have left to do.
         let earlier = plan.shards.iter().filter(|it| done.shards.iter().all(|other| other.shard != it.shard));

@@ -66,6 +66,9 @@ pub struct Node {
     /// What fails together has one name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
+    /// Its region.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub region: Option<String>,
     /// Where a gateway takes XMPP clients.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub xmpp: Option<XmppAddresses>,
@@ -249,6 +252,7 @@ mod tests {
             http: None,
             data_dir: None,
             zone: None,
+            region: None,
             xmpp: None,
         };
         let file = ClusterFile {

@@ -64,6 +64,8 @@ pub(crate) struct Size {
     pub(crate) shards: u32,
     /// Nodes of each kind stand in these in turn.
     pub(crate) zones: Vec<String>,
+    /// The same for regions. Each region has all zones.
+    pub(crate) regions: Vec<String>,
     /// `--file-store`.
     pub(crate) file_store: Option<String>,
     /// `--xmpp`.
@@ -78,13 +80,23 @@ impl Default for Size {
             workers: 0,
             shards: limits::SHARDS,
             zones: Vec::new(),
+            regions: Vec::new(),
             file_store: None,
             xmpp: false,
         }
     }
 }
 
+/// A node's region and zone.
+pub(crate) type Location = (Option<String>, Option<String>);
+
 impl Size {
+    fn location(&self, number: u32) -> Location {
+        let turn = |names: &[String], turn: usize| names.get(turn % names.len().max(1)).cloned();
+        let index = number as usize - 1;
+        (turn(&self.regions, index), turn(&self.zones, index / self.regions.len().max(1)))
+    }
+
     fn nodes(&self) -> Vec<(Role, u32)> {
         let of = |role, count| (1..=count).map(move |number| (role, number));
         let others = of(Role::Gateway, self.gateways).chain(of(Role::Worker, self.workers));
@@ -161,8 +173,7 @@ pub(crate) fn plan(dir: &Path, size: Size, before: Option<&ClusterFile>, ports: 
     let has_xmpp = size.xmpp || before.is_some_and(xmpp::is_on);
     let nodes = ports.choose_all(|ports| {
         let node = |&(role, number): &(Role, u32)| {
-            let zone = size.zones.get((number as usize - 1) % size.zones.len().max(1)).cloned();
-            let node = new_node(dir, (role, number), zone, before, ports)?;
+            let node = new_node(dir, (role, number), size.location(number), before, ports)?;
             if has_xmpp { xmpp::with_ports(node, before, ports) } else { Ok(node) }
         };
         names.iter().map(node).collect::<Result<Vec<_>, _>>()
@@ -270,11 +281,11 @@ fn issue(dir: &Path, pki: &Pki, node: &Node) -> Result<TlsFiles, Failure> {
 pub(crate) fn add(
     dir: &Path,
     file: &mut ClusterFile,
-    (role, zone): (Role, Option<String>),
+    (role, location): (Role, Location),
     ports: &mut Ports,
 ) -> Result<Node, Failure> {
     let pki = Pki::create(&dir.join("pki")).map_err(Failure::failed)?;
-    let node = new_node(dir, (role, next_number(file, role)), zone, None, ports)?;
+    let node = new_node(dir, (role, next_number(file, role)), location, None, ports)?;
     let node = if xmpp::is_on(file) { xmpp::with_ports(node, None, ports)? } else { node };
     file.nodes.push(node.clone());
     let config = match role {
@@ -310,7 +321,7 @@ pub(crate) fn remove(dir: &Path, file: &mut ClusterFile, name: &str) -> Result<(
 fn new_node(
     dir: &Path,
     (role, number): (Role, u32),
-    zone: Option<String>,
+    location: Location,
     before: Option<&ClusterFile>,
     ports: &mut Ports,
 ) -> Result<Node, Failure> {
@@ -333,9 +344,9 @@ fn new_node(
         Role::Worker => port(|n| n.http, Wire::Both, 7290 + number)?,
     };
     let had = before.and_then(|file| file.nodes.iter().find(|known| known.name == name));
-    let zone = had.map_or(zone, |had| had.zone.clone());
+    let (region, zone) = had.map_or(location, |had| (had.region.clone(), had.zone.clone()));
     let data_dir = (role == Role::Broker).then(|| dir.join(&name));
-    Ok(Node { name, role, pid: None, api, peer, quic, http, data_dir, zone, xmpp: None })
+    Ok(Node { name, role, pid: None, api, peer, quic, http, data_dir, zone, region, xmpp: None })
 }
 
 fn next_number(file: &ClusterFile, role: Role) -> u32 {
@@ -386,6 +397,7 @@ fn broker_config(
         apps: safeguards::operator(dir).into_iter().collect(),
         token_audience: None,
         zone: node.zone.clone(),
+        region: node.region.clone(),
         zone_file: None,
         gossip: Default::default(),
         outbound: Default::default(),
@@ -440,6 +452,7 @@ fn gateway_config(dir: &Path, pki: &Pki, file: &ClusterFile, node: &Node) -> Res
         address: Some(Address::from(SocketAddr::from(([127, 0, 0, 1], 0)))),
         development: true,
         zone: node.zone.clone(),
+        region: node.region.clone(),
         xmpp: xmpp::configure(Default::default(), node),
         files: file_store::config_of(dir, file),
         limits: GatewayLimits { drain_ms: DRAIN_MS, ..GatewayLimits::default() },
@@ -460,8 +473,16 @@ fn address(address: Option<SocketAddr>) -> Result<Address, Failure> {
 mod tests {
     use super::*;
 
-    const SIZE: Size =
-        Size { brokers: 3, gateways: 1, workers: 0, shards: 4, zones: Vec::new(), file_store: None, xmpp: false };
+    const SIZE: Size = Size {
+        brokers: 3,
+        gateways: 1,
+        workers: 0,
+        shards: 4,
+        zones: Vec::new(),
+        regions: Vec::new(),
+        file_store: None,
+        xmpp: false,
+    };
 
     fn broker(dir: &Path, name: &str) -> BrokerConfig {
         BrokerConfig::from_toml(&fs::read_to_string(config_path(dir, name)).unwrap()).unwrap()
@@ -483,7 +504,7 @@ mod tests {
         let config = config.in_folder(&dir.path().join("config"));
         assert!(config.tls.ca.exists() && config.tls.cert.exists() && config.tls.key.exists());
         assert_eq!(gateway(dir.path(), "gateway-2").brokers.len(), 3);
-        let mut add = |role| add(dir.path(), &mut file, (role, Some("a".into())), &mut ports).unwrap().name;
+        let mut add = |role| add(dir.path(), &mut file, (role, (None, Some("a".into()))), &mut ports).unwrap().name;
         assert_eq!(add(Role::Gateway), "gateway-3");
         assert_eq!(gateway(dir.path(), "gateway-3").tls.key, Path::new("../pki/gateway-3.key"));
         assert_eq!(add(Role::Broker), "broker-4");

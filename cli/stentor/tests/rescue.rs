@@ -1,6 +1,8 @@
 //! Destroys brokers under load, and rescues the cluster with the runbook's commands. Devices continue, no seq is assigned
 //! twice, only announced changes are lost, and the old directories are fenced.
 
+mod regions;
+
 use std::{
     collections::BTreeMap,
     fs,

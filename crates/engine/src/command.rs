@@ -54,7 +54,7 @@ pub use crate::{
     },
     feed::{change::change_feed, trim::trim_feed},
     meta::{
-        change_broker::{put_broker_state, put_zone},
+        change_broker::{put_broker_state, put_region, put_zone},
         fence_brokers::fence_brokers,
         freeze_app::{freeze_app, mark_frozen},
         join_broker::join_broker,
@@ -67,6 +67,7 @@ pub use crate::{
         put_gossip_key::put_gossip_key,
         put_integrations::{put_integrations, restore_integrations},
         put_placement::{change_placement, put_placement},
+        put_regions::put_regions,
         put_retention::put_retention,
         put_safeguards::put_safeguards,
         raise_level::raise_level,

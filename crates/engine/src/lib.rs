@@ -49,7 +49,8 @@ cfg_if::cfg_if! {
         pub mod push;
         pub mod receipts;
         pub mod related;
-        pub mod rescue;
+        pub mod regions;
+pub mod rescue;
         pub mod rights;
         pub mod route;
         pub mod rows;

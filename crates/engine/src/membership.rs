@@ -38,8 +38,15 @@ pub enum Step {
 pub struct Goal<'a> {
     /// Its replicas.
     pub placed: &'a [ReplicaId],
-    /// Those that get a copy besides, and never a vote: every broker reads the placement from its own.
+    /// The permanent learners: the standby replicas of a data shard, and all other brokers in the meta shard.
     pub followers: &'a [ReplicaId],
+}
+
+impl Goal<'_> {
+    /// Whether a replica is to be a member, with or without a vote.
+    pub fn has(&self, id: ReplicaId) -> bool {
+        self.placed.contains(&id) || self.followers.contains(&id)
+    }
 }
 
 /// Decides the next step. `caught_up` tells of a learner whether it may vote ([`caught_up`]).

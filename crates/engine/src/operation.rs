@@ -208,7 +208,7 @@ operations! {
     EnableEncryption CommitGroup Annotate ConfirmWelcome NoteKeyChange
     ReportMissing AskResend PutCopies NoteResend
     ReadThread Forget ForgetUser PutRetention
-    PutAppConfig PutIntegrations PutSafeguards Suspend MaintainAccess
+    PutAppConfig PutIntegrations PutSafeguards PutRegions Suspend MaintainAccess
     PutSignInCode UseSignInCode PutDevicePassword RevokeDevicePasswords
     ChangePush ChangeKeys
     ChangeBotInbox

@@ -224,6 +224,13 @@ impl Leads {
         self.shards.insert(park.shard, Kept { since: now, others, away, needed });
     }
 
+    /// A parked shard also wakes when the broker of one of its standby replicas is there again. These count for no quorum.
+    pub fn add_standbys(&mut self, shard: ShardId, standbys: impl Iterator<Item = BrokerId>) {
+        if let Some(kept) = self.shards.get_mut(&shard) {
+            kept.away.extend(standbys);
+        }
+    }
+
     /// The shard ticks again, here and soon there.
     pub fn wake(&mut self, shard: ShardId) {
         self.pending.remove(&shard);

@@ -54,6 +54,8 @@ pub enum PlanError {
 pub struct ShardInfo {
     /// Its replicas; the first one is the planned leader.
     pub replicas: Vec<ReplicaId>,
+    /// Its replicas without a vote, in the standby region.
+    pub standbys: Vec<ReplicaId>,
     /// It has committed before: nobody initializes it again.
     pub initialized: bool,
     /// Its slots; none for the meta shard.
@@ -97,6 +99,7 @@ impl SlotMap {
             let shard = ShardId(placement.shard);
             let info = ShardInfo {
                 replicas: replicas(placement)?,
+                standbys: placement.standbys.iter().map(|&id| ReplicaId::from_u64(id)).collect(),
                 initialized: placement.initialized,
                 slots: placement.first_slot as u16..placement.end_slot as u16,
                 was_split: shard != META_SHARD && parents.contains(&placement.shard),
@@ -162,6 +165,11 @@ impl SlotMap {
         self.shards.get(&shard).map_or(&[], |s| &s.replicas)
     }
 
+    /// The replicas of a shard that have no vote.
+    pub fn standbys(&self, shard: ShardId) -> &[ReplicaId] {
+        self.shards.get(&shard).map_or(&[], |s| &s.standbys)
+    }
+
     /// All shards, the meta shard included where it is listed.
     pub fn shards(&self) -> impl Iterator<Item = (ShardId, &ShardInfo)> {
         self.shards.iter().map(|(&id, info)| (id, info))
@@ -170,10 +178,9 @@ impl SlotMap {
 
 fn replicas(placement: &ShardPlacement) -> Result<Vec<ReplicaId>, BadPlacement> {
     let list: Vec<_> = placement.replicas.iter().map(|&n| ReplicaId::from_u64(n)).collect();
-    let mut sorted = list.clone();
-    sorted.sort_unstable();
-    sorted.dedup_by_key(|r| r.broker);
-    if list.is_empty() || sorted.len() != list.len() {
+    let all = placement.replicas.iter().chain(&placement.standbys);
+    let brokers: BTreeSet<_> = all.map(|&id| ReplicaId::from_u64(id).broker).collect();
+    if list.is_empty() || brokers.len() != list.len() + placement.standbys.len() {
         return Err(BadPlacement::Replicas(ShardId(placement.shard)));
     }
     Ok(list)

@@ -1,5 +1,10 @@
-//! Plans replica moves: off lost or leaving brokers, into separate zones, and from full brokers to empty ones. A plan
-//! never puts two replicas of a shard on one broker or a replica where it does not fit, and it always ends.
+//! Plans replica moves: off lost or leaving brokers, into separate regions and zones, and from full brokers to empty
+//! ones. A plan never puts two replicas of a shard on one broker or a replica where it does not fit, and it always ends.
+
+mod domains;
+#[cfg(test)]
+mod region_tests;
+mod standby;
 
 use std::{
     cmp::Reverse,
@@ -12,6 +17,8 @@ use stentor_proto::{
     internal::ShardPlacement,
 };
 
+use self::domains::Domain;
+pub use self::domains::exposed;
 use crate::usage::{FILL_PERCENT, REPLICA_WEIGHT, SHED_PERCENT, Usage};
 
 /// Replicas of the meta shard in a cluster that has brokers for them.
@@ -39,8 +46,19 @@ pub struct Broker {
     pub id: ReplicaId,
     /// What fails together has one name; empty: nobody has said.
     pub zone: String,
+    /// Its region; empty: unknown.
+    pub region: String,
+    /// Its region is the standby, so its replicas have no vote.
+    pub is_standby: bool,
     /// What may be asked of it.
     pub duty: Duty,
+}
+
+impl Broker {
+    /// A broker without a region.
+    pub fn new(id: ReplicaId, zone: &str, duty: Duty) -> Self {
+        Self { id, zone: zone.into(), region: String::new(), is_standby: false, duty }
+    }
 }
 
 /// Why a replica moves.
@@ -54,6 +72,10 @@ pub enum Why {
     TooFew,
     /// Another replica stands in its zone.
     Zone,
+    /// Its region has more of the shard's replicas than another.
+    Region,
+    /// Its region has become the standby. The replica stays, without a vote.
+    Demoted,
     /// Its broker's disk is nearly full.
     Space,
     /// Its broker has more than others.
@@ -69,6 +91,8 @@ impl fmt::Display for Why {
             Self::Leaves => "its broker leaves",
             Self::TooFew => "the shard has too few replicas",
             Self::Zone => "another replica is in the same zone",
+            Self::Region => "another replica is in the same region",
+            Self::Demoted => "its region is the standby",
             Self::Space => "its broker is short of disk space",
             Self::Balance => "its broker has more replicas or bytes than others",
             Self::Asked => "an operator moves it",
@@ -87,17 +111,33 @@ pub struct Move {
     pub to: Option<ReplicaId>,
     /// Why.
     pub why: Why,
+    /// It concerns the replicas without a vote.
+    pub is_standby: bool,
+}
+
+impl Move {
+    /// A move of a voter.
+    pub fn new(shard: ShardId, from: Option<ReplicaId>, to: Option<ReplicaId>, why: Why) -> Self {
+        Self { shard, from, to, why, is_standby: false }
+    }
 }
 
 /// Carries a move out on a plan.
 pub fn carry_out(shards: &mut [ShardPlacement], step: &Move) {
     let Some(placed) = shards.iter_mut().find(|placed| placed.shard == step.shard.0) else { return };
     let from = step.from.map(ReplicaId::to_u64);
-    match (placed.replicas.iter().position(|id| Some(*id) == from), step.to) {
-        (Some(place), Some(to)) => placed.replicas[place] = to.to_u64(),
-        (Some(place), None) => drop(placed.replicas.remove(place)),
-        (None, Some(to)) => placed.replicas.push(to.to_u64()),
+    if !step.is_standby {
+        placed.standbys.retain(|&id| step.to.is_none_or(|to| to.broker != ReplicaId::from_u64(id).broker));
+    }
+    let list = if step.is_standby { &mut placed.standbys } else { &mut placed.replicas };
+    match (list.iter().position(|id| Some(*id) == from), step.to) {
+        (Some(place), Some(to)) => list[place] = to.to_u64(),
+        (Some(place), None) => drop(list.remove(place)),
+        (None, Some(to)) => list.push(to.to_u64()),
         (None, None) => {}
+    }
+    if step.why == Why::Demoted && step.shard != META_SHARD && placed.standbys.len() < placed.replicas.len() {
+        placed.standbys.extend(from);
     }
 }
 
@@ -105,7 +145,7 @@ pub fn carry_out(shards: &mut [ShardPlacement], step: &Move) {
 pub fn plan(shards: &[ShardPlacement], brokers: &[Broker], usage: &Usage, replicas: usize) -> Vec<Move> {
     let (mut shards, mut moves) = (shards.to_vec(), Vec::new());
     // Each replica moves a few times at most; the bound is for a fault of this file.
-    let most = shards.len() * (replicas + 1) * 4;
+    let most = shards.len() * (replicas + 1) * 8;
     while moves.len() < most
         && let Some(step) = next_move(&shards, brokers, usage, replicas, |_| false)
     {
@@ -123,15 +163,10 @@ pub fn next_move(
     replicas: usize,
     busy: impl Fn(ShardId) -> bool,
 ) -> Option<Move> {
-    let picture = Picture::new(shards, brokers, usage, replicas);
-    let free = || picture.shards.iter().filter(|placed| !busy(placed.shard));
-    let leaving = |duty, why| free().find_map(|placed| picture.away_from(placed, duty, why));
-    leaving(Duty::Lost, Why::Lost)
-        .or_else(|| leaving(Duty::Leaves, Why::Leaves))
-        .or_else(|| free().find_map(|placed| picture.one_more(placed)))
-        .or_else(|| free().find_map(|placed| picture.apart(placed)))
-        .or_else(|| picture.shed(free()))
-        .or_else(|| picture.even(free()))
+    if brokers.iter().any(|broker| broker.is_standby) || shards.iter().any(|placed| !placed.standbys.is_empty()) {
+        return standby::next_move(shards, brokers, usage, replicas, busy);
+    }
+    Picture::new(shards, brokers, usage, replicas).next_move(busy)
 }
 
 /// The brokers that cannot hold all the replicas that are placed on them.
@@ -183,6 +218,7 @@ pub fn leaders(led: &BTreeMap<ShardId, BrokerId>, shards: &[ShardPlacement], bro
 struct Placed {
     shard: ShardId,
     replicas: Vec<ReplicaId>,
+    standbys: Vec<ReplicaId>,
 }
 
 /// What is placed on a broker.
@@ -224,9 +260,23 @@ impl<'a> Picture<'a> {
         let placed = |placed: &ShardPlacement| Placed {
             shard: ShardId(placed.shard),
             replicas: placed.replicas.iter().map(|&id| ReplicaId::from_u64(id)).collect(),
+            standbys: placed.standbys.iter().map(|&id| ReplicaId::from_u64(id)).collect(),
         };
         let brokers = brokers.iter().map(|broker| (broker.id.broker, broker)).collect();
         Self { shards: begun.map(placed).collect(), brokers, loads: loads(shards, usage), usage, replicas }
+    }
+
+    fn next_move(&self, busy: impl Fn(ShardId) -> bool) -> Option<Move> {
+        let free = || self.shards.iter().filter(|placed| !busy(placed.shard));
+        let leaving = |duty, why| free().find_map(|placed| self.away_from(placed, duty, why));
+        let apart = |domain| free().find_map(|placed| self.apart(placed, domain));
+        leaving(Duty::Lost, Why::Lost)
+            .or_else(|| leaving(Duty::Leaves, Why::Leaves))
+            .or_else(|| free().find_map(|placed| self.one_more(placed)))
+            .or_else(|| apart(Domain::Region))
+            .or_else(|| apart(Domain::Zone))
+            .or_else(|| self.shed(free()))
+            .or_else(|| self.even(free()))
     }
 
     fn load(&self, broker: BrokerId) -> Load {
@@ -244,15 +294,6 @@ impl<'a> Picture<'a> {
         self.brokers.get(&broker).map_or(Duty::Leaves, |known| known.duty)
     }
 
-    fn zone(&self, broker: BrokerId) -> &str {
-        self.brokers.get(&broker).map_or("", |known| &known.zone)
-    }
-
-    /// How many of these replicas stand in the zone.
-    fn in_zone<'r>(&self, zone: &str, replicas: impl Iterator<Item = &'r ReplicaId>) -> usize {
-        if zone.is_empty() { 0 } else { replicas.filter(|replica| self.zone(replica.broker) == zone).count() }
-    }
-
     /// Who should get a replica of a shard, `without` one that it gives up, and is then at most `percent` full.
     fn candidate(&self, placed: &Placed, without: Option<ReplicaId>, percent: u64) -> Option<&'a Broker> {
         let stay = || placed.replicas.iter().filter(|id| Some(**id) != without);
@@ -263,7 +304,9 @@ impl<'a> Picture<'a> {
         });
         let rank = |broker: &&&Broker| {
             let is_tight = !self.has_room(broker.id.broker, placed.shard, FILL_PERCENT);
-            (self.in_zone(&broker.zone, stay()), is_tight, self.load(broker.id.broker).weight, broker.id)
+            // A standby replica needs no snapshot.
+            let is_empty = !placed.standbys.contains(&broker.id);
+            (is_empty, self.crowding(broker, stay()), is_tight, self.load(broker.id.broker).weight, broker.id)
         };
         free.min_by_key(rank).copied()
     }
@@ -274,7 +317,7 @@ impl<'a> Picture<'a> {
         let to = self.candidate(placed, Some(from), 100).map(|broker| broker.id);
         // The meta shard may have more replicas than the brokers that stay can hold.
         let spare = duty == Duty::Leaves && placed.shard == META_SHARD && placed.replicas.len() > META_LEAST;
-        (to.is_some() || spare).then_some(Move { shard: placed.shard, from: Some(from), to, why })
+        (to.is_some() || spare).then_some(Move::new(placed.shard, Some(from), to, why))
     }
 
     fn one_more(&self, placed: &Placed) -> Option<Move> {
@@ -288,33 +331,7 @@ impl<'a> Picture<'a> {
             return None;
         }
         let to = self.candidate(placed, None, 100)?.id;
-        Some(Move { shard: placed.shard, from: None, to: Some(to), why: Why::TooFew })
-    }
-
-    /// Whether five voters of the meta shard would give a zone the majority, and three would not.
-    fn crowds_meta(&self) -> bool {
-        let mut zones: BTreeMap<&str, usize> = BTreeMap::new();
-        for broker in self.brokers.values().filter(|broker| matches!(broker.duty, Duty::Serves | Duty::Away)) {
-            *zones.entry(&broker.zone).or_default() += 1;
-        }
-        let unnamed = zones.remove("").unwrap_or(0);
-        let spread = unnamed + zones.values().map(|brokers| *brokers.min(&(META_REPLICAS / 2))).sum::<usize>();
-        zones.len() >= META_LEAST && spread < META_REPLICAS && self.replicas <= META_LEAST
-    }
-
-    /// A replica leaves the zone that has most, for one that has at least two fewer.
-    fn apart(&self, placed: &Placed) -> Option<Move> {
-        let in_zone = |zone| self.in_zone(zone, placed.replicas.iter());
-        let crowd = |id: &ReplicaId| in_zone(self.zone(id.broker));
-        let crowded = placed.replicas.iter().filter(|id| crowd(id) > 1);
-        let from = *crowded.max_by_key(|id| (crowd(id), self.load(id.broker).weight))?;
-        let to = self.candidate(placed, Some(from), SHED_PERCENT);
-        let to = to.filter(|to| !to.zone.is_empty() && in_zone(&to.zone) + 2 <= crowd(&from)).map(|to| to.id);
-        let shrinks = placed.shard == META_SHARD
-            && placed.replicas.len() > META_LEAST
-            && placed.replicas.iter().all(|id| self.duty(id.broker) == Duty::Serves)
-            && self.crowds_meta();
-        (to.is_some() || shrinks).then_some(Move { shard: placed.shard, from: Some(from), to, why: Why::Zone })
+        Some(Move::new(placed.shard, None, Some(to), Why::TooFew))
     }
 
     /// The serving brokers, the lightest first.
@@ -325,14 +342,14 @@ impl<'a> Picture<'a> {
         serving
     }
 
-    /// A move that is not urgent, if it is possible: it leaves `to` some room, and crowds no zone more.
+    /// A move that is not urgent, if it is possible: it leaves `to` some room, and crowds no region or zone more.
     fn optional(&self, placed: &Placed, from: &Broker, to: &Broker, why: Why) -> Option<Move> {
         let replica = |broker: &Broker| placed.replicas.iter().find(|id| id.broker == broker.id.broker).copied();
         let leaving = replica(from).filter(|_| placed.shard != META_SHARD && replica(to).is_none())?;
         let stay = || placed.replicas.iter().filter(|id| **id != leaving);
         let fits = self.has_room(to.id.broker, placed.shard, FILL_PERCENT)
-            && self.in_zone(&to.zone, stay()) <= self.in_zone(&from.zone, stay());
-        fits.then_some(Move { shard: placed.shard, from: Some(leaving), to: Some(to.id), why })
+            && self.crowding(to, stay()).into_iter().zip(self.crowding(from, stay())).all(|(to, from)| to <= from);
+        fits.then_some(Move::new(placed.shard, Some(leaving), Some(to.id), why))
     }
 
     /// The largest replica that another broker can take leaves a broker that is nearly full.

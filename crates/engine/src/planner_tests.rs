@@ -11,7 +11,7 @@ fn id(broker: u32) -> ReplicaId {
 }
 
 fn brokers(zones: &[&str]) -> Vec<Broker> {
-    let of = |(n, zone): (usize, &&str)| Broker { id: id(n as u32 + 1), zone: (*zone).into(), duty: Duty::Serves };
+    let of = |(n, zone): (usize, &&str)| Broker::new(id(n as u32 + 1), zone, Duty::Serves);
     zones.iter().enumerate().map(of).collect()
 }
 
@@ -168,11 +168,8 @@ fn sized_cluster() -> impl Strategy<Value = (Vec<ShardPlacement>, Vec<Broker>, U
     let sizes = prop::collection::vec(prop_oneof![Just(0u64), 0..5u64, 0..100u64], 1..30);
     let cluster = prop::collection::vec((0..4usize, duty(), prop_oneof![0..300u64, 300..3_000u64]), 1..9);
     (1..=5u32, sizes, cluster).prop_map(|(count, sizes, cluster)| {
-        let of = |(n, &(zone, duty, _)): (u32, &(usize, Duty, u64))| Broker {
-            id: id(n),
-            zone: ["", "a", "b", "c"][zone].into(),
-            duty,
-        };
+        let of =
+            |(n, &(zone, duty, _)): (u32, &(usize, Duty, u64))| Broker::new(id(n), ["", "a", "b", "c"][zone], duty);
         let capacities: Vec<_> = cluster.iter().map(|broker| broker.2).collect();
         (founded(count, sizes.len() as u32), (1..).zip(&cluster).map(of).collect(), usage(&sizes, &capacities))
     })
@@ -220,7 +217,7 @@ proptest! {
         cluster in prop::collection::vec((0..4usize, duty()), 1..10),
     ) {
         let of = |(n, &(zone, duty)): (usize, &(usize, Duty))| {
-            Broker { id: id(n as u32 + 1), zone: ["", "a", "b", "c"][zone].into(), duty }
+            Broker::new(id(n as u32 + 1), ["", "a", "b", "c"][zone], duty)
         };
         let brokers: Vec<_> = cluster.iter().enumerate().map(of).collect();
         let before = founded(count, shards);
@@ -244,11 +241,7 @@ proptest! {
 #[test]
 fn no_zone_keeps_an_avoidable_majority_of_the_meta_shard() {
     for (zones, expected) in [("aaabcbc", "aabbc"), ("aaabc", "abc"), ("aaaaabc", "abc"), ("aaaabb", "aaabb")] {
-        let broker = |(n, zone): (u32, char)| Broker {
-            id: ReplicaId { broker: BrokerId(n), incarnation: stentor_proto::ids::Incarnation(1) },
-            zone: zone.into(),
-            duty: Duty::Serves,
-        };
+        let broker = |(n, zone): (u32, char)| Broker::new(id(n), &zone.to_string(), Duty::Serves);
         let brokers: Vec<Broker> = (1..).zip(zones.chars()).map(broker).collect();
         let replicas = brokers[..5].iter().map(|broker| broker.id.to_u64()).collect();
         let mut shards = [ShardPlacement { replicas, ..ShardPlacement::default() }];

@@ -9,11 +9,13 @@ const FIRST_WAIT_MS: u64 = 250;
 /// The longest wait, in ms. A run that lasts this long counts as a success.
 const LONGEST_WAIT_MS: u64 = 30_000;
 
-/// The names of the nodes that are up, are not cut off, and run consumers of this kind.
+/// The names of the nodes that are up, are not cut off, and run consumers of this kind. Those of the standby region count
+/// only while there is no other.
 pub fn members<'a>(nodes: &'a [Node], kind: &str) -> Vec<&'a str> {
     let running = nodes.iter().filter(|node| node.is_up && node.card.consumers.iter().any(|it| it == kind));
     let running = running.filter(|node| !is_cut_off(&node.card));
-    running.map(|node| node.card.name.as_str()).collect()
+    let is_standby = running.clone().all(|node| node.card.standby);
+    running.filter(|node| node.card.standby == is_standby).map(|node| node.card.name.as_str()).collect()
 }
 
 /// The member that consumes a shard, by rendezvous hashing: a member that joins or leaves moves only its own shards.
@@ -71,6 +73,10 @@ mod tests {
         };
         let nodes = [node("a", "push", true), node("b", "push", false), node("c", "search", true)];
         assert_eq!(members(&nodes, "push"), ["a"]);
+        let mut standby = node("d", "push", true);
+        standby.card.standby = true;
+        assert_eq!(members(&[nodes[0].clone(), standby.clone()], "push"), ["a"]);
+        assert_eq!(members(&[nodes[1].clone(), standby], "push"), ["d"]);
     }
 
     #[test]

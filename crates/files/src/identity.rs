@@ -9,6 +9,17 @@ use crate::{Store, StoreError};
 
 const CLUSTER: &str = "cluster";
 const SALT: &str = "salt";
+const PROMOTION: &str = "/promotion-";
+
+/// The name under which a cluster owns its store. Each promotion of a standby region takes the store over from the region
+/// before, which may still run.
+pub fn owner_name(cluster: &str, promotions: u32) -> String {
+    if promotions == 0 { cluster.into() } else { format!("{cluster}{PROMOTION}{promotions}") }
+}
+
+fn split_name(name: &str) -> (&str, u32) {
+    name.rsplit_once(PROMOTION).and_then(|(cluster, number)| Some((cluster, number.parse().ok()?))).unwrap_or((name, 0))
+}
 
 impl Store {
     /// Returns the cluster that owns the store. `cluster` becomes the owner if there is none, or if it is `predecessor`.
@@ -18,7 +29,9 @@ impl Store {
     pub async fn claim(&self, cluster: &str, predecessor: Option<&str>) -> Result<String, StoreError> {
         let owner = self.get_or_create(CLUSTER, cluster.to_owned().into()).await?;
         let owner = String::from_utf8_lossy(&owner).trim().to_owned();
-        if owner == cluster || predecessor != Some(owner.as_str()) {
+        let ((base, promotions), (owner_base, earlier)) = (split_name(cluster), split_name(&owner));
+        let is_promoted = base == owner_base && promotions > earlier;
+        if owner == cluster || (predecessor != Some(owner.as_str()) && !is_promoted) {
             return Ok(owner);
         }
         self.put(&self.at.prefix.clone().join(CLUSTER), cluster.to_owned().into(), PutMode::Overwrite).await?;

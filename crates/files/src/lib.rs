@@ -31,6 +31,7 @@ use thiserror::Error;
 pub use self::{
     chain::{Chain, Reader, Span},
     crypto::{Key, Piece},
+    identity::owner_name,
     inventory::{Copied, Sizes, StoredFile},
     location::Location,
     name::FileName,

@@ -183,12 +183,13 @@ impl Gossip {
         self.0.state.lock().gossip.nodes()
     }
 
-    /// Gateways that a device in this zone should try, the best first ([`gossip::Gossip::locate`]); unless it is said, in the zone of
-    /// this node.
-    pub fn locate(&self, zone: &str, most: usize, with_own: bool) -> Vec<NodeCard> {
+    /// Gateways that a device in this region and zone should try, the best first ([`gossip::Gossip::locate`]). An empty name
+    /// stands for that of this node.
+    pub fn locate(&self, (region, zone): (&str, &str), most: usize, with_own: bool) -> Vec<NodeCard> {
         let (seed, state) = (self.0.host.random(), self.0.state.lock());
         let zone = if zone.is_empty() { &state.gossip.card().zone } else { zone };
-        state.gossip.locate(zone, seed, most, with_own).into_iter().cloned().collect()
+        let region = if region.is_empty() { &state.gossip.card().region } else { region };
+        state.gossip.locate((region, zone), seed, most, with_own).into_iter().cloned().collect()
     }
 
     /// See [`gossip::Gossip::stalled_links`].

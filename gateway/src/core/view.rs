@@ -40,7 +40,8 @@ impl Core {
     /// The name under which the cluster owns its file store. `None` below apply level 5 and during a restore.
     pub(crate) fn instance(&self) -> Option<String> {
         let view = self.view.load();
-        (view.instance != 0).then(|| format!("{}/{}", view.cluster_id, view.instance))
+        let name = || stentor_files::owner_name(&format!("{}/{}", view.cluster_id, view.instance), view.promotions);
+        (view.instance != 0).then(name)
     }
 
     /// See [`stentor_api::Cluster::instance`].
@@ -111,6 +112,8 @@ impl Core {
             level: upgrade::level(view.level),
             safeguards: view.safeguards.unwrap_or_default(),
             instance: if view.instance == before.instance { view.instance } else { 0 },
+            promotions: view.promotions,
+            is_standby: self.config.region.as_ref() == Some(&view.standby_region),
             ..View::clone(&before)
         };
         let is_new = !Arc::ptr_eq(&snapshot.placement, &last.placement);
@@ -126,6 +129,9 @@ impl Core {
             self.view.store(next.clone());
         }
         self.gossip.hear_keys(&view.gossip_keys);
+        if next.is_standby != before.is_standby {
+            self.gossip.change_card(|card| card.standby = next.is_standby);
+        }
         // Before the keys, whose lists lose what a migration has moved into rows.
         view.access.iter().for_each(|journal| self.services.access.advance(journal));
         self.take_keys(&snapshot.settings);

@@ -52,8 +52,13 @@ pub(crate) async fn run(core: Arc<Core>) {
     let (store, config, metrics) = (files.store.clone(), &core.config.files, &*files.metrics);
     let sweeper = Sweeper { store, keep_deleted: config.keep_deleted(), take_over_from: config.take_over_from.clone() };
     let (cluster, mut due) = (Cluster { core: core.clone(), handlers: Handlers::new(core.clone()) }, Instant::now());
+    let mut owner = None;
     loop {
         sleep(sweeper.interval().min(POLL)).await;
+        // After a promotion, the first pass takes the store from the old primary region.
+        if std::mem::replace(&mut owner, core.instance()) != owner {
+            due = Instant::now();
+        }
         if !has_turn(&core) {
             report(metrics, &Swept::default(), false);
             due = Instant::now();
@@ -73,8 +78,9 @@ pub(crate) async fn run(core: Arc<Core>) {
 }
 
 fn has_turn(core: &Core) -> bool {
-    let nodes = core.gossip.nodes();
-    !nodes.iter().any(|node| node.is_up && node.card.role == "gateway" && node.card.name < core.config.name)
+    let gateways = core.gossip.nodes().into_iter().filter(|node| node.is_up && node.card.role == "gateway");
+    let first = gateways.map(|node| (node.card.standby, node.card.name)).min();
+    first.is_none_or(|(_, name)| name == core.config.name)
 }
 
 fn report(metrics: &Metrics, swept: &Swept, is_failing: bool) {

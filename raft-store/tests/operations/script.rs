@@ -405,6 +405,13 @@ fn meta() -> Vec<Op> {
         op!(FinishSplit { shard: 1, split: Some(Split { child: 2, slot: 8_192 }) }),
         op!(JoinBroker { broker: 2, cluster_id: "x".into() }),
         op!(ChangeBroker { broker: 1, zone: Some("z".into()) }),
+        op!(ChangeBroker { broker: 1, region: Some("r".into()) }),
+        op!(PutRegions {
+            change: Some(stentor_proto::v1::SetRegionsRequest {
+                leaders: Some(stentor_proto::v1::RegionList { regions: vec!["r".into()] }),
+                standby: Some("s".into()),
+            })
+        }),
         op!(RaiseLevel { level: LEVEL.0, is_new_cluster: true, founders: 3 }),
         op!(PutAutoSplit {
             change: Some(stentor_proto::v1::SetAutoSplitRequest {

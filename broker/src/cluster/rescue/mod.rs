@@ -1,6 +1,7 @@
 //! Coordinates a rescue on the broker that got the admin call; `stentor_engine::rescue` plans it. The order matters: all
 //! survivors are fenced before any shard changes, and the meta shard comes last, so that a repeat finds the remaining work.
 
+mod promotion;
 pub(crate) mod survivor;
 
 use std::{
@@ -37,6 +38,7 @@ pub(crate) async fn run(node: &Arc<Node>, request: &RescueRequest) -> Result<Res
     let brokers = identify(node, &view).await;
     let before = survey(node, &view, brokers, &[]).await?;
     let plan = before.plan();
+    let standby = promotion::next_standby(&view, &before, &plan, &request.promote_region)?;
     if request.confirm_lost.is_empty() {
         return Ok(response(&view, &plan, false));
     }
@@ -54,7 +56,8 @@ pub(crate) async fn run(node: &Arc<Node>, request: &RescueRequest) -> Result<Res
     let fenced = survey(node, &view, brokers.collect(), &plan.finish.fences).await?;
     // This call's own fences are no sign of an interruption.
     let fenced = Survey { is_resumed: before.is_resumed, ..fenced };
-    let (fences, plan) = (plan.lost, fenced.plan());
+    let (fences, mut plan) = (plan.lost, fenced.plan());
+    plan.finish.standby = standby;
     if plan.lost != fences {
         return Err(Reason::Unavailable.with("the cluster has changed during the rescue; run it again"));
     }

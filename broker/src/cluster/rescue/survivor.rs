@@ -103,8 +103,8 @@ pub(crate) async fn carry_out(node: &Arc<Node>, order: RescueOrder) -> Result<()
 
 async fn propose(node: &Node, finish: FenceBrokers) -> Result<(), Refusal> {
     let meta = node.replicas.get(META_SHARD).ok_or(Reason::Unavailable)?;
-    let command = command::encode(&command::fence_brokers(finish));
-    match meta.proposer.call_at(rescue::SINCE, command).await.as_deref() {
+    let command = command::fence_brokers(finish);
+    match meta.proposer.call_at(command::since(&command), command::encode(&command)).await.as_deref() {
         Ok([outcome]) => outcome.refusal().map_or(Ok(()), Err),
         _ => Err(unavailable("the meta shard has not committed the end of the rescue")),
     }
@@ -125,7 +125,9 @@ async fn take_over(node: &Arc<Node>, takeover: Takeover, command: Command) -> Re
     let bundles = [command].into_iter().chain(takeover.splits.iter().copied().map(split::split)).map(|command| {
         let mut bundle = Builder::new();
         bundle.push(&command::encode(&command));
-        EntryPayload::Normal(BundleBytes::new(bundle.finish(rescue::SINCE, hosted.reader.last_stamp())))
+        EntryPayload::Normal(BundleBytes::new(
+            bundle.finish(command::since(&command).max(rescue::SINCE), hosted.reader.last_stamp()),
+        ))
     });
     let first = takeover.last.map_or(0, |last| last.index + 1);
     let entry = |(payload, index)| RaftLogEntry { log_id: wire::log_id(takeover.term, index), payload };

@@ -19,7 +19,7 @@ use crate::status;
 /// The first of these fields that a request has is the record's target.
 const TARGETS: [&str; 9] = ["conversation", "shard", "broker", "app", "id", "name", "group", "webhook", "provider"];
 /// Other texts that are recorded.
-const NAMES: [&str; 4] = ["from", "to", "confirmLost", "origins"];
+const NAMES: [&str; 7] = ["from", "to", "confirmLost", "origins", "regions", "standby", "promoteRegion"];
 /// Fields that differ between the steps or attempts of one act, or that tell a reader nothing.
 const IGNORED: [&str; 6] = ["after", "at", "local", "minAgeMs", "clientId", "lineage"];
 /// Fields of one record, and how deep they are nested.

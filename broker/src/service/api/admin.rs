@@ -35,7 +35,7 @@ use super::{
     list_users, placement, refused, safeguards, scrub, suspend,
     webhooks::{self, dead_letters, kafka},
 };
-use crate::cluster::{gossip_key, moves};
+use crate::cluster::{gossip_key, operator_moves, regions};
 
 /// One unary method.
 struct Entry {
@@ -98,12 +98,13 @@ admin_table! { |api, node, admin, metadata, request|
         gossip_key::rotate_key(node, &request.client_id).await.map(|()| v1::RotateGossipKeyResponse {}),
     Rebalance for Operator at meta_leader => placement::rebalance(node, &request).await,
     MoveReplica for Operator at meta_leader =>
-        moves::move_one(node, ShardId(request.shard), &request.from, &request.to).await.map(|()| v1::MoveReplicaResponse {}),
+        operator_moves::move_one(node, ShardId(request.shard), &request.from, &request.to).await.map(|()| v1::MoveReplicaResponse {}),
     SplitShard for Operator at meta_leader =>
         crate::cluster::split_planner::split_one(node, &request).await,
     GetAutoSplit for Operator at meta_leader => super::auto_split::get(node).await,
     SetAutoSplit for Operator at meta_leader => super::auto_split::set(api, request).await,
     ChangeBroker for Operator at meta_leader => placement::change_broker(node, &request).await,
+    SetRegions for Operator at meta_leader => regions::set(node, request).await.map(|()| v1::SetRegionsResponse {}),
     Rescue for Operator => crate::cluster::rescue::run(node, &request).await,
     Preview for Operator => Ok(api.preview_at_leader(metadata, request).await?),
     Restore for Operator => backup::restore(node, request.parts).await.map(|taken| v1::RestoreResponse { taken }),

@@ -12,14 +12,14 @@ use stentor_proto::{
 };
 
 use crate::{
-    cluster::moves::{self, Outlook},
+    cluster::operator_moves::{self, Outlook},
     node::{Node, meta_view::MetaView},
 };
 
 /// Tells what is to come; at once, unless the caller only wants to know.
 pub(super) async fn rebalance(node: &Node, asked: &RebalanceRequest) -> Result<RebalanceResponse, Refusal> {
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
-    let Outlook { moves: plan, under_way, leaders } = moves::outlook(node, &view).await;
+    let Outlook { moves: plan, under_way, leaders } = operator_moves::outlook(node, &view).await;
     if !asked.dry_run {
         node.moves.hurry();
     }
@@ -31,9 +31,11 @@ pub(super) async fn rebalance(node: &Node, asked: &RebalanceRequest) -> Result<R
 pub(super) async fn preview(node: &Node, asked: &PreviewRequest) -> Result<PreviewResponse, Refusal> {
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     let Outlook { moves: plan, under_way, leaders } = match &asked.change {
-        None => moves::outlook(node, &view).await,
-        Some(Change::ChangeBroker(change)) => moves::if_changed(node, &change.broker, wanted(change)).await?,
-        Some(Change::MoveReplica(step)) => moves::if_moved(node, ShardId(step.shard), &step.from, &step.to).await?,
+        None => operator_moves::outlook(node, &view).await,
+        Some(Change::ChangeBroker(change)) => operator_moves::if_changed(node, &change.broker, wanted(change)).await?,
+        Some(Change::MoveReplica(step)) => {
+            operator_moves::if_moved(node, ShardId(step.shard), &step.from, &step.to).await?
+        }
     };
     // Who leads after replicas have moved cannot be told before.
     let leaders = leaders.into_iter().filter(|_| asked.change.is_none()).map(|(shard, from, to)| Move {
@@ -69,8 +71,8 @@ fn wanted(asked: &ChangeBrokerRequest) -> Option<BrokerState> {
 /// Carries out the action, and tells how far the broker is.
 pub(super) async fn change_broker(node: &Node, asked: &ChangeBrokerRequest) -> Result<ChangeBrokerResponse, Refusal> {
     if let Some(state) = wanted(asked) {
-        moves::change_broker(node, &asked.broker, state).await?;
+        operator_moves::change_broker(node, &asked.broker, state).await?;
     }
-    let (state, replicas) = moves::state_of(node, &asked.broker).await?;
+    let (state, replicas) = operator_moves::state_of(node, &asked.broker).await?;
     Ok(ChangeBrokerResponse { state: state.into(), replicas })
 }

@@ -13,7 +13,7 @@ use stentor_proto::{
     ids::{BrokerId, ReplicaId, ShardId},
     internal::{BrokerInfo, BrokerState, NodeReport},
     reason::Reason,
-    v1::{DiskStatus, NodeStatus, ReplicaStatus, ShardStatus, ShardsRequest, ShardsResponse, StatusResponse},
+    v1::{DiskStatus, NodeStatus, Regions, ReplicaStatus, ShardStatus, ShardsRequest, ShardsResponse, StatusResponse},
 };
 use stentor_transport::unary;
 use tonic::{Status, metadata::MetadataMap};
@@ -126,7 +126,12 @@ impl Api {
             .map(|hosted| {
                 let durable = durable(hosted.shard).map_or(0, |id| id.index);
                 let under_replicated = hosted.leadership().leads && replication::is_short(&self.node, &view, hosted);
-                ShardStatus { under_replicated, ..shard_status(&self.node.links.parking, &view, hosted, durable) }
+                let standby_lag_ms = self.node.moves.standby_lags_ms.lock().get(&hosted.shard).copied();
+                ShardStatus {
+                    under_replicated,
+                    standby_lag_ms,
+                    ..shard_status(&self.node.links.parking, &view, hosted, durable)
+                }
             })
             .collect())
     }
@@ -259,12 +264,14 @@ fn merged(view: &MetaView, told: &[Told]) -> StatusResponse {
             lag: statuses.iter().flatten().map(of).max().unwrap_or(0),
             api: peer.api.clone(),
             zone: view.zone(BrokerId(peer.broker)).to_owned(),
+            region: view.region(BrokerId(peer.broker)).to_owned(),
             draining: view.state(BrokerId(peer.broker)) != BrokerState::Unspecified,
             ..Default::default()
         }
     });
     StatusResponse {
         backup_ms: view.backup_ms,
+        regions: Some(view.regions.clone()).filter(|regions| *regions != Regions::default()),
         restoring: view.restoring != 0,
         restoring_apps: view.restoring_apps.keys().cloned().collect(),
         frozen_apps: view.frozen_apps.iter().cloned().collect(),

@@ -28,6 +28,7 @@ use crate::{
 pub(super) const SHARDS: usize = 3;
 /// How long [`Action::Launch`] waits. Snapshots take longer.
 const LAUNCH_TIME: Duration = Duration::from_millis(1_500);
+const REGION_ROUND_TRIP_MS: u64 = 60;
 const ACTION_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// One step of a fault.
@@ -110,7 +111,7 @@ impl Lab {
         let switch = Switch::start(dice).map_err(failed)?;
         let nodes: Vec<_> = (1..=row.brokers).map(Host::broker).chain([1, 2].map(Host::gateway)).collect();
         nodes.iter().try_for_each(|node| machine::reset(*node)).map_err(failed)?;
-        let processes = Processes::with_brokers(binary, row.brokers, SHARDS as u32).await?;
+        let processes = Processes::with_brokers(binary, (row.brokers, row.regions), SHARDS as u32).await?;
         let lab = Self { gateways: Gateways::of(&processes)?, processes, nodes, switch };
         for &host in &lab.nodes {
             let Node { api, peer, quic, http, .. } = lab.node(host)?;
@@ -122,7 +123,22 @@ impl Lab {
         for (shard, broker) in [(0, 2), (1, 1), (2, 2), (3, 3)].into_iter().filter(|_| row.brokers == 3) {
             lab.run(&format!("admin transfer-leader {shard} broker-{broker}")).await?;
         }
+        if !row.regions.is_empty() {
+            lab.separate_regions(row.regions.split(',').count());
+        }
+        for command in row.setup {
+            succeeds(async || lab.run(command).await.map(drop).map_err(|error| error.to_string())).await?;
+        }
         Ok(lab)
+    }
+
+    /// Gives the links between regions their latency. Healing removes it.
+    fn separate_regions(&self, regions: usize) {
+        let region = |node: &Host| usize::from(node.0 % 10 - 1) % regions;
+        for node in &self.nodes {
+            let far: Vec<_> = self.nodes.iter().copied().filter(|other| region(other) != region(node)).collect();
+            self.set_paths(&[*node], &far, Path { delay_ms: REGION_ROUND_TRIP_MS / 2, ..Path::default() });
+        }
     }
 
     async fn shorten_logs(&self, brokers: &[Host]) -> Result<(), ClusterError> {

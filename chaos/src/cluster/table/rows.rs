@@ -13,6 +13,7 @@ const B2: Host = Host::broker(2);
 const B3: Host = Host::broker(3);
 const B4: Host = Host::broker(4);
 const B5: Host = Host::broker(5);
+const B6: Host = Host::broker(6);
 const G1: Host = Host::gateway(1);
 const G2: Host = Host::gateway(2);
 const BROKERS: &[Host] = &[B1, B2, B3];
@@ -44,6 +45,10 @@ pub struct Row {
     /// No election, restart or unready broker may happen.
     pub(super) is_calm: bool,
     pub(super) brokers: u8,
+    /// The nodes' regions, as `cluster up` takes them. They are 60 ms apart.
+    pub(super) regions: &'static str,
+    /// Commands before the workload begins.
+    pub(super) setup: &'static [&'static str],
     /// Checkpoints are frequent, logs short and snapshots slow.
     pub(super) has_short_logs: bool,
 }
@@ -60,6 +65,8 @@ fn row(name: &'static str, what: &'static str, actions: &[Action]) -> Row {
         repeats: false,
         is_calm: false,
         brokers: 3,
+        regions: "",
+        setup: &[],
         has_short_logs: false,
     }
 }
@@ -75,6 +82,10 @@ impl Row {
 
     fn degrades(self, service: Service) -> Self {
         Self { degraded: Some(service), ..self.may_stall() }
+    }
+
+    fn hits_gateway_1(self) -> Self {
+        Self { expected: Expected { stay_ready: &[1], ..self.expected }, ..self }
     }
 
     fn hits_gateway_2(self) -> Self {
@@ -99,7 +110,7 @@ impl Row {
 
     /// The whole table.
     pub fn all() -> Vec<Self> {
-        [processes(), partitions(), packets(), disks(), damage(), clocks(), operations(), clients()].concat()
+        [processes(), partitions(), packets(), disks(), damage(), clocks(), operations(), regions(), clients()].concat()
     }
 
     /// A fault that no system survives: every fsync is skipped before a power loss. Its run must fail.
@@ -158,6 +169,29 @@ fn partitions() -> Vec<Row> {
         row("zone-cut", "a broker and a gateway lose the rest", &[cut(&[B2, G2], &[B1, B3, G1])])
             .names(&["broker-2", "gateway-2"])
             .hits_gateway_2(),
+    ]
+}
+
+fn regions() -> Vec<Row> {
+    let cut = |one, other| Link(one, other, Path { lost: 100, ..Path::default() });
+    let stretched = |row: Row| Row { regions: "a,b,c", ..row };
+    // The switch only waits until region a has all votes.
+    let setup = &["admin region set --standby b", "admin region switch a"];
+    let standby = |row: Row| Row { brokers: 6, regions: "a,b", setup, ..row };
+    let switch = [Run("admin region switch b"), Wait(2_000), Run("admin region switch a")];
+    vec![
+        stretched(row("region-a", "region a of three is cut off", &[cut(&[B1, G1], &[B2, B3, G2])]))
+            .names(&["broker-1"])
+            .hits_gateway_1(),
+        stretched(row("region-b", "region b of three is cut off", &[cut(&[B2, G2], &[B1, B3, G1])]))
+            .names(&["broker-2"])
+            .hits_gateway_2(),
+        stretched(row("region-c", "region c of three is cut off", &[cut(&[B3], NODES)])).names(&["broker-3"]),
+        standby(row("standby-cut", "the standby region is cut off", &[cut(&[B2, B4, B6, G2], &[B1, B3, B5, G1])]))
+            .names(&["broker-2"])
+            .hits_gateway_2(),
+        standby(row("standby-hangs", "the disks of the standby region hang", &[Set(&[B2, B4, B6], IoHangs, 1)])),
+        standby(row("region-switch", "primary and standby region change roles twice", &switch)),
     ]
 }
 

@@ -93,6 +93,7 @@ impl Cluster {
             token_audience: None,
             zone: None,
             zone_file: None,
+            region: None,
             gossip: Default::default(),
             outbound: Default::default(),
             calls: Default::default(),

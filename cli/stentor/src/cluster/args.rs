@@ -49,6 +49,9 @@ pub(crate) enum ClusterVerb {
         /// Its zone: replicas of a shard are placed in different zones where possible
         #[arg(long)]
         zone: Option<String>,
+        /// Its region
+        #[arg(long, value_parser = region)]
+        region: Option<String>,
         #[command(flatten)]
         folder: FolderArgs,
     },
@@ -83,6 +86,9 @@ pub(crate) struct SizeArgs {
     /// The zones of a new cluster's nodes, assigned in turn: a,b,c
     #[arg(long, value_delimiter = ',')]
     pub(crate) zones: Vec<String>,
+    /// The regions of a new cluster's nodes, assigned in turn: a,b,c. Each gets a gateway unless --gateways is given
+    #[arg(long, value_delimiter = ',', value_parser = region)]
+    pub(crate) regions: Vec<String>,
     /// The file store of a new cluster: a folder, or s3://, gs:// or az:// [default: files in the cluster's folder]
     #[arg(long, value_name = "URL")]
     pub(crate) file_store: Option<String>,
@@ -95,4 +101,8 @@ pub(crate) struct SizeArgs {
     /// Serve XMPP clients for the domain localhost; the folder keeps this
     #[arg(long)]
     pub(crate) xmpp: bool,
+}
+
+fn region(name: &str) -> Result<String, &'static str> {
+    stentor_engine::regions::check_name(name).map(|()| name.to_owned())
 }

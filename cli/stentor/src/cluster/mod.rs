@@ -51,8 +51,8 @@ pub(crate) async fn run(verb: ClusterVerb, output: Output) -> Result<(), Failure
         ClusterVerb::Start(node) => Folder::open_to_change(&node.folder.dir).await?.start(&[node.name], output).await,
         ClusterVerb::Stop(node) => Folder::open(&node.folder.dir)?.stop(&[node.name], output).await,
         ClusterVerb::Kill(node) => Folder::open(&node.folder.dir)?.kill(&node.name).await,
-        ClusterVerb::Add { role, zone, folder } => {
-            Folder::open_to_change(&folder.dir).await?.add((role, zone), output).await
+        ClusterVerb::Add { role, zone, region, folder } => {
+            Folder::open_to_change(&folder.dir).await?.add((role, (region, zone)), output).await
         }
         ClusterVerb::Remove { name, folder } => {
             let role = Folder::open_to_change(&folder.dir).await?.node(&name)?.role;
@@ -279,7 +279,7 @@ impl Folder {
         }
     }
 
-    async fn add(&mut self, what: (Role, Option<String>), output: Output) -> Result<(), Failure> {
+    async fn add(&mut self, what: (Role, layout::Location), output: Output) -> Result<(), Failure> {
         let mut ports = Ports::lock();
         let node = layout::add(&self.dir, &mut self.file, what, &mut ports)?;
         self.ports = Some(ports);
@@ -364,10 +364,11 @@ fn size(asked: &SizeArgs) -> Size {
     let usual = Size::default();
     Size {
         brokers: asked.brokers.unwrap_or(usual.brokers),
-        gateways: asked.gateways.unwrap_or(usual.gateways),
+        gateways: asked.gateways.unwrap_or(usual.gateways.max(asked.regions.len() as u32)),
         workers: asked.workers.unwrap_or(usual.workers),
         shards: asked.shards.unwrap_or(usual.shards),
         zones: asked.zones.clone(),
+        regions: asked.regions.clone(),
         file_store: asked.file_store.clone(),
         xmpp: asked.xmpp,
     }

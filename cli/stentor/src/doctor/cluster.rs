@@ -43,6 +43,7 @@ pub(super) async fn look(args: &ContextArgs) -> Vec<Finding> {
     let mut findings = vec![silent(&cluster), majority(&cluster), settled(&cluster), lag(&cluster), versions(&cluster)];
     findings.push(disks(&cluster));
     findings.extend(super::faults::check(&cluster));
+    findings.extend(super::faults::regions(&cluster));
     findings.extend(cluster.restoring.then(unfinished_restore));
     findings.extend(cluster.restoring_apps.iter().map(|app| unfinished_app_restore(app)));
     findings.extend(cluster.frozen_apps.iter().map(|app| frozen_app(app)));

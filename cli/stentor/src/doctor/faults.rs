@@ -1,17 +1,20 @@
-//! Checks what a cluster survives and what is half broken: the faults that its nodes report, and the zones of its voters.
+//! Checks what a cluster survives and what is half broken: the faults that its nodes report, and the zones and regions of its voters.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use stentor_cli_admin::region;
 use stentor_engine::health::in_short;
 use stentor_proto::{
     ids::ShardId,
-    v1::{ShardStatus, StatusResponse},
+    v1::{NodeStatus, ShardStatus, StatusResponse},
 };
 
 use super::finding::{Finding, State};
 
 /// Faults that one finding lists.
 const LISTED: usize = 8;
+/// The lag of a standby region that causes a warning.
+const STANDBY_LAG_MS: u64 = 10_000;
 
 pub(super) fn check(cluster: &StatusResponse) -> [Finding; 3] {
     let links = reported(cluster, "links", (&["cut_off", "link_down", "link_relayed"], "link_slow")).explained(
@@ -43,11 +46,15 @@ fn reported(cluster: &StatusResponse, check: &'static str, (problems, warning): 
 
 fn zones(cluster: &StatusResponse) -> Finding {
     let brokers = cluster.nodes.iter().filter(|node| node.role == "broker" && !node.zone.is_empty());
-    let zone_of: BTreeMap<_, _> = brokers.map(|node| (&node.name, node.zone.as_str())).collect();
-    let zones: BTreeSet<&str> = zone_of.values().copied().collect();
-    let exposed = |zone: &&str| {
+    let name = |node: &NodeStatus| match node.region.is_empty() {
+        true => node.zone.clone(),
+        false => format!("{}/{}", node.region, node.zone),
+    };
+    let zone_of: BTreeMap<_, _> = brokers.map(|node| (&node.name, name(node))).collect();
+    let zones: BTreeSet<&String> = zone_of.values().collect();
+    let exposed = |zone: &&String| {
         let needs_it = |shard: &&ShardStatus| {
-            2 * shard.voters.iter().filter(|voter| zone_of.get(voter) == Some(zone)).count() >= shard.voters.len()
+            2 * shard.voters.iter().filter(|voter| zone_of.get(voter) == Some(*zone)).count() >= shard.voters.len()
         };
         let shards: BTreeSet<_> = cluster.shards.iter().filter(needs_it).map(|shard| ShardId(shard.shard)).collect();
         (!shards.is_empty()).then(|| format!("shards that need zone {zone}: {}", in_short(&shards)))
@@ -64,11 +71,51 @@ fn zones(cluster: &StatusResponse) -> Finding {
     )
 }
 
+/// `None` in a cluster without regions.
+pub(super) fn regions(cluster: &StatusResponse) -> Option<Finding> {
+    let (all, standby) = (region::regions(cluster), region::standby(cluster));
+    let unnamed = cluster.nodes.iter().find(|node| node.role == "broker" && node.region.is_empty());
+    let exposed = all.iter().filter(|it| !it.needed_by.is_empty());
+    let exposed: Vec<_> =
+        exposed.map(|it| format!("shards that need region {}: {}", it.name, it.stopped_shards())).collect();
+    let (state, figure) = match (unnamed, region::standby_lag_ms(cluster)) {
+        _ if all.is_empty() => return None,
+        (Some(node), _) => (State::Warning, format!("{} has no region", node.name)),
+        (_, Some(lag_ms)) => {
+            (State::of(false, lag_ms > STANDBY_LAG_MS), format!("the standby {standby} is at most {lag_ms} ms behind"))
+        }
+        _ if !standby.is_empty() => (State::Warning, format!("the lag of the standby {standby} is unknown")),
+        _ if all.len() == 1 => (State::Notice, "all brokers are in one region".to_owned()),
+        _ if exposed.is_empty() => (State::Ok, format!("every shard survives the loss of one of {}", all.len())),
+        _ => (State::Warning, exposed.join("; ")),
+    };
+    Some(Finding::new("regions", state, figure).explained(
+        "The loss of a region stops shards, or loses their latest changes.",
+        "run brokers in three regions, or keep a standby region up: docs/operations/regions.md",
+    ))
+}
+
 #[cfg(test)]
 mod tests {
-    use stentor_proto::v1::NodeStatus;
-
     use super::*;
+
+    #[test]
+    fn a_layout_that_cannot_survive_the_loss_of_a_region_says_so() {
+        let check = |names: &str| {
+            let broker = |(n, region): (usize, char)| NodeStatus {
+                name: n.to_string(),
+                role: "broker".into(),
+                region: region.to_string().trim().into(),
+                ..NodeStatus::default()
+            };
+            let shards = vec![ShardStatus { voters: "012".chars().map(String::from).collect(), ..Default::default() }];
+            let nodes = names.char_indices().map(broker).collect();
+            regions(&StatusResponse { nodes, shards, ..StatusResponse::default() }).map(|it| (it.state, it.figure))
+        };
+        assert_eq!(check("aba"), Some((State::Warning, "shards that need region a: 1 (0)".into())));
+        assert_eq!(check("ab "), Some((State::Warning, "2 has no region".into())));
+        assert_eq!((check("abc").unwrap().0, check("   ")), (State::Ok, None));
+    }
 
     #[test]
     fn a_zone_with_a_majority_is_named() {

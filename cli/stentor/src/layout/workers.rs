@@ -19,6 +19,7 @@ pub(super) fn config(dir: &Path, pki: &Pki, file: &ClusterFile, node: &Node) -> 
         tls: issue(dir, pki, node)?,
         zone: node.zone.clone(),
         zone_file: None,
+        region: node.region.clone(),
         development: true,
         search: Default::default(),
         worker: Default::default(),

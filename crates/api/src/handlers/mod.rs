@@ -97,8 +97,12 @@ impl Handlers {
 
     /// The gateways that a device should try, the best first.
     pub(crate) fn locate(&self, request: &LocateRequest) -> LocateResponse {
-        let found = self.cluster.gossip().locate(&request.zone, MAX_GATEWAYS, true).into_iter();
-        LocateResponse { gateways: found.map(|card| Gateway { address: card.devices, zone: card.zone }).collect() }
+        let found = self.cluster.gossip().locate((&request.region, &request.zone), MAX_GATEWAYS, true).into_iter();
+        LocateResponse {
+            gateways: found
+                .map(|card| Gateway { address: card.devices, zone: card.zone, region: card.region })
+                .collect(),
+        }
     }
 
     fn shard_of(&self, app: &AppId, id: &str) -> Result<ShardId, Refusal> {

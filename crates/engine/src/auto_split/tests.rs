@@ -200,7 +200,7 @@ fn unfinished_splits_count_towards_the_bound_and_do_not_move() {
     let splitting: Vec<ShardId> = model.begin().iter().map(|planned| planned.shard).collect();
     assert_eq!((splitting.len(), model.begin().len()), (AT_ONCE, 0));
     let duty = |broker| if broker == 1 { Duty::Leaves } else { Duty::Serves };
-    let brokers = [1, 2, 3, 4].map(|broker| Broker { id: replica(broker), zone: String::new(), duty: duty(broker) });
+    let brokers = [1, 2, 3, 4].map(|broker| Broker::new(replica(broker), "", duty(broker)));
     let moves = planner::plan(&model.shards, &brokers, &Usage::default(), 3);
     assert!(moves.len() == 5 && moves.iter().all(|step| !splitting.contains(&step.shard)), "{moves:?}");
 }

@@ -45,8 +45,8 @@ pub(super) fn session_for<'a>(peers: &'a mut Peers, homes: &Homes, bucket: u16) 
 }
 
 /// The nodes of the lowest rank are the homes. Gateways grow in number with the users, and one that drains hands over first.
-fn rank(card: &NodeCard) -> (bool, bool) {
-    (card.draining, card.role != "gateway")
+fn rank(card: &NodeCard) -> (bool, bool, bool) {
+    (card.draining, card.role != "gateway", card.standby)
 }
 
 impl Gossip {
@@ -226,7 +226,7 @@ impl Gossip {
     fn choose_homes(&mut self) {
         let up = self.copies.iter().filter(|(_, copy)| copy.down.is_none() && copy.protocol == Protocol::Homes);
         let others = up.filter_map(|(&addr, copy)| Some((rank(copy.card.as_ref()?), node_id(addr))));
-        let all: Vec<((bool, bool), NodeId)> = others.chain([(rank(self.own.card()), self.id)]).collect();
+        let all: Vec<(_, NodeId)> = others.chain([(rank(self.own.card()), self.id)]).collect();
         let lowest = all.iter().map(|(rank, _)| *rank).min();
         let nodes = all.into_iter().filter(|(rank, _)| Some(*rank) == lowest).map(|(_, id)| id).collect();
         for (bucket, former) in self.homes.set(nodes) {

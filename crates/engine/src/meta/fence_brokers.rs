@@ -15,6 +15,7 @@ use crate::{
     command,
     effect::Outcome,
     operation::{Operation, Scope, Stop},
+    regions,
     rescue::{self, Fences},
     rows::Rows,
     rules::Rules,
@@ -32,6 +33,10 @@ pub fn fence_brokers(op: FenceBrokers) -> Command {
 impl Operation for FenceBrokers {
     const SCOPE: Scope = Scope::Meta;
     const SINCE: ApplyLevel = rescue::SINCE;
+
+    fn since(&self) -> ApplyLevel {
+        if self.standby.is_some() { regions::SINCE } else { Self::SINCE }
+    }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
         let is_valid = self.fences.iter().all(|fence| fence.broker > 0 && (1..u32::MAX).contains(&fence.incarnation));
@@ -72,8 +77,20 @@ impl Operation for FenceBrokers {
             let has_backups = cluster.lineage.is_some() || cluster.backup_ms > 0;
             cluster.lineage = has_backups.then_some(Lineage { id, series: id, inherited_ms: 0 });
         }
+        if let Some(standby) = &self.standby {
+            promote(&mut cluster, standby, self.ends_lineage);
+        }
         txn.rows.put(cluster_key(), cluster.into());
         Ok(Outcome::Done)
+    }
+}
+
+/// The old primary region may still run. It must own neither the file store nor the next backups.
+fn promote(cluster: &mut ClusterRow, standby: &str, has_new_lineage: bool) {
+    standby.clone_into(&mut cluster.regions.get_or_insert_default().standby);
+    cluster.promotions = cluster.promotions.saturating_add(1);
+    if let Some(lineage) = cluster.lineage.as_mut().filter(|_| !has_new_lineage) {
+        (lineage.id, lineage.inherited_ms) = (lineage.id.wrapping_add(1), cluster.backup_ms);
     }
 }
 
@@ -91,5 +108,7 @@ fn remove_fenced(placement: &mut PlacementRow, fences: &Fences, holders: &[Holde
             placed.replicas = left;
             placed.initialized |= holder.is_some();
         }
+        let votes = |id: &ReplicaId| placed.replicas.iter().any(|&it| ReplicaId::from_u64(it).broker == id.broker);
+        placed.standbys.retain(|&id| Some(ReplicaId::from_u64(id)).is_some_and(|id| !fences.covers(id) && !votes(&id)));
     }
 }

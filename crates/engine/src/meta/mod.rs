@@ -16,6 +16,7 @@ pub(crate) mod put_cluster;
 pub(crate) mod put_gossip_key;
 pub(crate) mod put_integrations;
 pub(crate) mod put_placement;
+pub(crate) mod put_regions;
 pub(crate) mod put_retention;
 pub(crate) mod put_safeguards;
 pub(crate) mod raise_level;
@@ -105,7 +106,7 @@ fn replace(placed: &mut ShardPlacement, successor: ReplicaId) -> bool {
         let replica = ReplicaId::from_u64(**id);
         replica.broker == successor.broker && replica.incarnation < successor.incarnation
     };
-    placed.replicas.iter_mut().find(older).map(|id| *id = successor.to_u64()).is_some()
+    placed.replicas.iter_mut().chain(&mut placed.standbys).find(older).map(|id| *id = successor.to_u64()).is_some()
 }
 
 fn is_text(bytes: &[u8]) -> bool {

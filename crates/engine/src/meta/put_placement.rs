@@ -46,7 +46,7 @@ impl Operation for PutPlacement {
     const SCOPE: Scope = Scope::Meta;
 
     fn since(&self) -> ApplyLevel {
-        if self.partial {
+        if self.partial || self.shards.iter().any(|placed| !placed.standbys.is_empty()) {
             return LEVEL_6;
         }
         let has_split = self.shards.iter().any(|placed| placed.parent > 0 || placed.split.is_some());
@@ -61,7 +61,7 @@ impl Operation for PutPlacement {
             return Err(Reason::WrongVersion.into());
         }
         let (version, rules) = (before.version + 1, txn.rules());
-        let too_many = |shard: &ShardPlacement| shard.replicas.len() > rules.replicas;
+        let too_many = |shard: &ShardPlacement| shard.replicas.len().max(shard.standbys.len()) > rules.replicas;
         if self.shards.len() > rules.shards as usize + 1 || self.shards.iter().any(too_many) {
             return Err(Reason::Malformed.into());
         }

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use stentor_proto::{
     ids::{ConversationId, DeviceId, Seq, SessionNo, ShardId, UserId},
     internal::{
-        BrokerState, Command, Create, FenceBrokers, Holder, Membership, MembershipConfig, PutBroker, RaftLogId,
-        ReplicaSurvey, Send, ShardPlacement, Stay,
+        BrokerState, Command, Create, FenceBrokers, Holder, Lineage, Membership, MembershipConfig, PutBroker,
+        RaftLogId, ReplicaSurvey, Send, ShardPlacement, Stay,
     },
     reason::Reason,
     v1::ConversationKind,
@@ -291,7 +291,7 @@ fn fenced_brokers_leave_the_placement_once_and_return_with_a_later_directory() {
     }
     let fences = [2, 3].map(|broker| Fence { broker, incarnation: 101 }).to_vec();
     let holders = vec![Holder { shard: 1, replica: ids(&[1])[0] }];
-    let fence = command::fence_brokers(FenceBrokers { fences, holders, ends_lineage: false });
+    let fence = command::fence_brokers(FenceBrokers { fences, holders, ..FenceBrokers::default() });
     assert_eq!(apply(&mut rows, &fence), Outcome::Done);
     let Some(Row::Placement(row)) = rows.rows.get(&meta::placement_key()) else { panic!("no placement") };
     assert_eq!((&row.shards[..], row.version), (&[placed(0, &[1]), placed(1, &[1])][..], 1_000_001));
@@ -304,6 +304,30 @@ fn fenced_brokers_leave_the_placement_once_and_return_with_a_later_directory() {
     let before = rows.clone();
     assert_eq!(apply(&mut rows, &fence), Outcome::Done);
     assert!(rows == before && state(&rows) == BrokerState::Unspecified);
+}
+
+#[test]
+fn a_promotion_gives_the_vote_to_a_standby_and_takes_the_backups_from_the_old_primary() {
+    let (mut rows, lineage) = (MemoryRows::default(), Lineage { id: 7, series: 7, inherited_ms: 0 });
+    let shards = vec![placed(0, &[1]), ShardPlacement { standbys: ids(&[2, 3, 4]), ..placed(1, &[1]) }];
+    for command in [command::put_cluster("c", 1), command::put_placement(shards, 0)] {
+        assert_eq!(apply(&mut rows, &command), Outcome::Done);
+    }
+    let Some(Row::Cluster(cluster)) = rows.rows.get_mut(&meta::cluster_key()) else { panic!("no cluster") };
+    (cluster.lineage, cluster.backup_ms) = (Some(lineage), 500);
+    let fences = [1, 4].map(|broker| Fence { broker, incarnation: 101 }).to_vec();
+    let holders = [0, 1].map(|shard| Holder { shard, replica: ids(&[3])[0] }).to_vec();
+    let promote =
+        command::fence_brokers(FenceBrokers { fences, holders, ends_lineage: false, standby: Some("a".into()) });
+    assert_eq!(apply_at(ApplyLevel(5), &mut rows, &promote), Outcome::refused(Reason::Malformed));
+    for _ in 0..2 {
+        assert_eq!(apply(&mut rows, &promote), Outcome::Done);
+    }
+    let Some(Row::Placement(row)) = rows.rows.get(&meta::placement_key()) else { panic!("no placement") };
+    assert_eq!(row.shards, [placed(0, &[3]), ShardPlacement { standbys: ids(&[2]), ..placed(1, &[3]) }]);
+    let Some(Row::Cluster(cluster)) = rows.rows.get(&meta::cluster_key()) else { panic!("no cluster") };
+    assert_eq!((cluster.promotions, &*cluster.regions.as_ref().unwrap().standby), (1, "a"));
+    assert_eq!(cluster.lineage, Some(Lineage { id: 8, series: 7, inherited_ms: 500 }));
 }
 
 #[test]

@@ -110,6 +110,19 @@ async fn only_the_owner_of_a_store_removes_files() {
     assert_eq!(pass(&sweeper, Some("a"), &[], 8).await, Err(SweepError::Foreign("b".into())));
 }
 
+#[tokio::test]
+async fn a_promoted_region_takes_the_store_and_the_old_primary_removes_nothing_more() {
+    let (_folder, sweeper) = sweeper(&[("tea", 1)]).await;
+    let (first, second) = ("a/promotion-1", "a/promotion-2");
+    assert_eq!([0, 1].map(|promotions| crate::owner_name("a", promotions)), ["a", first]);
+    assert_eq!(pass(&sweeper, Some("a"), &[], 0).await, Ok([1, 1, 0, 0]));
+    assert_eq!(pass(&sweeper, Some("b/promotion-1"), &[], 8).await, Err(SweepError::Foreign("a".into())));
+    for (old, new) in [("a", first), (first, second)] {
+        assert_eq!(pass(&sweeper, Some(new), &[1], 8).await, Ok([1, 0, 0, 0]));
+        assert_eq!(pass(&sweeper, Some(old), &[], 16).await, Err(SweepError::Foreign(new.into())));
+    }
+}
+
 /// The numbers of files that were checked, are unused, were skipped and were removed by a pass that has a journal.
 async fn follow(sweeper: &Sweeper, rows: &[u32], journal: &[(&'static str, u32)], days: u32) -> [u64; 4] {
     let cluster =

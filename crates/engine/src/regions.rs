@@ -1,0 +1,94 @@
+//! Decisions about regions that are no moves of replicas (docs/operations/regions.md): where leaders belong, and how far
+//! the standby region is behind.
+
+use std::collections::VecDeque;
+
+use stentor_proto::ids::{ApplyLevel, ReplicaId, ShardId};
+
+use crate::rules::LEVEL_6;
+
+/// The apply level from which the cluster records regions.
+pub const SINCE: ApplyLevel = LEVEL_6;
+/// The most regions in the list of the preferred ones.
+pub const MAX_LEADER_REGIONS: usize = 16;
+const MAX_NAME_BYTES: usize = 63;
+/// The samples of one shard. More are merged in pairs.
+const MAX_SAMPLES: usize = 64;
+
+/// Checks the name of a region, which has the form of a Kubernetes label's value.
+///
+/// # Errors
+/// The rule, for a person.
+pub fn check_name(name: &str) -> Result<(), &'static str> {
+    let is_valid = (1..=MAX_NAME_BYTES).contains(&name.len())
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
+    if is_valid { Ok(()) } else { Err("a region's name has 1 to 63 letters, digits, `-`, `_` or `.`") }
+}
+
+/// A region's position among the preferred ones. All others share the last position.
+pub fn rank(preferred: &[String], region: &str) -> usize {
+    preferred.iter().position(|name| name == region).unwrap_or(preferred.len())
+}
+
+/// The voter to which a leader of this rank hands over. `fit` has the ranks of the voters that can lead now.
+pub fn better_leader(shard: ShardId, own_rank: usize, fit: &[(ReplicaId, usize)]) -> Option<ReplicaId> {
+    let best = fit.iter().map(|(_, rank)| *rank).min().filter(|best| *best < own_rank)?;
+    let equal: Vec<_> = fit.iter().filter(|(_, rank)| *rank == best).collect();
+    equal.get(shard.0 as usize % equal.len()).map(|(id, _)| *id)
+}
+
+/// Measures the age of the oldest committed entry that no standby replica has. The stamp of the last entry would not do,
+/// since it is always old in a quiet shard.
+#[derive(Debug, Default)]
+pub struct StandbyLag {
+    /// The entries up to each index were committed after that time. Ascending.
+    samples: VecDeque<(u64, u64)>,
+    sampled_ms: Option<u64>,
+}
+
+impl StandbyLag {
+    /// Takes a sample, and returns an upper bound of the lag in ms. `matched`: the last index of the best standby replica.
+    pub fn sample(&mut self, now_ms: u64, committed: u64, matched: Option<u64>) -> u64 {
+        let since_ms = self.sampled_ms.replace(now_ms).unwrap_or(now_ms);
+        if self.samples.back().is_none_or(|(index, _)| *index < committed) {
+            self.samples.push_back((committed, since_ms));
+        }
+        while self.samples.front().is_some_and(|(index, _)| Some(*index) <= matched) {
+            self.samples.pop_front();
+        }
+        if self.samples.len() > MAX_SAMPLES {
+            let pairs = self.samples.make_contiguous().chunks(2);
+            self.samples = pairs.filter_map(|pair| Some((pair.last()?.0, pair.first()?.1))).collect();
+        }
+        self.samples.front().map_or(0, |(_, since_ms)| now_ms.saturating_sub(*since_ms))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_leader_hands_over_only_to_a_better_region() {
+        let preferred = ["a".to_owned(), "b".to_owned()];
+        let [a, b, c, d] = ["a", "b", "c", "d"].map(|region| rank(&preferred, region));
+        let id = ReplicaId::from_u64;
+        let next = |own, fit: &[_]| better_leader(ShardId(1), own, fit);
+        assert_eq!(next(c, &[(id(1), b), (id(2), a)]), Some(id(2)));
+        assert_eq!(next(c, &[(id(1), b), (id(2), d)]), Some(id(1)));
+        assert_eq!([next(c, &[(id(1), d)]), next(a, &[(id(1), a), (id(2), b)]), next(b, &[])], [None; 3]);
+    }
+
+    #[test]
+    fn a_quiet_shard_has_no_lag_and_an_absent_standby_a_growing_one() {
+        let mut lag = StandbyLag::default();
+        assert_eq!([0, 60_000].map(|now_ms| lag.sample(now_ms, 5, Some(5))), [0, 0]);
+        let lags: Vec<_> = (1..=1_000).map(|n| lag.sample(60_000 + 100 * n, 5 + n, Some(5))).collect();
+        assert_eq!((lags[0], lags[999]), (100, 100_000));
+        assert!(lag.samples.len() <= MAX_SAMPLES);
+        // Entry 996 was committed between 159,000 and 159,100 ms.
+        assert!((1_000..5_000).contains(&lag.sample(160_000, 1_005, Some(995))));
+        assert_eq!(lag.sample(160_100, 1_005, Some(1_005)), 0);
+        assert_eq!([0, 700].map(|now_ms| lag.sample(200_000 + now_ms, 1_005, None)), [39_900, 40_600]);
+    }
+}
